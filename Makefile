@@ -69,13 +69,15 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 LDFLAGS += $(SANFLAGS) -static-libgcc -Wl,-z,pack-relative-relocs -Wl,-z,now -Wl,--gc-sections
 
 FOLDERS  = base wire core record text sys io log net broker console check
+# $(call below,FOLDERS,PATTERN): the matching files at any depth.
+below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)
-SOURCES  = $(filter-out %_test.c $(NOT_LINKED),$(foreach f,$(FOLDERS),$(wildcard src/$(f)/*.c)))
+SOURCES := $(filter-out %_test.c $(NOT_LINKED),$(call below,$(FOLDERS:%=src/%),*.c))
 # The one piece of C++: a shim around RE2.
-SHIMS    = $(wildcard src/*/*.cc)
-CLI      = $(filter-out %_test.c,$(wildcard src/cli/*.c))
-SIM      = $(filter-out %_test.c sim/seeds.c,$(wildcard sim/*.c))
-TESTS    = $(foreach f,$(FOLDERS) cli,$(wildcard src/$(f)/*_test.c)) $(wildcard sim/*_test.c)
+SHIMS   := $(call below,src,*.cc)
+CLI     := $(filter-out %_test.c,$(call below,src/cli,*.c))
+SIM     := $(filter-out %_test.c sim/seeds.c,$(call below,sim,*.c))
+TESTS   := $(call below,src sim,*_test.c)
 
 GEN_STAMP = $(B)/gen.stamp
 TEST_BINS = $(TESTS:%.c=$(B)/%)
