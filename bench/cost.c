@@ -19,8 +19,8 @@
 #include <valgrind/callgrind.h>
 
 #include "bench/lib/requests.h"
-#include "broker/node.h"
-#include "io/posix.h"
+#include "broker/node/node.h"
+#include "io/posix/posix.h"
 #include "sys/memory.h"
 
 #define BLOCKS 7

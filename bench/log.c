@@ -27,7 +27,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "io/posix.h"
+#include "io/posix/posix.h"
 #include "log/log_manager.h"
 #include "record/batch_build.h"
 #include "sys/memory.h"

@@ -5,7 +5,7 @@
  * (client_admin.c, client_producer.c, ...) that ends with its `struct client_kind`. */
 #pragma once
 
-#include "io/sim.h"
+#include "io/sim/sim.h"
 #include "sim/chance.h"
 #include "sim/history.h"
 #include "sim/wire_link.h"

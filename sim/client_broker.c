@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/cluster.h"
+#include "core/controller/cluster.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
 #include "gen/assign_replicas_to_dirs_request.h"

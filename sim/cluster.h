@@ -7,8 +7,8 @@
 
 #include <setjmp.h>
 
-#include "broker/node.h"
-#include "io/sim.h"
+#include "broker/node/node.h"
+#include "io/sim/sim.h"
 #include "sim/history.h"
 
 #define CLUSTER_SAID_MAX     16u

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "broker/controller_inside.h"
+#include "broker/controller/controller_inside.h"
 #include "gen/broker_heartbeat_response.h"
 #include "gen/broker_registration_response.h"
 #include "sim/client_caller.h"

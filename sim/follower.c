@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/metadata_log.h"
-#include "core/quorum.h"
+#include "broker/raft/metadata_log.h"
+#include "core/raft/quorum.h"
 #include "gen/errors.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"

@@ -3,9 +3,9 @@
  *
  * A whole node in a simulated world, and a client that speaks bytes to it. The program has an
  * authorizer of its own: the linker takes auth_allows() of refused.h and auth_is_broker() below
- * instead of those of src/broker/auth.c. It refuses the rights that a test lists, one by one, so
- * each refusal proves which right is asked for; behind each, the groups and their partitions' logs
- * are as before.
+ * instead of those of src/broker/security/auth.c. It refuses the rights that a test lists, one by
+ * one, so each refusal proves which right is asked for; behind each, the groups and their
+ * partitions' logs are as before.
  *
  * Requests and answers are Kafka's JSON, with ' for ". */
 #include <setjmp.h>
@@ -18,7 +18,7 @@
 #include <cmocka.h>
 
 #include "broker/broker.h"
-#include "broker/coordinator.h"
+#include "broker/coordinator/coordinator.h"
 #include "gen/consumer_group_heartbeat_response.h"
 #include "gen/find_coordinator_response.h"
 #include "sim/client_caller.h"

@@ -2,7 +2,7 @@
 #include "sim/population.h"
 
 #include "broker/broker.h"
-#include "broker/controller.h"
+#include "broker/controller/controller.h"
 
 #define POPULATION_LATE_US 5000000 /* A fencing is seen within, or not judged. */
 

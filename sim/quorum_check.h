@@ -21,7 +21,7 @@
  *       by it who had spoken */
 #pragma once
 
-#include "core/image.h"
+#include "core/metadata/image.h"
 #include "sim/history.h"
 
 #define QUORUM_CHECK_BROKERS_MAX 8u

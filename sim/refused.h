@@ -1,7 +1,7 @@
 /* refused.h - the authorizer of a unit test: it refuses the rights that the test lists, one by one.
  *
  * For one file of a program, which defines auth_is_broker() too: the linker takes both instead of
- * those of src/broker/auth.c. */
+ * those of src/broker/security/auth.c. */
 #pragma once
 
 #include <setjmp.h>

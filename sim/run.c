@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/controller.h"
+#include "broker/controller/controller.h"
 #include "sim/client_admin.h"
 #include "sim/client_deleter.h"
 #include "sim/client_keeper.h"

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "broker/controller_inside.h"
+#include "broker/controller/controller_inside.h"
 #include "sim/client_caller.h"
 #include "sim/cluster.h"
 #include "sim/stage.h"

@@ -5,12 +5,12 @@
 #pragma once
 
 #include "base/wheel.h"
-#include "broker/fetch_session.h"
-#include "broker/follow.h"
-#include "broker/node.h"
-#include "broker/replica.h"
-#include "core/cluster.h"
-#include "core/image.h"
+#include "broker/fetch/fetch_session.h"
+#include "broker/node/node.h"
+#include "broker/raft/follow.h"
+#include "broker/replica/replica.h"
+#include "core/controller/cluster.h"
+#include "core/metadata/image.h"
 #include "gen/errors.h"
 #include "log/log_manager.h"
 #include "net/range.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/raft.h"
+#include "broker/raft/raft.h"
 
 #define BOTH (WIRE_BROKER | WIRE_CONTROLLER)
 

@@ -4,7 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/stats.h"
+#include "broker/monitoring/stats.h"
 #include "console/inside.h"
 #include "sys/memory.h"
 

@@ -4,11 +4,11 @@
 
 #include "core/core_test.h"
 
-#include "core/feature.h"
-#include "core/image.h"
 #include "core/join.h"
+#include "core/metadata/feature.h"
+#include "core/metadata/image.h"
+#include "core/metadata/undo.h"
 #include "core/names.h"
-#include "core/undo.h"
 #include "gen/begin_transaction_record.h"
 #include "gen/broker_registration_change_record.h"
 #include "gen/clear_elr_record.h"

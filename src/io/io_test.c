@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "io/io.h"
-#include "io/posix.h"
-#include "io/sim.h"
+#include "io/posix/posix.h"
+#include "io/sim/sim.h"
 #include "sys/memory.h"
 
 struct rig {

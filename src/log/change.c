@@ -7,8 +7,8 @@
  * with its indexes and epochs. */
 #include <errno.h>
 
-#include "log/checkpoint.h"
-#include "log/look_index.h"
+#include "log/directory/checkpoint.h"
+#include "log/index/look_index.h"
 
 struct change {
     struct log_work work;

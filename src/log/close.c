@@ -5,7 +5,7 @@
  * every log had been recovered, nothing failed and nothing was left unsynced. */
 #include <errno.h>
 
-#include "log/checkpoint.h"
+#include "log/directory/checkpoint.h"
 #include "log/log_mark.h"
 #include "log/state.h"
 #include "record/sink.h"

@@ -1,7 +1,7 @@
 /* epochs.c - an array sorted by epoch and start; rules at the head of epochs.h. */
 #include "log/epochs.h"
 
-#include "log/checkpoint.h"
+#include "log/directory/checkpoint.h"
 
 bool epochs_reserve(struct mem *mem, struct epochs *epochs, uint32_t more)
 {

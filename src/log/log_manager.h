@@ -15,8 +15,8 @@
  * Memory: from io_mem(). Thread: the shard's. */
 #pragma once
 
+#include "log/directory/log_dir.h"
 #include "log/log.h"
-#include "log/log_dir.h"
 #include "sys/say.h"
 
 struct logs;

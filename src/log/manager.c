@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "log/checkpoint.h"
+#include "log/directory/checkpoint.h"
 #include "log/log_mark.h"
 #include "log/state.h"
 

@@ -7,7 +7,7 @@
  * has no such record, there is none. */
 #include <errno.h>
 
-#include "log/look_index.h"
+#include "log/index/look_index.h"
 
 struct query_work {
     struct log_query *query;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "log/load.h"
+#include "log/recovery/load.h"
 #include "log/state.h"
 
 /* Where several shards share a directory the first one writes the checkpoint, when it has been

@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "io/posix.h"
+#include "io/posix/posix.h"
 #include "log/disk.h"
 #include "log/log_manager.h"
 #include "record/batch_build.h"

@@ -2,7 +2,7 @@
  * beside them, and the judge. Shared by the crash and the fault tests. */
 #pragma once
 
-#include "io/sim.h"
+#include "io/sim/sim.h"
 #include "log/rig_test.h"
 
 #define MODEL_RECORDS 4096

@@ -11,7 +11,7 @@
 #include "base/map.h"
 #include "log/disk.h"
 #include "log/epochs.h"
-#include "log/index.h"
+#include "log/index/index.h"
 #include "log/log_manager.h"
 #include "log/producers.h"
 #include "log/scan.h"

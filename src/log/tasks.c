@@ -6,7 +6,7 @@
  * crash the log is read from there, and they are found again. */
 #include <errno.h>
 
-#include "log/checkpoint.h"
+#include "log/directory/checkpoint.h"
 #include "log/state.h"
 #include "record/sink.h"
 

@@ -26,7 +26,7 @@
 #include "gen/metrics.h"
 #include "gen/produce_response.h"
 #include "gen/request_header.h"
-#include "io/posix.h"
+#include "io/posix/posix.h"
 #include "net/inside.h"
 #include "sys/memory.h"
 

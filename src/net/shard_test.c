@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "io/posix.h"
+#include "io/posix/posix.h"
 #include "net/shard.h"
 #include "sys/memory.h"
 

@@ -1,6 +1,6 @@
 /* pcap.c - a file of anybody as a packet capture. Checked beside the sanitizers: all memory is
  * given back, however the connections in it are cut, crossed and mixed up. */
-#include "cli/wire_pcap.h"
+#include "cli/wire/wire_pcap.h"
 #include "sys/memory.h"
 
 #include <fcntl.h>

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "io/posix.h"
+#include "io/posix/posix.h"
 #include "log/log_manager.h"
 #include "record/batch_build.h"
 #include "record/control.h"

@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "io/posix.h"
-#include "io/sim.h"
+#include "io/posix/posix.h"
+#include "io/sim/sim.h"
 #include "sys/memory.h"
 
 #define STEPS      12u
