@@ -2,7 +2,7 @@
 
     ./dev bench tables           print what stands between the marks of the page
     ./dev bench tables --write   put it there
-    ./dev bench tables --check   1 and the difference if the page says anything else (test/bench)
+    ./dev bench tables --check   1 and the difference if the page says anything else (test/project/bench)
 """
 import difflib
 import json

@@ -1,8 +1,8 @@
 /* batch_validate_test.c - our verdict on produced batches against that of Apache Kafka's own log.
  *
- * test/golden/records/judged.tsv is made by test/records/JudgeBatches.java, which tells what a
- * line is; DOHLE_JUDGED names another file of that kind. Where this test lets the two differ, and
- * why, stands at `excused`. */
+ * test/golden/records/judged.tsv is made by test/protocol/records/JudgeBatches.java, which tells
+ * what a line is; DOHLE_JUDGED names another file of that kind. Where this test lets the two
+ * differ, and why, stands at `excused`. */
 #include "record/batch_validate.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* record_vectors_test.c - batches written by Apache Kafka's own classes are read as Kafka reads
- * them (test/golden/records, made by test/records/WriteVectors.java), and no cut or flipped
- * bit of them does harm. */
+ * them (test/golden/records, made by test/protocol/records/WriteVectors.java), and no cut or
+ * flipped bit of them does harm. */
 #include <dirent.h>
 #include <inttypes.h>
 #include <setjmp.h>

@@ -66,9 +66,9 @@ def seed_frame():
 
 def seed_pcap():
     """The capture of real programs, whole and connection by connection."""
-    sys.path.insert(0, str(ROOT / "test/wire"))
+    sys.path.insert(0, str(ROOT / "test/protocol/wire"))
     import packets
-    head, found = packets.read(gzip.decompress((ROOT / "test/wire/kafka-4.4.pcap.gz").read_bytes()))
+    head, found = packets.read(gzip.decompress((ROOT / "test/protocol/wire/kafka-4.4.pcap.gz").read_bytes()))
     by_ports = {}
     for packet in found:
         at = 14 + 4 * (packet[2][14] & 15) if packet[2][12:14] == b"\x08\0" else 54

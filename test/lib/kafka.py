@@ -11,7 +11,7 @@ from pathlib import Path
 from dohle import ROOT, free_port
 
 LIBS = ROOT / "build/kafka-libs"
-POM = ROOT / "test/interop/pom.xml"
+POM = ROOT / "test/ecosystem/interop/pom.xml"
 
 
 def libs_of(version):

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Fetches JMH; Apache Kafka's own jars come from test/interop/pom.xml. -->
+<!-- Fetches JMH; Apache Kafka's own jars come from test/ecosystem/interop/pom.xml. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dohle.bench</groupId>

@@ -3,8 +3,8 @@
  * A file is two images: `now` is what reads see, `stable` is what is on the platter; `changes` lead
  * from the one to the other, oldest first. A sync moves changes to stable. A crash keeps some of
  * them: a change may be lost, kept or torn at sector or page granularity; sizes are metadata and
- * may come without their bytes (which then read as zeros). test/powercut/model.c holds this against
- * a real ext4. */
+ * may come without their bytes (which then read as zeros). test/storage/powercut/model.c holds this
+ * against a real ext4. */
 #include "io/sim/sim_inside.h"
 
 #include <errno.h>

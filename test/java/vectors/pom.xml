@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Fetches what WriteVectors.java needs: the jars named by test/schema/pom.xml into target/jars, and the JSON library
+<!-- Fetches what WriteVectors.java needs: the jars named by test/protocol/schema/pom.xml into target/jars, and the JSON library
      that the messages' converters use into target/json. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -7,7 +7,7 @@
     <groupId>dohle.test</groupId>
     <artifactId>schema</artifactId>
     <version>1</version>
-    <relativePath>../../schema/pom.xml</relativePath>
+    <relativePath>../../protocol/schema/pom.xml</relativePath>
   </parent>
   <artifactId>vectors</artifactId>
   <packaging>pom</packaging>
