@@ -36,16 +36,16 @@ OPT     ?= -O2 -g
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 # sim/ includes its own headers by folder too.
 $(B)/sim/%.o: CPPFLAGS += -I.
-PACKAGES = isa-l libzstd liblz4 snappy re2 zlib openssl json-c libmicrohttpd rdkafka libpcap
+PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicrohttpd rdkafka libpcap
 # What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
 # needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: docs/decisions/0006-linking.md.
 # snappy is C++ inside. Where there are no static libraries: make LIBS='-lisal -lzstd ...'.
-LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -ljson-c -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
+LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
 # STATIC=1 (use with B=): one file that needs no library. Debian has no static isa-l, so crc_plain.c
 # stands in for it. It loads no library: no health by HTTP, no commands that need librdkafka or libpcap.
 ifdef STATIC
 CPPFLAGS += -DDOHLE_STATIC
-LIBS     = -static -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -ljson-c -lcrypto -lpthread -ldl
+LIBS     = -static -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lcrypto -lpthread -ldl
 NOT_LINKED = src/record/crc.c
 else
 NOT_LINKED = src/record/crc_plain.c
@@ -59,7 +59,7 @@ endif
 ifdef FUZZ
 SANFLAGS += -fsanitize=fuzzer-no-link
 endif
-# A section for each function and object, for the linker to leave out or to lay together.
+# A section for each function and object, for the linker to leave out.
 SECTIONS = -ffunction-sections -fdata-sections
 CFLAGS  += $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 # Nothing is thrown and nothing asks for a type at run time.
@@ -151,17 +151,8 @@ $(B)/libcli.a: $(filter-out $(B)/src/cli/main.o,$(CLI:%.c=$(B)/%.o))
 
 LINK_ALL = -Wl,--start-group $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group
 
-# What src/layout.txt names comes first, in its order: the functions, then their strings. (INSERT: it
-# adds to the linker's own script.)
-$(B)/layout.ld: src/layout.txt
-	@mkdir -p $(@D)
-	@for kind in text rodata; do \
-		echo "SECTIONS { .$${kind}_near : {"; \
-		sed -n "/^[^#]/s/.*/*(.$$kind.& .$$kind.&.*)/p" $<; \
-		echo "} } INSERT BEFORE .$$kind;"; done > $@
-
-$(B)/dohle: $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a $(B)/layout.ld
-	$(CC) $(LDFLAGS) -Wl,-T,$(B)/layout.ld $(CLI:%.c=$(B)/%.o) $(LINK_ALL) $(LIBS) -o $@
+$(B)/dohle: $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a
+	$(CC) $(LDFLAGS) $(CLI:%.c=$(B)/%.o) $(LINK_ALL) $(LIBS) -o $@
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
 $(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a

@@ -4,7 +4,6 @@
  * state is static, as a signal carries none. */
 #include "cli/server/start.h"
 #include "cli/clock.h"
-#include "cli/resident.h"
 #include "cli/server/start_notify.h"
 #include "cli/server/start_tap.h"
 
@@ -355,7 +354,6 @@ static enum cli_exit serve(struct start *start)
     enum cli_exit code = cli_flush(start->cli);
     if (code != CLI_OK) return code;
     start_notify("READY=1");
-    (void)resident_let_go(); /* Most of what is mapped now only the start needed. */
     code = run_shards(start);
     start_notify("STOPPING=1");
     if (code != CLI_OK) return code;
