@@ -31,7 +31,8 @@ ifdef STRICT
 WARN    += -Werror
 endif
 # -fno-plt and no PIC: one static-style program. -g costs nothing at run time; `strip` removes it.
-OPT     ?= -O2 -g
+# Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
+OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 -g)
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 # sim/ includes its own headers by folder too.
