@@ -600,3 +600,22 @@ void coordinator_close(struct node *node)
     sink_free(&c->sink);
     node->coordinator = mem_put(node->mem, c, sizeof(*c));
 }
+
+bool coordinator_idle(const struct node *node)
+{
+    const struct coordinator *c = node->coordinator;
+    for (uint32_t i = 0; c != NULL && i < c->part_count; i++)
+        if (c->parts[i]->load.op.in_flight) return false;
+    return true;
+}
+
+const struct coordinator_topic *coordinator_topic_find(const struct node *node, struct view name)
+{
+    static const struct coordinator_topic offsets = {
+        .name = COORDINATOR_TOPIC,
+        .partitions_setting = "offsets.topic.num.partitions",
+        .replication_factor_setting = "offsets.topic.replication.factor",
+        .segment_bytes_setting = "offsets.topic.segment.bytes",
+    };
+    return node->coordinator != NULL && view_is(name, offsets.name) ? &offsets : NULL;
+}

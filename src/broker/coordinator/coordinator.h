@@ -29,6 +29,20 @@ MUST_USE int coordinator_open(struct node *node);
  * coordinator. The node still turns. */
 void coordinator_stop(struct node *node);
 
+/* After coordinator_stop(): true once no read or job is in flight. True if none was opened. */
+bool coordinator_idle(const struct node *node);
+
+/* An internal topic, and the names of the broker settings it is created with. */
+struct coordinator_topic {
+    const char *name;
+    const char *partitions_setting;
+    const char *replication_factor_setting;
+    const char *segment_bytes_setting;
+};
+
+/* The description of a topic that a coordinator stores its state in (static); else NULL. */
+const struct coordinator_topic *coordinator_topic_find(const struct node *node, struct view name);
+
 /* Free it. Nothing of it is in flight afterwards. */
 void coordinator_close(struct node *node);
 
