@@ -104,11 +104,12 @@ static void handle_frames(struct connection *connection, struct window *in)
     uint32_t handled = 0;
     uint8_t before = connection->holds;
     connection->holds = 0;
+    slice_begin(connection->shard);
     while (!connection->closed && connection->doomed == NULL &&
            (next = next_frame(connection, in, &frame)) == FRAME_WHOLE) {
         connection->holds = holds_of(connection, frame);
         if (connection->holds != 0) break;
-        if (handled++ == NET_FRAMES_PER_TURN) {
+        if (handled++ == NET_FRAMES_PER_TURN || slice_exhausted(connection->shard)) {
             connection_resume(connection);
             break;
         }

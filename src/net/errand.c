@@ -59,6 +59,7 @@ static void errand_opened(void *owner, struct letter *letter)
     struct errand *errand = container_of(letter, struct errand, letter);
     assert(owner == errand->there);
     errand->request.handled_ms = io_now_ms(errand->there->io);
+    slice_begin(owner);
     errand->handle(owner, &errand->request);
 }
 
@@ -93,6 +94,7 @@ static void errand_returned(void *owner, struct letter *letter)
     requester->charged = requester->charged || errand->request.charged;
     requester->patience_ms = MAX(requester->patience_ms, errand->request.patience_ms);
     request_throttle(requester, errand->request.throttle_ms);
+    slice_begin(owner);
     errand->done(errand);
 }
 

@@ -114,7 +114,16 @@ struct shard_given {
     } batches[2];
 };
 
+struct slice_state {
+    struct list tasks; /* of struct slice_task */
+    uint32_t task_count;
+    uint32_t request_count; /* Tasks that are yielded requests. */
+    uint64_t spent;         /* Units in this phase of the iteration. */
+    uint64_t limit;         /* The value of `spent` at which the current slice ends. */
+};
+
 struct shard_state {
+    struct slice_state slices;
     struct shard_settings settings;
     struct shard_hooks hooks;
     const struct net_handler *handlers[SHARD_HANDLERS_MAX];
@@ -211,6 +220,13 @@ void request_free(struct request *request);
 void request_range_done(struct net_range *range);
 /* Free the spares. */
 void request_free_spares(struct shard *shard);
+
+/* slice.c */
+void slice_reset(struct shard *shard);              /* An iteration starts. */
+void slice_begin(struct shard *shard);              /* Work for another client starts. */
+uint32_t slice_run_tasks(struct shard *shard);      /* Returns how many ran. */
+void slice_forget_request(struct request *request); /* Cancel its request_yield(), if any. */
+void slice_finish_requests(struct shard *shard);    /* Resume requests until none yields. */
 
 /* output.c */
 /* Room for `size_bytes` at the end of the output; counted as output at once. NULL: no memory. */

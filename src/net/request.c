@@ -321,6 +321,7 @@ static void answer_lost(struct request *request)
 void request_reply(struct request *request, void *response)
 {
     assert(request->state == REQUEST_RUNNING);
+    slice_forget_request(request);
     /* What there was no memory for would be missing in the answer, and pass for what is not there.
      */
     bool whole = !request->arena.failed;
@@ -367,6 +368,7 @@ void request_reply(struct request *request, void *response)
 void request_finish(struct request *request)
 {
     assert(request->state == REQUEST_RUNNING);
+    slice_forget_request(request);
     if (request->errand != NULL) {
         errand_answered(request->errand, NULL, NULL);
         return;
@@ -386,6 +388,7 @@ void request_finish(struct request *request)
 void request_close(struct request *request, const char *why)
 {
     assert(request->state == REQUEST_RUNNING);
+    slice_forget_request(request);
     if (request->errand != NULL) {
         errand_answered(request->errand, NULL, why);
         return;

@@ -21,6 +21,7 @@
 #include "base/list.h"
 #include "base/view.h"
 #include "io/io.h"
+#include "net/slice.h"
 #include "wire/wire.h"
 
 struct connection;
@@ -71,6 +72,9 @@ struct request {
     int64_t work_ns;     /* When the work at hand began, by the same clock; 0: none is. */
     struct list ranges;  /* of struct net_range, not released yet */
     struct list answer;  /* Encoded output that waits for its turn. */
+
+    struct slice_task slice;
+    void (*resume)(struct request *request); /* Set while it has yielded. */
 };
 
 enum request_state {
@@ -89,6 +93,17 @@ void request_reply(struct request *request, void *response);
  * as the request's. Not needed inside the handler, nor while no time is charged. */
 void request_work(struct request *request);
 void request_rest(struct request *request);
+
+/* Park the request and call `resume` with a new budget (slice.h) after other clients were served.
+ * `resume` is called even if the connection has closed, at the latest inside shard_disconnect(),
+ * unless the request is ended first: a read-only handler sets `gone = request_finish` to stop
+ * early. Works for subrequests (errand.h) too. Later Produce or Heartbeat requests of the same
+ * connection can start meanwhile. Each `resume` must make progress: do not poll with it. */
+void request_yield(struct request *request, void (*resume)(struct request *request));
+
+/* request_yield() if the slice is exhausted. True: it has yielded and the caller must return. */
+MUST_USE bool request_yield_if_due(struct request *request,
+                                   void (*resume)(struct request *request));
 
 /* End without an answer. */
 void request_finish(struct request *request);

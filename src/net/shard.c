@@ -179,7 +179,7 @@ void shard_horizon_ask(struct shard *shard, int64_t due_ms)
 static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
 {
     struct shard_state *state = shard->state;
-    if (!list_empty(&state->resume) || !list_empty(&state->flush) ||
+    if (!list_empty(&state->resume) || !list_empty(&state->flush) || state->slices.task_count > 0 ||
         !mailbox_empty(&state->mailbox) ||
         atomic_load_explicit(&state->stopped, memory_order_relaxed))
         return 0;
@@ -244,6 +244,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     struct shard_state *state = shard->state;
     until_ms = MAX(0, wait_until_ms(shard, until_ms));
     int64_t before_ms = io_now_us(shard->io) / 1000;
+    slice_reset(shard);
     uint32_t happened = io_turn(shard->io, until_ms);
     uint32_t delivered = happened;
     int64_t start_us = io_now_us(shard->io);
@@ -257,6 +258,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     sessions_ms = sooner_ms(sessions_ms, shard_horizon_ms(shard));
     happened += letters + fire(shard, &shard->clock, io_now_ms(shard->io));
     happened += fire(shard, &shard->sessions, sessions_ms);
+    happened += slice_run_tasks(shard);
     resume_all(shard);
     if (state->hooks.turn_end != NULL) state->hooks.turn_end(shard);
     flush_all(shard);
@@ -383,6 +385,8 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     struct shard_state *state = shard->state;
     state->settings = options->settings;
     state->hooks = options->hooks;
+    list_init(&state->slices.tasks);
+    slice_reset(shard);
     list_init(&state->listeners);
     list_init(&state->drains);
     list_init(&state->connections);
@@ -441,6 +445,7 @@ void shard_disconnect(struct shard *shard)
     shard_unlisten(shard);
     while (!list_empty(&state->connections))
         connection_close(container_of(state->connections.next, struct connection, link), NULL);
+    slice_finish_requests(shard);
     bury_all(shard);
 }
 
@@ -448,7 +453,7 @@ bool shard_quiet(const struct shard *shard)
 {
     struct shard_state *state = shard->state;
     return state->request_count == 0 && state->warm_count == 0 && state->admitted == 0 &&
-           mailbox_empty(&state->mailbox);
+           state->slices.request_count == 0 && mailbox_empty(&state->mailbox);
 }
 
 struct shard *shard_close(struct shard *shard)
