@@ -1,0 +1,39 @@
+/* lookup.h - the effective values of topic and broker configs. Thread: the shard's.
+ *
+ * `name` must be in schema/configs.json. Values are normalized (config_normalize). A returned view
+ * is borrowed, and valid until the metadata image changes. */
+#pragma once
+
+#include "base/view.h"
+#include "log/log_config.h"
+
+struct ignored_configs;
+struct node;
+
+/* This folder's state in one shard. Starts zeroed; dynamic_close() releases it. */
+struct config_state {
+    struct log_config log_defaults; /* Of a topic without overrides; see topic_defaults_refresh. */
+    bool log_defaults_valid;
+    struct ignored_configs *ignored; /* NULL until ignored_configs_open(). */
+};
+
+/* A cached numeric broker config, for hot paths. Initialize as {.name = "..."}. */
+struct setting_number {
+    const char *name;
+    uint32_t seen; /* The node's config_changes when `value` was read. */
+    int64_t value;
+};
+
+/* The topic's override, else the broker's value. */
+struct view topic_setting(const struct node *node, struct view topic, struct view name);
+int64_t topic_setting_number(const struct node *node, struct view topic, const char *name);
+
+/* The dynamic value, else the static value, else the default, which may be null. */
+struct view broker_setting(const struct node *node, struct view name);
+int64_t broker_setting_number(const struct node *node, const char *name);
+
+/* The current value. O(1) while no config changes. */
+int64_t broker_setting_kept(const struct node *node, struct setting_number *setting);
+
+/* The configuration of a topic's logs. O(the topic's overrides). */
+void topic_log_config(const struct node *node, struct view topic, struct log_config *out);
