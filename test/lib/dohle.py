@@ -4,6 +4,9 @@
         node.kcat("-L")
         node.kill(); node.start()        # the same port, the same directory
 """
+import contextlib
+import errno
+import fcntl
 import os
 import random
 import shutil
@@ -16,6 +19,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 DOHLE = os.environ.get("DOHLE", str(ROOT / "build/dohle"))
+SEED = int(os.environ.get("DOHLE_SEED", "1"))  # For all random test input. ./dev soak sets it to the date.
 
 
 def below_outgoing_ports():
@@ -24,19 +28,33 @@ def below_outgoing_ports():
     return range(10000, max(int(outgoing[0]), 12000))
 
 
-def free_port(given=set()):
-    """A port of 127.0.0.1 that nobody has, and that was not given in this process before."""
+def free_port():
+    """An unused port of 127.0.0.1, reserved against other callers in any process until this process exits."""
     while True:
-        port = random.choice(below_outgoing_ports())
-        if port in given:
-            continue
-        with socket.socket() as s:
+        port = random.SystemRandom().choice(below_outgoing_ports())
+        # An abstract socket name is a lock with the scope of a port (the network namespace) and leaves no file.
+        reservation = socket.socket(socket.AF_UNIX)
+        with socket.socket() as probe:
             try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
+                reservation.bind(f"\0dohle-test-port-{port}")
+                probe.bind(("127.0.0.1", port))
+            except OSError as error:
+                reservation.close()
+                if error.errno != errno.EADDRINUSE:
+                    raise
                 continue
-        given.add(port)
+        reservation.detach()
         return port
+
+
+@contextlib.contextmanager
+def build_lock(name):
+    """Exclude other suites while a shared artifact under build/ is checked and created. Not reentrant."""
+    path = ROOT / "build/locks" / name
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with open(path, "w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
 
 
 class Node:
