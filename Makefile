@@ -223,7 +223,7 @@ fuzz:
 	@test/fuzz/run $(ARGS)
 
 # ---- the rules that a program can check ---------------------------------------------------------
-tidy: build
+tidy: build $(B)/include/dohle-wire.h
 	@tools/tidy $(B) --lint
 
 # What a program over libdohle.a is linked with, for suites that build one of their own.
@@ -233,4 +233,5 @@ print-libs:
 clean:
 	rm -rf $(B)
 
--include $(shell find $(B) -type f -name '*.d' 2>/dev/null)
+# Only this build's own dependency files: other builds live below build/ and may be running.
+-include $(shell find $(addprefix $(B)/,src gen sim bench test) -type f -name '*.d' 2>/dev/null)

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Run clang-tidy on C, ruff on Python, mypy on Python outside test/, and shellcheck on shell scripts.
+
+    tools/tidy_linters.py [FILE...]     default: all scripts, no C
+
+Files listed in tools/tidy-legacy are exempt. `./dev tidy` installs the linters and runs them on everything.
+"""
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+VENV = ROOT / "build/tidy-venv"
+SUFFIXES = {".c": "c", ".h": "header", ".py": "python", ".sh": "shell", ".bash": "shell"}
+C_FILES_PER_PROCESS = 8
+
+Check = tuple[list[str], list[str]]  # The command, and the files that it checks.
+
+
+def project_files() -> list[str]:
+    listed = subprocess.check_output(["git", "ls-files", "-zco", "--exclude-standard"], cwd=ROOT, text=True)
+    return sorted({name for name in listed.split("\0") if (ROOT / name).is_file()})
+
+
+def legacy_files() -> set[str]:
+    return {line for line in (ROOT / "tools/tidy-legacy").read_text().splitlines() if line and line[0] != "#"}
+
+
+def language(name: str) -> str | None:
+    """The language of a file, by its suffix or else its #! line."""
+    path = ROOT / name
+    if path.suffix in SUFFIXES:
+        return SUFFIXES[path.suffix]
+    with path.open("rb") as file:
+        first = file.readline(200)
+    if re.match(rb"#!.*\bpython", first):
+        return "python"
+    return "shell" if re.match(rb"#!.*\b(ba|da)?sh\b", first) else None
+
+
+def mypy_batches(names: list[str]) -> list[list[str]]:
+    """mypy rejects two modules of one name in a run, so split such files over several runs."""
+    batches: list[dict[str, str]] = [{} for _ in names]
+    for name in names:
+        module = Path(name).stem
+        next(batch for batch in batches if module not in batch)[module] = name
+    return [list(batch.values()) for batch in batches if batch]
+
+
+def checks(names: list[str], build: Path) -> Iterator[Check]:
+    legacy = legacy_files()
+    files: dict[str | None, list[str]] = {}
+    for name in sorted(set(names) - legacy):
+        files.setdefault(language(name), []).append(name)
+    if shell := files.get("shell"):
+        yield ["shellcheck", "--external-sources", "--format=gcc", *shell], shell
+    if python := files.get("python"):
+        yield [str(VENV / "bin/ruff"), "check", "--quiet", "--config=ruff.toml", *python], python
+        # The runner is a tool, although it lives in test/.
+        typed = [name for name in python if not name.startswith("test/") or Path(name).parent == Path("test")]
+        for number, batch in enumerate(mypy_batches(typed)):
+            yield [str(VENV / "bin/mypy"), f"--cache-dir={build}/mypy/{number}", *batch], batch
+    # A header is checked through the sources that include it.
+    headers = "|".join(name for name in project_files() if name.endswith(".h") and name not in legacy)
+    options = ["--quiet", "--config-file=.clang-tidy", *([f"--header-filter=(^|/)({headers})$"] if headers else [])]
+    flags = ["-std=gnu17", "-D_GNU_SOURCE", "-Isrc", f"-I{build}", "-I.", f"-I{build}/include"]
+    sources = files.get("c", [])
+    for first in range(0, len(sources), C_FILES_PER_PROCESS):
+        batch = sources[first:first + C_FILES_PER_PROCESS]
+        yield ["clang-tidy-14", *options, *batch, "--", *flags], batch
+
+
+def run_check(check: Check) -> tuple[str, int, list[str]]:
+    command, names = check
+    linter = Path(command[0]).name
+    try:
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    except FileNotFoundError:
+        return linter, 0, [f"{command[0]} is not installed; run ./dev tidy"]
+    if done.returncode == 0:
+        return linter, len(names), []
+    findings = re.findall(r"^\S+:\d+:.*", done.stdout.replace(f"{ROOT}/", ""), re.MULTILINE)
+    return linter, len(names), findings or [f"exit code {done.returncode}: {(done.stdout + done.stderr)[-600:]}"]
+
+
+def lint(names: list[str], build: Path = ROOT / "build") -> dict[str, tuple[int, list[str]]]:
+    """For each linter that applies: the number of files checked, and its findings without duplicates."""
+    results: dict[str, tuple[int, list[str]]] = {}
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        for linter, count, findings in pool.map(run_check, checks(names, build)):
+            total, known = results.get(linter, (0, []))
+            results[linter] = total + count, list(dict.fromkeys(known + findings))
+    return results
+
+
+def main(arguments: list[str]) -> int:
+    for name in arguments:
+        if not os.path.isfile(name):
+            sys.exit(f"{name}: no such file")
+    names = [os.path.relpath(name, ROOT) for name in arguments]
+    results = lint(names or [name for name in project_files() if language(name) != "c"])
+    for linter, (count, findings) in results.items():
+        print(*findings, f"{linter}: {count} files, {len(findings)} findings", sep="\n")
+    return int(any(findings for _, findings in results.values()))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
