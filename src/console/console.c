@@ -13,6 +13,7 @@
 #include "console/inside.h"
 
 #define CONSOLE_BACKLOG     64
+#define CONSOLE_RETRY_MS    100
 #define CONSOLE_STACK_BYTES (256u * 1024u)
 
 /* ---- listening ------------------------------------------------------------------------------- */
@@ -141,6 +142,19 @@ static void refuse(int fd)
     close(connection);
 }
 
+/* Whether there are descriptors to load the library and start its event loops, which is tried only
+ * once. */
+static bool descriptors_available(const struct console *console)
+{
+    int probes[6];
+    size_t count = 0;
+    while (count < ARRAY_SIZE(probes) && (probes[count] = dup(console->stop_fd)) >= 0)
+        count++;
+    for (size_t i = 0; i < count; i++)
+        close(probes[i]);
+    return count == ARRAY_SIZE(probes);
+}
+
 static void *wait_main(void *argument)
 {
     struct console *console = argument;
@@ -153,6 +167,10 @@ static void *wait_main(void *argument)
     for (;;) {
         if (poll(fds, ARRAY_SIZE(fds), -1) < 0) continue;
         if (fds[2].revents != 0) return NULL;
+        if (!descriptors_available(console)) {
+            (void)poll(&fds[2], 1, CONSOLE_RETRY_MS);
+            continue;
+        }
         if (!tried) {
             tried = true;
             console->http = http_start(console);

@@ -9,9 +9,10 @@
 #include "console/inside.h"
 #include "sys/memory.h"
 
-#define HTTP_CONNECTIONS_MAX 64
-#define HTTP_IDLE_S          30
-#define HTTP_BODY_MAX        (16ull * 1024 * 1024)
+#include "sys/descriptors.h"
+
+#define HTTP_IDLE_S   30
+#define HTTP_BODY_MAX (16ull * 1024 * 1024)
 
 struct console_http {
     struct console *console;
@@ -113,9 +114,9 @@ static struct MHD_Daemon *daemon_start(struct console_http *http, int fd)
 {
     return http->start(MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, 0, NULL, NULL, asked, http,
                        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
-                       (unsigned)HTTP_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-                       (unsigned)HTTP_IDLE_S, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
-                       MHD_OPTION_END);
+                       descriptors_http_connections(descriptors_limit()),
+                       MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)HTTP_IDLE_S,
+                       MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL, MHD_OPTION_END);
 }
 
 struct console_http *http_start(struct console *console)

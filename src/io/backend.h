@@ -18,6 +18,7 @@ struct io_backend {
     void (*submit)(struct io *io, struct io_op *op);
     void (*free)(struct io *io);
 
+    uint32_t (*files_max)(struct io *io);
     int (*open)(struct io *io, const char *path, int flags, struct io_file **out);
     void (*close)(struct io *io, struct io_file *file);
     int (*stat)(struct io *io, const char *path, struct io_stat *out);
@@ -86,3 +87,6 @@ struct io {
 
 /* A backend has set the result of an operation and is about to call `done`. */
 void io_count_done(struct io *io, const struct io_op *op);
+
+/* Combines the results of two syncs. A shortage, which callers retry, never hides a failure. */
+int io_sync_result(int so_far, int next);

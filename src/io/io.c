@@ -168,6 +168,21 @@ void io_job(struct io *io,
     io_submit(io, op, IO_JOB);
 }
 
+uint32_t io_disk_files_max(struct io *io)
+{
+    return io->backend->files_max(io);
+}
+
+bool io_is_shortage(int64_t error)
+{
+    return error == -EMFILE || error == -ENFILE || error == -ENOMEM || error == -ENOBUFS;
+}
+
+int io_sync_result(int so_far, int next)
+{
+    return so_far == 0 || (next != 0 && io_is_shortage(so_far)) ? next : so_far;
+}
+
 int io_disk_open(struct io *io, const char *path, int flags, struct io_file **out)
 {
     return (int)counted(io, io->backend->open(io, path, flags, out));
@@ -240,7 +255,7 @@ static int sync_in_turn(struct io *io, const struct io_sync *parts, uint32_t cou
         int error = part->file != NULL ? io->backend->sync(io, part->file)
                                        : io->backend->sync_dir(io, part->folder);
         if (error == -ENOENT && part->gone_ok) error = 0;
-        if (result == 0) result = error;
+        result = io_sync_result(result, error);
     }
     return result;
 }

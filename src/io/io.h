@@ -133,8 +133,8 @@ void io_read(struct io *io,
              uint32_t iov_count,
              uint64_t offset);
 
-/* Make durable all bytes whose write was *done* before this submission, and the files' sizes. A few
- * files are synced side by side, many by syncfs; all files must be in one log directory. Done with
+/* Make durable all bytes whose write was *done* before this submission, and the files' sizes. The
+ * files belong to one log directory, but may be on different file systems. Done with
  * 0, or with -errno of the first failure: then nothing may be believed about any of them, for good.
  */
 void io_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count);
@@ -160,10 +160,21 @@ struct io_stat {
     uint64_t size_bytes;
     int64_t modified_wall_ms;
     bool is_directory;
+    bool is_special; /* A FIFO, socket or device. */
+    bool is_link;    /* A symbolic link; the other fields describe its target. */
 };
 
+/* How many files this shard may keep open; at least 1. Connections never take these descriptors,
+ * nor the few more that a job needs. Follows the limit of the process, at one system call each. */
+uint32_t io_disk_files_max(struct io *io);
+
+/* Whether -errno means that descriptors or memory ran out: the disk is sound and the call may be
+ * retried. A sync that failed after it began is never reported as a shortage. */
+bool io_is_shortage(int64_t error);
+
 /* Paths are absolute, or relative to the node's working directory. The shard itself may call open,
- * close, stat, and create a file; all else below is for jobs and for the time before serving. */
+ * close, stat, and create a file; all else below is for jobs and for the time before serving.
+ * Only regular files open: -EISDIR for a directory, -ENXIO for a FIFO, socket or device. */
 int io_disk_open(struct io *io, const char *path, int flags, struct io_file **out);
 void io_disk_close(struct io *io,
                    struct io_file *file); /* Deferred until its ops are done. NULL: nothing. */
@@ -217,7 +228,9 @@ int io_disk_list(struct io *io,
 int io_disk_lock(struct io *io, const char *path, struct io_file **out);
 
 /* Read without waiting for the device: bytes read (fewer than asked only at the end of the file),
- * or -EAGAIN when the page cache has not got all of them. The shard may. */
+ * or -EAGAIN when the page cache has not got all of them. The shard may. Retrying after a blocking
+ * read of the same bytes makes progress on every file system: where that read does not fill the
+ * page cache, this call waits for the device instead. */
 int64_t io_disk_read_cached(struct io *io,
                             struct io_file *file,
                             void *out,
@@ -251,7 +264,8 @@ struct io_accept_events {
     void (*accepted)(void *context, struct io_stream *stream, const struct io_address *peer);
 };
 
-/* Listen; `bound` tells the real port. -EADDRINUSE and the like as they come. */
+/* Listen; `bound` tells the real port. -EADDRINUSE and the like as they come. While sockets use
+ * their whole share of the descriptor limit, new connections wait in the backlog. */
 int io_listen(struct io *io,
               const struct io_address *address,
               const struct io_accept_events *events,

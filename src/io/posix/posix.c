@@ -411,6 +411,7 @@ static void posix_free(struct io *io)
     close(p->epoll_fd);
     pthread_mutex_destroy(&p->lock);
     free(p);
+    posix_budget_leave();
 }
 
 const struct io_backend posix_backend = {
@@ -424,6 +425,7 @@ const struct io_backend posix_backend = {
     .wake = posix_wake,
     .submit = posix_submit,
     .free = posix_free,
+    .files_max = posix_files_max,
     .open = posix_open,
     .close = posix_close,
     .stat = posix_stat,
@@ -459,6 +461,11 @@ const struct io_backend posix_backend = {
     .take_stream = posix_take_stream,
 };
 
+void posix_set_log(struct io *io, const struct say *say)
+{
+    posix_of(io)->say = say;
+}
+
 void posix_forgo_sync(struct io *io)
 {
     posix_of(io)->no_sync = true;
@@ -480,6 +487,7 @@ struct io *posix_new(struct mem *mem)
     struct posix *p = calloc(1, sizeof(*p));
     if (p == NULL) return NULL;
     p->io = (struct io){.backend = &posix_backend, .mem = mem};
+    posix_budget_join();
     p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     p->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     struct epoll_event event = {.events = EPOLLIN};
@@ -492,6 +500,7 @@ struct io *posix_new(struct mem *mem)
         if (p->epoll_fd >= 0) close(p->epoll_fd);
         if (p->wake_fd >= 0) close(p->wake_fd);
         free(p);
+        posix_budget_leave();
         errno = reason;
         return NULL;
     }

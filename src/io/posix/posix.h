@@ -3,10 +3,16 @@
 
 #include "io/io.h"
 
+struct say;
+
 /* A handle for one shard. Threads of its lanes start at first use. NULL and errno: no memory or no
  * descriptors. Free with io_free. SIGPIPE and SIGXFSZ are ignored from then on, if their action was
- * the default: -EPIPE and -EFBIG tell the same. */
+ * the default: -EPIPE and -EFBIG tell the same. The first handle raises the soft limit of open
+ * files to the hard one. */
 struct io *posix_new(struct mem *mem);
+
+/* Where the handle warns that it cannot accept connections. Borrowed until io_free. */
+void posix_set_log(struct io *io, const struct say *say);
 
 /* From now on nothing is made durable, though it is answered as if: for a process whose files end
  * with it. Before the first submission. */

@@ -28,11 +28,12 @@ static uint32_t lane_of(const char *path)
 
 static int wrap(int fd, const char *path, struct io_file **out)
 {
+    struct stat s;
+    if (TEMP_FAILURE_RETRY(fstat(fd, &s)) != 0) return -errno;
+    if (!S_ISREG(s.st_mode)) return S_ISDIR(s.st_mode) ? -EISDIR : -ENXIO;
+    if (fcntl(fd, F_SETFL, 0) != 0) return -errno; /* Clears O_NONBLOCK. */
     struct io_file *file = calloc(1, sizeof(*file));
-    if (file == NULL) {
-        close(fd);
-        return -ENOMEM;
-    }
+    if (file == NULL) return -ENOMEM;
     file->fd = fd;
     file->lane = lane_of(path);
     *out = file;
@@ -42,12 +43,18 @@ static int wrap(int fd, const char *path, struct io_file **out)
 int posix_open(struct io *io, const char *path, int flags, struct io_file **out)
 {
     (void)io;
-    int mode = O_CLOEXEC | (flags & IO_OPEN_WRITE ? O_RDWR : O_RDONLY);
+    int mode = O_CLOEXEC | O_NOCTTY | (flags & IO_OPEN_WRITE ? O_RDWR : O_RDONLY);
     if (flags & IO_OPEN_CREATE) mode |= O_CREAT;
     if (flags & IO_OPEN_EXCLUSIVE) mode |= O_EXCL;
     if (flags & IO_OPEN_TRUNCATE) mode |= O_TRUNC;
-    int fd = open(path, mode, 0644);
-    return fd < 0 ? -errno : wrap(fd, path, out);
+    /* Without O_NONBLOCK a FIFO would wait for its other end. With it, a regular file on which a
+     * file server holds a lease fails; the kernel bounds that wait. */
+    int fd = (int)TEMP_FAILURE_RETRY(open(path, mode | O_NONBLOCK, 0644));
+    if (fd < 0 && errno == EWOULDBLOCK) fd = (int)TEMP_FAILURE_RETRY(open(path, mode, 0644));
+    if (fd < 0) return -errno;
+    int error = wrap(fd, path, out);
+    if (error != 0) close(fd);
+    return error;
 }
 
 void posix_file_put(struct io_file *file)
@@ -75,7 +82,10 @@ int posix_stat(struct io *io, const char *path, struct io_stat *out)
 {
     (void)io;
     struct stat s;
-    if (stat(path, &s) != 0) return -errno;
+    if (TEMP_FAILURE_RETRY(lstat(path, &s)) != 0) return -errno;
+    out->is_link = S_ISLNK(s.st_mode);
+    if (out->is_link && TEMP_FAILURE_RETRY(stat(path, &s)) != 0) return -errno;
+    out->is_special = !S_ISREG(s.st_mode) && !S_ISDIR(s.st_mode);
     out->size_bytes = (uint64_t)s.st_size;
     out->modified_wall_ms = (int64_t)s.st_mtim.tv_sec * 1000 + s.st_mtim.tv_nsec / 1000000;
     out->is_directory = S_ISDIR(s.st_mode);

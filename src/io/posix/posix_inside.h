@@ -53,6 +53,8 @@ struct posix {
     int64_t unmute_ms;     /* until then. */
     pthread_mutex_t lock;  /* Guards `finished`. */
     struct list finished;  /* Completed by lanes. */
+    const struct say *say; /* NULL: no warnings. */
+    int64_t next_warning_ms;
     struct lane work;
     struct lane sync[POSIX_SYNC_LANES];
     uint64_t random[IO_RANDOM_STREAMS][4];
@@ -93,6 +95,14 @@ void posix_lane_push(struct lane *lane, struct io_op *op); /* Starts the thread 
 void posix_lane_stop(struct lane *lane);
 
 extern const struct io_backend posix_backend;
+
+/* posix_budget.c; any thread. */
+void posix_budget_join(void); /* Once per handle, before it opens anything. */
+void posix_budget_leave(void);
+uint32_t posix_files_max(struct io *io);
+bool posix_socket_allowed(void); /* Whether one more connection leaves storage its share. */
+void posix_socket_opened(void);
+void posix_socket_closed(void);
 
 /* posix_disk.c */
 int posix_open(struct io *io, const char *path, int flags, struct io_file **out);

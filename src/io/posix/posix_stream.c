@@ -15,7 +15,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define POSIX_BACKLOG 1024
+#include "sys/descriptors.h"
+#include "sys/say.h"
+
+#define POSIX_BACKLOG             1024
+#define POSIX_WARNING_INTERVAL_MS 60000
 
 union address {
     struct sockaddr any;
@@ -136,6 +140,7 @@ int posix_listen(struct io *io,
         return result;
     }
     if (address->host[0] == '/') memcpy(listener->path, address->host, sizeof(address->host));
+    posix_socket_opened();
     *out = listener;
     return 0;
 }
@@ -146,6 +151,7 @@ void posix_unlisten(struct io *io, struct io_listener *listener)
     listener->closed = true;
     list_remove(&listener->grave);
     close(listener->fd);
+    posix_socket_closed();
     if (listener->path[0] != '\0') unlink(listener->path);
     list_append(&posix_of(io)->graves, &listener->grave);
 }
@@ -162,13 +168,24 @@ static struct io_stream *stream_new(int fd)
     stream->watched = POSIX_STREAM;
     stream->fd = fd;
     list_init(&stream->grave);
+    posix_socket_opened();
     return stream;
 }
 
 /* Without a descriptor for it the connection stays in the queue and the listener ready: it rests,
  * or the shard would spin. */
-static void listener_mute(struct posix *p, struct io_listener *listener)
+static void listener_mute(struct posix *p, struct io_listener *listener, int error)
 {
+    if (p->say != NULL && p->now_ms >= p->next_warning_ms) {
+        p->next_warning_ms = p->now_ms + POSIX_WARNING_INTERVAL_MS;
+        if (error == -EMFILE)
+            say(p->say, SAY_WARN, SAY_IN_NET,
+                "new connections wait until others close: the rest of the limit of %u open files is reserved for storage; raise the hard limit (ulimit -Hn, LimitNOFILE)",
+                descriptors_limit());
+        else
+            say(p->say, SAY_WARN, SAY_IN_NET, "cannot accept connections: %s; retrying",
+                say_errno(error));
+    }
     struct epoll_event event = {.events = 0, .data.ptr = listener};
     (void)epoll_ctl(p->epoll_fd, EPOLL_CTL_MOD, listener->fd, &event);
     list_append(&p->muted, &listener->grave);
@@ -186,16 +203,42 @@ void posix_unmute(struct posix *p)
     }
 }
 
+/* The new descriptor, or -errno. */
+static int accept_one(struct io_listener *listener, union address *peer)
+{
+    if (!posix_socket_allowed()) return -EMFILE;
+    socklen_t size = sizeof(*peer);
+    memset(peer, 0, sizeof(*peer));
+    int fd = accept4(listener->fd, &peer->any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    return fd < 0 ? -errno : fd;
+}
+
+/* accept(2) passes on the pending error of the new connection; the next one may be fine. */
+static bool concerns_one_connection(int error)
+{
+    switch (-error) {
+    case EINTR:
+    case ECONNABORTED:
+    case EPROTO:
+    case ENOPROTOOPT:
+    case ENETDOWN:
+    case ENETUNREACH:
+    case ENONET:
+    case EHOSTDOWN:
+    case EHOSTUNREACH:
+    case ETIMEDOUT: return true;
+    default: return false;
+    }
+}
+
 void posix_accept_ready(struct posix *p, struct io_listener *listener)
 {
     for (int i = 0; i < (int)IO_ACCEPTS_PER_TURN && !listener->closed; i++) {
         union address a;
-        socklen_t size = sizeof(a);
-        memset(&a, 0, sizeof(a));
-        int fd = accept4(listener->fd, &a.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM))
-            listener_mute(p, listener);
-        if (fd < 0) return; /* None left. */
+        int fd = accept_one(listener, &a);
+        if (concerns_one_connection(fd)) continue;
+        if (fd < 0 && fd != -EAGAIN) listener_mute(p, listener, fd);
+        if (fd < 0) return;
         struct io_address peer;
         address_out(&a, &peer);
         struct io_stream *stream = stream_new(fd);
@@ -333,6 +376,7 @@ void posix_close_stream(struct io *io, struct io_stream *stream)
     stream->closed = true;
     list_remove(&stream->grave);
     close(stream->fd);
+    posix_socket_closed();
     list_append(&posix_of(io)->graves, &stream->grave);
 }
 

@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "io/io.h"
@@ -270,8 +271,12 @@ static void test_writes_now(void **state)
 static void test_durable_fails(void **state)
 {
     struct rig *rig = *state;
-    struct io_file *file;
-    if (io_disk_open(rig->io, "/dev/full", IO_OPEN_WRITE, &file) != 0) skip();
+    int full = open("/dev/full", O_RDWR);
+    if (full < 0) skip();
+    struct io_file *file = create(rig, "full");
+    assert_int_equal(io_disk_unlink(rig->io, path_of(rig, "full")), 0);
+    assert_int_equal(dup2(full, posix_fd(file)), posix_fd(file));
+    close(full);
     struct waited sync = {.op.done = mark_done}, write = sync;
     char byte[] = "x";
     io_write(rig->io, &write.op, file, &(struct iovec){byte, 1}, 1, 0);
@@ -280,6 +285,24 @@ static void test_durable_fails(void **state)
     wait_for(rig, &sync);
     assert_int_equal(write.op.result, -ENOSPC);
     assert_int_equal(sync.op.result, -EINVAL); /* A device of characters has nothing to sync. */
+}
+
+static void test_only_regular_files_open(void **state)
+{
+    struct rig *rig = *state;
+    struct io_file *file;
+    struct io_stat info;
+    assert_int_equal(mkfifo(path_of(rig, "fifo"), 0600), 0);
+    assert_int_equal(symlink("fifo", path_of(rig, "link")), 0);
+    assert_int_equal(io_disk_open(rig->io, rig->path, IO_OPEN_READ, &file), -ENXIO);
+    assert_int_equal(io_disk_lock(rig->io, rig->path, &file), -ENXIO);
+    assert_int_equal(io_disk_sync_dir(rig->io, rig->path), -ENOTDIR);
+    assert_int_equal(io_disk_open(rig->io, rig->dir, IO_OPEN_READ, &file), -EISDIR);
+    assert_int_equal(io_disk_stat(rig->io, rig->path, &info), 0);
+    assert_true(info.is_link && info.is_special && !info.is_directory);
+    assert_int_equal(io_disk_unlink(rig->io, path_of(rig, "fifo")), 0);
+    assert_int_equal(io_disk_stat(rig->io, path_of(rig, "link"), &info), -ENOENT);
+    assert_int_equal(io_disk_unlink(rig->io, rig->path), 0);
 }
 
 static void *wake_later(void *io)
@@ -457,6 +480,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_many_durable, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_writes_now, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_durable_fails, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_only_regular_files_open, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_wake, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_free_waits, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_clocks_in_step, rig_open, rig_close),

@@ -395,6 +395,7 @@ const struct io_backend sim_backend = {
     .free = sim_shard_end,
     .open = sim_open,
     .close = sim_close,
+    .files_max = sim_files_max,
     .stat = sim_stat,
     .size = sim_size,
     .read = sim_read,

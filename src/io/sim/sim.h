@@ -126,6 +126,10 @@ void sim_node_pause(struct sim_node *node, uint32_t pause_ms);
 void sim_shard_pause(struct io *io, uint32_t pause_ms);
 void sim_node_wall_jump(struct sim_node *node, int64_t by_ms);   /* Forward or back. */
 void sim_node_space(struct sim_node *node, uint64_t disk_bytes); /* May be below what is used. */
+/* Sets io_disk_files_max() of each shard. Opens beyond it and the reserve for jobs fail with
+ * -EMFILE. 0, the default: it is SIM_FILES_MAX and is not enforced. */
+#define SIM_FILES_MAX 4096u
+void sim_node_files_max(struct sim_node *node, uint32_t count);
 
 /* ---- the driver's loop ----------------------------------------------------------------------- */
 

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "sys/descriptors.h"
+
 /* Where a path leads: the directory, the last name in it, and what is there now. */
 struct place {
     struct sim_inode *directory;
@@ -74,8 +76,29 @@ static void create(struct sim_visit *visit, struct place *place, bool directory)
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
+void sim_node_files_max(struct sim_node *node, uint32_t count)
+{
+    node->files_max = count;
+}
+
+uint32_t sim_files_max(struct io *io)
+{
+    uint32_t count = sim_shard_of(io)->node->files_max;
+    return count != 0 ? count : SIM_FILES_MAX;
+}
+
+static bool out_of_descriptors(struct sim_shard *shard)
+{
+    if (shard->node->files_max == 0) return false;
+    uint32_t count = 0;
+    list_foreach (link, &shard->files)
+        count++;
+    return count >= shard->node->files_max + DESCRIPTORS_PER_JOB;
+}
+
 static int open_inside(struct sim_visit *visit, int flags, struct place *place)
 {
+    if (out_of_descriptors(visit->shard)) return -EMFILE;
     int error = find(disk_of(visit), visit->path, place);
     if (error != 0) return error;
     if (place->inode == NULL) {
@@ -156,6 +179,7 @@ int sim_stat(struct io *io, const char *path, struct io_stat *out)
     out->size_bytes = place.inode->now.size;
     out->modified_wall_ms = place.inode->modified_wall_ms;
     out->is_directory = place.inode->directory;
+    out->is_special = out->is_link = false;
     return 0;
 }
 

@@ -187,7 +187,8 @@ struct sim_node {
     struct list faults;
     uint32_t incarnation, shards_started;
     uint32_t ports;
-    bool off; /* Since a power cut, until it is started again. */
+    uint32_t files_max; /* Per shard; 0: opens are not limited. */
+    bool off;           /* Since a power cut, until it is started again. */
     bool dying, crashed;
     uint64_t io_count;
     int64_t clock_ms;      /* Monotonic clock at world time 0. */
@@ -288,6 +289,7 @@ uint32_t sim_stall_ms(struct sim_node *node, enum sim_call call, const char *pat
 int sim_open(struct io *io, const char *path, int flags, struct io_file **out);
 void sim_close(struct io *io, struct io_file *file);
 void sim_file_put(struct io_file *file);
+uint32_t sim_files_max(struct io *io);
 int sim_stat(struct io *io, const char *path, struct io_stat *out);
 int64_t sim_size(struct io *io, struct io_file *file);
 int64_t sim_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);
