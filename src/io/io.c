@@ -165,6 +165,20 @@ void io_job(struct io *io,
 {
     op->job.run = run;
     op->job.argument = argument;
+    op->job.lane = IO_COMPUTE_LANES;
+    io_submit(io, op, IO_JOB);
+}
+
+void io_compute(struct io *io,
+                struct io_op *op,
+                enum io_compute_lane lane,
+                int64_t (*run)(struct io *io, void *argument),
+                void *argument)
+{
+    assert(lane < IO_COMPUTE_LANES);
+    op->job.run = run;
+    op->job.argument = argument;
+    op->job.lane = (uint8_t)lane;
     io_submit(io, op, IO_JOB);
 }
 

@@ -112,6 +112,7 @@ struct io_op {
         struct {
             int64_t (*run)(struct io *io, void *argument); /* Its value becomes `result`. */
             void *argument;
+            uint8_t lane; /* enum io_compute_lane; IO_COMPUTE_LANES for io_job. */
         } job;
     };
 };
@@ -145,6 +146,17 @@ void io_job(struct io *io,
             struct io_op *op,
             int64_t (*run)(struct io *io, void *argument),
             void *argument);
+
+enum io_compute_lane { IO_COMPUTE_SHORT, IO_COMPUTE_LONG, IO_COMPUTE_LANES };
+
+/* As io_job, for CPU-bound work that must not queue with disk work. Each lane is one thread. SHORT
+ * has the shard's priority and is for jobs that limit their own cost; LONG runs at background
+ * priority. The simulator treats both as io_job. */
+void io_compute(struct io *io,
+                struct io_op *op,
+                enum io_compute_lane lane,
+                int64_t (*run)(struct io *io, void *argument),
+                void *argument);
 
 /* ---- files: plain calls ---------------------------------------------------------------------- */
 

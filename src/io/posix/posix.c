@@ -281,7 +281,9 @@ static void hand_over(struct posix *p, struct io_op *op)
         else
             posix_lane_push(&p->sync[op->durable.files[0]->lane], op);
         break;
-    case IO_JOB: posix_lane_push(&p->work, op); break;
+    case IO_JOB:
+        posix_lane_push(op->job.lane < IO_COMPUTE_LANES ? &p->compute[op->job.lane] : &p->work, op);
+        break;
     }
 }
 
@@ -404,6 +406,8 @@ static void posix_free(struct io *io)
 {
     struct posix *p = posix_of(io);
     posix_lane_stop(&p->work);
+    for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
+        posix_lane_stop(&p->compute[i]);
     for (uint32_t i = 0; i < POSIX_SYNC_LANES; i++)
         posix_lane_stop(&p->sync[i]);
     posix_bury(p);
@@ -514,6 +518,8 @@ struct io *posix_new(struct mem *mem)
     list_init(&p->finished);
     pthread_mutex_init(&p->lock, NULL);
     posix_lane_init(&p->work, p, true);
+    for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
+        posix_lane_init(&p->compute[i], p, i == IO_COMPUTE_LONG);
     for (uint32_t i = 0; i < POSIX_SYNC_LANES; i++)
         posix_lane_init(&p->sync[i], p, false);
     posix_clocks(p);

@@ -56,6 +56,7 @@ struct posix {
     const struct say *say; /* NULL: no warnings. */
     int64_t next_warning_ms;
     struct lane work;
+    struct lane compute[IO_COMPUTE_LANES];
     struct lane sync[POSIX_SYNC_LANES];
     uint64_t random[IO_RANDOM_STREAMS][4];
 };

@@ -350,6 +350,28 @@ static void test_free_waits(void **state)
     assert_false(jobs[4].done);
 }
 
+static int64_t meet(struct io *io, void *barrier)
+{
+    pthread_barrier_wait(barrier);
+    return 0;
+}
+
+/* The three jobs end only if they run at the same time. */
+static void test_compute_lanes_are_independent(void **state)
+{
+    struct rig *rig = *state;
+    pthread_barrier_t barrier;
+    pthread_barrier_init(&barrier, NULL, 3);
+    struct waited disk = {.op.done = mark_done}, brief = disk, lengthy = disk;
+    io_job(rig->io, &disk.op, meet, &barrier);
+    io_compute(rig->io, &lengthy.op, IO_COMPUTE_LONG, meet, &barrier);
+    io_compute(rig->io, &brief.op, IO_COMPUTE_SHORT, meet, &barrier);
+    wait_for(rig, &disk);
+    wait_for(rig, &lengthy);
+    wait_for(rig, &brief);
+    pthread_barrier_destroy(&barrier);
+}
+
 static void refuse(void *context, struct io_stream *stream, const struct io_address *peer)
 {
     struct rig *rig = ((void **)context)[0];
@@ -481,6 +503,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_writes_now, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_durable_fails, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_only_regular_files_open, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_compute_lanes_are_independent, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_wake, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_free_waits, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_clocks_in_step, rig_open, rig_close),
