@@ -52,8 +52,9 @@ struct cluster_override {
 
 /* Who asks, for machines that answer clients. */
 struct step_caller {
-    int16_t version; /* Of the request. */
-    bool forwarded;  /* It came inside an Envelope: a broker has checked what only it can check. */
+    uint64_t connection_id; /* Of the request, for step_watermark_ms(); 0: unknown. */
+    int16_t version;        /* Of the request. */
+    bool forwarded; /* It came inside an Envelope: a broker has checked what only it can check. */
     /* May the caller do `operation` (Kafka's AclOperation) on this resource (ResourceType, name)?
      * NULL: everything. Called at the place in the order of checks where Kafka asks. */
     bool (*allows)(void *context, int8_t operation, int8_t resource_type, struct view name);
@@ -86,12 +87,25 @@ struct step {
     uint64_t random[2];  /* Any 128 random bits, not both zero; step_random() goes on from them. */
     int64_t offset_next; /* The log's assigned end: the offset that the first record will get. */
     struct step_caller caller;
+    int64_t (*watermark)(void *context, uint64_t connection_id); /* Or NULL: step_watermark_ms. */
+    void *watermark_context;
 
     struct step_record *records; /* In the arena. */
     uint32_t record_count;
     uint32_t record_capacity;
     bool atomic; /* The records stand or fall together: one batch. Else they may be cut. */
 };
+
+/* When to check a deadline again that step_watermark_ms() has not reached. */
+#define STEP_WATERMARK_RETRY_MS 10
+
+/* Up to when the input of a connection has been handled; at most horizon_ms. A member or broker
+ * times out only when this has reached its deadline: its heartbeat may be waiting there. */
+static inline int64_t step_watermark_ms(const struct step *step, uint64_t connection_id)
+{
+    if (step->watermark == NULL) return step->horizon_ms;
+    return sooner_ms(step->horizon_ms, step->watermark(step->watermark_context, connection_id));
+}
 
 /* Begin a step. The arena is not reset: the caller's request may live in it. */
 void step_begin(struct step *step, struct arena *arena, int64_t now_ms, int64_t wall_ms);

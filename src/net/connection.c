@@ -7,14 +7,18 @@
 
 #include <errno.h>
 
-#define PRODUCE_KEY          0
-#define FETCH_KEY            1
-#define JOIN_GROUP_KEY       11
-#define HEARTBEAT_KEY        12
-#define SYNC_GROUP_KEY       14
-#define CONNECTION_READS_MAX 4u /* Of one connection in one turn. */
-#define CONNECTION_BUF_MIN   1024u
-#define CONNECTION_BUF_SLOW  (64u * 1024u) /* Below, a buffer is at most twice what has arrived. */
+#define PRODUCE_KEY                  0
+#define FETCH_KEY                    1
+#define JOIN_GROUP_KEY               11
+#define HEARTBEAT_KEY                12
+#define SYNC_GROUP_KEY               14
+#define OFFSET_COMMIT_KEY            8
+#define BROKER_REGISTRATION_KEY      62
+#define BROKER_HEARTBEAT_KEY         63
+#define CONSUMER_GROUP_HEARTBEAT_KEY 68
+#define CONNECTION_READS_MAX         4u /* Of one connection in one turn. */
+#define CONNECTION_BUF_MIN           1024u
+#define CONNECTION_BUF_SLOW          (64u * 1024u) /* Below, a buffer is at most twice what has arrived. */
 
 /* Bytes of a buffer that were received and not handled. */
 struct window {
@@ -51,6 +55,34 @@ static bool whole_frame_staged(const struct connection *connection)
     struct window in = staged(connection);
     struct view frame;
     return next_frame(connection, &in, &frame) != FRAME_PARTIAL;
+}
+
+static bool renews_session(struct view frame)
+{
+    if (frame.size < 2) return false;
+    switch (load_be16(frame.data)) {
+    case OFFSET_COMMIT_KEY:
+    case JOIN_GROUP_KEY:
+    case HEARTBEAT_KEY:
+    case SYNC_GROUP_KEY:
+    case BROKER_REGISTRATION_KEY:
+    case BROKER_HEARTBEAT_KEY:
+    case CONSUMER_GROUP_HEARTBEAT_KEY: return true;
+    default: return false;
+    }
+}
+
+bool connection_may_renew_session(const struct connection *connection)
+{
+    if (connection->has_session) return true;
+    if (connection->in == NULL || connection->holds & CONNECTION_THROTTLED) return false;
+    struct window in = staged(connection);
+    struct view frame;
+    for (uint32_t i = 0; i < NET_FRAMES_PER_TURN; i++, in.at += 4 + frame.size) {
+        if (next_frame(connection, &in, &frame) != FRAME_WHOLE) return false;
+        if (renews_session(frame)) return true;
+    }
+    return false;
 }
 
 /* Produce requests that follow one another are handed on together, and Heartbeats are: theirs may
@@ -115,6 +147,7 @@ static void handle_frames(struct connection *connection, struct window *in)
         }
         in->at += 4 + frame.size;
         connection->frame_start_ms = connection->read_ms; /* Of the frame behind it. */
+        if (!connection->has_session) connection->has_session = renews_session(frame);
         begin(connection, in->buf, frame);
     }
     if (connection->closed) return;
@@ -214,18 +247,15 @@ static bool own_doing(const struct connection *connection)
            connection->muted_ms - connection->since_muted_ms > NET_MUTE_HOLD_MAX_MS;
 }
 
-/* Put it among those whose bytes hold the horizon, or take it off. Bytes that are waiting since
+/* Record whether its input waits, for watermark_update(). Bytes that are waiting since
  * `since_ms` may have come before: the process may have stood still until it read them. */
 static void hold(struct connection *connection, bool waits, int64_t since_ms)
 {
     list_remove(&connection->held);
-    if (!waits || own_doing(connection)) return;
-    connection->held_ms = MIN(since_ms, connection->after_ms);
-    struct list *place = &connection->shard->state->held;
-    while (place->previous != &connection->shard->state->held &&
-           container_of(place->previous, struct connection, held)->held_ms > connection->held_ms)
-        place = place->previous;
-    list_add_before(place, &connection->held);
+    bool counts = waits && !own_doing(connection);
+    connection->held_ms = counts ? MIN(since_ms, connection->after_ms) : INT64_MAX;
+    if (waits || connection->announced)
+        list_append(&connection->shard->state->held, &connection->held);
 }
 
 void connection_watch(struct connection *connection)
@@ -243,7 +273,7 @@ void connection_watch(struct connection *connection)
         connection->unread_muted_ms = muted_so_far_ms(connection);
     }
     if ((want & ~connection->want) & IO_READABLE) connection->watched_ms = now_ms;
-    connection->want = want;
+    connection->want = (uint8_t)want;
     io_stream_want(connection->shard->io, connection->stream, want);
 }
 
@@ -346,7 +376,10 @@ static void learn_after(struct connection *connection)
     int64_t all_read_ms = connection->shard->state->all_read_ms;
     if (connection->want & IO_READABLE && connection->watched_ms < all_read_ms)
         connection->unread_ms = 0;
-    if (connection->unread_ms != 0) return;
+    if (connection->unread_ms != 0) {
+        if (connection->read_all) connection->after_ms = connection->read_ms;
+        return;
+    }
     connection->after_ms =
         connection->since_ms == 0 ? shard_horizon_all_ms(connection->shard) : all_read_ms;
 }
@@ -381,7 +414,8 @@ static bool receive(struct connection *connection)
     bool left = connection->unread_ms != 0;
     connection->since_ms = left ? connection->unread_ms : connection->read_ms;
     connection->since_muted_ms = left ? connection->unread_muted_ms : muted_so_far_ms(connection);
-    if ((uint64_t)got < room) connection->unread_ms = 0;
+    connection->read_all = (uint64_t)got < room;
+    if (connection->read_all) connection->unread_ms = 0;
     in.end += (uint32_t)got;
     if (in.buf == connection->in) connection->in_end = in.end;
     handle_frames(connection, &in);
@@ -544,6 +578,7 @@ int connection_open(struct listener *listener,
         mem_put(shard->mem, connection, sizeof(*connection));
         return -ENOMEM;
     }
+    connection->id = ++shard->state->connections_opened * NET_SHARDS_MAX + shard->index;
     connection->shard = owner;
     connection->listener = listener;
     connection->stream = from->stream;
@@ -603,6 +638,7 @@ void connection_close(struct connection *connection, const char *why)
     list_remove(&connection->flush);
     list_remove(&connection->resume);
     list_remove(&connection->held);
+    watermark_retract(connection);
     list_remove(&connection->link);
     list_append(&state->closing, &connection->link);
     state->connection_count--;

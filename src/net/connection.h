@@ -13,7 +13,7 @@
  * Not read, and what was read is not handled, while one of these holds (enum connection_hold):
  *      a request is in process, the output is above NET_OUTPUT_HIGH_BYTES, it is throttled, the
  *      shard's receive budget is used up, or the shard is told to hold (unsynced bytes at their
- *      cap). A held connection with bytes keeps the shard's input horizon where they arrived.
+ *      cap). A held connection with bytes keeps its watermark (watermark.h) where they arrived.
  * Closed when: a length is negative or above socket.request.max.bytes; a header or body does not
  *      parse, an API or version is not served here; nothing moved for connections.max.idle.ms; a
  *      frame takes longer than that plus a second per NET_SLOWEST_BYTES; the peer is gone.

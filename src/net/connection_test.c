@@ -28,9 +28,9 @@ static void throttled(void **state)
 /* Does the horizon stand still where it is, or before? */
 static bool horizon_stands(struct rig *rig, int64_t at_ms)
 {
-    for (uint32_t i = 0; i < 100 && shard_horizon_ms(rig->shard) <= at_ms; i++)
+    for (uint32_t i = 0; i < 100 && client_watermark_ms(rig) <= at_ms; i++)
         shard_turn(rig->shard, io_now_us(rig->io) / 1000 + 1);
-    return shard_horizon_ms(rig->shard) <= at_ms;
+    return client_watermark_ms(rig) <= at_ms;
 }
 
 /* What a mute keeps waiting, and when the horizon stands still for it. */
@@ -71,6 +71,7 @@ static void slow_request_is_no_mute(void **state)
     size_t size = frame_make(frames, 13, 4, 1);
     size += frame_make(frames + size, 12, 4, 2);
     int fd = client_open(rig);
+    newest_connection(rig->shard)->has_session = true;
     client_send(fd, frames, size);
     for (int i = 0; i < 1000 && rig->parked_count == 0; i++)
         turns(rig, 1);
@@ -99,7 +100,7 @@ static void earlier_mute_is_over(void **state)
     rig->throttle_ms = NET_MUTE_HOLD_MAX_MS - 100;
     assert_int_equal(next_id(rig, fd), 2);
     int64_t muted_ms = io_now_ms(rig->io);
-    while (shard_horizon_ms(rig->shard) <= muted_ms)
+    while (client_watermark_ms(rig) <= muted_ms)
         shard_turn(rig->shard, io_now_us(rig->io) / 1000 + 1);
     client_send(fd, frames, frame_make(frames, 12, 4, 3));
     shard_turn(rig->shard, INT64_MAX);
@@ -493,12 +494,13 @@ static void staged_after_a_stop(void **state)
         assert_int_equal(rig.parked_count, 1);
         turns(&rig, 3);
         assert_int_equal(rig.handled, 2);
-        assert_true(shard_horizon_ms(rig.shard) <= stopped_ms);
+        assert_true(client_watermark_ms(&rig) <= stopped_ms);
         answer(rig.parked[0]);
         for (int i = 0; i < 1000 && rig.handled < 3; i++)
             turns(&rig, 1);
+        usleep(2000);
         turns(&rig, 2);
-        assert_true(shard_horizon_ms(rig.shard) >= stopped_ms + 20);
+        assert_true(client_watermark_ms(&rig) >= stopped_ms + 20);
         close(fd);
         rig_close(&rig);
     }

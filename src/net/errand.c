@@ -37,6 +37,7 @@ struct errand *errand_new(struct request *requester, struct shard *there)
     request->frame_bytes = requester->frame_bytes;
     request->arrived_ms = requester->arrived_ms;
     request->principal = requester->principal;
+    request->connection_id = requester->connection_id;
     request->listener = requester->listener;
     if (requester->peer.host != NULL) {
         (void)snprintf(errand->host, sizeof(errand->host), "%s", requester->peer.host);

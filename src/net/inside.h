@@ -32,17 +32,22 @@ struct connection {
     struct list link;   /* In the shard's list of all, or of those to bury. */
     struct list flush;  /* In the list of those with output that was not tried yet. */
     struct list resume; /* In the list of those whose staged bytes may be handled now. */
-    struct list held;   /* In the list of those whose bytes hold the horizon, by `held_ms`. */
+    struct list held;   /* In the shard's `held` or `blocked` list. */
+    uint64_t id;
     struct shard *shard;
     struct listener *listener;
     struct net_peer *peer; /* Its address, which does not change while the connection lives. */
     struct letter letter;  /* From the listener's shard to this one, and back at its end. */
     struct io_stream *stream;
-    int want;      /* What the seam was asked for: a set of enum io_ready. */
-    uint8_t holds; /* Why its bytes wait: a set of enum connection_hold. */
+    uint32_t request_count; /* Of `requests`. */
+    uint8_t want;           /* What the seam was asked for: a set of enum io_ready. */
+    uint8_t holds;          /* Why its bytes wait: a set of enum connection_hold. */
     bool closed;
     bool turned_away;   /* Above its address's rate: closed at `muted_until_ms`. */
     bool write_blocked; /* The stream took less than all: told when it is writable. */
+    bool has_session;   /* It has carried a request of a group member or a broker session. */
+    bool announced;     /* Its waiting input is known to all shards (watermark.c). */
+    bool read_all;      /* The last read emptied the socket. */
     uint16_t port;      /* The client's. */
     const char *doomed; /* Why it is closed when its requests are answered; NULL: it is not. */
     struct warm *warm;  /* A job brings the file piece at the head to memory; or NULL. */
@@ -56,14 +61,13 @@ struct connection {
     int64_t unread_ms;       /* Since when more may lie in the socket, unread; 0: nothing does. */
     int64_t since_ms;        /* Since when the last bytes that were received are known to wait. */
     int64_t after_ms;        /* After that they had come. */
-    int64_t held_ms;         /* The same of the bytes that wait. */
+    int64_t held_ms;         /* The same of the bytes that wait; INT64_MAX: none count. */
     int64_t unread_muted_ms; /* How long it had been muted at `unread_ms`, */
     int64_t since_muted_ms;  /* and at `since_ms`. */
     int64_t frame_start_ms;  /* When the first byte of the frame that is not whole came. */
     int64_t active_ms;       /* When bytes moved last, in or out. */
 
     struct list requests; /* In process or answered out of turn, in the order of arrival. */
-    uint32_t request_count;
 
     struct list output; /* of struct output_piece */
     uint64_t output_bytes;
@@ -122,7 +126,15 @@ struct slice_state {
     uint64_t limit;         /* The value of `spent` at which the current slice ends. */
 };
 
+struct watermark_state {
+    struct map backlogs;      /* Connections of all shards whose input waits, by id. */
+    struct list unattributed; /* Those that count for every connection. */
+    int64_t node_ms;          /* The node's watermark, read before the mailbox was opened. */
+};
+
 struct shard_state {
+    struct watermark_state watermarks;
+    uint64_t connections_opened;
     struct slice_state slices;
     struct shard_settings settings;
     struct shard_hooks hooks;
@@ -135,8 +147,9 @@ struct shard_state {
     struct list closing;     /* Freed at the turn's end. */
     struct list flush;
     struct list resume;
-    struct list held;
-    struct map peers; /* of struct net_peer */
+    struct list held;    /* Connections for watermark_update() to check. */
+    struct list blocked; /* Others that wait for the receive budget or for shard_hold(). */
+    struct map peers;    /* of struct net_peer */
     uint32_t connection_count;
     uint32_t warm_count;            /* Jobs of warm.c. */
     uint32_t admitted;              /* Connections of this shard's listeners, on any shard. */
@@ -207,6 +220,8 @@ void connection_mute(struct connection *connection, int64_t until_ms);
 /* The client broke the protocol: nothing more is handled, what came before is answered, as Kafka
  * would have done before it read on; then it is closed. */
 void connection_doom(struct connection *connection, const char *why);
+/* Whether its waiting input may contain a request that renews a session. */
+bool connection_may_renew_session(const struct connection *connection);
 void connection_set_software(struct connection *connection, struct view name, struct view version);
 
 /* request.c: make a request of a whole frame (without its length) at `at` of `buf`, and handle it.
@@ -220,6 +235,11 @@ void request_free(struct request *request);
 void request_range_done(struct net_range *range);
 /* Free the spares. */
 void request_free_spares(struct shard *shard);
+
+/* watermark.c */
+/* Announce and retract waiting input. Returns the time that the shard's watermark must not pass. */
+int64_t watermark_update(struct shard *shard);
+void watermark_retract(struct connection *connection);
 
 /* slice.c */
 void slice_reset(struct shard *shard);              /* An iteration starts. */

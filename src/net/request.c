@@ -39,6 +39,7 @@ static struct request *request_new(struct connection *connection)
     list_init(&request->ranges);
     request->shard = shard;
     request->connection = connection;
+    request->connection_id = connection->id;
     request->listener = connection->listener;
     request->peer.host = connection->peer->host;
     request->peer.port = connection->port;

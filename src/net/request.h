@@ -52,6 +52,7 @@ struct request {
         const char *host; /* Numeric; NULL once the connection is gone. */
         uint16_t port;
     } peer;
+    uint64_t connection_id;        /* Unique in the node, never 0 or reused (watermark.h). */
     struct connection *connection; /* NULL once it is gone, and of an errand. */
     struct errand *errand; /* It is done for a request of another shard (errand.h); NULL: none. */
 

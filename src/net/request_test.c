@@ -59,7 +59,7 @@ static void order(void **state)
     int64_t horizon_ms = shard_horizon_ms(rig->shard);
     usleep(20000);
     turns(rig, 2);
-    assert_true(shard_horizon_ms(rig->shard) <= horizon_ms + 2); /* Held by the heartbeat. */
+    assert_true(client_watermark_ms(rig) <= horizon_ms + 2); /* Held by the heartbeat. */
     answer(rig->parked[0]);
     assert_int_equal(next_id(rig, fd), 1);
     assert_int_equal(next_id(rig, fd), 2);

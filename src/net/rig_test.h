@@ -28,6 +28,7 @@
 #include "gen/request_header.h"
 #include "io/posix/posix.h"
 #include "net/inside.h"
+#include "net/watermark.h"
 #include "sys/memory.h"
 
 enum { PARKED_MAX = 64, RIG_SHARDS = 3 };
@@ -297,6 +298,18 @@ __attribute__((unused)) static void turns(struct rig *rig, int count)
 {
     for (int i = 0; i < count; i++)
         rig_turn(rig);
+}
+
+__attribute__((unused)) static struct connection *newest_connection(struct shard *shard)
+{
+    assert_false(list_empty(&shard->state->connections));
+    return container_of(shard->state->connections.previous, struct connection, link);
+}
+
+/* The watermark of the first shard's newest connection. */
+__attribute__((unused)) static int64_t client_watermark_ms(struct rig *rig)
+{
+    return watermark_of_connection(rig->shard, newest_connection(rig->shard)->id);
 }
 
 /* Connected; nobody has accepted it. */

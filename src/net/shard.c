@@ -2,11 +2,10 @@
  *
  * Horizon. Before the wait the clock is read: what had arrived by then is delivered by this turn,
  * if the turn delivers all (the seam delivers up to SHARD_EVENTS_FULL at once). Of turns that do
- * not, as many as all connections need make one. Bytes that were received and wait, or that are not
- * read, hold the horizon where they can have arrived at the earliest (connection.c): who reads them
- * late, because it was stopped, does not know when they came. A connection that is new in this turn
- * is read in the next one: what waits on it came after the turn before had accepted all, and holds
- * the horizon there; on one given to another shard until that has read it. */
+ * not, as many as all connections need make one. Input that waits on one connection is tracked by
+ * watermark.c. A connection that is new in this turn is read in the next one: what waits on it came
+ * after the turn before had accepted all, and holds the horizon there; on one given to another
+ * shard until that has read it. */
 #include "net/inside.h"
 
 #include <errno.h>
@@ -67,14 +66,19 @@ int64_t shard_horizon_ms(const struct shard *shard)
     return atomic_load_explicit(&shard->state->horizon_ms, memory_order_acquire);
 }
 
-int64_t shard_horizon_all_ms(const struct shard *shard)
+static int64_t peers_horizon_ms(const struct shard *shard)
 {
-    int64_t smallest = shard_horizon_ms(shard);
+    int64_t smallest = INT64_MAX;
     if (shard->count == 1) return smallest;
     for (uint32_t i = 0; i < shard->count; i++)
         if (shard->peers[i] != NULL && shard->peers[i] != shard)
             smallest = sooner_ms(smallest, shard_horizon_ms(shard->peers[i]));
     return smallest;
+}
+
+int64_t shard_horizon_all_ms(const struct shard *shard)
+{
+    return sooner_ms(shard_horizon_ms(shard), peers_horizon_ms(shard));
 }
 
 void shard_accepted(struct shard *shard, struct shard *owner)
@@ -144,10 +148,7 @@ static void move_horizon(struct shard *shard, int64_t before_ms, uint32_t delive
     struct shard_state *state = shard->state;
     int64_t now_ms = io_now_ms(shard->io);
     int64_t horizon_ms = delivered_ms(shard, before_ms, delivered);
-    if (!list_empty(&state->held)) {
-        struct connection *first = container_of(state->held.next, struct connection, held);
-        horizon_ms = MIN(horizon_ms, first->held_ms);
-    }
+    horizon_ms = sooner_ms(horizon_ms, watermark_update(shard));
     if (state->held_all) horizon_ms = MIN(horizon_ms, state->held_all_since_ms);
     if (state->accepted > 0) horizon_ms = MIN(horizon_ms, state->before_ms);
     horizon_ms = given_since_ms(shard, horizon_ms);
@@ -192,8 +193,8 @@ static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
         if (shard_horizon_ms(shard) >= session_ms || given_since_ms(shard, INT64_MAX) != INT64_MAX)
             return MIN(until_ms, io_now_ms(shard->io) + 1);
         /* Held input moves the horizon by an event; at the latest when it may hold no longer. */
-        if (!list_empty(&state->held) || state->held_all)
-            return MIN(until_ms, session_ms + NET_HORIZON_HOLD_MAX_MS);
+        if (state->held_all) return MIN(until_ms, session_ms + NET_HORIZON_HOLD_MAX_MS);
+        if (!list_empty(&state->held)) return MIN(until_ms, io_now_ms(shard->io) + 1);
     }
     return MIN(until_ms, session_ms);
 }
@@ -250,12 +251,13 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     int64_t start_us = io_now_us(shard->io);
 
     /* Horizons are read before the mailbox: what their shards posted before is opened then. */
-    int64_t sessions_ms = shard->count > 1 ? shard_horizon_all_ms(shard) : INT64_MAX;
+    int64_t sessions_ms = peers_horizon_ms(shard);
     uint32_t letters = state->letters + mailbox_open(&state->mailbox, shard);
     state->letters = 0;
     metric_add(&shard->metrics, METRIC_LETTERS, letters);
     move_horizon(shard, before_ms, delivered);
     sessions_ms = sooner_ms(sessions_ms, shard_horizon_ms(shard));
+    state->watermarks.node_ms = sessions_ms;
     happened += letters + fire(shard, &shard->clock, io_now_ms(shard->io));
     happened += fire(shard, &shard->sessions, sessions_ms);
     happened += slice_run_tasks(shard);
@@ -305,6 +307,8 @@ void shard_budget_charge(struct shard *shard, uint64_t bytes)
 /* Those that wait because of `hold` may go on. */
 static void resume_held(struct shard *shard, uint8_t hold)
 {
+    while (!list_empty(&shard->state->blocked))
+        list_append(&shard->state->held, list_pop(&shard->state->blocked));
     list_foreach (node, &shard->state->held) {
         struct connection *connection = container_of(node, struct connection, held);
         if (!(connection->holds & hold)) continue;
@@ -394,6 +398,10 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     list_init(&state->flush);
     list_init(&state->resume);
     list_init(&state->held);
+    list_init(&state->blocked);
+    list_init(&state->watermarks.unattributed);
+    map_init(&state->watermarks.backlogs, shard->mem, 0); /* No client chooses the keys. */
+    state->watermarks.node_ms = io_now_ms(shard->io);
     list_init(&state->spares);
     list_init(&state->spare_chunks);
     mailbox_init(&state->mailbox, wake, shard);
@@ -478,6 +486,7 @@ struct shard *shard_close(struct shard *shard)
     output_free_spares(shard);
     buf_release(state->receive);
     map_free(&state->peers);
+    map_free(&state->watermarks.backlogs);
     metrics_free(&shard->metrics);
     mem_put(mem, state, sizeof(*state));
     mem_put(mem, shard, sizeof(*shard));

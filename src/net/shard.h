@@ -4,11 +4,11 @@
  * fire what is due, let the node act (turn_end), flush every connection that has output once.
  * Nothing in a turn blocks but the wait, so a simulator calls shard_turn by itself.
  *
- * Time. `io_now_ms` is read once a turn. The *input horizon* is the time up to which all input that
- *   had arrived on this shard has been handled; it stands still while a connection with bytes is
- *   held, for NET_HORIZON_HOLD_MAX_MS at most. Timers on `clock` fire by the clock (fetch waits,
- *   throttles); timers on `sessions` fire when the smallest horizon of all shards has passed them:
- *   a stalled server removes nobody who spoke.
+ * Time. `io_now_ms` is read once a turn. The *horizon* is the shard's input-time watermark: every
+ *   connection that can be read has been read up to that time. It stands still while the whole
+ * shard reads nothing, for NET_HORIZON_HOLD_MAX_MS at most. Timers on `clock` fire by the clock
+ * (fetch waits, throttles); timers on `sessions` fire when the smallest horizon of all shards has
+ * passed them. For input that waits on a single connection, see watermark.h.
  *
  * Thread: everything here belongs to the shard's own thread, but shard_post, shard_stop. */
 #pragma once

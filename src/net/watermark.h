@@ -1,0 +1,29 @@
+/* watermark.h - up to when the input of one connection has been handled.
+ *
+ * A heartbeat can wait behind a slow request or a short throttle on its connection. Its sender must
+ * not time out meanwhile, and no other client may have to wait for it. So a session timer fires by
+ * the watermark of the whole node (shard_horizon_all_ms), and its owner then compares the deadline
+ * with the watermark of the member's own connections before removing it.
+ *
+ * Thread: the shard's. The connection may belong to any shard. */
+#pragma once
+
+#include "base/base.h"
+
+/* How long one connection's waiting input may hold back the watermark of the whole node. A shorter
+ * wait is not worth a message to every shard. */
+#define WATERMARK_SHARED_MS 10
+
+struct shard;
+
+/* All input that reached the connection (request->connection_id) up to the returned monotonic time
+ * has been passed to its handler. At most shard_horizon_all_ms(); a connection holds it back by at
+ * most NET_HORIZON_HOLD_MAX_MS. The id may be 0 or that of a closed connection.
+ *
+ * Only connections that have carried a request of a group member or a broker session are tracked.
+ * While the first such request of an unthrottled connection waits, its sender is unknown (a member
+ * may have reconnected), so it counts for every id. */
+int64_t watermark_of_connection(const struct shard *shard, uint64_t connection_id);
+
+/* The same, with the signature of step->watermark. */
+int64_t watermark_callback(void *shard, uint64_t connection_id);
