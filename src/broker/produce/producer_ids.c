@@ -5,6 +5,7 @@
  * so. */
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/produce/transactions.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"
 #include "gen/init_producer_id_request.h"
@@ -112,8 +113,9 @@ void handle_init_producer_id(struct shard *shard, struct request *request)
     out->producer_id = -1;
     out->producer_epoch = -1;
     if (!in->transactional_id.null)
-        out->error_code = in->transactional_id.size == 0 ? KAFKA_INVALID_REQUEST
-                                                         : KAFKA_COORDINATOR_NOT_AVAILABLE;
+        out->error_code = in->transactional_id.size == 0
+                              ? KAFKA_INVALID_REQUEST
+                              : transactions_reject(request, in->transactional_id);
     else if (request->version >= 3 && (in->producer_id < 0) != (in->producer_epoch < 0))
         out->error_code = KAFKA_INVALID_REQUEST; /* Both are known, or neither. */
     else if (!auth_allows(request, AUTH_IDEMPOTENT_WRITE, AUTH_CLUSTER, VIEW("kafka-cluster")))
