@@ -127,21 +127,32 @@ static const struct image_partition *recovering(const struct node *node,
     return ours ? state : NULL;
 }
 
+bool replicas_report_due(const struct node *node)
+{
+    return !list_empty(&node->replicas.recovered) && node->broker_epoch >= 0 &&
+           !node->peers[0]->closing;
+}
+
 void recovered_turn(struct node *node)
 {
-    if (list_empty(&node->recovered) || node->broker_epoch < 0) return;
-    if (node->peers[0]->closing) return; /* The control part answers nobody any more. */
+    replicas_report_recovered(node);
+}
+
+void replicas_report_recovered(struct node *node)
+{
+    if (!replicas_report_due(node)) return;
     struct recovered_call *told = recovered_new(node);
     bool room = told != NULL;
-    while (room && !list_empty(&node->recovered) &&
+    while (room && !list_empty(&node->replicas.recovered) &&
            told->in.topics.count < (int32_t)RECOVERED_MAX) {
-        struct replica *replica = container_of(node->recovered.next, struct replica, recovered);
+        struct replica *replica =
+            container_of(node->replicas.recovered.next, struct replica, recovered);
         const struct image_partition *state = recovering(node, replica);
         list_remove(&replica->recovered);
         if (state != NULL) room = fill_one(told, replica, state);
     }
     if (told == NULL) { /* No memory: until the partition's next change. */
-        while (list_pop(&node->recovered) != NULL)
+        while (list_pop(&node->replicas.recovered) != NULL)
             ;
         return;
     }
@@ -155,8 +166,8 @@ void recovered_turn(struct node *node)
     }
 }
 
-void recovered_note(struct replica *replica)
+void replica_note_recovered(struct replica *replica)
 {
     if (recovering(replica->node, replica) == NULL || !list_empty(&replica->recovered)) return;
-    list_append(&replica->node->recovered, &replica->recovered);
+    list_append(&replica->node->replicas.recovered, &replica->recovered);
 }

@@ -7,6 +7,9 @@
 #include "broker/replica/placed.h"
 #include "broker/shard/shards.h"
 
+/* Costs in slice units (net/slice.h). */
+#define CONFIG_LOOKUP_UNITS 15u
+
 static struct view view_of_key(const struct replica_key *key)
 {
     return view_of(key, sizeof(*key));
@@ -16,6 +19,62 @@ void replicas_init(struct node *node)
 {
     map_init(&node->replicas.by_id, node->mem, io_random(node->io, IO_RANDOM_HASH));
     list_init(&node->replicas.all);
+    list_init(&node->replicas.recovered);
+    node->replicas.configure_next = &node->replicas.all;
+}
+
+static const struct replica_config *config_of(struct node *node, struct uuid id, struct view name)
+{
+    struct replica_config *config = &node->replicas.config;
+    if (config->config_changes == node->config_changes && uuid_equal(config->topic_id, id))
+        return config;
+    config->topic_id = id;
+    config->config_changes = node->config_changes;
+    config->replica_lag_ms = broker_setting_number(node, "replica.lag.time.max.ms");
+    topic_log_config(node, name, &config->log);
+    slice_spend(node->shard, CONFIG_LOOKUP_UNITS);
+    return config;
+}
+
+static void replica_configure(struct replica *replica)
+{
+    struct node *node = replica->node;
+    replica->config_epoch = node->replicas.config_epoch;
+    if (replica->log == NULL) return;
+    log_configure(replica->log, &config_of(node, replica->topic_id, log_topic(replica->log))->log);
+}
+
+static void replica_configure_if_stale(struct replica *replica)
+{
+    if (replica->config_epoch != replica->node->replicas.config_epoch) replica_configure(replica);
+}
+
+void replicas_configure_topic(struct node *node, struct view name)
+{
+    const struct image_topic *topic = image_topic(node->image, name);
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        struct replica *replica = replica_find(node, topic->id, i);
+        if (replica != NULL) replica_configure(replica);
+    }
+}
+
+void replicas_configure_all(struct node *node)
+{
+    node->replicas.config_epoch++;
+    node->replicas.configure_next = node->replicas.all.next;
+}
+
+/* One slice of replicas_configure_all(). True: there is more to do. */
+static bool replicas_configure_some(struct node *node)
+{
+    struct replicas *replicas = &node->replicas;
+    while (replicas->configure_next != &replicas->all) {
+        replica_configure_if_stale(container_of(replicas->configure_next, struct replica, link));
+        replicas->configure_next = replicas->configure_next->next;
+        slice_spend(node->shard, 1);
+        if (slice_exhausted(node->shard)) return true;
+    }
+    return false;
 }
 
 static void replica_ends(const struct replica *replica, struct partition_ends *ends)
@@ -66,6 +125,16 @@ static void replica_advance(struct replica *replica)
         log_set_high_watermark(replica->log, partition_high_watermark(replica->state));
 }
 
+bool replica_sync_pending(struct replica *replica, int64_t offset)
+{
+    const struct log *log = replica->log;
+    if (log_high_watermark(log) >= offset) return false;
+    replica_advance(replica); /* The log's event may still be on its way. */
+    int64_t end =
+        replica->node->options.ack_replicated ? log_end_written(log) : log_end_durable(log);
+    return end < MIN(offset, log_end_assigned(log));
+}
+
 void replica_moved(struct replica *replica)
 {
     replica_advance(replica);
@@ -84,6 +153,8 @@ static void replica_free(struct replica *replica)
     struct node *node = replica->node;
     assert(list_empty(&replica->waits));
     map_remove(&node->replicas.by_id, &replica->by_id);
+    if (node->replicas.configure_next == &replica->link)
+        node->replicas.configure_next = replica->link.next;
     list_remove(&replica->link);
     list_remove(&replica->recovered);
     list_remove(&replica->placed);
@@ -104,13 +175,12 @@ static void replica_log_moved(struct log_watch *watch, struct log *log, int even
 static void replica_attach(struct replica *replica, const struct image_topic *topic, bool is_new)
 {
     struct node *node = replica->node;
-    struct log_config config;
-    topic_log_config(node, topic->name, &config);
+    replica->config_epoch = node->replicas.config_epoch;
     struct logs_replica want = {
         .topic = topic->name,
         .partition = replica->partition,
         .topic_id = topic->id,
-        .config = &config,
+        .config = &config_of(node, topic->id, topic->name)->log,
         .directory = moves_wish(node, topic->name, replica->partition),
         .assigned = placed_recorded(node, topic, replica->partition),
         .is_new = is_new,
@@ -138,7 +208,7 @@ static struct replica *replica_make(struct node *node,
     struct replica *replica = mem_get(node->mem, sizeof(*replica));
     struct partition_options options = {
         .node_id = node->options.node_id,
-        .replica_lag_ms = broker_setting_number(node, "replica.lag.time.max.ms"),
+        .replica_lag_ms = config_of(node, topic->id, topic->name)->replica_lag_ms,
         .count_written = node->options.ack_replicated,
     };
     if (replica == NULL) return NULL;
@@ -165,14 +235,22 @@ static struct replica *replica_make(struct node *node,
     return replica;
 }
 
-static void replica_delete(struct replica *replica)
+static void replica_delete(struct replica *replica, int16_t error)
 {
     struct log *log = replica->log;
-    replica_wake(replica, LOG_EVENT_FAILED);
-    list_foreach (link, &replica->waits)
-        list_remove(link);
     if (log != NULL) log_watch_remove(&replica->watch);
     replica->log = NULL;
+    replica->log_error = LOG_E_DELETED;
+    /* Clear all references first: one callback may look at another wait of its request. */
+    list_foreach (link, &replica->waits) {
+        struct replica_wait *wait = container_of(link, struct replica_wait, link);
+        wait->replica = NULL;
+        wait->deleted_error = error;
+    }
+    for (struct list *link; (link = list_pop(&replica->waits)) != NULL;) {
+        struct replica_wait *wait = container_of(link, struct replica_wait, link);
+        wait->wake(wait, replica, LOG_EVENT_FAILED);
+    }
     if (log != NULL) logs_delete(replica->node->logs, log, NULL);
     replica_free(replica);
 }
@@ -200,7 +278,7 @@ static bool replica_lead(struct replica *replica)
         moved = replica->began || (!leads && change == PARTITION_NEW_EPOCH);
         if (moved) replica_advance(replica);
     }
-    if (replica->began) recovered_note(replica);
+    if (replica->began) replica_note_recovered(replica);
     return moved;
 }
 
@@ -208,6 +286,7 @@ static int replica_take(struct replica *replica, bool *moved)
 {
     *moved = false;
     if (replica->log == NULL) return replica->log_error;
+    replica_configure_if_stale(replica);
     int result = log_open(replica->log);
     replica->opened = replica->opened || result == LOG_OK;
     if (result == LOG_OK && !replica->began) *moved = replica_lead(replica);
@@ -242,7 +321,9 @@ void replicas_follow(struct node *node, const struct image_change *change)
     bool ours =
         now != NULL && image_ids_have(image_list(now, IMAGE_REPLICAS), node->options.node_id);
     if (!ours) {
-        if (replica != NULL) replica_delete(replica);
+        if (replica != NULL)
+            replica_delete(replica, now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+                                                : KAFKA_NOT_LEADER_OR_FOLLOWER);
         return;
     }
     if (replica == NULL) {
@@ -257,7 +338,7 @@ void replicas_follow(struct node *node, const struct image_change *change)
     if (replica->opened) { /* Maybe before we led: it is taken now. */
         if (replica_lead(replica)) replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log))
-        recovered_note(replica); /* There is nothing to recover. */
+        replica_note_recovered(replica); /* There is nothing to recover. */
 }
 
 /* `each` for every partition of the image, as if it were new. */
@@ -289,7 +370,9 @@ static void replica_try(struct node *node, const struct image_change *change)
 {
     if (replica_find(node, change->topic->id, change->partition) == NULL)
         replicas_follow(node, change);
-    if (node->coordinator != NULL && view_is(change->topic->name, COORDINATOR_TOPIC))
+    if (node->replicas.retry != NULL)
+        node->replicas.retry(node, change);
+    else if (node->coordinator != NULL && view_is(change->topic->name, COORDINATOR_TOPIC))
         coordinator_follow(node, change);
 }
 
@@ -303,6 +386,7 @@ void replica_unmade(struct node *node, const char *what)
 int64_t replicas_turn(struct node *node)
 {
     struct follow_again *unmade = &node->replicas.unmade;
+    if (replicas_configure_some(node)) return 0;
     int64_t tried_ms = unmade->at_ms;
     if (tried_ms == 0 || tried_ms > io_now_ms(node->io))
         return tried_ms == 0 ? INT64_MAX : tried_ms;
@@ -354,6 +438,7 @@ int16_t replica_leader(struct node *node,
     *out = replica_find(node, topic->id, partition);
     if (*out == NULL) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if ((*out)->log == NULL) return KAFKA_KAFKA_STORAGE_ERROR;
+    replica_configure_if_stale(*out);
     if ((*out)->began) return partition_check_leader((*out)->state, epoch);
     if (state->leader != node->options.node_id) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (epoch >= 0 && epoch < state->leader_epoch) return KAFKA_FENCED_LEADER_EPOCH;
@@ -384,10 +469,15 @@ int16_t replica_error(int log_result)
 
 void replica_wait_on(struct replica *replica, struct replica_wait *wait)
 {
+    assert(list_empty(&wait->link));
+    assert(replica->log_error != LOG_E_DELETED);
+    wait->replica = replica;
+    wait->deleted_error = KAFKA_NONE;
     list_append(&replica->waits, &wait->link);
 }
 
 void replica_wait_end(struct replica_wait *wait)
 {
+    wait->replica = NULL;
     list_remove(&wait->link);
 }

@@ -2,8 +2,10 @@
  *
  * A replica joins a partition's log with its part in the partition (leader, ISR, high watermark).
  * It follows the metadata image: made when the image places it here, led when the image says so,
- * deleted with its topic. A request that must wait embeds one `struct replica_wait` for each
- * replica and is told when something moved there.
+ * deleted with its topic.
+ *
+ * A replica can be deleted between any two callbacks. The only place where a parked request or a
+ * background job may keep a pointer to it is a `struct replica_wait`, which deletion clears.
  *
  * Memory: the node's. Thread: the shard's. */
 #pragma once
@@ -11,6 +13,9 @@
 #include "broker/raft/follow.h"
 #include "core/replication/partition.h"
 #include "log/log_manager.h"
+
+/* How long a read waits for replica_sync_pending() before it uses the current high watermark. */
+#define REPLICA_SYNC_TIMEOUT_MS 5000
 
 struct node;
 struct replica;
@@ -22,9 +27,13 @@ struct replica_key {
 _Static_assert(sizeof(struct replica_key) == 20, "all of it is hashed and compared");
 
 struct replica_wait {
-    struct list link; /* On itself: waits on nothing. */
+    struct list link;        /* On itself: waits on nothing. */
+    struct replica *replica; /* NULL after replica_wait_end(), or when it has been deleted. */
+    int16_t deleted_error;   /* Kafka's error code once it has been deleted; NONE before. */
     /* Something moved; `events` is a set of log_event, or 0 for a change of leadership or high
-     * watermark. It may take itself off, end its request, and wait anew. */
+     * watermark. It may take itself off, end its request, and wait anew. On deletion it is called
+     * once more with LOG_EVENT_FAILED, after the wait has ended; the `replica` argument has no log
+     * then and is valid only during the call. */
     void (*wake)(struct replica_wait *wait, struct replica *replica, int events);
 };
 
@@ -45,13 +54,15 @@ struct replica {
     struct list waits;
     struct list opening;      /* Requests that wait for the log to open, in order (produce.c). */
     struct list link;         /* In the order of their making. */
-    struct list recovered;    /* In node->recovered: the control part is to be told. */
+    struct list recovered;    /* In replicas.recovered: the control part is to be told. */
     struct list placed;       /* In node->placed: the control part is to be told where it lies. */
     bool move_ready;          /* Its copy in another directory is whole (moves.c). */
     bool opened;              /* The log has been open. */
     bool began;               /* The log knows the leader epoch. */
     int32_t min_insync;       /* min.insync.replicas, looked up when the node's */
     uint32_t min_insync_seen; /* config_changes was this. */
+    uint32_t config_epoch;    /* replicas.config_epoch when the log was last configured. */
+    int64_t acked_end;        /* End offset of the records acknowledged with acks=0 or acks=1. */
 };
 
 struct replicas {
@@ -59,6 +70,17 @@ struct replicas {
     struct list all;
     bool following;             /* Since replicas_loaded(). */
     struct follow_again unmade; /* There was no memory for one of the image's. */
+    /* Called for every partition on a retry after replica_unmade(). May be NULL. */
+    void (*retry)(struct node *node, const struct image_change *change);
+    struct list recovered; /* Replicas whose recovery is still to be reported to the controller. */
+    uint32_t config_epoch; /* Counts calls of replicas_configure_all(). */
+    struct list *configure_next; /* Its position in `all`; `&all` when it has finished. */
+    struct replica_config {      /* Cache for the topic that was configured last. */
+        struct uuid topic_id;
+        uint32_t config_changes; /* The node's, when this was filled. */
+        int64_t replica_lag_ms;
+        struct log_config log;
+    } config;
 };
 
 void replicas_init(struct node *node);
@@ -76,6 +98,22 @@ void replicas_loaded(struct node *node);
  * replica_unmade). When to be called next. */
 int64_t replicas_turn(struct node *node);
 void replica_unmade(struct node *node, const char *what);
+
+/* Apply changed settings to the logs of one topic. node->config_changes must have been raised. */
+void replicas_configure_topic(struct node *node, struct view name);
+
+/* The same for all topics, in slices driven by replicas_turn(). A replica that is used meanwhile
+ * is configured first. */
+void replicas_configure_all(struct node *node);
+
+/* Queue the replica for replicas_report_recovered() if this node leads it and it is RECOVERING. */
+void replica_note_recovered(struct replica *replica);
+
+/* Send AlterPartition for queued replicas. Call at the end of an event-loop iteration. */
+void replicas_report_recovered(struct node *node);
+
+/* Whether replicas_report_recovered() has work; the event loop must not sleep then. */
+bool replicas_report_due(const struct node *node);
 
 /* The image has changed: make, lead, or delete. */
 void replicas_follow(struct node *node, const struct image_change *change);
@@ -96,6 +134,11 @@ MUST_USE int16_t replica_leader(struct node *node,
 /* Make the log usable for its leader: LOG_OK, LOG_LATER (wait for LOG_EVENT_READY), or a failure.
  * The first time it also tells the log its leader epoch. */
 MUST_USE int replica_open(struct replica *replica);
+
+/* Whether records below `offset` are hidden from consumers only because this node has not synced
+ * them yet. Kafka's high watermark does not wait for a sync, so a read waits while this holds for
+ * the `acked_end` it found on arrival. Waits are woken when it changes. The log must be open. */
+bool replica_sync_pending(struct replica *replica, int64_t offset);
 
 /* The error code of a log's failure (what is no outcome of its own in the caller). */
 int16_t replica_error(int log_result);
