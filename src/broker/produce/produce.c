@@ -6,6 +6,8 @@
  * request is answered when all are DONE or its timeout is over. Order of checks and codes: Kafka's
  * ReplicaManager and KafkaApis (docs/log.md). acks=1 waits for the written end, acks=all for the
  * high watermark, which counts this node by its durable end. */
+#include "broker/produce/produce.h"
+
 #include "broker/broker.h"
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
@@ -429,4 +431,40 @@ void handle_produce(struct shard *shard, struct request *request)
     /* The patience is for other replicas: what this node's own disk takes is waited for. */
     int32_t patience_ms = MAX(in->timeout_ms, PRODUCE_PATIENCE_MIN_MS);
     shard_timer_set(shard, &produce->timeout, io_now_ms(shard->io) + patience_ms);
+}
+
+struct produces *produces_new(struct node *node)
+{
+    struct produces *produces = mem_get(node->mem, sizeof(*produces));
+    if (produces == NULL) return NULL;
+    map_init(&produces->queues, node->mem, 0); /* Clients do not choose the keys. */
+    list_init(&produces->busy);
+    list_init(&produces->orphans);
+    list_init(&produces->ids.waits);
+    compress_work_init(&produces->compress, node->mem);
+    return produces;
+}
+
+void produces_free(struct node *node, struct produces *produces)
+{
+    if (produces == NULL) return;
+    assert(produces->queues.count == 0 && list_empty(&produces->orphans));
+    map_free(&produces->queues);
+    compress_work_free(&produces->compress);
+    mem_put(node->mem, produces, sizeof(*produces));
+}
+
+void produces_stop(struct node *node)
+{
+    (void)node; /* Requests end with their connection. */
+}
+
+bool produces_blocked(const struct node *node)
+{
+    return !list_empty(&node->produces_busy);
+}
+
+void produces_retry(struct node *node)
+{
+    produce_turn_end(node);
 }

@@ -1,0 +1,34 @@
+/* fetches.c - see fetches.h. */
+#include "broker/fetch/fetches.h"
+
+struct fetches *fetches_new(struct node *node)
+{
+    struct fetches *fetches = mem_get(node->mem, sizeof(*fetches));
+    if (fetches == NULL) return NULL;
+    int64_t slots = broker_setting_number(node, "max.incremental.fetch.session.cache.slots");
+    fetch_sessions_init(&fetches->sessions, node->mem, (uint32_t)slots / node->count,
+                        io_random(node->io, IO_RANDOM_HASH));
+    fetches->sessions.owner = node->index;
+    fetches->sessions.owners = node->count;
+    fetches->max_bytes.name = "fetch.max.bytes";
+    list_init(&fetches->due);
+    return fetches;
+}
+
+void fetches_free(struct node *node, struct fetches *fetches)
+{
+    if (fetches == NULL) return;
+    assert(list_empty(&fetches->due));
+    fetch_sessions_free(&fetches->sessions);
+    mem_put(node->mem, fetches, sizeof(*fetches));
+}
+
+bool fetches_due(const struct node *node)
+{
+    return !list_empty(&node->fetches_due);
+}
+
+void fetches_resume(struct node *node)
+{
+    fetch_turn_end(node);
+}

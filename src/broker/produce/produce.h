@@ -1,0 +1,43 @@
+/* produce.h - one shard's state for Produce and InitProducerId.
+ *
+ * Memory: the node's. Thread: the shard's. */
+#pragma once
+
+#include "base/list.h"
+#include "base/map.h"
+#include "record/compress.h"
+#include "sys/say.h"
+
+struct node;
+
+/* The block of producer ids that the controller has allocated to this broker. */
+struct producer_ids {
+    int64_t next, end; /* Unused ids: [next, end). */
+    struct list waits; /* InitProducerId requests that wait for a block. */
+    bool requested;
+};
+
+struct produces {
+    struct map queues;   /* By connection id: its oldest request with unvalidated batches. */
+    struct list busy;    /* Appends that wait for room in a log directory, oldest first. */
+    struct list orphans; /* Unfinished requests whose connection has closed. */
+    struct compress_work compress; /* For validation on the event loop. */
+    struct producer_ids ids;
+    struct say_limit transactions_log;
+    bool stopped;
+};
+
+/* The caller owns the result and stores it in node->produces. NULL: no memory. */
+MUST_USE struct produces *produces_new(struct node *node);
+
+/* All requests must have ended. Accepts NULL. */
+void produces_free(struct node *node, struct produces *produces);
+
+/* Call before shard_disconnect(): from now on, a request without a connection is abandoned. */
+void produces_stop(struct node *node);
+
+/* Whether an append waits for room in a log directory. */
+bool produces_blocked(const struct node *node);
+
+/* Retry those appends. Call at the end of an event-loop iteration. */
+void produces_retry(struct node *node);
