@@ -73,7 +73,7 @@ void population_compare(struct population *population)
     const struct node *node = population->cluster->node;
     const struct follower *follower = &population->operator->follower;
     if (node == NULL || follower->applied == population->compared ||
-        node->image_offset != follower->applied || controller_failure(node) != NULL)
+        node->image_offset != follower->applied || node_error(node) != 0)
         return;
     population->compared = follower->applied;
     population->comparisons++;

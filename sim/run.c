@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/controller/controller.h"
 #include "sim/client_admin.h"
 #include "sim/client_deleter.h"
 #include "sim/client_keeper.h"
@@ -402,8 +401,8 @@ static void run_trouble(struct run *run, enum run_fault fault)
  */
 static void run_maybe_mend(struct run *run)
 {
-    if (run->mend_us == 0 && run->cluster.node != NULL &&
-        controller_failure(run->cluster.node) != NULL && run->history.troubles > 0) {
+    if (run->mend_us == 0 && run->cluster.node != NULL && node_error(run->cluster.node) != 0 &&
+        run->history.troubles > 0) {
         run->mend_us = 1;
         run->replaced = true;
     }

@@ -122,10 +122,10 @@ static void a_full_disk_refuses_changes(void **state)
     expect(scene, "Metadata 8", "before", "'errorCode':0");
     stage_pass(&scene->stage, 60000); /* Heartbeats of its own broker part, periodic work. */
     assert_null(node_not_ready(scene->stage.cluster.node));
-    assert_int_equal(node_at(scene, 0)->controller->refused, 2);
+    assert_int_equal(controller_of(node_at(scene, 0))->refused, 2);
     sim_node_space(scene->stage.cluster.machine, DISK);
     stage_pass(&scene->stage, 3000);
-    assert_int_equal(node_at(scene, 0)->controller->refused, 0);
+    assert_int_equal(controller_of(node_at(scene, 0))->refused, 0);
     expect(scene, "CreateTopics 7", "after", "'errorCode':0");
     expect(scene, "DeleteTopics 5", "before", "'errorCode':0");
     expect(scene, "Metadata 8", "refused", "'errorCode':3");
@@ -173,7 +173,7 @@ static void short_of_memory(struct scene *scene, uint64_t more_bytes)
 /* Is there a shard that has not applied what is committed? */
 static bool is_behind(const struct scene *scene)
 {
-    int64_t end = log_end_durable(node_at(scene, 0)->controller->log);
+    int64_t end = log_end_durable(raft_log(node_at(scene, 0)->process->raft));
     for (uint32_t i = 0; i < node_at(scene, 0)->count; i++)
         if (node_at(scene, i)->image_offset < end) return true;
     return false;
@@ -189,7 +189,8 @@ static void without_memory(uint32_t shards, bool applied, uint64_t more_bytes, u
     for (uint32_t i = 1; i < first->count; i++)
         sim_shard_pause(node_at(scene, i)->io, 1000);
     controller_auto_create(first, VIEW("meets"), NULL);
-    while (applied ? first->image_offset == before : list_empty(&first->controller->pending))
+    while (applied ? first->image_offset == before
+                   : controller_log_end(controller_of(first)) == before)
         stage_act(&scene->stage, until_us);
     node_mem(scene)->limit_bytes = mem_used(node_mem(scene)) + more_bytes;
     stage_pass(&scene->stage, 3000);
@@ -227,7 +228,7 @@ static void memory_to_decide_comes_back(void **state)
     (void)state;
     struct scene *scene = scene_new(3);
     for (uint64_t more = 64; more < 80000; more = more * 5 / 4) {
-        struct controller *c = node_at(scene, 0)->controller;
+        struct controller *c = controller_of(node_at(scene, 0));
         char name[32];
         (void)snprintf(name, sizeof(name), "topic%llu", (unsigned long long)more);
         say_it(scene, "CreateTopics 7", name);

@@ -7,6 +7,7 @@
 #include "base/wheel.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/node/node.h"
+#include "broker/process.h"
 #include "broker/raft/follow.h"
 #include "broker/replica/replica.h"
 #include "core/controller/cluster.h"
@@ -19,9 +20,7 @@
 
 struct admission;
 struct client_metrics;
-struct controller;
 struct coordinator;
-struct lifecycle;
 struct moves;
 struct placed;
 struct quota;
@@ -35,6 +34,8 @@ struct setting_number {
 };
 
 struct node {
+    struct process *process;
+    bool started; /* The metadata is loaded and the listeners were opened. */
     struct node_options options;
     struct io *io;
     struct mem *mem;
@@ -53,8 +54,6 @@ struct node {
     struct list published;      /* Not the first: what it is to apply, in order (shards.c). */
     struct follow_again behind; /* It has had no memory to follow the metadata log. */
     _Atomic(const char *) follow_missing; /* Why it is behind or stays so; NULL: it is not. */
-    struct controller *controller;
-    struct lifecycle *lifecycle;
     struct coordinator *coordinator;
     struct replicas replicas;
     struct moves *moves;
@@ -79,16 +78,13 @@ struct node {
     struct list fetches_due;   /* Parked fetches to look at before the turn ends. */
     struct list produces_busy; /* Parts of Produce requests whose log directory is at its cap. */
     struct list recovered;     /* Replicas whose recovery the control part is to be told. */
-    struct list creating;      /* Topics being created on behalf of Metadata requests. */
     bool producer_ids_asked;
     uint32_t config_changes; /* Of settings at run time, counted from 1. */
     int64_t next_ms;         /* When the logs or the controller want to be called next. */
     const char *failed;      /* Why this shard cannot serve any more; NULL: it can. */
     /* Of the first shard: */
-    struct net_handler *handlers; /* broker_handlers, led to their shards; NULL: there is one. */
-    bool closing;                 /* node_close has begun; no shard has a thread any more. */
-    bool resting;                 /* No shard turns any more: letters are not opened. */
-    _Atomic bool stopping;
+    bool closing; /* node_close has begun; no shard has a thread any more. */
+    bool resting; /* No shard turns any more: letters are not opened. */
 };
 
 static inline struct node *node_of(struct shard *shard)

@@ -9,177 +9,36 @@
 #include "broker/controller/controller.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 #include "broker/config/dynamic.h"
 #include "broker/controller/controller_inside.h"
 #include "broker/controller/controller_steps.h"
 #include "broker/quota/quotas.h"
-#include "broker/shard/shards.h"
 #include "gen/broker_heartbeat_request.h"
 
 #define BUSY_MS 5 /* Until a call is decided again that the log had no room for at the moment. */
 
-/* ---- the quorum's view of the log ------------------------------------------------------------ */
+/* No further call is decided in an iteration after so many records; a call counts as several. */
+#define SLICE_WORK 1000u
+#define CALL_WORK  8u
 
-static void log_epoch_lookup(void *context, int32_t epoch, int32_t *found, int64_t *end)
+/* A response never precedes the records that it depends on in this node's own image. */
+static void complete_calls(struct controller *c)
 {
-    struct controller *c = context;
-    struct log_epoch_end answer = log_epoch_end(c->log, epoch);
-    *found = answer.epoch;
-    *end = answer.end;
-}
-
-static void quorum_log_of(struct controller *c, struct quorum_log *out)
-{
-    *out = (struct quorum_log){
-        .start = log_start(c->log),
-        .end = log_end_assigned(c->log),
-        .durable = log_end_durable(c->log),
-        .last_epoch = MAX(log_epoch_latest(c->log), 0),
-        .snapshot_end = c->newest.end > 0 ? c->newest.end : -1,
-        .snapshot_epoch = c->newest.epoch,
-        .first_snapshot_end = c->oldest.end > 0 ? c->oldest.end : -1,
-        .first_snapshot_epoch = c->oldest.epoch,
-        .epoch_end = log_epoch_lookup,
-        .context = c,
-    };
-}
-
-const struct quorum_event *controller_event(struct controller *c, struct controller_moment *moment)
-{
-    quorum_log_of(c, &moment->log);
-    moment->event = (struct quorum_event){
-        .log = &moment->log,
-        .now_ms = io_now_ms(c->node->io),
-        .wall_ms = io_wall_ms(c->node->io),
-        .listener = VIEW("CONTROLLER"),
-        .arena = &c->arena,
-    };
-    return &moment->event;
-}
-
-void controller_fail(struct controller *c, const char *why)
-{
-    if (c->failed != NULL) return;
-    c->failed = why;
-    say(c->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-        "the control part stops: %s; restart the node to read its log anew", why);
-}
-
-/* ---- loading ------------------------------------------------------------------------------ */
-
-struct loading {
-    struct controller *controller;
-    struct arena *arena;
-};
-
-/* The other shards are not turning yet: their images are loaded along. */
-static bool loading_record(void *context,
-                           const struct batch_header *batch,
-                           int64_t offset,
-                           bool control,
-                           struct view key,
-                           struct view value)
-{
-    struct loading *loading = context;
-    struct controller *c = loading->controller;
-    if (control) return quorum_control(c->quorum, key, value, offset);
-    struct step_record record;
-    int64_t base = batch->base_offset;
-    arena_reset(loading->arena);
-    if (!step_decode(value, loading->arena, &record)) return false;
-    for (uint32_t i = 0; i < c->node->count; i++)
-        if (image_apply(c->node->peers[i]->image, &record, offset, base) != IMAGE_OK) return false;
-    return image_apply(cluster_image(c->cluster), &record, offset, base) == IMAGE_OK;
-}
-
-static void controller_answer(struct controller *c, int64_t high_watermark)
-{
+    bool serving = !controller_stopped(c) && cluster_active(c->cluster);
     while (!list_empty(&c->waits)) {
         struct controller_call *call = container_of(c->waits.next, struct controller_call, link);
-        if (call->wait_offset > high_watermark && c->failed == NULL) return;
-        bool reached = call->wait_offset <= high_watermark;
+        if (serving && call->wait_offset > c->node->image_offset) return;
         list_remove(&call->link);
-        call->done(call, reached ? KAFKA_NONE : KAFKA_NOT_CONTROLLER);
+        call->done(call, serving ? KAFKA_NONE : KAFKA_NOT_CONTROLLER);
     }
-}
-
-/* ---- the quorum's effects -------------------------------------------------------------------- */
-
-static void effect_persist(struct controller *c, const struct quorum_stored *stored)
-{
-    struct view text = quorum_stored_write(c->quorum, stored, &c->arena);
-    if (text.null || metadata_quorum_write(c->node->io, c->dir, text) != 0)
-        controller_fail(c, "quorum-state cannot be written");
-    else
-        quorum_persisted(c->quorum);
-}
-
-static const char *controller_start_refused(int result)
-{
-    switch (result) {
-    case LOG_E_FULL: return "its log directory has no room for the records of a start: free some";
-    case LOG_E_MEMORY: return "no memory for the records of a start";
-    default: return "the metadata log takes no records";
-    }
-}
-
-static void effect_lead(struct controller *c, int32_t epoch)
-{
-    struct step step;
-    if (log_epoch_begin(c->log, epoch) != LOG_OK) {
-        controller_fail(c, "the metadata log cannot begin an epoch");
-        return;
-    }
-    controller_step_start(c, &step, &c->arena);
-    if (quorum_begin_records(c->quorum, &step) != STEP_DONE) {
-        controller_fail(c, "no memory for the records of a new epoch");
-        return;
-    }
-    int64_t base;
-    int result = controller_append(c, &step, APPEND_CONTROL | APPEND_LAST_ROOM, &base);
-    if (result != LOG_OK) controller_fail(c, controller_start_refused(result));
-    for (uint32_t i = 0; result == LOG_OK && i < step.record_count; i++)
-        if (!quorum_control(c->quorum, step_encode(&c->arena, &step.records[i].key),
-                            step_encode(&c->arena, &step.records[i].value), base + i))
-            controller_fail(c, "a control record of the new epoch does not hold");
-}
-
-static void controller_effects(struct controller *c)
-{
-    struct quorum_effect effect;
-    while (c->failed == NULL && quorum_effect(c->quorum, &effect)) {
-        switch (effect.kind) {
-        case QUORUM_PERSIST: effect_persist(c, &effect.stored); break;
-        case QUORUM_LEAD: effect_lead(c, effect.epoch); break;
-        case QUORUM_DROP: cluster_resign(c->cluster, quorum_high_watermark(c->quorum)); break;
-        case QUORUM_COMMIT:
-            log_set_high_watermark(c->log, effect.high_watermark);
-            controller_publish(c, effect.high_watermark);
-            c->fetches_due = true;
-            controller_answer(c, controller_answerable(c));
-            break;
-        case QUORUM_NOTHING: break;
-        }
-    }
-}
-
-static void controller_log_moved(struct log_watch *watch, struct log *log, int events)
-{
-    struct controller *c = container_of(watch, struct controller, watch);
-    (void)log;
-    if (events & LOG_EVENT_FAILED)
-        controller_fail(c, "the directory of the metadata log has failed");
-    if (events & LOG_EVENT_READY) c->fetches_due = true;
-    c->log_moved = true;
 }
 
 /* ---- calls ----------------------------------------------------------------------------------- */
 
 static void call_wait(struct controller *c, struct controller_call *call)
 {
-    call->wait_offset = log_end_assigned(c->log);
+    call->wait_offset = controller_log_end(c);
     list_append(&c->waits, &call->link);
 }
 
@@ -239,7 +98,7 @@ static bool call_decide(struct controller *c, struct controller_call *call)
         if (result != STEP_E_MEMORY) taken = controller_commit_step(c, &step, how);
     }
     if (call->client != NULL) request_rest(call->client);
-    if (c->failed != NULL)
+    if (controller_stopped(c))
         call_end(c, call, KAFKA_NOT_CONTROLLER);
     else if (result == STEP_E_MEMORY)
         call_end(c, call, KAFKA_UNKNOWN_SERVER_ERROR);
@@ -263,7 +122,7 @@ static void controller_check_own(const struct controller_call *call)
 
 void controller_submit(struct node *node, struct controller_call *call)
 {
-    struct controller *c = node->controller;
+    struct controller *c = controller_of(node);
     if (call->client == NULL && !call->forwarded) controller_check_own(call);
     if (call->api_key == wire_broker_heartbeat_request.api_key && controller_step_allowed(call)) {
         /* It counts from when it came, however long it waits here. */
@@ -274,26 +133,14 @@ void controller_submit(struct node *node, struct controller_call *call)
     io_wake(node->io);
 }
 
-const char *controller_failure(const struct node *node)
-{
-    return node->controller->failed;
-}
-
-bool controller_log_moved_since(const struct node *node)
-{
-    return node->controller->log_moved && node->controller->failed == NULL;
-}
-
 static void controller_tick(struct controller *c)
 {
     int64_t now_ms = io_now_ms(c->node->io);
-    struct controller_moment moment;
-    if (quorum_deadline(c->quorum) <= now_ms) quorum_tick(c->quorum, controller_event(c, &moment));
     enum step_result result = STEP_MORE;
     if (c->unapplied != NULL || c->again_ms > now_ms) return;
     if (cluster_deadline(c->cluster) <= now_ms) /* Sessions are judged by all shards' horizon. */
         shard_horizon_ask(c->node->shard, now_ms);
-    while (c->failed == NULL && result == STEP_MORE && cluster_active(c->cluster) &&
+    while (!controller_stopped(c) && result == STEP_MORE && cluster_active(c->cluster) &&
            cluster_deadline(c->cluster) <= now_ms) {
         struct step step;
         controller_step_start(c, &step, &c->arena);
@@ -303,292 +150,94 @@ static void controller_tick(struct controller *c)
     }
 }
 
-/* What was asked, in its order, as far as it can be decided now. */
-static void controller_decide(struct controller *c)
+/* Decide the queued calls in order, a slice at a time. Returns when to continue. */
+static int64_t controller_decide(struct controller *c)
 {
-    while (!list_empty(&c->queue) && (c->unapplied == NULL || c->failed != NULL)) {
-        struct controller_call *call = container_of(c->queue.next, struct controller_call, link);
-        list_remove(&call->link);
-        if (c->failed != NULL || !cluster_active(c->cluster)) {
+    uint32_t work = 0;
+    while (!list_empty(&c->queue) && (c->unapplied == NULL || controller_stopped(c))) {
+        if (work >= SLICE_WORK) return 0;
+        struct controller_call *call =
+            container_of(list_pop(&c->queue), struct controller_call, link);
+        if (controller_stopped(c) || !cluster_active(c->cluster)) {
             call_end(c, call, KAFKA_NOT_CONTROLLER);
-        } else if (!call_decide(c, call)) {
-            list_prepend(&c->queue, &call->link);
-            return;
+            continue;
         }
+        int64_t end = controller_log_end(c);
+        if (!call_decide(c, call)) {
+            list_prepend(&c->queue, &call->link);
+            return io_now_ms(c->node->io) + BUSY_MS;
+        }
+        work += CALL_WORK + (uint32_t)(controller_log_end(c) - end);
     }
-}
-
-/* When the next step of its own is due. */
-static int64_t controller_step_ms(const struct controller *c)
-{
-    int64_t deadline_ms = cluster_deadline(c->cluster);
-    return MAX(deadline_ms, c->again_ms);
-}
-
-/* When the next turn is to be, of a control part that serves. */
-static int64_t controller_next_ms(struct controller *c)
-{
-    int64_t now_ms = io_now_ms(c->node->io);
-    int64_t next_ms = c->behind.at_ms != 0 ? c->behind.at_ms : INT64_MAX;
-    if (!list_empty(&c->queue) && c->unapplied == NULL) next_ms = MIN(next_ms, now_ms + BUSY_MS);
-    if (c->unapplied == NULL) next_ms = sooner_ms(next_ms, controller_step_ms(c));
-    return sooner_ms(next_ms, quorum_deadline(c->quorum));
+    return INT64_MAX;
 }
 
 int64_t controller_turn(struct node *node)
 {
-    struct controller *c = node->controller;
-    struct controller_moment moment;
-    arena_reset(&c->arena);
-    if (c->failed == NULL) {
-        controller_follow_again(c);
+    struct controller *c = controller_of(node);
+    bool active = controller_active(node);
+    if (active) {
+        arena_reset(&c->arena);
+        cluster_commit(c->cluster, node->image_offset);
+        if (c->unapplied != NULL) controller_retry_unapplied(c);
         controller_refused_turn(c);
+        controller_tick(c);
     }
-    if (c->failed == NULL) controller_tick(c);
-    controller_decide(c);
-    if (c->failed == NULL) {
-        c->log_moved = false;
-        quorum_durable(c->quorum, controller_event(c, &moment));
-        controller_effects(c);
-    }
-    controller_answer(c, controller_answerable(c));
-    if (c->fetches_due || c->failed != NULL) raft_turn(c, c->failed != NULL);
-    if (c->failed != NULL) return list_empty(&c->queue) ? INT64_MAX : io_now_ms(node->io);
-    int64_t next_ms = controller_next_ms(c);
-    if (!list_empty(&c->queue)) return next_ms;
-    return sooner_ms(next_ms, controller_snapshot_turn(c));
+    int64_t next_ms = controller_decide(c);
+    if (!list_empty(&c->waits)) complete_calls(c);
+    if (!active) return next_ms;
+    if (c->unapplied != NULL) return c->behind.at_ms;
+    int64_t tick_ms = cluster_deadline(c->cluster);
+    return sooner_ms(next_ms, MAX(tick_ms, c->again_ms));
 }
 
 int32_t controller_leader(const struct node *node)
 {
-    return quorum_leader(node->controller->quorum);
+    return quorum_leader(raft_quorum(node->process->raft));
 }
 
-int16_t controller_kraft_version(const struct node *node)
+bool controller_active(const struct node *node)
 {
-    return quorum_kraft_version(node->controller->quorum);
+    const struct controller *c = controller_of(node);
+    return !controller_stopped(c) && cluster_active(c->cluster);
 }
 
 const char *controller_not_ready(const struct node *node)
 {
-    if (node->controller == NULL) return "the control part is not started";
-    if (node->controller->failed != NULL) return node->controller->failed;
-    if (node->controller->behind.at_ms != 0)
-        return "the control part has no memory to apply the metadata; it tries again";
-    if (!cluster_active(node->controller->cluster)) return "the control part does not lead yet";
-    return controller_self_waits(node->controller) ? "the controller is not registered yet" : NULL;
+    const struct controller *c = controller_of(node);
+    if (!controller_active(node)) return "the controller is not active yet";
+    if (c->unapplied != NULL)
+        return "the controller has not enough memory to apply metadata; retrying";
+    return controller_self_waits(c) ? "the controller is not registered yet" : NULL;
 }
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* The features that this build serves; format finalizes no more than these. */
-static const struct image_range served_features[] = {
-    {VIEW("metadata.version"),                 CLUSTER_METADATA_VERSION_MIN, CLUSTER_METADATA_VERSION},
-    {VIEW("eligible.leader.replicas.version"), 0,                            1                       },
-    {VIEW("group.version"),                    0,                            1                       },
-};
-
-/* Without a broker part of ours the features are those of the brokers to come: as Apache Kafka's
- * own format picks them. */
-static enum step_result controller_format_features(const struct node *node, struct step *step)
+static void on_elected(struct raft_listener *listener, const struct cluster_bootstrap *bootstrap)
 {
-    uint32_t count = ARRAY_SIZE(served_features);
-    const struct image_range *served = served_features;
-    if (node->options.controller_only) served = cluster_features(&count);
-    return cluster_format(step, node->options.metadata_version, served, count);
-}
-
-int controller_format(struct node *node,
-                      const char *dir,
-                      struct uuid directory,
-                      struct io_file **checkpoint)
-{
-    struct sink sink;
-    struct arena arena;
-    struct step head, data, foot;
-    struct quorum_endpoint endpoints[NODE_LISTENERS_MAX];
-    struct quorum_voter self;
-    arena_init(&arena, node->mem, 0);
-    sink_init(&sink, node->mem, METADATA_BATCH_BYTES_MAX);
-    controller_self_voter(node, directory, endpoints, &self);
-    int64_t wall_ms = io_wall_ms(node->io);
-    step_begin(&head, &arena, io_now_ms(node->io), wall_ms);
-    step_begin(&data, &arena, io_now_ms(node->io), wall_ms);
-    step_begin(&foot, &arena, io_now_ms(node->io), wall_ms);
-    bool made = quorum_format_head(&head, wall_ms, &self, 1) == STEP_DONE &&
-                controller_format_features(node, &data) == STEP_DONE &&
-                quorum_snapshot_foot(&foot) == STEP_DONE;
-    int64_t offset = 0;
-    made = made && metadata_batch_put(&sink, &arena, &head, true, offset, 0);
-    offset += head.record_count;
-    made = made && metadata_batch_put(&sink, &arena, &data, false, offset, 0);
-    offset += data.record_count;
-    made = made && metadata_batch_put(&sink, &arena, &foot, true, offset, 0);
-    int result = made ? 0 : -ENOMEM;
-    if (result == 0) result = io_disk_mkdir(node->io, dir);
-    if (result == -EEXIST)
-        result = 0; /* An earlier format was cut short: its checkpoint is written anew. */
-    if (result == 0)
-        result = metadata_checkpoint_write(node->io, dir, (struct metadata_checkpoint){0, 0},
-                                           sink_view(&sink), checkpoint);
-    sink_free(&sink);
-    arena_free(&arena);
-    return result;
-}
-
-/* The bootstrap checkpoint: its control records act at once, its data records are kept for the
- * activation of an empty log. */
-struct bootstrap {
-    struct controller *c;
-    struct arena *arena;
-    struct step_record *records;
-    uint32_t count;
-    uint32_t capacity;
-};
-
-static bool bootstrap_record(void *context,
-                             const struct batch_header *batch,
-                             int64_t offset,
-                             bool control,
-                             struct view key,
-                             struct view value)
-{
-    struct bootstrap *b = context;
-    (void)batch;
-    (void)offset;
-    if (control)
-        return quorum_control(b->c->quorum, arena_copy(b->arena, key), arena_copy(b->arena, value),
-                              -1);
-    if (b->count == b->capacity) return false;
-    return step_decode(arena_copy(b->arena, value), b->arena, &b->records[b->count++]);
-}
-
-static int wait_for_log(struct node *node, struct log *log)
-{
-    int result;
-    while ((result = log_open(log)) == LOG_LATER) {
-        int64_t until = logs_turn(node->logs);
-        io_turn(node->io, until);
-    }
-    return result;
-}
-
-/* Read the log into both images. */
-static int controller_load(struct controller *c)
-{
-    struct node *node = c->node;
-    struct arena arena;
-    arena_init(&arena, node->mem, 0);
-    struct loading loading = {c, &arena};
-    struct metadata_reader reader = {loading_record, &loading};
-    int result = metadata_checkpoint_range(node->io, c->dir, &c->oldest, &c->newest);
-    if (result == 0)
-        result = metadata_checkpoint_read(node->io, c->dir, c->newest, &reader);
-    else if (result == -ENOENT)
-        result = 0; /* The log is read from its beginning. */
-    struct log_read read = {.offset = MAX(log_start(c->log), c->newest.end),
-                            .offset_end = INT64_MAX,
-                            .max_bytes = 1u << 20,
-                            .min_one = true};
-    while (result == 0 && read.offset < log_end_written(c->log)) {
-        struct log_range range = {0};
-        result = log_read(c->log, &read, &range);
-        if (result == LOG_LATER) {
-            io_turn(node->io, logs_turn(node->logs));
-            result = 0;
-            continue;
-        }
-        if (result != LOG_OK || range.size_bytes == 0) {
-            result = result == LOG_OK ? -EBADMSG : result == LOG_E_MEMORY ? -ENOMEM : -EIO;
-            break;
-        }
-        uint8_t *bytes = mem_get(node->mem, range.size_bytes);
-        int64_t got = bytes == NULL ? -ENOMEM
-                                    : io_disk_read(node->io, range.file, bytes, range.size_bytes,
-                                                   range.at_bytes);
-        result = got < 0 ? (int)got
-                         : metadata_batches_read(node->mem, view_of(bytes, (uint32_t)got), &reader);
-        mem_put(node->mem, bytes, range.size_bytes);
-        read.offset = range.offset_next;
-        log_range_release(&range);
-    }
-    arena_free(&arena);
-    for (uint32_t i = 0; i < node->count; i++) {
-        node->peers[i]->image_offset = log_end_assigned(c->log);
-        image_keep_undo(node->peers[i]->image); /* Of the batch that is being applied. */
-        if (result == 0) replicas_loaded(node->peers[i]);
-    }
-    return result;
-}
-
-static int controller_log_open(struct controller *c)
-{
-    struct log_config config = LOG_CONFIG_DEFAULT;
-    config.retention_ms = LOG_RETENTION_UNLIMITED;
-    config.cleanup_delete = false;
-    config.max_message_bytes = METADATA_BATCH_BYTES_MAX;
-    config.segment_bytes = (uint32_t)broker_setting_number(c->node, "metadata.log.segment.bytes");
-    config.segment_ms = broker_setting_number(c->node, "metadata.log.segment.ms");
-    struct logs_replica want = {
-        .topic = VIEW(QUORUM_TOPIC),
-        .topic_id = quorum_topic_id,
-        .config = &config,
-        .directory = 0,
-        .on_disk = true,
-    };
-    int result = logs_replica(c->node->logs, &want, &c->log);
-    return result == LOG_OK ? wait_for_log(c->node, c->log) : result;
-}
-
-static struct quorum *controller_quorum(struct controller *c)
-{
-    struct node *node = c->node;
-    struct log_dir_info dir;
-    struct quorum_endpoint endpoints[NODE_LISTENERS_MAX];
-    struct quorum_options options = {
-        .cluster_id = node_cluster_id(node),
-        .is_voter = true,
-        .kraft_version = 1,
-        .voters_from_checkpoint = log_end_assigned(c->log) == 0,
-        .election_timeout_ms = broker_setting_number(node, "controller.quorum.election.timeout.ms"),
-        .fetch_timeout_ms = broker_setting_number(node, "controller.quorum.fetch.timeout.ms"),
-        .random = {io_random(node->io, IO_RANDOM_IDS) | 1, io_random(node->io, IO_RANDOM_IDS)},
-    };
-    logs_dir_info(node->logs, 0, &dir);
-    controller_self_voter(node, dir.directory_id, endpoints, &options.self);
-    options.voters = &options.self;
-    options.voter_count = 1;
-    char text[QUORUM_STATE_BYTES];
-    struct quorum_stored stored;
-    struct quorum_log log;
-    quorum_log_of(c, &log);
-    int read = metadata_quorum_read(node->io, c->dir, text, sizeof(text));
-    if (read != 0 && read != -ENOENT) return NULL;
-    bool known = read == 0 && quorum_stored_read(view_of_string(text), &stored);
-    return quorum_new(node->mem, &options, known ? &stored : NULL, &log);
-}
-
-static int controller_activate(struct controller *c, const struct bootstrap *bootstrap)
-{
-    struct cluster_bootstrap records = {bootstrap->records, bootstrap->count};
-    struct controller_moment moment;
+    struct controller *c = container_of(listener, struct controller, listener);
     struct step step;
-    quorum_tick(c->quorum, controller_event(c, &moment));
-    /* Vote, lead, and wait until the epoch's first record is durable. */
-    for (;;) {
-        controller_effects(c);
-        quorum_durable(c->quorum, controller_event(c, &moment));
-        controller_effects(c);
-        if (c->failed != NULL) return -EIO;
-        if (quorum_leads(c->quorum) && quorum_high_watermark(c->quorum) >= 0) break;
-        io_turn(c->node->io, logs_turn(c->node->logs));
+    if (image_metadata_version(listener->image) == 0 && !cluster_bootstrap_ok(bootstrap)) {
+        raft_fail(controller_raft(c), "it has no metadata.version and no bootstrap checkpoint");
+        return;
     }
     controller_step_start(c, &step, &c->arena);
-    if (cluster_activate(c->cluster, &step, &records) != STEP_DONE) return -ENOMEM;
-    int result = controller_commit_step(c, &step, APPEND_LAST_ROOM);
-    if (result == LOG_OK && c->unapplied == NULL) return 0;
-    controller_fail(c, controller_start_refused(result == LOG_OK ? LOG_E_MEMORY : result));
-    return -EIO;
+    int result = LOG_E_MEMORY;
+    if (cluster_activate(c->cluster, &step, bootstrap) == STEP_DONE)
+        result = controller_commit_step(c, &step, APPEND_LAST_ROOM);
+    if (c->unapplied != NULL) result = LOG_E_MEMORY;
+    if (result != LOG_OK)
+        raft_fail(controller_raft(c), raft_error_text(result));
+    else if (c->self == NULL)
+        controller_self_register(c);
+}
+
+static void on_resigned(struct raft_listener *listener, int64_t offset)
+{
+    struct controller *c = container_of(listener, struct controller, listener);
+    controller_forget_unapplied(c);
+    cluster_resign(c->cluster, offset);
+    complete_calls(c);
 }
 
 /* NoOp records tell other nodes that the leader is alive. Alone, a node writes them only if its
@@ -619,93 +268,40 @@ static struct cluster *controller_cluster(struct node *node)
     return cluster_new(node->mem, &options);
 }
 
-int controller_open(struct node *node)
+int controller_open(struct node *node, struct raft_listener **listener)
 {
     struct controller *c = mem_get(node->mem, sizeof(*c));
     if (c == NULL) return -ENOMEM;
     c->node = node;
-    c->snapshot_ms = io_now_ms(node->io);
-    c->snapshot_bytes_max.name = "metadata.log.max.record.bytes.between.snapshots";
-    c->snapshot_interval_ms.name = "metadata.log.max.snapshot.interval.ms";
-    node->controller = c;
+    node->process->controller = c;
     list_init(&c->queue);
     list_init(&c->waits);
-    list_init(&c->pending);
-    list_init(&c->fetches);
-    list_init(&c->watch.link);
+    list_init(&c->creating);
     arena_init(&c->arena, node->mem, 0);
-    sink_init(&c->sink, node->mem, METADATA_BATCH_BYTES_MAX);
-    (void)snprintf(c->dir, sizeof(c->dir), "%s/%s-0", node->options.log_dirs[0], QUORUM_TOPIC);
     c->cluster = controller_cluster(node);
-    int result = c->cluster == NULL ? -ENOMEM : controller_log_open(c);
-    if (result == LOG_OK) c->quorum = controller_quorum(c);
-    if (result == LOG_OK && c->quorum == NULL) result = -EINVAL;
-
-    struct step_record records[64];
-    struct arena arena;
-    arena_init(&arena, node->mem, 0);
-    struct bootstrap bootstrap = {
-        .c = c, .arena = &arena, .records = records, .capacity = ARRAY_SIZE(records)};
-    struct metadata_reader reader = {bootstrap_record, &bootstrap};
-    if (result == LOG_OK)
-        result =
-            metadata_checkpoint_read(node->io, c->dir, (struct metadata_checkpoint){0, 0}, &reader);
-    if (result == -ENOENT) result = 0; /* A real snapshot has taken its place. */
-    if (result == LOG_OK) result = controller_load(c);
-    if (result == LOG_OK) {
-        c->watch.moved = controller_log_moved;
-        log_watch_add(c->log, &c->watch);
-        log_commit_eagerly(c->log); /* Its own answers wait for the durable end. */
-        result = controller_activate(c, &bootstrap);
-    }
-    if (result == 0) {
-        c->serving = true;
-        controller_trim(c);
-        controller_self_register(c);
-    }
-    arena_free(&arena);
-    if (result != 0) {
-        const char *reason = c->failed != NULL ? "the lines above say why"
-                             : result < 0      ? say_errno(result)
-                                               : "it is damaged";
-        c->failed = "the metadata log could not be opened";
-        say(node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-            "could not open the metadata log in \"%s\": %s", c->dir, reason);
-    }
-    return result == 0 ? 0 : result < 0 ? result : -EIO;
+    if (c->cluster == NULL) return -ENOMEM;
+    c->listener = (struct raft_listener){cluster_image(c->cluster), on_elected, on_resigned};
+    *listener = &c->listener;
+    return 0;
 }
 
 void controller_stop(struct node *node)
 {
-    struct controller *c = node->controller;
-    if (c == NULL) return;
-    c->failed = "the node is stopping";
-    controller_answer(c, -1);
-    raft_turn(c, true);
-    while (c->reads > 0) /* Their requests end with them. */
-        io_turn(node->io, INT64_MAX);
-    while (!list_empty(&c->queue)) {
-        struct controller_call *call = container_of(c->queue.next, struct controller_call, link);
-        list_remove(&call->link);
-        call_end(c, call, KAFKA_NOT_CONTROLLER);
-    }
+    struct controller *c = controller_of(node);
+    assert(controller_stopped(c));
+    complete_calls(c);
+    (void)controller_decide(c);
 }
 
 void controller_close(struct node *node)
 {
-    struct controller *c = node->controller;
+    struct controller *c = controller_of(node);
     if (c == NULL) return;
-    if (c->log != NULL) log_watch_remove(&c->watch);
-    c->failed = "the node is stopping";
-    controller_snapshot_stop(c);
-    controller_answer(c, -1);
-    list_foreach (link, &c->pending) {
-        controller_pending_free(c, container_of(link, struct pending, link));
-    }
-    quorum_free(c->quorum);
+    assert(list_empty(&c->waits));
+    assert(list_empty(&c->queue));
+    controller_forget_unapplied(c);
     cluster_free(c->cluster);
     controller_self_free(c);
-    sink_free(&c->sink);
     arena_free(&c->arena);
-    node->controller = mem_put(node->mem, c, sizeof(*c));
+    node->process->controller = mem_put(node->mem, c, sizeof(*c));
 }

@@ -1,4 +1,4 @@
-/* controller.h - the control part: the metadata log, and the steps of core/cluster over it.
+/* controller.h - the controller: runs the steps of core/controller over the metadata log.
  *
  * A call is decided at once, its records are appended as one batch, and it is answered when the
  * high watermark has passed them. What is committed is applied to the broker's image (node->image)
@@ -34,22 +34,17 @@ struct controller_call {
     int64_t wait_offset;
 };
 
-/* Decide nothing more: all calls that wait end with NOT_CONTROLLER, so that the requests behind
- * them can end. Before shard_close(). */
-void controller_stop(struct node *node);
-
-/* Format the first log directory's metadata log if it is new, load it, lead it. Blocks. 0 or -errno
- * (told). `node->image` holds what is committed afterwards. */
-MUST_USE int controller_open(struct node *node);
+/* Create the controller, inactive. It becomes active through `listener`, which it owns and which is
+ * for raft_new(). Returns 0 or -ENOMEM; controller_close() frees it in either case. */
+struct raft_listener;
+MUST_USE int controller_open(struct node *node, struct raft_listener **listener);
 void controller_close(struct node *node);
 
-/* Make `dir` (of the metadata log) as `kafka-storage format --standalone` does, with this node as
- * the one voter. 0 with the open checkpoint, which the caller makes durable, as its name and
- * `dir`'s, before it counts, and closes; or -errno. */
-MUST_USE int controller_format(struct node *node,
-                               const char *dir,
-                               struct uuid directory,
-                               struct io_file **checkpoint);
+/* After raft_stop(): end all calls with NOT_CONTROLLER. */
+void controller_stop(struct node *node);
+
+/* Is this node the active controller? */
+bool controller_active(const struct node *node);
 
 void controller_submit(struct node *node, struct controller_call *call);
 
@@ -62,12 +57,6 @@ void controller_forward(struct request *request,
 
 /* Periodic work and what the turn gathered. Returns when it wants to be called next. */
 int64_t controller_turn(struct node *node);
-
-/* Why the control part serves no more until the node starts anew, in words, or NULL. */
-const char *controller_failure(const struct node *node);
-
-/* Has the metadata log moved since controller_turn looked? */
-bool controller_log_moved_since(const struct node *node);
 
 /* Create a topic that a Metadata request asked for; nobody waits. Its partitions are taken from the
  * quota of the client that asked; NULL: of nobody. */
@@ -88,9 +77,8 @@ const struct image *controller_image(const struct node *node, int64_t *end);
 /* Why it became what it is, in words. */
 const char *controller_reason(const struct cluster_broker_view *view);
 
-/* The node that leads the quorum, -1: nobody. / The finalized level of kraft.version. */
+/* The node that leads the quorum, -1: nobody. */
 int32_t controller_leader(const struct node *node);
-int16_t controller_kraft_version(const struct node *node);
 
 /* Why the control part does not serve, in words; NULL: it does. */
 const char *controller_not_ready(const struct node *node);

@@ -4,10 +4,9 @@
  * periodic work is put off. So a full disk or a lack of memory stops changes of the metadata, and
  * nothing else, for as long as it lasts. What may give room back uses the directory's last room
  * (log_append.last_room). A batch that is in the log and that there is no memory to apply is
- * applied before anything else is decided (controller_catch_up). What is not one of these (the
- * directory has failed, a record that does not hold) ends the control part. */
+ * applied before anything else is decided (controller_retry_unapplied). What is not one of these
+ * (the directory has failed, a record that does not hold) ends the control part. */
 #include "broker/controller/controller_inside.h"
-#include "broker/shard/shards.h"
 #include "gen/alter_client_quotas_response.h"
 #include "gen/alter_configs_response.h"
 #include "gen/alter_user_scram_credentials_response.h"
@@ -21,6 +20,8 @@
 #define RECORD_BYTES 1024u /* Of memory that a record takes: a replica and its log, */
 #define IMAGE_BYTES  512u  /* and its place in the image of a shard. */
 
+#define INVALID_RECORD "the controller wrote a record that it cannot apply"
+
 #define AGAIN_MS 1000  /* Periodic work that was refused. */
 #define SAID_MS  30000 /* Between two lines about refusals that go on. */
 
@@ -30,61 +31,37 @@ void controller_step_start(struct controller *c, struct step *step, struct arena
     step->horizon_ms = shard_horizon_all_ms(c->node->shard);
     step->random[0] = io_random(c->node->io, IO_RANDOM_IDS) | 1;
     step->random[1] = io_random(c->node->io, IO_RANDOM_IDS);
-    step->offset_next = log_end_assigned(c->log);
+    step->offset_next = controller_log_end(c);
 }
 
-/* ---- appending ------------------------------------------------------------------------------- */
+/* ---- applying -------------------------------------------------------------------------------- */
 
-void controller_pending_free(struct controller *c, struct pending *pending)
+void controller_forget_unapplied(struct controller *c)
 {
-    if (pending == NULL) return;
-    shards_unpublish(c->node, &pending->letters);
-    buf_release(pending->buf);
-    mem_put(c->node->mem, pending, sizeof(*pending));
+    buf_release(c->unapplied);
+    c->unapplied = NULL;
+    c->behind.at_ms = 0;
 }
 
-/* With all memory that telling of it takes. NULL: none. */
-static struct pending *pending_new(struct controller *c, struct view bytes)
+static void apply_later(struct controller *c)
 {
-    struct node *node = c->node;
-    struct pending *pending = mem_get(node->mem, sizeof(*pending));
-    if (pending == NULL) return NULL;
-    *pending = (struct pending){.buf = buf_new(node->mem, bytes.size)};
-    if (!shards_prepare(node, &pending->letters) || pending->buf == NULL) {
-        controller_pending_free(c, pending);
-        return NULL;
+    if (follow_again_set(&c->behind, io_now_ms(c->node->io)))
+        say(c->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+            "the controller has not enough memory to apply metadata; retrying (see dohle.memory.max)");
+}
+
+void controller_retry_unapplied(struct controller *c)
+{
+    if (c->behind.at_ms > io_now_ms(c->node->io)) return;
+    struct view batch = view_of(c->unapplied->data, c->unapplied->size_bytes);
+    switch (follow_batches(c->node->mem, cluster_image(c->cluster), batch)) {
+    case FOLLOW_DONE:
+        cluster_applied(c->cluster);
+        controller_forget_unapplied(c);
+        break;
+    case FOLLOW_MEMORY: apply_later(c); break;
+    case FOLLOW_FAULT: raft_fail(controller_raft(c), INVALID_RECORD); break;
     }
-    memcpy(pending->buf->data, bytes.data, bytes.size);
-    return pending;
-}
-
-int controller_append(struct controller *c, const struct step *step, int how, int64_t *base)
-{
-    struct log_appended appended;
-    sink_reset(&c->sink);
-    if (!metadata_batch_put(&c->sink, step->arena, step, (how & APPEND_CONTROL) != 0, 0,
-                            quorum_epoch(c->quorum)))
-        return c->sink.fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY;
-    struct pending *pending = pending_new(c, sink_view(&c->sink));
-    if (pending == NULL) return LOG_E_MEMORY;
-    struct log_append in = {
-        .buf = pending->buf,
-        .size_bytes = pending->buf->size_bytes,
-        .leader_epoch = quorum_epoch(c->quorum),
-        .wall_ms = step->wall_ms,
-        .origin = LOG_COORDINATOR,
-        .produce_version = INT16_MAX,
-        .last_room = (how & APPEND_LAST_ROOM) != 0,
-    };
-    int result = log_append(c->log, &in, &appended);
-    if (result != LOG_OK) {
-        controller_pending_free(c, pending);
-        return result;
-    }
-    pending->offset_end = appended.offset_end;
-    list_append(&c->pending, &pending->link);
-    *base = appended.offset_first;
-    return LOG_OK;
 }
 
 /* ---- refusing -------------------------------------------------------------------------------- */
@@ -151,22 +128,26 @@ static bool grows_too_big(const struct controller *c, const struct step *step, i
 
 int controller_commit_step(struct controller *c, const struct step *step, int how)
 {
-    int64_t base;
+    struct raft_appended appended = {0};
     if (step->record_count == 0) return LOG_OK;
-    int result =
-        grows_too_big(c, step, how) ? LOG_E_MEMORY : controller_append(c, step, how, &base);
+    int result = grows_too_big(c, step, how)
+                     ? LOG_E_MEMORY
+                     : raft_append(controller_raft(c), step, how, &appended);
     if (result == LOG_OK) {
         if (c->refused_for == LOG_E_MEMORY) refused_end(c);
-        switch (cluster_apply(c->cluster, step, base)) {
+        switch (cluster_apply(c->cluster, step, appended.base_offset)) {
         case IMAGE_OK: break;
-        case IMAGE_E_MEMORY: controller_unapplied(c); break;
-        case IMAGE_E_FAULT: controller_fail(c, "a record that it made cannot be applied"); break;
+        case IMAGE_E_MEMORY:
+            c->unapplied = buf_hold(appended.batch);
+            apply_later(c);
+            break;
+        case IMAGE_E_FAULT: raft_fail(controller_raft(c), INVALID_RECORD); break;
         }
         return LOG_OK;
     }
     cluster_refused(c->cluster, step);
     if (!result_passes(result)) {
-        controller_fail(c, "the metadata log takes no records");
+        raft_fail(controller_raft(c), raft_error_text(result));
     } else {
         c->again_ms = io_now_ms(c->node->io) + AGAIN_MS;
         if (result == LOG_E_FULL || result == LOG_E_MEMORY) {

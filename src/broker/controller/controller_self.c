@@ -1,52 +1,10 @@
-/* controller_self.c - this node as a member of the quorum: its voter entry, its registration. */
+/* controller_self.c - the controller's own registration. */
 #include "broker/controller/controller_inside.h"
 #include "gen/controller_registration_request.h"
 #include "gen/controller_registration_response.h"
 #include "net/listener.h"
 
 #define LEVEL_CONTROLLERS 15 /* metadata.version from which controllers register: 3.7-IV0. */
-
-/* ---- the voter ------------------------------------------------------------------------------- */
-
-static const char *listener_host(const struct node_listener *listener)
-{
-    if (listener->advertised_host[0] != '\0') return listener->advertised_host;
-    return listener->host[0] != '\0' ? listener->host : "localhost";
-}
-
-static uint16_t listener_port(const struct node *node, uint32_t i)
-{
-    const struct node_listener *listener = &node->options.listeners[i];
-    if (listener->advertised_port != 0) return listener->advertised_port;
-    return node->listeners[i] != NULL ? node->listeners[i]->bound[0].port : listener->port;
-}
-
-void controller_self_voter(const struct node *node,
-                           struct uuid directory,
-                           struct quorum_endpoint *endpoints,
-                           struct quorum_voter *out)
-{
-    *out = (struct quorum_voter){
-        .id = node->options.node_id,
-        .directory = directory,
-        .endpoints = endpoints,
-        .kraft_min = 0,
-        .kraft_max = 1,
-    };
-    for (uint32_t i = 0; i < node->options.listener_count; i++) {
-        const struct node_listener *listener = &node->options.listeners[i];
-        if (!listener->controller) continue;
-        endpoints[out->endpoint_count++] =
-            (struct quorum_endpoint){.name = view_of_string(listener->name),
-                                     .host = view_of_string(listener_host(listener)),
-                                     .port = listener_port(node, i)};
-    }
-    if (out->endpoint_count > 0) return;
-    endpoints[out->endpoint_count++] =
-        (struct quorum_endpoint){VIEW("CONTROLLER"), VIEW("localhost"), 9093};
-}
-
-/* ---- the registration ------------------------------------------------------------------------ */
 
 struct controller_self {
     struct controller_call call;
@@ -64,7 +22,7 @@ static void self_done(struct controller_call *call, int16_t error)
     struct controller_self *self = container_of(call, struct controller_self, call);
     self->in_flight = false;
     if (error == KAFKA_NONE) error = self->out.error_code;
-    if (error != KAFKA_NONE && self->c->failed == NULL)
+    if (error != KAFKA_NONE && !controller_stopped(self->c))
         say(self->c->node->say, SAY_WARN, SAY_IN_CONTROLLER,
             "the controller could not register itself: %s", kafka_error_name(error));
 }
@@ -78,9 +36,10 @@ static void self_listeners(struct controller_self *self)
         struct controller_registration_request_listener *out =
             &self->listeners[self->in.listeners.count++];
         wire_struct_defaults(&wire_controller_registration_request_listener_shape, out);
-        out->name = view_of_string(listener->name);
-        out->host = view_of_string(listener_host(listener));
-        out->port = listener_port(node, i);
+        struct quorum_endpoint endpoint = raft_endpoint(node, i);
+        out->name = endpoint.name;
+        out->host = endpoint.host;
+        out->port = endpoint.port;
         out->security_protocol = listener->protocol;
     }
     self->in.listeners.items = self->listeners;

@@ -4,9 +4,6 @@
 #include <stddef.h>
 
 #include "broker/controller/controller_inside.h"
-#include "broker/coordinator/coordinator.h"
-#include "broker/quota/quotas.h"
-#include "broker/shard/shards.h"
 #include "core/raft/quorum_answer.h"
 #include "gen/add_raft_voter_response.h"
 #include "gen/allocate_producer_ids_response.h"
@@ -142,12 +139,14 @@ static enum step_result step_describe_quorum(struct controller *c,
                                              const void *in,
                                              void *out)
 {
-    struct controller_moment moment;
-    (void)controller_event(c, &moment);
+    struct raft_event moment;
+    (void)raft_event(controller_raft(c), &moment);
     moment.event.version = step->caller.version;
     moment.event.arena = step->arena;
-    return quorum_describe(c->quorum, &moment.event, in, out) == QUORUM_ANSWERED ? STEP_DONE
-                                                                                 : STEP_E_MEMORY;
+    return quorum_describe(raft_quorum(controller_raft(c)), &moment.event, in, out) ==
+                   QUORUM_ANSWERED
+               ? STEP_DONE
+               : STEP_E_MEMORY;
 }
 
 static enum step_result step_add_voter(struct controller *c,
@@ -156,7 +155,7 @@ static enum step_result step_add_voter(struct controller *c,
                                        void *out)
 {
     (void)step;
-    quorum_add_voter(c->quorum, in, out);
+    quorum_add_voter(raft_quorum(controller_raft(c)), in, out);
     return STEP_DONE;
 }
 
@@ -166,7 +165,7 @@ static enum step_result step_remove_voter(struct controller *c,
                                           void *out)
 {
     (void)step;
-    quorum_remove_voter(c->quorum, in, out);
+    quorum_remove_voter(raft_quorum(controller_raft(c)), in, out);
     return STEP_DONE;
 }
 
@@ -175,9 +174,10 @@ static enum step_result step_update_voter(struct controller *c,
                                           const void *in,
                                           void *out)
 {
-    struct controller_moment moment;
+    struct raft_event moment;
     (void)step;
-    quorum_update_voter(c->quorum, controller_event(c, &moment), in, out);
+    quorum_update_voter(raft_quorum(controller_raft(c)), raft_event(controller_raft(c), &moment),
+                        in, out);
     return STEP_DONE;
 }
 
@@ -319,124 +319,4 @@ void handle_forwarded(struct shard *shard, struct request *request)
 {
     (void)shard;
     controller_forward(request, request->message, request_reply);
-}
-
-/* ---- topics that a Metadata request brings into being ---------------------------------------- */
-
-#define CREATING_MAX 1000u /* Under way at once; more are asked for again by their clients. */
-
-struct creation {
-    struct controller_call call;
-    struct list link; /* In node->creating. */
-    struct node *node;
-    struct arena arena;
-    struct create_topics_request in;
-    struct create_topics_response out;
-    struct create_topics_request_creatable_topic topic;
-    struct view principal, client_id; /* Who asked; null: nobody. */
-};
-
-static void creation_done(struct controller_call *call, int16_t error)
-{
-    struct creation *creation = container_of(call, struct creation, call);
-    struct node *node = creation->node;
-    if (error == KAFKA_NONE && creation->out.topics.count == 1) {
-        int16_t code = creation->out.topics.items[0].error_code;
-        if (code == KAFKA_NONE && !creation->principal.null)
-            quotas_mutated(node, creation->principal, creation->client_id,
-                           (uint32_t)creation->out.topics.items[0].num_partitions);
-        char name[2 * TOPIC_NAME_MAX];
-        bool told = code == KAFKA_KAFKA_STORAGE_ERROR || code == KAFKA_REQUEST_TIMED_OUT;
-        if (code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS && !told)
-            say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
-                "topic %s could not be created on its first use: %s",
-                say_bytes(creation->topic.name, name, sizeof(name)), kafka_error_name(code));
-    }
-    list_remove(&creation->link);
-    arena_free(&creation->arena);
-    mem_put(node->mem, creation, sizeof(*creation));
-}
-
-static bool creation_under_way(const struct node *node, struct view topic, uint32_t *count)
-{
-    *count = 0;
-    list_foreach (link, &node->creating) {
-        (*count)++;
-        if (view_equal(container_of(link, struct creation, link)->topic.name, topic)) return true;
-    }
-    return false;
-}
-
-/* The topic of offsets has settings of its own. Without one in the file its replicas are as many as
- * there are brokers, at most three: a node that is alone needs no setting. */
-static bool creation_of_offsets(struct creation *creation)
-{
-    struct node *node = creation->node;
-    static const char *const names[] = {"cleanup.policy", "compression.type", "segment.bytes"};
-    struct view values[] = {VIEW("compact"), VIEW("producer"),
-                            broker_setting(node, VIEW("offsets.topic.segment.bytes"))};
-    struct create_topics_request_creatable_topic *topic = &creation->topic;
-    struct view factor = node->options.setting(node->options.setting_context,
-                                               VIEW("offsets.topic.replication.factor"));
-    int64_t replicas = broker_setting_number(node, "offsets.topic.replication.factor");
-    if (factor.null) replicas = MIN(replicas, (int64_t)image_count(node->image, IMAGE_BROKER));
-    topic->num_partitions = (int32_t)broker_setting_number(node, "offsets.topic.num.partitions");
-    topic->replication_factor = (int16_t)MAX(replicas, 1);
-    topic->configs.items =
-        arena_get(&creation->arena, ARRAY_SIZE(names) * sizeof(*topic->configs.items));
-    if (topic->configs.items == NULL) return false;
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        struct create_topics_request_creatable_topic_config *item =
-            &topic->configs.items[topic->configs.count++];
-        wire_struct_defaults(&wire_create_topics_request_creatable_topic_config_shape, item);
-        item->name = view_of_string(names[i]);
-        item->value = arena_copy(&creation->arena, values[i]);
-    }
-    return !creation->arena.failed;
-}
-
-void controller_auto_create(struct node *node, struct view topic, const struct request *client)
-{
-    uint32_t count;
-    if (node->index != 0) {
-        shards_auto_create(node, topic);
-        return;
-    }
-    if (creation_under_way(node, topic, &count) || count >= CREATING_MAX) return;
-    struct creation *creation = mem_get(node->mem, sizeof(*creation));
-    if (creation == NULL) return;
-    creation->node = node;
-    arena_init(&creation->arena, node->mem, 0);
-    wire_defaults(&wire_create_topics_request, &creation->in);
-    wire_defaults(&wire_create_topics_response, &creation->out);
-    wire_struct_defaults(&wire_create_topics_request_creatable_topic_shape, &creation->topic);
-    creation->topic.name = arena_copy(&creation->arena, topic);
-    creation->principal = creation->client_id = VIEW_NULL;
-    if (client != NULL) {
-        creation->principal = arena_copy(&creation->arena, client->principal);
-        creation->client_id = arena_copy(&creation->arena, client->client_id);
-    }
-    creation->topic.num_partitions = -1;
-    creation->topic.replication_factor = -1;
-    creation->in.topics.items = &creation->topic;
-    creation->in.topics.count = 1;
-    creation->in.timeout_ms = 30000;
-    creation->call = (struct controller_call){
-        .api_key = wire_create_topics_request.api_key,
-        .version = wire_create_topics_request.version_max,
-        .in = &creation->in,
-        .out = &creation->out,
-        .arena = &creation->arena,
-        .arrived_ms = io_now_ms(node->io),
-        .done = creation_done,
-    };
-    bool made = !creation->topic.name.null;
-    if (made && view_is(topic, COORDINATOR_TOPIC)) made = creation_of_offsets(creation);
-    if (!made) {
-        arena_free(&creation->arena);
-        mem_put(node->mem, creation, sizeof(*creation));
-        return;
-    }
-    list_append(&node->creating, &creation->link);
-    controller_submit(node, &creation->call);
 }

@@ -15,13 +15,13 @@ static const char *const reason_words[] = {
 
 const struct image *controller_image(const struct node *node, int64_t *end)
 {
-    *end = log_end_assigned(node->controller->log);
-    return cluster_image(node->controller->cluster);
+    *end = controller_log_end(controller_of(node));
+    return cluster_image(controller_of(node)->cluster);
 }
 
 bool controller_broker(const struct node *node, int32_t id, struct cluster_broker_view *out)
 {
-    return cluster_broker(node->controller->cluster, id, out);
+    return cluster_broker(controller_of(node)->cluster, id, out);
 }
 
 const char *controller_reason(const struct cluster_broker_view *view)
@@ -83,8 +83,8 @@ static void say_changed(struct controller *c,
 
 void controller_follow(struct node *node, const struct image_change *change)
 {
-    struct controller *c = node->controller;
-    if (change->kind != IMAGE_BROKER || c == NULL || !c->serving) return;
+    if (change->kind != IMAGE_BROKER || node->index != 0 || !controller_active(node)) return;
+    struct controller *c = controller_of(node);
     const struct image_node *before = (const struct image_node *)change->before;
     const struct image_node *now = (const struct image_node *)change->now;
     int32_t id = now != NULL ? now->id : before->id;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/controller/controller.h"
+#include "broker/raft/raft.h"
 
 struct directories_path {
     char text[4096];
@@ -68,7 +68,7 @@ static int directories_format(struct node *node, uint32_t index)
         if (snprintf(dir.text, sizeof(dir.text), "%s/__cluster_metadata-0", path) >=
             (int)sizeof(dir.text))
             return -ENAMETOOLONG;
-        result = controller_format(node, dir.text, meta.directory_id, &checkpoint);
+        result = raft_format(node, dir.text, meta.directory_id, &checkpoint);
         if (result != 0) return result;
         parts[needed.count++] = (struct io_sync){.file = checkpoint};
         parts[needed.count++] = (struct io_sync){.folder = dir.text};
@@ -134,6 +134,13 @@ int directories_open(struct node *node)
     int result = 0;
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++)
         result = directories_read(node, node->options.log_dirs[i], &missing[i]);
+    if (result == 0 && missing[0] && node->cluster_id[0] != '\0') {
+        /* New, empty metadata would turn every partition of the other directories into a stray. */
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, or add new directories at the end of log.dirs",
+            node->options.log_dirs[0]);
+        return -ENOENT;
+    }
     if (result == 0) result = directories_cluster(node);
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++) {
         if (!missing[i]) continue;

@@ -32,6 +32,12 @@ struct lifecycle {
 
 static void lifecycle_beat(struct lifecycle *life);
 
+/* NULL before it has started, and on all shards but the first. */
+static struct lifecycle *lifecycle_of(const struct node *node)
+{
+    return node->index == 0 ? node->process->lifecycle : NULL;
+}
+
 static void fill_listeners(struct lifecycle *life)
 {
     struct node *node = life->node;
@@ -196,7 +202,7 @@ bool lifecycle_start(struct node *node)
 {
     struct lifecycle *life = mem_get(node->mem, sizeof(*life));
     if (life == NULL) return false;
-    node->lifecycle = life;
+    node->process->lifecycle = life;
     life->node = node;
     life->news = true;
     arena_init(&life->arena, node->mem, 0);
@@ -215,7 +221,7 @@ bool lifecycle_start(struct node *node)
 
 void lifecycle_image_moved(struct node *node)
 {
-    struct lifecycle *life = node->lifecycle;
+    struct lifecycle *life = lifecycle_of(node);
     if (life == NULL || life->in_flight || node->broker_epoch < 0) return;
     if (life->renew) {
         lifecycle_register(life);
@@ -227,21 +233,21 @@ void lifecycle_image_moved(struct node *node)
 
 void lifecycle_listeners(struct node *node)
 {
-    if (node->lifecycle == NULL) return;
-    node->lifecycle->renew = true;
+    if (lifecycle_of(node) == NULL) return;
+    lifecycle_of(node)->renew = true;
     lifecycle_image_moved(node);
 }
 
 void lifecycle_cordoned(struct node *node)
 {
-    if (node->lifecycle == NULL) return;
-    node->lifecycle->news = true;
+    if (lifecycle_of(node) == NULL) return;
+    lifecycle_of(node)->news = true;
     lifecycle_image_moved(node);
 }
 
 void lifecycle_follow(struct node *node, const struct image_change *change)
 {
-    struct lifecycle *life = node->lifecycle;
+    struct lifecycle *life = lifecycle_of(node);
     if (change->kind != IMAGE_BROKER || life == NULL) return;
     bool before = life->beside_others;
     look_around(life);
@@ -252,12 +258,12 @@ void lifecycle_follow(struct node *node, const struct image_change *change)
 
 const char *lifecycle_failure(const struct node *node)
 {
-    return node->lifecycle == NULL ? NULL : node->lifecycle->failed;
+    return lifecycle_of(node) == NULL ? NULL : lifecycle_of(node)->failed;
 }
 
 const char *lifecycle_not_ready(const struct node *node)
 {
-    const struct lifecycle *life = node->lifecycle;
+    const struct lifecycle *life = lifecycle_of(node);
     if (life == NULL) return "the broker part is not registered";
     if (life->failed != NULL) return life->failed;
     const struct image_node *self = image_broker(node->image, node->options.node_id);
@@ -267,8 +273,8 @@ const char *lifecycle_not_ready(const struct node *node)
 
 void lifecycle_stop(struct node *node)
 {
-    struct lifecycle *life = node->lifecycle;
+    struct lifecycle *life = lifecycle_of(node);
     if (life == NULL) return;
     arena_free(&life->arena);
-    node->lifecycle = mem_put(node->mem, life, sizeof(*life));
+    node->process->lifecycle = mem_put(node->mem, life, sizeof(*life));
 }

@@ -1,7 +1,5 @@
-/* node.c - see node.h: open in order, one turn, close in the reverse order.
- *
- * While the node opens and closes all shards are turned by the caller's thread, one after the
- * other; in between each has its own. */
+/* node.c - one shard's part of the node: connects its components to the event loop and to changes
+ * of the metadata image. */
 #include "broker/node/node.h"
 
 #include <errno.h>
@@ -12,19 +10,15 @@
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/monitoring/client_metrics.h"
-#include "broker/node/directories.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
+#include "broker/node/node_inside.h"
 #include "broker/quota/admission.h"
 #include "broker/quota/quotas.h"
+#include "broker/raft/raft.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/placed.h"
 #include "broker/shard/shards.h"
-#include "broker/shard/spread.h"
-#include "gen/api_versions_request.h"
-#include "gen/api_versions_response.h"
-
-#define NODE_DRAIN_MS 5000 /* For requests in process at a stop. */
 
 /* What a part that would take `usual` bytes in all gets of dohle.memory.max; 0: the usual. */
 static uint32_t node_memory_share(const struct node *node, uint32_t usual)
@@ -125,64 +119,6 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
         node_broker_configured(node);
 }
 
-/* ---- ApiVersions ----------------------------------------------------------------------------- */
-
-static void versions_finalized(struct api_versions_response *out, struct view name, int16_t level)
-{
-    struct api_versions_response_finalized_feature_key *item =
-        &out->finalized_features.items[out->finalized_features.count++];
-    wire_struct_defaults(&wire_api_versions_response_finalized_feature_key_shape, item);
-    item->name = name;
-    item->max_version_level = item->min_version_level = level;
-}
-
-static void versions_features(struct node *node,
-                              struct request *request,
-                              struct api_versions_response *out)
-{
-    uint32_t count;
-    const struct image_range *ranges = cluster_features(&count);
-    uint32_t finalized = image_count(node->image, IMAGE_FEATURE);
-    out->supported_features.items =
-        broker_array(request, count, sizeof(*out->supported_features.items));
-    out->finalized_features.items =
-        broker_array(request, finalized + 2, sizeof(*out->finalized_features.items));
-    if (out->supported_features.items == NULL || out->finalized_features.items == NULL) return;
-    for (uint32_t i = 0; i < count; i++) {
-        if (request->version < 4 && ranges[i].min == 0)
-            continue; /* Older readers stumble over a zero. */
-        struct api_versions_response_supported_feature_key *item =
-            &out->supported_features.items[out->supported_features.count++];
-        wire_struct_defaults(&wire_api_versions_response_supported_feature_key_shape, item);
-        item->name = ranges[i].name;
-        item->min_version = ranges[i].min;
-        item->max_version = ranges[i].max;
-    }
-    for (const struct image_object *object = NULL;
-         (object = image_next(node->image, IMAGE_FEATURE, object)) != NULL;) {
-        const struct image_feature *feature = (const struct image_feature *)object;
-        versions_finalized(out, feature->name, feature->level);
-    }
-    int16_t kraft_version = node->kraft_version;
-    if (kraft_version > 0) versions_finalized(out, VIEW("kraft.version"), kraft_version);
-    out->finalized_features_epoch = node->image_offset - 1;
-}
-
-static int16_t node_api_versions(struct shard *shard, struct request *request, void *response)
-{
-    const struct api_versions_request *in = request->message;
-    struct node *node = node_of(shard);
-    bool asks_broker = request->listener->kind == WIRE_BROKER; /* A controller does not look. */
-    if (asks_broker && request->version >= 5 && (!in->cluster_id.null || in->node_id != -1)) {
-        if (in->cluster_id.null || in->node_id == -1) return KAFKA_INVALID_REQUEST;
-        if (!view_equal(in->cluster_id, node_cluster_id(node)) ||
-            in->node_id != node->options.node_id)
-            return KAFKA_REBOOTSTRAP_REQUIRED;
-    }
-    if (request->version >= 3) versions_features(node, request, response);
-    return KAFKA_NONE;
-}
-
 /* ---- the shard ------------------------------------------------------------------------------- */
 
 /* Has a log directory so much unsynced that sockets are not to be read? */
@@ -234,10 +170,16 @@ static void node_turn_end(struct shard *shard)
 {
     struct node *node = node_of(shard);
     metric_set(&shard->metrics, METRIC_LOG_DIRECTORIES_FULL, node_logs_full(node));
-    int64_t next = INT64_MAX;
-    if (node->controller != NULL) next = controller_turn(node);
+    struct raft *raft = node->index == 0 ? node->process->raft : NULL;
+    int64_t next = raft != NULL ? raft_turn(raft) : INT64_MAX;
+    if (raft != NULL) next = sooner_ms(next, controller_turn(node));
+    if (!node->started) { /* Only the metadata log needs storage yet. */
+        if (raft != NULL) next = sooner_ms(next, logs_turn(node->logs));
+        node->next_ms = raft != NULL && raft_log_moved(raft) ? 0 : next;
+        return;
+    }
     if (node->listeners_due) listening_follow(node);
-    if (node->lifecycle != NULL) lifecycle_image_moved(node);
+    lifecycle_image_moved(node);
     if (node->coordinator != NULL) coordinator_turn(node);
     recovered_turn(node);
     fetch_turn_end(node);
@@ -249,7 +191,7 @@ static void node_turn_end(struct shard *shard)
     node->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
-    if (node->controller != NULL && controller_log_moved_since(node)) moved = true;
+    if (raft != NULL && raft_log_moved(raft)) moved = true;
     if (!list_empty(&node->recovered) && node->broker_epoch >= 0 && !node->peers[0]->closing)
         moved = true;
     if (moved || !list_empty(&node->fetches_due)) node->next_ms = 0;
@@ -281,7 +223,7 @@ static int node_shard(struct node *node)
         .index = node->index,
         .count = node->count,
         .peers = node->shards,
-        .handlers = node->count > 1 ? node->peers[0]->handlers : broker_handlers,
+        .handlers = node->count > 1 ? node->process->handlers : broker_handlers,
         .handler_count = broker_handler_count,
         .settings =
             {
@@ -309,68 +251,16 @@ static int node_shard(struct node *node)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-uint32_t node_turn_shard(struct node *node, uint32_t index, int64_t until_ms)
+int node_open_shard(struct node *node)
 {
-    struct node *mine = node->peers[index];
-    return shard_turn(mine->shard, MIN(until_ms, mine->next_ms));
+    if (node->index > 0)
+        memcpy(node->cluster_id, node->peers[0]->cluster_id, sizeof(node->cluster_id));
+    int result = node_logs(node);
+    if (result == 0) result = node_shard(node);
+    return result == 0 ? coordinator_open(node) : result;
 }
 
-/* Several shards of one thread wait for each other a millisecond at a time. */
-uint32_t node_turn(struct node *node, int64_t until_ms)
-{
-    uint32_t happened = 0;
-    if (node->count == 1) return node_turn_shard(node, 0, until_ms);
-    for (uint32_t i = 0; i < node->count; i++) {
-        int64_t soon_ms = io_now_us(node->peers[i]->io) / 1000 + 1;
-        happened += node_turn_shard(node, i, MIN(until_ms, soon_ms));
-    }
-    return happened;
-}
-
-static int node_become_ready(struct node *node)
-{
-    int64_t most_ms = broker_setting_number(node, "initial.broker.registration.timeout.ms");
-    int64_t limit_ms = io_now_ms(node->io) + most_ms;
-    if (!node->options.controller_only && !lifecycle_start(node)) return -ENOMEM;
-    while (node_not_ready(node) != NULL) {
-        const char *failure = controller_failure(node);
-        if (failure == NULL) failure = lifecycle_failure(node);
-        if (failure != NULL) {
-            say(node->say, SAY_ERROR, SAY_IN_NODE, "could not start: %s", failure);
-            return -EIO;
-        }
-        if (io_now_ms(node->io) >= limit_ms) {
-            say(node->say, SAY_ERROR, SAY_IN_NODE, "not ready after %lld ms: %s",
-                (long long)most_ms, node_not_ready(node));
-            return -ETIMEDOUT;
-        }
-        node_turn(node, limit_ms);
-    }
-    for (uint32_t i = 0; i < node->count && !node->options.controller_only; i++)
-        replicas_settle(node->peers[i]);
-    return 0;
-}
-
-static int node_open_parts(struct node *first)
-{
-    int result = directories_open(first);
-    for (uint32_t i = 0; result == 0 && i < first->count; i++) {
-        struct node *node = first->peers[i];
-        memcpy(node->cluster_id, first->cluster_id, sizeof(node->cluster_id));
-        result = node_logs(node);
-        if (result == 0) result = node_shard(node);
-        if (result == 0) result = coordinator_open(node);
-    }
-    if (result == 0) result = controller_open(first);
-    for (uint32_t i = 0; result == 0 && i < first->count; i++)
-        first->peers[i]->kraft_version = controller_kraft_version(first);
-    if (result == 0) result = listening_open(first);
-    for (uint32_t i = 0; result == 0 && i < first->count; i++)
-        dynamic_apply(first->peers[i]);
-    return result == 0 ? node_become_ready(first) : result;
-}
-
-static void node_free(struct node *node)
+void node_free(struct node *node)
 {
     if (!list_empty(&node->image_watch.link)) image_watch_remove(node->image, &node->image_watch);
     shards_unpublish(node, &node->published);
@@ -385,8 +275,7 @@ static void node_free(struct node *node)
     mem_put(node->mem, node, sizeof(*node));
 }
 
-/* One shard's part; `first` NULL: it is the first itself. NULL: no memory. */
-static struct node *node_new(const struct node_options *options, struct node *first, uint32_t index)
+struct node *node_new(const struct node_options *options, struct node *first, uint32_t index)
 {
     struct io *io = options->ios != NULL ? options->ios[index] : options->io;
     struct node *node = mem_get(io_mem(io), sizeof(*node));
@@ -400,13 +289,12 @@ static struct node *node_new(const struct node_options *options, struct node *fi
     node->peers = first != NULL ? first->peers : NULL;
     node->shards = first != NULL ? first->shards : NULL;
     node->broker_epoch = -1;
-    node->next_ms = INT64_MAX;
+    node->process = first != NULL ? first->process : NULL;
     node->config_changes = 1;
     node->fetch_max_bytes.name = "fetch.max.bytes";
     list_init(&node->producer_id_waits);
     list_init(&node->fetches_due);
     list_init(&node->produces_busy);
-    list_init(&node->creating);
     list_init(&node->recovered);
     list_init(&node->image_watch.link);
     list_init(&node->published);
@@ -431,176 +319,6 @@ static struct node *node_new(const struct node_options *options, struct node *fi
     return node;
 }
 
-/* All shards' parts. */
-static int node_new_all(const struct node_options *options, struct node *first)
-{
-    first->peers = mem_get(first->mem, first->count * sizeof(struct node *));
-    first->shards = mem_get(first->mem, first->count * sizeof(struct shard *));
-    first->handlers = mem_get(first->mem, broker_handler_count * sizeof(first->handlers[0]));
-    if (first->peers == NULL || first->shards == NULL || first->handlers == NULL) return -ENOMEM;
-    spread_handlers(broker_handlers, broker_handler_count, first->handlers);
-    first->peers[0] = first;
-    for (uint32_t i = 1; i < first->count; i++) {
-        first->peers[i] = node_new(options, first, i);
-        if (first->peers[i] == NULL) return -ENOMEM;
-    }
-    return 0;
-}
-
-int node_open(const struct node_options *options, struct node **out)
-{
-    assert(options->shard_count <= 1 || options->ios != NULL);
-    struct node *first = node_new(options, NULL, 0);
-    int result = first == NULL ? -ENOMEM : node_new_all(options, first);
-    if (result == 0) result = node_open_parts(first);
-    if (result == -ENOMEM)
-        say(options->say, SAY_ERROR, SAY_IN_NODE,
-            "not enough memory to start; see dohle.memory.max");
-    if (result != 0) {
-        node_close(first);
-        return result;
-    }
-    *out = first;
-    return 0;
-}
-
-void node_stop(struct node *node)
-{
-    node->stopping = true;
-    for (uint32_t i = 0; i < node->count; i++)
-        io_wake(node->peers[i]->io);
-}
-
-void node_run_shard(struct node *node, uint32_t index)
-{
-    while (!node->stopping)
-        node_turn_shard(node, index, INT64_MAX);
-}
-
-void node_run(struct node *node)
-{
-    node_run_shard(node, 0);
-}
-
-/* ---- the end
- * --------------------------------------------------------------------------------- */
-
-static uint32_t node_requests(const struct node *first)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < first->count; i++)
-        count += shard_request_count(first->peers[i]->shard);
-    return count;
-}
-
-/* Requests in process get their answers, for a while; then the logs run out. */
-static void node_drain(struct node *first)
-{
-    int64_t limit_ms = io_now_ms(first->io) + NODE_DRAIN_MS;
-    shard_unlisten(first->shard);
-    node_turn(first,
-              io_now_ms(first->io)); /* Answers that the parts gave as they stopped go out. */
-    while (node_requests(first) > 0 && io_now_ms(first->io) < limit_ms) {
-        node_turn(first, io_now_ms(first->io) + 10);
-        if (node_requests(first) == 0) break;
-        limit_ms = MIN(limit_ms, io_now_ms(first->io) + 200); /* Long polls are not waited for. */
-    }
-}
-
-static bool node_quiet(const struct node *first)
-{
-    for (uint32_t i = 0; i < first->count; i++)
-        if (!shard_quiet(first->peers[i]->shard)) return false;
-    return true;
-}
-
-/* Everything that goes between shards comes home: errands, connections, letters. So does what a
- * request has asked of the disk and cannot call back. */
-static void node_disconnect(struct node *first)
-{
-    for (uint32_t i = 0; i < first->count; i++)
-        shard_disconnect(first->peers[i]->shard);
-    while (!node_quiet(first))
-        (void)node_turn(first, INT64_MAX);
-}
-
-static bool node_logs_idle(const struct node *first, uint32_t open)
-{
-    for (uint32_t i = 0; i < open; i++)
-        if (!logs_idle(first->peers[i]->logs)) return false;
-    return true;
-}
-
-static void node_close_logs(struct node *first)
-{
-    uint32_t open = 0;
-    while (open < first->count && first->peers[open]->logs != NULL)
-        open++;
-    for (uint32_t i = 0; i < open; i++)
-        logs_stop(first->peers[i]->logs);
-    /* A turn of the logs may have been the last thing to do. */
-    for (bool idle = open == 0; !idle;) {
-        for (uint32_t i = 0; i < open; i++) {
-            struct node *node = first->peers[i];
-            int64_t until_ms = logs_turn(node->logs);
-            if (first->count > 1) until_ms = MIN(until_ms, io_now_us(node->io) / 1000 + 1);
-            if (!logs_idle(node->logs)) io_turn(node->io, until_ms);
-        }
-        idle = node_logs_idle(first, open);
-    }
-    while (open-- > 1)
-        logs_close_part(first->peers[open]->logs);
-    if (first->logs != NULL) logs_close(first->logs, first->broker_epoch);
-}
-
-static bool node_is_open(const struct node *first)
-{
-    for (uint32_t i = 0; i < first->count; i++)
-        if (first->peers[i] == NULL || first->peers[i]->shard == NULL ||
-            first->peers[i]->logs == NULL || first->peers[i]->coordinator == NULL)
-            return false;
-    return first->controller != NULL;
-}
-
-static void node_close_parts(struct node *first)
-{
-    bool open = node_is_open(first);
-    first->closing = true;
-    for (uint32_t i = 0; i < first->count; i++)
-        if (first->peers[i] != NULL) coordinator_stop(first->peers[i]);
-    if (open) node_drain(first);
-    controller_stop(first);
-    if (open) node_disconnect(first);
-    first->resting = true;
-    for (uint32_t i = first->count; i-- > 0;) {
-        struct node *node = first->peers[i];
-        if (node == NULL) continue;
-        coordinator_close(node);
-        if (node->shard != NULL) node->shard = shard_close(node->shard);
-    }
-    if (first->controller != NULL) controller_close(first);
-    lifecycle_stop(first);
-    for (uint32_t i = 0; i < first->count; i++)
-        if (first->peers[i] != NULL) replicas_free(first->peers[i]);
-    node_close_logs(first);
-}
-
-struct node *node_close(struct node *node)
-{
-    if (node == NULL) return NULL;
-    struct mem *mem = node->mem;
-    uint32_t count = node->count;
-    struct node **peers = node->peers;
-    if (peers != NULL && peers[0] != NULL) node_close_parts(node);
-    mem_put(mem, node->shards, count * sizeof(struct shard *));
-    mem_put(mem, node->handlers, broker_handler_count * sizeof(node->handlers[0]));
-    for (uint32_t i = 1; peers != NULL && i < count; i++)
-        if (peers[i] != NULL) node_free(peers[i]);
-    mem_put(mem, peers, count * sizeof(struct node *));
-    node_free(node);
-    return NULL;
-}
-
 void node_address(const struct node *node, struct io_address *out)
 {
     *out = (struct io_address){0};
@@ -610,14 +328,6 @@ void node_address(const struct node *node, struct io_address *out)
         *out = node->listeners[i]->bound[0];
         return;
     }
-}
-
-const char *node_not_ready(const struct node *node)
-{
-    const char *missing = controller_not_ready(node);
-    if (missing == NULL) missing = shards_not_following(node);
-    if (missing != NULL || node->options.controller_only) return missing;
-    return lifecycle_not_ready(node);
 }
 
 struct view node_cluster_id(const struct node *node)

@@ -53,6 +53,17 @@ struct node_options {
     void *setting_context;
 };
 
+/* Lock the log directories and begin the startup, which proceeds in node_turn_shard() until the
+ * state is PROCESS_SERVING or, after a failure, PROCESS_STOPPED. NULL without memory. */
+MUST_USE struct node *node_start(const struct node_options *options);
+
+/* Begin a clean shutdown from any state; it proceeds in node_turn_shard() until PROCESS_STOPPED,
+ * when node_close() no longer waits. No shard may be running on another thread. */
+void node_shutdown(struct node *first);
+
+/* 0, or the negative errno of a failure that ended the node. The cause has been logged. */
+int node_error(const struct node *node);
+
 /* Open everything and listen. 0 and the node, or a negative errno after saying what is wrong. */
 MUST_USE int node_open(const struct node_options *options, struct node **out);
 

@@ -1,7 +1,104 @@
-/* raft.h - handlers of the controller listener that serve the metadata log and the quorum. */
+/* raft.h - the metadata log: its quorum, its snapshots, and publishing what is committed.
+ *
+ * Committed batches are applied to the image of every shard, whoever appended them. The log does
+ * not need a controller: one that exists attaches as the listener and appends while this node is
+ * the leader.
+ *
+ * Memory: the node's. Thread: the first shard's. */
 #pragma once
 
-#include "net/shard.h"
+#include "broker/broker.h"
+#include "core/raft/quorum.h"
+
+struct raft;
+
+/* The state machine on top of the log. Callbacks are made from raft_turn(). */
+struct raft_listener {
+    /* Receives the snapshot and every committed batch that did not come from raft_append(). */
+    struct image *image;
+    /* This node is the leader, and everything before its epoch has been published. `bootstrap` has
+     * the records that the directory was formatted with. Called after every election won. */
+    void (*elected)(struct raft_listener *listener, const struct cluster_bootstrap *bootstrap);
+    /* It is no longer the leader: batches from `offset` on are to be undone. */
+    void (*resigned)(struct raft_listener *listener, int64_t offset);
+};
+
+/* Format `dir` as `kafka-storage format --standalone` does. Returns 0 and the open bootstrap
+ * checkpoint, which the caller syncs (with its name and that of `dir`) and closes; or -errno. */
+MUST_USE int raft_format(struct node *node,
+                         const char *dir,
+                         struct uuid directory,
+                         struct io_file **checkpoint);
+
+/* Begin to open the log in the first log directory; raft_turn() loads it. `listener` is borrowed
+ * until raft_free() and may be NULL. Returns NULL without memory. */
+MUST_USE struct raft *raft_new(struct node *node, struct raft_listener *listener);
+
+/* True once everything known to be committed at startup has been published. */
+bool raft_loaded(const struct raft *raft);
+
+/* Take part in elections. Until then nothing is appended. Requires raft_loaded(). */
+void raft_join(struct raft *raft);
+
+/* Call at the end of each event-loop iteration. Returns the next deadline in monotonic ms. */
+int64_t raft_turn(struct raft *raft);
+
+/* True if the log has changed since raft_turn() ran, so that it must run again at once. */
+bool raft_log_moved(const struct raft *raft);
+
+/* Complete waiting fetches and abandon the snapshot in progress. Free it once raft_idle(), when no
+ * job uses it any more. All three accept NULL; raft_free() returns NULL. */
+void raft_stop(struct raft *raft);
+bool raft_idle(const struct raft *raft);
+struct raft *raft_free(struct raft *raft);
+
+/* Log an unrecoverable error, once. Nothing more is appended or published, and the node exits.
+ * `reason` must be a literal. */
+void raft_fail(struct raft *raft, const char *reason);
+
+/* Why the log has failed or stopped, or NULL. */
+const char *raft_failure(const struct raft *raft);
+
+/* Why the published metadata is not current, or NULL. */
+const char *raft_not_ready(const struct raft *raft);
+
+/* A literal that explains a log result or -errno of the metadata log to an operator. */
+const char *raft_error_text(int result);
+
+enum raft_append_flag {
+    APPEND_CONTROL = 1,  /* Control records. */
+    APPEND_LAST_ROOM = 2 /* May use the space reserved for a full disk: log_append.last_room. */
+};
+
+struct raft_appended {
+    int64_t base_offset;
+    struct buf *batch; /* Borrowed until the next raft_turn(). */
+};
+
+/* As the leader, append the step's records as one batch. Returns LOG_OK; LOG_E_FULL, LOG_E_BUSY or
+ * LOG_E_MEMORY, which are temporary; LOG_E_SEGMENT if the batch is too large; or a failure of the
+ * log. Nothing is appended unless it returns LOG_OK. */
+MUST_USE int raft_append(struct raft *raft,
+                         const struct step *step,
+                         int flags,
+                         struct raft_appended *out);
+
+/* Both are owned by `raft` and exist once it is loaded. */
+const struct log *raft_log(const struct raft *raft);
+struct quorum *raft_quorum(const struct raft *raft);
+
+/* Storage for the argument of a call to the quorum. */
+struct raft_event {
+    struct quorum_log log;
+    struct quorum_event event;
+};
+
+/* Fill `storage` with the present time and state of the log, and return its event. */
+struct quorum_event *raft_event(struct raft *raft, struct raft_event *storage);
+
+/* The endpoint under which the node's listener `index` is known to the quorum. Views borrow from
+ * the node's options. */
+struct quorum_endpoint raft_endpoint(const struct node *node, uint32_t index);
 
 void raft_handle_fetch(struct shard *shard, struct request *request);
 void raft_handle_fetch_snapshot(struct shard *shard, struct request *request);

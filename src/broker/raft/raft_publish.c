@@ -1,97 +1,133 @@
-/* controller_follow.c - what the log holds is applied: to the controller's own image when it was
- * appended, to the broker's and the other shards' when it is committed. Where there is no memory
- * for it, it waits, in order, and is tried again. */
-#include "broker/controller/controller_inside.h"
+/* raft_publish.c - applies committed batches to the images of the listener and of every shard, in
+ * order. A batch that there is no memory for is retried. */
+#include <errno.h>
+
+#include "broker/raft/raft_inside.h"
 #include "broker/shard/shards.h"
 
-static void controller_published(struct controller *c, struct pending *pending)
+#define READ_BYTES            (1u << 20)
+#define PUBLISH_SLICE_RECORDS 1000 /* No further batch is begun in an iteration after so many. */
+
+void raft_batches_free(struct raft *raft, struct raft_batches *batches)
 {
-    struct node *node = c->node;
-    image_commit(node->image, pending->offset_end);
-    node->image_offset = pending->offset_end;
-    node->kraft_version = controller_kraft_version(node);
-    shards_publish(node, &pending->letters, pending->buf, pending->offset_end);
-    c->snapshot_bytes += pending->buf->size_bytes;
+    list_remove(&batches->link);
+    shards_unpublish(raft->node, &batches->letters);
+    buf_release(batches->buf);
+    mem_put(raft->node->mem, batches, sizeof(*batches));
 }
 
-static void controller_behind(struct controller *c)
+struct raft_batches *raft_batches_new(struct raft *raft, uint32_t size_bytes)
 {
-    if (follow_again_set(&c->behind, io_now_ms(c->node->io)))
-        say(c->node->say, SAY_WARN, SAY_IN_CONTROLLER,
-            "no memory to apply the metadata beyond offset %lld; it tries again until there is "
-            "some (dohle.memory.max)",
-            (long long)c->node->image_offset);
+    struct node *node = raft->node;
+    struct raft_batches *batches = mem_get(node->mem, sizeof(*batches));
+    if (batches == NULL) return NULL;
+    list_init(&batches->link);
+    batches->buf = buf_new(node->mem, size_bytes);
+    if (shards_prepare(node, &batches->letters) && batches->buf != NULL) return batches;
+    raft_batches_free(raft, batches);
+    return NULL;
 }
 
-void controller_unapplied(struct controller *c)
+static int read_range(struct raft *raft, const struct log_range *range, struct raft_batches **out)
 {
-    c->unapplied = container_of(c->pending.previous, struct pending, link);
-    controller_behind(c);
+    if (range->size_bytes == 0) return -EBADMSG;
+    *out = raft_batches_new(raft, range->size_bytes);
+    if (*out == NULL) return LOG_E_MEMORY;
+    int64_t got = io_disk_read(raft->node->io, range->file, (*out)->buf->data, range->size_bytes,
+                               range->at_bytes);
+    if (got == range->size_bytes) return LOG_OK;
+    raft_batches_free(raft, *out);
+    return got < 0 ? (int)got : -EBADMSG;
 }
 
-/* Apply to the controller's own image what there was no memory for. */
-static void controller_catch_up(struct controller *c)
+int raft_batches_read(struct raft *raft,
+                      int64_t offset,
+                      int64_t offset_end,
+                      struct raft_batches **out)
 {
-    struct buf *buf = c->unapplied->buf;
-    switch (follow_batches(c->node->mem, cluster_image(c->cluster),
-                           view_of(buf->data, buf->size_bytes))) {
-    case FOLLOW_DONE:
-        cluster_applied(c->cluster);
-        c->unapplied = NULL;
-        break;
-    case FOLLOW_MEMORY: controller_behind(c); break;
-    case FOLLOW_FAULT: controller_fail(c, "a record that it made cannot be applied"); break;
+    struct log_read read = {
+        .offset = offset, .offset_end = offset_end, .max_bytes = READ_BYTES, .min_one = true};
+    struct log_range range = {0};
+    int result = log_read(raft->log, &read, &range);
+    if (result == LOG_OK) result = read_range(raft, &range, out);
+    if (result == LOG_OK) {
+        (*out)->offset = offset;
+        (*out)->offset_end = range.offset_next;
     }
+    log_range_release(&range);
+    return result;
 }
 
-/* Apply one committed batch to the broker's image. False: not yet, or never. */
-static bool controller_publish_one(struct controller *c, struct pending *pending)
+/* The batches that begin where the published image ends. */
+static int next_batches(struct raft *raft, struct raft_batches **out)
 {
-    struct node *node = c->node;
-    struct buf *buf = pending->buf;
-    if (pending == c->unapplied) return false;
-    switch (follow_batches(node->mem, node->image, view_of(buf->data, buf->size_bytes))) {
-    case FOLLOW_DONE: break;
-    case FOLLOW_MEMORY: controller_behind(c); return false;
-    case FOLLOW_FAULT:
-        controller_fail(c, "a committed record cannot be applied");
-        controller_snapshot_give_up(c);
-        return false;
+    int64_t offset = raft->node->image_offset, offset_end = raft->committed;
+    if (!list_empty(&raft->unpublished)) {
+        *out = container_of(raft->unpublished.next, struct raft_batches, link);
+        assert((*out)->offset >= offset);
+        if ((*out)->offset == offset) return LOG_OK;
+        offset_end = MIN(offset_end, (*out)->offset);
     }
-    controller_published(c, pending);
-    list_remove(&pending->link);
-    controller_pending_free(c, pending);
-    return true;
+    int result = raft_batches_read(raft, offset, offset_end, out);
+    if (result == LOG_OK) list_prepend(&raft->unpublished, &(*out)->link);
+    return result;
 }
 
-/* Apply what is committed to the broker's image. */
-void controller_publish(struct controller *c, int64_t high_watermark)
+static int apply(struct raft *raft, struct image *image, const struct raft_batches *batches)
 {
-    while (!list_empty(&c->pending) && c->failed == NULL) {
-        struct pending *pending = container_of(c->pending.next, struct pending, link);
-        if (pending->offset_end > high_watermark || !controller_publish_one(c, pending)) break;
+    struct view bytes = view_of(batches->buf->data, batches->buf->size_bytes);
+    enum follow_result result = follow_batches(raft->node->mem, image, bytes);
+    if (result != FOLLOW_DONE) return result == FOLLOW_MEMORY ? LOG_E_MEMORY : -ECANCELED;
+    image_commit(image, batches->offset_end);
+    return LOG_OK;
+}
+
+static int publish_next(struct raft *raft)
+{
+    struct node *node = raft->node;
+    struct raft_batches *batches = NULL;
+    int result = next_batches(raft, &batches);
+    if (result != LOG_OK) return result;
+    assert(batches->offset_end <= raft->committed);
+    if (raft->listener != NULL && !batches->listener_applied) {
+        result = apply(raft, raft->listener->image, batches);
+        if (result != LOG_OK) return result;
+        batches->listener_applied = true;
     }
-    cluster_commit(c->cluster, high_watermark);
+    result = apply(raft, node->image, batches);
+    if (result != LOG_OK) return result;
+    node->image_offset = batches->offset_end;
+    node->kraft_version = quorum_kraft_version(raft->quorum);
+    shards_publish(node, &batches->letters, batches->buf, batches->offset_end);
+    if (raft->state == RAFT_JOINED) raft->snapshot_bytes += batches->buf->size_bytes;
+    raft_batches_free(raft, batches);
+    return LOG_OK;
 }
 
-/* What the clients may be told: committed, and applied here. */
-int64_t controller_answerable(const struct controller *c)
+int64_t raft_publish(struct raft *raft)
 {
-    if (c->failed != NULL) return -1;
-    return MIN(quorum_high_watermark(c->quorum), c->node->image_offset);
-}
-
-/* Try again what there was no memory for. */
-void controller_follow_again(struct controller *c)
-{
-    if (c->behind.at_ms == 0 || c->behind.at_ms > io_now_ms(c->node->io)) return;
-    int64_t tried_ms = c->behind.at_ms;
-    if (c->unapplied != NULL) controller_catch_up(c);
-    if (c->failed == NULL && c->unapplied == NULL)
-        controller_publish(c, quorum_high_watermark(c->quorum));
-    c->fetches_due = true;
-    if (c->failed != NULL || c->behind.at_ms != tried_ms) return;
-    say(c->node->say, SAY_INFO, SAY_IN_CONTROLLER, "the metadata is followed again, after %lld ms",
-        (long long)(io_now_ms(c->node->io) - c->behind.since_ms));
-    c->behind.at_ms = 0;
+    struct node *node = raft->node;
+    if (node->image_offset == raft->committed) return INT64_MAX;
+    int64_t now_ms = io_now_ms(node->io);
+    if (raft->behind.at_ms > now_ms) return raft->behind.at_ms;
+    int64_t slice_end = MIN(raft->committed, node->image_offset + PUBLISH_SLICE_RECORDS);
+    int result = LOG_OK;
+    while (result == LOG_OK && node->image_offset < slice_end)
+        result = publish_next(raft);
+    if (result == LOG_E_MEMORY && raft->state == RAFT_JOINED) {
+        if (follow_again_set(&raft->behind, now_ms))
+            say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
+                "not enough memory to apply metadata from offset %lld; retrying (see dohle.memory.max)",
+                (long long)node->image_offset);
+        return raft->behind.at_ms;
+    }
+    if (result != LOG_OK) {
+        if (result != LOG_LATER) raft_fail(raft, raft_error_text(result));
+        return INT64_MAX;
+    }
+    if (raft->behind.at_ms != 0)
+        say(node->say, SAY_INFO, SAY_IN_CONTROLLER, "applying metadata resumed after %lld ms",
+            (long long)(now_ms - raft->behind.since_ms));
+    raft->behind.at_ms = 0;
+    return node->image_offset < raft->committed ? now_ms : INT64_MAX;
 }

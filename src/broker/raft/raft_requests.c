@@ -1,16 +1,16 @@
-/* raft.c - what the controller listener answers about the metadata log: Fetch, FetchSnapshot, Vote,
- * BeginQuorumEpoch, EndQuorumEpoch. The decisions are core/quorum_answer's; here are the bytes and
- * the waiting.
+/* raft_requests.c - what the controller listener answers about the metadata log: Fetch,
+ * FetchSnapshot, Vote, BeginQuorumEpoch, EndQuorumEpoch. The decisions are core/quorum_answer's;
+ * here are the bytes and the waiting.
  *
- * A Fetch that finds nothing waits in the controller's list until the high watermark moves, a place
+ * A Fetch that finds nothing waits in the log's list until the high watermark moves, a place
  * in a file has been looked up, or its time is over, and is then decided anew. A piece of a
  * snapshot is read by a job. */
 #include "broker/raft/raft.h"
 
 #include <errno.h>
 
-#include "broker/controller/controller_inside.h"
 #include "broker/fetch/fetch.h"
+#include "broker/raft/raft_inside.h"
 #include "core/raft/quorum_answer.h"
 #include "gen/begin_quorum_epoch_response.h"
 #include "gen/end_quorum_epoch_response.h"
@@ -35,11 +35,11 @@ static void *raft_response(struct request *request, int16_t *error)
     return response;
 }
 
-static const struct quorum_event *raft_event(struct controller *c,
-                                             struct controller_moment *moment,
-                                             struct request *request)
+static const struct quorum_event *request_event(struct raft *raft,
+                                                struct raft_event *moment,
+                                                struct request *request)
 {
-    (void)controller_event(c, moment);
+    (void)raft_event(raft, moment);
     moment->event.version = request->version;
     moment->event.listener = view_of_string(request->listener->name);
     moment->event.arena = &request->arena;
@@ -49,31 +49,31 @@ static const struct quorum_event *raft_event(struct controller *c,
 /* ---- Fetch ----------------------------------------------------------------------------------- */
 
 struct raft_fetch {
-    struct list link; /* In the controller's `fetches`. */
+    struct list link; /* In the log's `fetches`. */
     struct request *request;
-    struct controller *c;
+    struct raft *raft;
     struct shard_timer timeout;
     int64_t until_ms; /* When it ends. */
     bool looking;     /* It waits for a place in a file, also if it would not wait for news. */
 };
 
 /* The batches of the read, if there are any; LOG_LATER: they are being looked up. */
-static int raft_read(struct controller *c, const struct quorum_read *read, struct log_range *range)
+static int raft_read(struct raft *raft, const struct quorum_read *read, struct log_range *range)
 {
     struct log_read in = {.offset = read->offset,
                           .offset_end = read->offset_end,
                           .max_bytes = MIN(read->max_bytes, RAFT_FETCH_BYTES),
                           .min_one = true};
     if (read->offset >= read->offset_end) return LOG_OK;
-    return log_read(c->log, &in, range);
+    return log_read(raft->log, &in, range);
 }
 
 /* Answer if there is something to say, or if it is the last time. False: it waits on. */
 static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
 {
     struct request *request = fetch->request;
-    struct controller *c = fetch->c;
-    struct controller_moment moment;
+    struct raft *raft = fetch->raft;
+    struct raft_event moment;
     struct quorum_read read = {0};
     struct log_range range = {0};
     struct fetch_response *response = request_response(request);
@@ -81,9 +81,9 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
         request_close(request, "no memory for a fetch of the metadata log");
         return true;
     }
-    enum quorum_answer answer =
-        quorum_fetch(c->quorum, raft_event(c, &moment, request), request->message, response, &read);
-    int result = answer == QUORUM_READ ? raft_read(c, &read, &range) : LOG_OK;
+    enum quorum_answer answer = quorum_fetch(raft->quorum, request_event(raft, &moment, request),
+                                             request->message, response, &read);
+    int result = answer == QUORUM_READ ? raft_read(raft, &read, &range) : LOG_OK;
     bool empty = range.size_bytes == 0;
     fetch->looking = result == LOG_LATER;
     if (answer == QUORUM_READ && empty && (read.wait || fetch->looking) && !last) return false;
@@ -102,11 +102,11 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
     return true;
 }
 
-/* It waits in the controller's list, and until its time is over. */
+/* It waits in the log's list, and until its time is over. */
 static void raft_fetch_attach(struct raft_fetch *fetch)
 {
-    list_prepend(&fetch->c->fetches, &fetch->link);
-    shard_timer_set(fetch->c->node->shard, &fetch->timeout, fetch->until_ms);
+    list_prepend(&fetch->raft->fetches, &fetch->link);
+    shard_timer_set(fetch->raft->node->shard, &fetch->timeout, fetch->until_ms);
 }
 
 static void raft_fetch_detach(struct raft_fetch *fetch)
@@ -129,10 +129,10 @@ static void raft_fetch_gone(struct request *request)
     request_finish(request);
 }
 
-void raft_turn(struct controller *c, bool last)
+void raft_fetches_turn(struct raft *raft, bool last)
 {
-    c->fetches_due = false;
-    list_foreach (link, &c->fetches) {
+    raft->fetches_due = false;
+    list_foreach (link, &raft->fetches) {
         struct raft_fetch *fetch = container_of(link, struct raft_fetch, link);
         raft_fetch_detach(fetch); /* An answer frees it. */
         if (!raft_fetch_try(fetch, last)) raft_fetch_attach(fetch);
@@ -141,7 +141,7 @@ void raft_turn(struct controller *c, bool last)
 
 void raft_handle_fetch(struct shard *shard, struct request *request)
 {
-    struct controller *c = node_of(shard)->controller;
+    struct raft *raft = node_of(shard)->process->raft;
     const struct fetch_request *in = request->message;
     struct raft_fetch *fetch = broker_array(request, 1, sizeof(*fetch));
     int16_t error;
@@ -153,7 +153,7 @@ void raft_handle_fetch(struct shard *shard, struct request *request)
         request_reply(request, refused);
         return;
     }
-    *fetch = (struct raft_fetch){.request = request, .c = c};
+    *fetch = (struct raft_fetch){.request = request, .raft = raft};
     list_init(&fetch->link);
     shard_timer_init(&fetch->timeout, raft_fetch_expired);
     if (raft_fetch_try(fetch, false)) return;
@@ -167,9 +167,9 @@ void raft_handle_fetch(struct shard *shard, struct request *request)
 
 /* ---- FetchSnapshot --------------------------------------------------------------------------- */
 
-struct raft_snapshot {
+struct snapshot_read {
     struct io_op op;
-    struct controller *c;
+    struct raft *raft;
     struct request *request;
     struct fetch_snapshot_response *response;
     struct metadata_checkpoint id;
@@ -178,17 +178,17 @@ struct raft_snapshot {
 
 static int64_t raft_snapshot_read(struct io *io, void *argument)
 {
-    struct raft_snapshot *read = argument;
-    return metadata_checkpoint_slice(io, read->c->dir, read->id, &read->slice);
+    struct snapshot_read *read = argument;
+    return metadata_checkpoint_slice(io, read->raft->dir, read->id, &read->slice);
 }
 
 static void raft_snapshot_done(struct io_op *op)
 {
-    struct raft_snapshot *read = container_of(op, struct raft_snapshot, op);
+    struct snapshot_read *read = container_of(op, struct snapshot_read, op);
     struct request *request = read->request;
     struct fetch_snapshot_response_partition_snapshot *out =
         &read->response->topics.items[0].partitions.items[0];
-    read->c->reads--;
+    read->raft->reads--;
     if (op->result == -ENOENT)
         out->error_code = KAFKA_SNAPSHOT_NOT_FOUND;
     else if (op->result == -ERANGE)
@@ -203,38 +203,39 @@ static void raft_snapshot_done(struct io_op *op)
 
 void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
 {
-    struct controller *c = node_of(shard)->controller;
-    struct controller_moment moment;
+    struct raft *raft = node_of(shard)->process->raft;
+    struct raft_event moment;
     struct quorum_read wanted;
     int16_t error;
     struct fetch_snapshot_response *response = raft_response(request, &error);
     if (response == NULL) return;
     response->error_code = error;
     enum quorum_answer answer =
-        error != KAFKA_NONE ? QUORUM_ANSWERED
-                            : quorum_fetch_snapshot(c->quorum, raft_event(c, &moment, request),
-                                                    request->message, response, &wanted);
+        error != KAFKA_NONE
+            ? QUORUM_ANSWERED
+            : quorum_fetch_snapshot(raft->quorum, request_event(raft, &moment, request),
+                                    request->message, response, &wanted);
     if (answer == QUORUM_ANSWERED) {
         if (response->error_code != KAFKA_NONE) request_error(request, response->error_code);
         request_reply(request, response);
         return;
     }
-    struct raft_snapshot *read = broker_array(request, 1, sizeof(*read));
+    struct snapshot_read *read = broker_array(request, 1, sizeof(*read));
     uint32_t room = answer == QUORUM_READ ? MIN(wanted.max_bytes, RAFT_SNAPSHOT_PIECE_BYTES) : 0;
     uint8_t *bytes = broker_array(request, MAX(room, 1u), 1);
     if (answer == QUORUM_E_MEMORY || read == NULL || bytes == NULL) {
         request_close(request, "no memory for a piece of a snapshot");
         return;
     }
-    *read = (struct raft_snapshot){
-        .c = c,
+    *read = (struct snapshot_read){
+        .raft = raft,
         .request = request,
         .response = response,
         .id = {wanted.snapshot.end, wanted.snapshot.epoch},
         .slice = { .position = wanted.position,     .bytes = bytes,          .room = room},
     };
     read->op.done = raft_snapshot_done;
-    c->reads++;
+    raft->reads++;
     io_job(shard->io, &read->op, raft_snapshot_read, read);
 }
 
@@ -243,13 +244,13 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
 #define RAFT_HANDLER(name, answer, response_type)                                                  \
     void name(struct shard *shard, struct request *request)                                        \
     {                                                                                              \
-        struct controller *c = node_of(shard)->controller;                                         \
-        struct controller_moment moment;                                                           \
+        struct raft *raft = node_of(shard)->process->raft;                                         \
+        struct raft_event moment;                                                                  \
         int16_t error;                                                                             \
         struct response_type *response = raft_response(request, &error);                           \
         if (response == NULL) return;                                                              \
         response->error_code = error;                                                              \
-        if (error == KAFKA_NONE && answer(c->quorum, raft_event(c, &moment, request),              \
+        if (error == KAFKA_NONE && answer(raft->quorum, request_event(raft, &moment, request),     \
                                           request->message, response) != QUORUM_ANSWERED) {        \
             request_close(request, "no memory for an answer of the quorum");                       \
             return;                                                                                \

@@ -1,4 +1,4 @@
-/* controller_snapshot.c - snapshots of the committed image, so that a start need not read the whole
+/* raft_snapshot.c - snapshots of the committed image, so that a start need not read the whole
  * log.
  *
  * The image that clients are told is frozen between two batches (core/metadata/image.h) and written
@@ -9,15 +9,15 @@
  *
  * The newest two are kept: the log then begins at the older of them, so that a broker that lags a
  * little still finds its records, and one that lags a lot gets the newer. */
-#include "broker/controller/controller_inside.h"
+#include "broker/raft/raft_inside.h"
 #include "record/batch_build.h"
 
 #define SNAPSHOT_BATCH_BYTES (1u << 20)
 #define SNAPSHOT_PIECE_MAX   (1u << 30)
 
-struct controller_snapshot {
+struct raft_snapshot {
     struct io_op op;
-    struct controller *c;
+    struct raft *raft;
     struct metadata_checkpoint id;
     struct metadata_checkpoint kept; /* The oldest that stays. */
     struct image_freeze *freeze;     /* NULL: all of it has been written to the pieces. */
@@ -36,12 +36,12 @@ struct controller_snapshot {
 
 /* ---- filling --------------------------------------------------------------------------------- */
 
-static struct sink *snapshot_piece(struct controller_snapshot *snapshot)
+static struct sink *snapshot_piece(struct raft_snapshot *snapshot)
 {
     return &snapshot->pieces[snapshot->filling];
 }
 
-static bool snapshot_batch_close(struct controller_snapshot *snapshot)
+static bool snapshot_batch_close(struct raft_snapshot *snapshot)
 {
     struct view batch;
     if (!snapshot->open) return true;
@@ -53,7 +53,7 @@ static bool snapshot_batch_close(struct controller_snapshot *snapshot)
 /* Called in slices, and while a change is applied to the image. */
 static bool snapshot_record(void *context, const struct step_record *record)
 {
-    struct controller_snapshot *snapshot = context;
+    struct raft_snapshot *snapshot = context;
     if (!snapshot->open) {
         struct batch_build_options options = batch_build_plain;
         options.base_offset = snapshot->offset;
@@ -73,12 +73,12 @@ static bool snapshot_record(void *context, const struct step_record *record)
 }
 
 /* The control records at the file's head or foot. False: no memory. */
-static bool snapshot_control(struct controller_snapshot *snapshot, bool head)
+static bool snapshot_control(struct raft_snapshot *snapshot, bool head)
 {
     struct step step;
-    step_begin(&step, &snapshot->arena, io_now_ms(snapshot->c->node->io), snapshot->wall_ms);
+    step_begin(&step, &snapshot->arena, io_now_ms(snapshot->raft->node->io), snapshot->wall_ms);
     enum step_result result =
-        head ? quorum_snapshot_head(snapshot->c->quorum, &step, snapshot->wall_ms)
+        head ? quorum_snapshot_head(snapshot->raft->quorum, &step, snapshot->wall_ms)
              : quorum_snapshot_foot(&step);
     bool made =
         result == STEP_DONE && metadata_batch_put(snapshot_piece(snapshot), &snapshot->arena, &step,
@@ -90,11 +90,11 @@ static bool snapshot_control(struct controller_snapshot *snapshot, bool head)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void snapshot_free(struct controller_snapshot *snapshot)
+static void snapshot_free(struct raft_snapshot *snapshot)
 {
-    struct node *node = snapshot->c->node;
+    struct node *node = snapshot->raft->node;
     assert(!snapshot->writing);
-    snapshot->c->snapshot = NULL;
+    snapshot->raft->snapshot = NULL;
     image_freeze_end(snapshot->freeze);
     if (snapshot->open) batch_build_abort(&snapshot->build);
     sink_free(&snapshot->pieces[0]);
@@ -105,30 +105,30 @@ static void snapshot_free(struct controller_snapshot *snapshot)
 
 static void snapshot_done(struct io_op *op);
 
-static void snapshot_job(struct controller_snapshot *snapshot,
+static void snapshot_job(struct raft_snapshot *snapshot,
                          int64_t (*run)(struct io *io, void *argument))
 {
     assert(!snapshot->writing);
     snapshot->writing = true;
     snapshot->filling = 1 - snapshot->filling;
     snapshot->op.done = snapshot_done;
-    io_job(snapshot->c->node->io, &snapshot->op, run, snapshot);
+    io_job(snapshot->raft->node->io, &snapshot->op, run, snapshot);
 }
 
-static struct view snapshot_full(struct controller_snapshot *snapshot)
+static struct view snapshot_full(struct raft_snapshot *snapshot)
 {
     return sink_view(&snapshot->pieces[1 - snapshot->filling]);
 }
 
 static int64_t snapshot_write(struct io *io, void *argument)
 {
-    struct controller_snapshot *snapshot = argument;
+    struct raft_snapshot *snapshot = argument;
     return metadata_part_write(io, &snapshot->part, snapshot_full(snapshot));
 }
 
 static int64_t snapshot_write_last(struct io *io, void *argument)
 {
-    struct controller_snapshot *snapshot = argument;
+    struct raft_snapshot *snapshot = argument;
     int64_t result = snapshot_write(io, argument);
     if (result == 0) result = metadata_part_finish(io, &snapshot->part);
     if (result == 0) result = metadata_checkpoint_clean(io, snapshot->part.dir, snapshot->kept);
@@ -137,13 +137,13 @@ static int64_t snapshot_write_last(struct io *io, void *argument)
 
 static int64_t snapshot_drop(struct io *io, void *argument)
 {
-    struct controller_snapshot *snapshot = argument;
+    struct raft_snapshot *snapshot = argument;
     metadata_part_drop(io, &snapshot->part);
     return 0;
 }
 
 /* It comes to nothing: end the freeze now, remove the file in a job. */
-static void snapshot_give_up(struct controller_snapshot *snapshot)
+static void snapshot_give_up(struct raft_snapshot *snapshot)
 {
     snapshot->failed = true;
     snapshot->freeze = image_freeze_end(snapshot->freeze);
@@ -152,31 +152,31 @@ static void snapshot_give_up(struct controller_snapshot *snapshot)
     snapshot_job(snapshot, snapshot_drop);
 }
 
-void controller_snapshot_give_up(struct controller *c)
+void raft_snapshot_give_up(struct raft *raft)
 {
-    if (c->snapshot != NULL && c->snapshot->freeze != NULL) snapshot_give_up(c->snapshot);
+    if (raft->snapshot != NULL && raft->snapshot->freeze != NULL) snapshot_give_up(raft->snapshot);
 }
 
-static void snapshot_wrote(struct controller_snapshot *snapshot, int64_t result)
+static void snapshot_wrote(struct raft_snapshot *snapshot, int64_t result)
 {
-    struct controller *c = snapshot->c;
+    struct raft *raft = snapshot->raft;
     if (result != 0) {
-        say(c->node->say, SAY_WARN, SAY_IN_CONTROLLER,
-            "a snapshot of the metadata could not be written: %s", say_errno((int)result));
+        say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+            "could not write a metadata snapshot in \"%s\": %s", raft->dir, say_errno((int)result));
         snapshot_give_up(snapshot);
         return;
     }
     sink_reset(&snapshot->pieces[1 - snapshot->filling]);
     if (snapshot->freeze != NULL) return; /* The next turn goes on. */
-    c->newest = snapshot->id;
-    c->oldest = snapshot->kept;
+    raft->newest = snapshot->id;
+    raft->oldest = snapshot->kept;
     snapshot_free(snapshot);
-    controller_trim(c);
+    raft_trim(raft);
 }
 
 static void snapshot_done(struct io_op *op)
 {
-    struct controller_snapshot *snapshot = container_of(op, struct controller_snapshot, op);
+    struct raft_snapshot *snapshot = container_of(op, struct raft_snapshot, op);
     snapshot->writing = false;
     if (snapshot->dropping)
         snapshot_free(snapshot);
@@ -188,47 +188,47 @@ static void snapshot_done(struct io_op *op)
 
 /* ---- when ------------------------------------------------------------------------------------ */
 
-void controller_trim(struct controller *c)
+void raft_trim(struct raft *raft)
 {
-    if (c->failed != NULL || c->oldest.end == c->newest.end) return;
-    if (c->oldest.end <= log_start(c->log)) return;
-    int result = log_delete_records(c->log, c->oldest.end);
+    if (raft->failed != NULL || raft->oldest.end == raft->newest.end) return;
+    if (raft->oldest.end <= log_start(raft->log)) return;
+    int result = log_delete_records(raft->log, raft->oldest.end);
     if (result == LOG_OK)
-        result = log_roll(c->log); /* Whole segments go: below a snapshot to come. */
-    if (result != LOG_OK)          /* The next snapshot tries again; a start reads over it. */
-        say(c->node->say, SAY_WARN, SAY_IN_CONTROLLER,
-            "the metadata log could not be shortened to offset %lld: result %d",
-            (long long)c->oldest.end, result);
+        result = log_roll(raft->log); /* Whole segments go: below a snapshot to come. */
+    if (result != LOG_OK)             /* The next snapshot tries again; a start reads over it. */
+        say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+            "could not delete the metadata log in \"%s\" below offset %lld: %s", raft->dir,
+            (long long)raft->oldest.end, raft_error_text(result));
 }
 
-static bool snapshot_is_due(struct controller *c)
+static bool snapshot_is_due(struct raft *raft)
 {
-    const struct node *node = c->node;
-    if (c->snapshot != NULL || c->failed != NULL || node->image_offset <= c->newest.end)
+    const struct node *node = raft->node;
+    if (raft->snapshot != NULL || raft->failed != NULL || node->image_offset <= raft->newest.end)
         return false;
-    if (image_transaction(node->image) >= 0 || c->snapshot_bytes == 0) return false;
-    int64_t age_ms = io_now_ms(node->io) - c->snapshot_ms;
-    return c->snapshot_bytes >= (uint64_t)broker_setting_kept(node, &c->snapshot_bytes_max) ||
-           age_ms >= broker_setting_kept(node, &c->snapshot_interval_ms);
+    if (image_transaction(node->image) >= 0 || raft->snapshot_bytes == 0) return false;
+    int64_t age_ms = io_now_ms(node->io) - raft->snapshot_ms;
+    return raft->snapshot_bytes >= (uint64_t)broker_setting_kept(node, &raft->snapshot_bytes_max) ||
+           age_ms >= broker_setting_kept(node, &raft->snapshot_interval_ms);
 }
 
 /* Begin one of what is committed now. Without memory the next time will do. */
-static void snapshot_begin(struct controller *c)
+static void snapshot_begin(struct raft *raft)
 {
-    struct node *node = c->node;
-    struct controller_snapshot *snapshot = mem_get(node->mem, sizeof(*snapshot));
-    c->snapshot_bytes = 0;
-    c->snapshot_ms = io_now_ms(node->io);
+    struct node *node = raft->node;
+    struct raft_snapshot *snapshot = mem_get(node->mem, sizeof(*snapshot));
+    raft->snapshot_bytes = 0;
+    raft->snapshot_ms = io_now_ms(node->io);
     if (snapshot == NULL) return;
-    *snapshot = (struct controller_snapshot){.c = c, .wall_ms = io_wall_ms(node->io)};
+    *snapshot = (struct raft_snapshot){.raft = raft, .wall_ms = io_wall_ms(node->io)};
     snapshot->id = (struct metadata_checkpoint){
-        node->image_offset, MAX(log_epoch_at(c->log, node->image_offset - 1), 0)};
-    snapshot->kept = c->newest.end > 0 ? c->newest : snapshot->id;
-    snapshot->part = (struct metadata_part){.dir = c->dir, .id = snapshot->id};
+        node->image_offset, MAX(log_epoch_at(raft->log, node->image_offset - 1), 0)};
+    snapshot->kept = raft->newest.end > 0 ? raft->newest : snapshot->id;
+    snapshot->part = (struct metadata_part){.dir = raft->dir, .id = snapshot->id};
     arena_init(&snapshot->arena, node->mem, 0);
     sink_init(&snapshot->pieces[0], node->mem, SNAPSHOT_PIECE_MAX);
     sink_init(&snapshot->pieces[1], node->mem, SNAPSHOT_PIECE_MAX);
-    c->snapshot = snapshot;
+    raft->snapshot = snapshot;
     if (snapshot_control(snapshot, true))
         snapshot->freeze =
             image_freeze_begin(node->image, (struct image_writer){snapshot_record, snapshot});
@@ -236,7 +236,7 @@ static void snapshot_begin(struct controller *c)
 }
 
 /* One slice. True: there is more to do at once. */
-static bool snapshot_go_on(struct controller_snapshot *snapshot)
+static bool snapshot_go_on(struct raft_snapshot *snapshot)
 {
     if (snapshot->writing) return false;
     enum image_freeze_result result = image_freeze_slice(snapshot->freeze, SNAPSHOT_SLICE_OBJECTS);
@@ -253,20 +253,13 @@ static bool snapshot_go_on(struct controller_snapshot *snapshot)
     return false;
 }
 
-int64_t controller_snapshot_turn(struct controller *c)
+int64_t raft_snapshot_turn(struct raft *raft)
 {
-    struct node *node = c->node;
-    if (snapshot_is_due(c)) snapshot_begin(c);
-    if (c->snapshot != NULL && c->snapshot->freeze != NULL)
-        return snapshot_go_on(c->snapshot) ? io_now_ms(node->io) : INT64_MAX;
-    bool counting = c->snapshot == NULL && c->snapshot_bytes > 0 && c->failed == NULL;
-    return counting ? c->snapshot_ms + broker_setting_kept(node, &c->snapshot_interval_ms)
+    struct node *node = raft->node;
+    if (snapshot_is_due(raft)) snapshot_begin(raft);
+    if (raft->snapshot != NULL && raft->snapshot->freeze != NULL)
+        return snapshot_go_on(raft->snapshot) ? io_now_ms(node->io) : INT64_MAX;
+    bool counting = raft->snapshot == NULL && raft->snapshot_bytes > 0 && raft->failed == NULL;
+    return counting ? raft->snapshot_ms + broker_setting_kept(node, &raft->snapshot_interval_ms)
                     : INT64_MAX;
-}
-
-void controller_snapshot_stop(struct controller *c)
-{
-    controller_snapshot_give_up(c);
-    while (c->snapshot != NULL) /* Its bytes are the job's until it ends. */
-        io_turn(c->node->io, INT64_MAX);
 }

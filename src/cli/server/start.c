@@ -357,6 +357,7 @@ static enum cli_exit serve(struct start *start)
     code = run_shards(start);
     start_notify("STOPPING=1");
     if (code != CLI_OK) return code;
+    if (node_error(start->node) != 0) return CLI_FAILED;
     say(&start->say, SAY_INFO, SAY_IN_START, "stopping: %s",
         "requests are answered, logs are synced");
     return CLI_OK;

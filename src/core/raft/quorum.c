@@ -34,7 +34,7 @@ static void effect_persist(struct quorum *q)
     });
 }
 
-static bool sole_voter(const struct quorum *q)
+bool quorum_sole_voter(const struct quorum *q)
 {
     const struct voter_set *set = quorum_set(q);
     return q->is_voter && set->count == 1 && set->voters[0].id == q->self->voters[0].id;
@@ -144,8 +144,9 @@ static bool tick_is_due(const struct quorum *q)
 {
     bool waits =
         q->role == QUORUM_UNATTACHED || q->role == QUORUM_FOLLOWER || q->role == QUORUM_RESIGNED;
-    if (q->role == QUORUM_CANDIDATE) return !q->persisting && q->effect_count == 0 && sole_voter(q);
-    return waits && sole_voter(q);
+    if (q->role == QUORUM_CANDIDATE)
+        return !q->persisting && q->effect_count == 0 && quorum_sole_voter(q);
+    return waits && quorum_sole_voter(q);
 }
 
 void quorum_tick(struct quorum *quorum, const struct quorum_event *event)
@@ -165,7 +166,7 @@ int64_t quorum_deadline(const struct quorum *quorum)
 
 void quorum_durable(struct quorum *quorum, const struct quorum_event *event)
 {
-    if (quorum->role != QUORUM_LEADER || !sole_voter(quorum)) return;
+    if (quorum->role != QUORUM_LEADER || !quorum_sole_voter(quorum)) return;
     int64_t durable = event->log->durable;
     if (durable <= quorum->epoch_start || durable <= quorum->high_watermark) return;
     quorum->high_watermark = durable;

@@ -61,6 +61,9 @@ struct quorum_stored {
 /* Read the file's text, of data version 0 or 1. False: it is not one. */
 MUST_USE bool quorum_stored_read(struct view text, struct quorum_stored *out);
 
+/* Does the file list a static voter other than node `id`? */
+bool quorum_stored_has_other_voter(struct view text, int32_t id);
+
 /* Its text as Kafka writes it, in the arena: data version 0 with the voters' ids (kraft.version 0),
  * else 1. Null: no memory. */
 MUST_USE struct view quorum_stored_write(const struct quorum *quorum,
@@ -179,6 +182,9 @@ MUST_USE bool quorum_control(struct quorum *quorum,
 
 /* The log was cut at `offset`: voter sets and versions from there on are forgotten. */
 void quorum_truncated(struct quorum *quorum, int64_t offset);
+
+/* Is this node the only member of the current voter set? */
+bool quorum_sole_voter(const struct quorum *q);
 
 enum quorum_role quorum_role(const struct quorum *quorum);
 bool quorum_leads(const struct quorum *quorum);

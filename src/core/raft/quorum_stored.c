@@ -75,6 +75,14 @@ bool quorum_stored_read(struct view text, struct quorum_stored *out)
            uuid_parse(member(text, VIEW("votedDirectoryId")), &out->voted_directory);
 }
 
+bool quorum_stored_has_other_voter(struct view text, int32_t id)
+{
+    int32_t voter;
+    for (; member_int(text, VIEW("voterId"), &voter); text = member(text, VIEW("voterId")))
+        if (voter != id) return true;
+    return false;
+}
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 struct text {

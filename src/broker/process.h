@@ -1,0 +1,38 @@
+/* process.h - the state that a node has once, however many shards it runs.
+ *
+ *   LOADING -> ELECTING -> REGISTERING -> SERVING
+ *      |          |            |             |  process_shutdown(), or a failed startup
+ *      +----------+------------+-------------+--> DRAINING -> DISCONNECTING -> SYNCING -> STOPPED
+ *
+ * Thread: only in SERVING may shards run on threads of their own. In every other state one thread
+ * runs them all, so the state changes without a lock. */
+#pragma once
+
+#include "base/list.h"
+
+enum process_state {
+    PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
+    PROCESS_ELECTING,      /* The quorum has no active controller yet. */
+    PROCESS_REGISTERING,   /* Listeners are open; the broker is not unfenced yet. */
+    PROCESS_SERVING,       /* The node has been ready. */
+    PROCESS_DRAINING,      /* No new connections; requests in progress may complete. */
+    PROCESS_DISCONNECTING, /* Connections are closed; jobs and cross-shard messages complete. */
+    PROCESS_SYNCING,       /* Only the logs are left, until they have synced. */
+    PROCESS_STOPPED,
+};
+
+struct process {
+    /* Constant in SERVING; any shard may read. */
+    enum process_state state;
+    struct net_handler *handlers; /* With shard routing applied. */
+
+    /* Owned by the first shard. */
+    struct raft *raft;
+    struct controller *controller;
+    struct lifecycle *lifecycle;
+    int64_t deadline_ms; /* Of the registration or the drain, on the monotonic clock. */
+
+    /* Any thread. */
+    _Atomic bool stop_requested;
+    _Atomic int error; /* Negative errno once the node has failed. */
+};
