@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/wheel.h"
+#include "broker/config/lookup.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/node/node.h"
 #include "broker/process.h"
@@ -24,14 +25,6 @@ struct coordinator;
 struct moves;
 struct placed;
 struct quota;
-
-/* A broker setting that is asked for in every turn or request: looked up anew only when settings
- * have changed. Begins as {.name = "..."}. */
-struct setting_number {
-    const char *name;
-    uint32_t seen; /* The node's config_changes then. */
-    int64_t value;
-};
 
 struct node {
     struct process *process;
@@ -55,7 +48,10 @@ struct node {
     struct follow_again behind; /* It has had no memory to follow the metadata log. */
     _Atomic(const char *) follow_missing; /* Why it is behind or stays so; NULL: it is not. */
     struct coordinator *coordinator;
+    struct config_state config;
     struct replicas replicas;
+    struct produces *produces;
+    struct fetches *fetches;
     struct moves *moves;
     struct placed *placed;
     struct fetch_sessions sessions;
@@ -151,21 +147,6 @@ void broker_answer(struct request *request, void *response, bool made);
 
 /* A NUL-terminated text made in the request's arena, as a view. On failure the empty view. */
 struct view broker_text(struct request *request, const char *format, ...) PRINTF(2, 3);
-
-/* The effective value of a topic setting: the topic's override, the broker's file, Kafka's default.
- */
-struct view topic_setting(const struct node *node, struct view topic, struct view name);
-int64_t topic_setting_number(const struct node *node, struct view topic, const char *name);
-
-/* A broker setting: its dynamic override, the file, Kafka's default. */
-struct view broker_setting(const struct node *node, struct view name);
-int64_t broker_setting_number(const struct node *node, const char *name);
-
-/* The value of a setting as it is now. O(1) while nothing changes. */
-int64_t broker_setting_kept(const struct node *node, struct setting_number *setting);
-
-/* All that a log needs of its topic's settings. */
-void topic_log_config(const struct node *node, struct view topic, struct log_config *out);
 
 /* ---- handlers: one for each API, see handlers.c ---------------------------------------------- */
 

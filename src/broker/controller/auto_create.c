@@ -50,20 +50,21 @@ static bool creation_under_way(const struct node *node, struct view topic, uint3
     return false;
 }
 
-/* The topic of offsets has settings of its own. Without one in the file its replicas are as many as
- * there are brokers, at most three: a node that is alone needs no setting. */
-static bool creation_of_offsets(struct creation *creation)
+/* A coordinator's topic has settings of its own. Without one in the file its replicas are as many
+ * as there are brokers, at most three: a node that is alone needs no setting. */
+static bool creation_of_internal_topic(struct creation *creation,
+                                       const struct coordinator_topic *of)
 {
     struct node *node = creation->node;
     static const char *const names[] = {"cleanup.policy", "compression.type", "segment.bytes"};
     struct view values[] = {VIEW("compact"), VIEW("producer"),
-                            broker_setting(node, VIEW("offsets.topic.segment.bytes"))};
+                            broker_setting(node, view_of_string(of->segment_bytes_setting))};
     struct create_topics_request_creatable_topic *topic = &creation->topic;
     struct view factor = node->options.setting(node->options.setting_context,
-                                               VIEW("offsets.topic.replication.factor"));
-    int64_t replicas = broker_setting_number(node, "offsets.topic.replication.factor");
+                                               view_of_string(of->replication_factor_setting));
+    int64_t replicas = broker_setting_number(node, of->replication_factor_setting);
     if (factor.null) replicas = MIN(replicas, (int64_t)image_count(node->image, IMAGE_BROKER));
-    topic->num_partitions = (int32_t)broker_setting_number(node, "offsets.topic.num.partitions");
+    topic->num_partitions = (int32_t)broker_setting_number(node, of->partitions_setting);
     topic->replication_factor = (int16_t)MAX(replicas, 1);
     topic->configs.items =
         arena_get(&creation->arena, ARRAY_SIZE(names) * sizeof(*topic->configs.items));
@@ -114,7 +115,9 @@ void controller_auto_create(struct node *node, struct view topic, const struct r
         .done = creation_done,
     };
     bool made = !creation->topic.name.null;
-    if (made && view_is(topic, COORDINATOR_TOPIC)) made = creation_of_offsets(creation);
+    const struct coordinator_topic *internal = coordinator_topic_find(node, topic);
+    creation->call.use_reserve = internal != NULL;
+    if (made && internal != NULL) made = creation_of_internal_topic(creation, internal);
     if (!made) {
         arena_free(&creation->arena);
         mem_put(node->mem, creation, sizeof(*creation));

@@ -90,7 +90,8 @@ static bool call_decide(struct controller *c, struct controller_call *call)
 {
     struct step step;
     enum step_result result = STEP_MORE;
-    int how = controller_step_find(call->api_key)->last_room ? APPEND_LAST_ROOM : 0;
+    int how =
+        call->use_reserve || controller_step_find(call->api_key)->last_room ? APPEND_LAST_ROOM : 0;
     int taken = LOG_OK;
     if (call->client != NULL) request_work(call->client);
     while (result == STEP_MORE && taken == LOG_OK && c->unapplied == NULL) {

@@ -26,6 +26,7 @@ struct controller_call {
     int64_t arrived_ms;
     struct request *client; /* On whose behalf, for authorization and quotas; NULL: our own. */
     bool forwarded;         /* A broker has taken it from its client and passed it on. */
+    bool use_reserve;       /* May use the space reserved for a full disk, whatever its API. */
     /* Called once, never from inside controller_submit. `error`: 0 and `out` is complete, or what
      * the whole call ends with (NOT_CONTROLLER, UNKNOWN_SERVER_ERROR). */
     void (*done)(struct controller_call *call, int16_t error);

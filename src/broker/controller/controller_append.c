@@ -6,6 +6,8 @@
  * (log_append.last_room). A batch that is in the log and that there is no memory to apply is
  * applied before anything else is decided (controller_retry_unapplied). What is not one of these
  * (the directory has failed, a record that does not hold) ends the control part. */
+#include <errno.h>
+
 #include "broker/controller/controller_inside.h"
 #include "gen/alter_client_quotas_response.h"
 #include "gen/alter_configs_response.h"
@@ -133,6 +135,7 @@ int controller_commit_step(struct controller *c, const struct step *step, int ho
     int result = grows_too_big(c, step, how)
                      ? LOG_E_MEMORY
                      : raft_append(controller_raft(c), step, how, &appended);
+    if (result == -EMFILE || result == -ENFILE || result == -ENOMEM) result = LOG_E_BUSY;
     if (result == LOG_OK) {
         if (c->refused_for == LOG_E_MEMORY) refused_end(c);
         switch (cluster_apply(c->cluster, step, appended.base_offset)) {

@@ -225,7 +225,7 @@ static const struct controller_step_row rows[] = {
     {67, AUTH_CLUSTER_ACTION, ERROR_OF(allocate_producer_ids_response),         false, step_producer_ids         },
     {70, AUTH_CLUSTER_ACTION, ERROR_OF(controller_registration_response),       false,
      step_register_controller                                                                                    },
-    {73, AUTH_CLUSTER_ACTION, ERROR_OF(assign_replicas_to_dirs_response),       false, step_directories          },
+    {73, AUTH_CLUSTER_ACTION, ERROR_OF(assign_replicas_to_dirs_response),       true,  step_directories          },
     {80, AUTH_ALTER,          ERROR_OF(add_raft_voter_response),                false, step_add_voter            },
     {81, AUTH_ALTER,          ERROR_OF(remove_raft_voter_response),             false, step_remove_voter         },
     {82, AUTH_CLUSTER_ACTION, ERROR_OF(update_raft_voter_response),             false, step_update_voter         },

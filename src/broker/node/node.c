@@ -9,10 +9,13 @@
 #include "broker/config/dynamic.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/fetch/fetches.h"
+#include "broker/group/group_coordinator.h"
 #include "broker/monitoring/client_metrics.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
 #include "broker/node/node_inside.h"
+#include "broker/produce/produce.h"
 #include "broker/quota/admission.h"
 #include "broker/quota/quotas.h"
 #include "broker/raft/raft.h"
@@ -80,24 +83,10 @@ static int node_logs(struct node *node)
 
 /* ---- the image ------------------------------------------------------------------------------- */
 
-static void node_topic_configured(struct node *node, struct view topic)
-{
-    const struct image_topic *known = image_topic(node->image, topic);
-    struct log_config config;
-    if (known == NULL) return;
-    topic_log_config(node, topic, &config);
-    for (int32_t i = 0; i < known->partition_count; i++) {
-        struct replica *replica = replica_find(node, known->id, i);
-        if (replica != NULL && replica->log != NULL) log_configure(replica->log, &config);
-    }
-}
-
 static void node_broker_configured(struct node *node)
 {
     dynamic_apply(node);
-    for (const struct image_object *object = NULL;
-         (object = image_next(node->image, IMAGE_TOPIC, object)) != NULL;)
-        node_topic_configured(node, ((const struct image_topic *)object)->name);
+    replicas_configure_all(node);
 }
 
 static void node_image_changed(struct image_watch *watch, const struct image_change *change)
@@ -114,7 +103,7 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
     const struct image_configs *configs =
         (const struct image_configs *)(change->now != NULL ? change->now : change->before);
     if (configs->type == IMAGE_RESOURCE_TOPIC)
-        node_topic_configured(node, configs->resource);
+        replicas_configure_topic(node, configs->resource);
     else if (configs->type == IMAGE_RESOURCE_BROKER)
         node_broker_configured(node);
 }
@@ -145,7 +134,7 @@ static uint64_t node_unsynced_bytes(const struct node *node)
  * commit is one: until it, to try again would be to spin. */
 static bool node_logs_turn(struct node *node, int64_t *next_ms)
 {
-    if (list_empty(&node->produces_busy)) {
+    if (!produces_blocked(node)) {
         *next_ms = logs_turn(node->logs);
         return false;
     }
@@ -181,9 +170,9 @@ static void node_turn_end(struct shard *shard)
     if (node->listeners_due) listening_follow(node);
     lifecycle_image_moved(node);
     if (node->coordinator != NULL) coordinator_turn(node);
-    recovered_turn(node);
-    fetch_turn_end(node);
-    if (!node_logs_busy(node) && !list_empty(&node->produces_busy)) produce_turn_end(node);
+    replicas_report_recovered(node);
+    fetches_resume(node);
+    if (!node_logs_busy(node) && produces_blocked(node)) produces_retry(node);
     shard_hold(shard, node_logs_busy(node));
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
@@ -192,9 +181,8 @@ static void node_turn_end(struct shard *shard)
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
     if (raft != NULL && raft_log_moved(raft)) moved = true;
-    if (!list_empty(&node->recovered) && node->broker_epoch >= 0 && !node->peers[0]->closing)
-        moved = true;
-    if (moved || !list_empty(&node->fetches_due)) node->next_ms = 0;
+    if (replicas_report_due(node)) moved = true;
+    if (moved || fetches_due(node)) node->next_ms = 0;
 }
 
 /* Without a setting, bounded all the same: Kafka's default is no bound. */
@@ -257,13 +245,15 @@ int node_open_shard(struct node *node)
         memcpy(node->cluster_id, node->peers[0]->cluster_id, sizeof(node->cluster_id));
     int result = node_logs(node);
     if (result == 0) result = node_shard(node);
-    return result == 0 ? coordinator_open(node) : result;
+    return result == 0 ? group_coordinator_open(node) : result;
 }
 
 void node_free(struct node *node)
 {
     if (!list_empty(&node->image_watch.link)) image_watch_remove(node->image, &node->image_watch);
     shards_unpublish(node, &node->published);
+    produces_free(node, node->produces);
+    fetches_free(node, node->fetches);
     fetch_sessions_free(&node->sessions);
     quotas_close(node);
     admission_close(node);
@@ -316,7 +306,11 @@ struct node *node_new(const struct node_options *options, struct node *first, ui
     node->sessions.owners = node->count;
     node->image_watch.changed = node_image_changed;
     image_watch_add(node->image, &node->image_watch);
-    return node;
+    node->produces = produces_new(node);
+    node->fetches = fetches_new(node);
+    if (node->produces != NULL && node->fetches != NULL) return node;
+    node_free(node);
+    return NULL;
 }
 
 void node_address(const struct node *node, struct io_address *out)

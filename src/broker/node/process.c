@@ -13,6 +13,7 @@
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
 #include "broker/node/node_inside.h"
+#include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread.h"
@@ -63,14 +64,16 @@ static void advance_draining(struct node *first)
     process->deadline_ms = INT64_MAX;
     raft_stop(process->raft);
     controller_stop(first);
-    for (uint32_t i = 0; i < first->count; i++)
+    for (uint32_t i = 0; i < first->count; i++) {
+        produces_stop(first->peers[i]);
         shard_disconnect(first->peers[i]->shard);
+    }
     enter(first, PROCESS_DISCONNECTING);
 }
 
 static bool is_quiet(const struct node *node)
 {
-    return shard_quiet(node->shard);
+    return shard_quiet(node->shard) && coordinator_idle(node);
 }
 
 /* Free everything that uses the logs. Nothing of it has work in progress, or it never ran. */

@@ -312,6 +312,7 @@ static bool clean_one(void *context, const char *name)
     if (!name_parse(name, &id) ? !is_part(name) : id.end >= cleaning->kept.end) return true;
     int result = path_of(path, cleaning->dir, name);
     if (result == 0) result = io_disk_unlink(cleaning->io, path);
+    if (result == -EISDIR) return true; /* Not a snapshot, whatever its name. */
     if (cleaning->result == 0) cleaning->result = result;
     return true;
 }

@@ -5,6 +5,7 @@
 
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/group/group_coordinator.h"
 
 /* ---- who owns what --------------------------------------------------------------------------- */
 
@@ -17,12 +18,17 @@ uint32_t shards_owner(const struct node *node, struct view topic, int32_t partit
     return (hash + (uint32_t)partition) % node->count;
 }
 
+uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key)
+{
+    const struct image_topic *topic = image_topic(node->image, topic_name);
+    if (topic == NULL || topic->partition_count <= 0 || key.null) return node->index;
+    uint32_t partition = coordinator_partition(key, (uint32_t)topic->partition_count);
+    return shards_owner(node, topic->name, (int32_t)partition);
+}
+
 uint32_t shards_group_owner(const struct node *node, struct view group)
 {
-    const struct image_topic *topic = image_topic(node->image, VIEW(COORDINATOR_TOPIC));
-    if (topic == NULL || topic->partition_count <= 0 || group.null) return node->index;
-    uint32_t partition = coordinator_partition(group, (uint32_t)topic->partition_count);
-    return shards_owner(node, topic->name, (int32_t)partition);
+    return shards_key_owner(node, VIEW(GROUP_OFFSETS_TOPIC), group);
 }
 
 /* ---- the image ------------------------------------------------------------------------------- */

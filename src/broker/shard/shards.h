@@ -17,6 +17,10 @@
 /* Index of the shard that owns a partition. */
 uint32_t shards_owner(const struct node *node, struct view topic, int32_t partition);
 
+/* Index of the shard that owns `key` in a coordinator's topic; its own if the topic does not exist.
+ */
+uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key);
+
 /* Index of the shard that owns a group's coordinator, as this shard's image has it; its own if
  * there is no topic of offsets yet. */
 uint32_t shards_group_owner(const struct node *node, struct view group);

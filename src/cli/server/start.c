@@ -390,6 +390,7 @@ static enum cli_exit run_node(struct start *start)
                                            strerror(errno));
         else
             start_tap_add(&start->tap, start->ios[i]);
+        if (code == CLI_OK) posix_set_log(start->ios[i], &start->say);
         /* Its directory goes when it ends; who asked for sync gets it. */
         if (code == CLI_OK && start->test.on &&
             view_is(settings_value(&start->settings, "dohle.ack.durability"), "replicated"))
