@@ -1,11 +1,10 @@
 """Bad and strange frames: the server answers as Kafka does or closes, and its memory stays flat."""
-import os
 import random
 import socket
 import struct
 import time
 
-from dohle import Node
+from dohle import SEED, Node
 from wire import Raw, api_versions, fetch, frame, header, metadata
 
 ALIVE = 424242
@@ -28,7 +27,7 @@ REFUSED = {
     "W11 array of 2^31-1": frame(header(3, 1, 1) + struct.pack(">i", (1 << 31) - 1)),
     "W11 array of -2": frame(header(3, 4, 1) + struct.pack(">i", -2)),
     "W19 body cut short": frame(header(3, 1, 1) + b"\0\0"),
-    "W23 TLS hello": bytes.fromhex("1603010200010001fc0303") + os.urandom(64),
+    "W23 TLS hello": bytes.fromhex("1603010200010001fc0303") + random.Random(SEED).randbytes(64),
     "W23 HTTP": b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
 }
 
@@ -73,7 +72,7 @@ def refuse(settings, frames):
 
 
 def test_random_noise():
-    seed = random.randrange(1 << 32)
+    seed = SEED
     print(f"seed {seed}")
     chance = random.Random(seed)
     with Node() as node:
