@@ -65,7 +65,7 @@ bool compress_level_valid(enum codec codec, int32_t level)
 
 void compress_work_init(struct compress_work *work, struct mem *mem)
 {
-    *work = (struct compress_work){.mem = mem};
+    *work = (struct compress_work){.mem = mem, .budget = COMPRESS_BUDGET_NONE};
 }
 
 /* ---- gzip ----------------------------------------------------------------------------------- */
@@ -263,6 +263,25 @@ static bool start(struct compress *stream)
     }
 }
 
+/* Budget units to start a stream. High zstd levels clear up to hundreds of megabytes of tables. */
+static uint64_t start_units(const struct compress_options *options)
+{
+    if (options->codec == CODEC_GZIP) return 20000;
+    if (options->codec != CODEC_ZSTD) return 0;
+    return options->level <= 3 ? 50000 : UINT64_C(400000) << (options->level / 2);
+}
+
+/* Budget units per input byte. */
+static uint64_t byte_units(const struct compress_options *options)
+{
+    switch (options->codec) {
+    case CODEC_GZIP: return options->level > 6 ? 300 : 60;
+    case CODEC_LZ4: return options->level == LZ4_LEVEL_FAST ? 4 : options->level < 10 ? 60 : 300;
+    case CODEC_ZSTD: return options->level <= 3 ? 10 : options->level < 13 ? 60 : 600;
+    default: return 4;
+    }
+}
+
 void compress_begin(struct compress *stream,
                     struct compress_work *work,
                     struct sink *out,
@@ -276,13 +295,15 @@ void compress_begin(struct compress *stream,
         options.level = codecs[options.codec].level_default;
     work->writing = true;
     *stream = (struct compress){.work = work, .options = options, .out = out};
-    stream->failed = !start(stream);
+    stream->failed = !compress_work_spend(work, start_units(&options)) || !start(stream);
 }
 
 void compress_write(struct compress *stream, const void *bytes, uint32_t size_bytes)
 {
     assert(stream->work->writing);
     if (stream->failed || size_bytes == 0) return;
+    stream->failed = !compress_work_spend(stream->work, size_bytes * byte_units(&stream->options));
+    if (stream->failed) return;
     bool done = true;
     switch (stream->options.codec) {
     case CODEC_GZIP: done = gzip_write(stream, bytes, size_bytes, false); break;

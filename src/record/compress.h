@@ -59,7 +59,33 @@ struct compress_work {
     uint32_t block_out_bytes;
     bool reading; /* A stream is open in this direction. */
     bool writing;
+    bool over_budget; /* Work was refused since compress_work_budget(); discard its results. */
+    uint64_t budget;  /* Units left. */
 };
+
+/* The cost of a compressed batch is unknown until it has been decompressed. Callers therefore try
+ * with a small budget and repeat the work on a slower thread if that runs out. Units are estimated
+ * from byte counts, about a nanosecond each, so a simulation replays exactly. */
+#define COMPRESS_BUDGET_INLINE UINT64_C(4000000)   /* On an event loop. */
+#define COMPRESS_BUDGET_SHORT  UINT64_C(100000000) /* On a worker that many clients wait for. */
+#define COMPRESS_BUDGET_NONE   UINT64_MAX          /* The initial value: no limit. */
+
+/* Start a new budget. A stream that exceeds it fails as if it had no memory. */
+static inline void compress_work_budget(struct compress_work *work, uint64_t units)
+{
+    work->budget = units;
+    work->over_budget = false;
+}
+
+/* Charge the budget. False: it is exceeded, now or earlier, and the work must not be done. */
+MUST_USE static inline bool compress_work_spend(struct compress_work *work, uint64_t units)
+{
+    if (units > work->budget)
+        work->over_budget = true;
+    else if (work->budget != COMPRESS_BUDGET_NONE)
+        work->budget -= units;
+    return !work->over_budget;
+}
 
 void compress_work_init(struct compress_work *work, struct mem *mem);
 

@@ -40,6 +40,17 @@
 
 static const uint8_t snappy_magic[8] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
 
+/* Budget units per byte. Input counts too: a stream can be slow without producing anything.
+ * Snappy's output is charged per block, before it is decoded. */
+static const struct {
+    uint8_t in, out;
+} byte_units[CODEC_COUNT] = {
+    [CODEC_GZIP] = {32, 3},
+    [CODEC_SNAPPY] = {2,  0},
+    [CODEC_LZ4] = {2,  1},
+    [CODEC_ZSTD] = {8,  1},
+};
+
 struct gzip_reader {
     z_stream stream;
     gz_header header; /* `done` tells a bad header from bad data. */
@@ -181,7 +192,8 @@ static bool snappy_block(struct decompress *stream, uint32_t size)
         return false;
     }
     uint32_t need = MAX((uint32_t)length, 1u);
-    if (!compress_mem_need(work->mem, &work->block_in, &work->block_in_bytes, need)) {
+    if (!compress_work_spend(work, length) ||
+        !compress_mem_need(work->mem, &work->block_in, &work->block_in_bytes, need)) {
         (void)fail(stream, DECOMPRESS_MEMORY);
         return false;
     }
@@ -431,6 +443,8 @@ void decompress_begin(struct decompress *stream,
     assert(!in.external);
     work->reading = true;
     *stream = (struct decompress){.work = work, .options = options, .in = in};
+    if (!compress_work_spend(work, (uint64_t)in.size * byte_units[options.codec].in))
+        (void)fail(stream, DECOMPRESS_MEMORY);
 }
 
 uint32_t decompress_read(struct decompress *stream, uint8_t *out, uint32_t size_bytes)
@@ -461,6 +475,10 @@ uint32_t decompress_read(struct decompress *stream, uint8_t *out, uint32_t size_
     case CODEC_LZ4: got = block_read(stream, out, ask); break;
     case CODEC_ZSTD: got = zstd_read(stream, out, ask); break;
     default: got = plain_read(stream, out, ask); break;
+    }
+    if (!compress_work_spend(stream->work, (uint64_t)got * byte_units[stream->options.codec].out)) {
+        stream->block_bytes = stream->block_at = 0;
+        return fail(stream, DECOMPRESS_MEMORY);
     }
     stream->produced_bytes += got;
     return got;
