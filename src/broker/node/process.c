@@ -82,6 +82,7 @@ static void begin_syncing(struct node *first)
     struct process *process = first->process;
     first->closing = first->resting = true;
     for (uint32_t i = first->count; i-- > 0;) {
+        coordinator_stop(first->peers[i]);
         coordinator_close(first->peers[i]);
         first->peers[i]->shard = shard_close(first->peers[i]->shard);
     }
