@@ -1,7 +1,7 @@
 /* replay.c - runs a fuzzing target without libFuzzer: each input once, then changed at random from
- * a fixed seed until the time is over. For ./dev test; any compiler will do.
+ * a fixed seed, COUNT times in all. For ./dev test; any compiler will do.
  *
- *     replay SECONDS SEED FILE...      each FILE: inputs, each behind its length as four bytes,
+ *     replay COUNT SEED FILE...      each FILE: inputs, each behind its length as four bytes,
  * big-endian
  *
  * Prints how many inputs ran. What fails stops the program; the input is then in replay.failed. */
@@ -11,7 +11,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -71,13 +70,6 @@ static size_t change(uint8_t *data, size_t size, size_t room)
     return size;
 }
 
-static double now_s(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
-
 /* All inputs of a file, behind those that are there. */
 static struct input *load(const char *path, struct input *inputs, size_t *count)
 {
@@ -105,7 +97,7 @@ int main(int argc, char **argv)
     uint64_t runs = 0;
 
     if (argc < 4) return 2;
-    double end_s = now_s() + strtod(argv[1], NULL);
+    uint64_t mutations = strtoull(argv[1], NULL, 10);
     state = strtoull(argv[2], NULL, 10) * 2 + 1;
     for (int i = 3; i < argc; i++)
         inputs = load(argv[i], inputs, &count);
@@ -117,7 +109,7 @@ int main(int argc, char **argv)
     }
     size_t room = 2 * largest + 16;
     uint8_t *data = malloc(room);
-    while (count > 0 && now_s() < end_s) {
+    while (count > 0 && runs - count < mutations) {
         const struct input *input = &inputs[dice() % count];
         memcpy(data, input->data, input->size);
         run(data, change(data, input->size, room));
