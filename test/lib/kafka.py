@@ -8,7 +8,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from dohle import ROOT, free_port
+from dohle import ROOT, build_lock, free_port
 
 LIBS = ROOT / "build/kafka-libs"
 POM = ROOT / "test/ecosystem/interop/pom.xml"
@@ -24,6 +24,11 @@ def jars(pom, libs, *options, mark="complete"):
     need = subprocess.run([str(ROOT / "test/toolchains/need"), "java"], stdout=subprocess.PIPE, text=True)
     if need.returncode != 0:
         return need.stdout.strip() or "no Java"
+    with build_lock(libs.name):
+        return fetch_jars(pom, libs, options, mark)
+
+
+def fetch_jars(pom, libs, options, mark):
     if (libs / mark).exists() and (libs / "pom.xml").read_bytes() == Path(pom).read_bytes():
         return None
     libs.mkdir(parents=True, exist_ok=True)
@@ -54,6 +59,11 @@ def java(main, *arguments, data=None, seconds=120, check=True, libs=LIBS):
 
 def tool(name, *arguments, **more):
     return java("org.apache.kafka.tools." + name, *arguments, **more)
+
+
+def new_uuid():
+    """A unique cluster or directory ID in Kafka's text form. It never starts with a dash."""
+    return base64.urlsafe_b64encode(b"\x11" + os.urandom(15)).decode().rstrip("=")
 
 
 class Tools:
@@ -107,8 +117,7 @@ class Kafka:
     libs = LIBS
 
     def format(self):
-        uuid = java("kafka.tools.StorageTool", "random-uuid").strip().splitlines()[-1]
-        java("kafka.tools.StorageTool", "format", "-t", uuid, "-c", self.config.name, "--standalone")
+        java("kafka.tools.StorageTool", "format", "-t", new_uuid(), "-c", self.config.name, "--standalone")
 
     def launch(self):
         """Start the process; do not wait until it serves."""
@@ -177,7 +186,6 @@ class Broker(Kafka):
                        if line.startswith("log.dirs=")][0]
         for directory in directories.split(","):
             os.makedirs(directory, exist_ok=True)
-            uuid = base64.urlsafe_b64encode(b"\x11" + os.urandom(15)).decode().rstrip("=")
             (Path(directory) / "meta.properties").write_text(
-                f"version=1\ncluster.id={self.cluster_id}\nnode.id={self.node_id}\ndirectory.id={uuid}\n")
+                f"version=1\ncluster.id={self.cluster_id}\nnode.id={self.node_id}\ndirectory.id={new_uuid()}\n")
         return self

@@ -12,7 +12,7 @@ import threading
 from pathlib import Path
 
 import kafka
-from dohle import ROOT
+from dohle import ROOT, build_lock
 
 HERE = Path(__file__).resolve().parent
 BUILD = ROOT / "build/clients"
@@ -84,7 +84,7 @@ def make_node():
 def make_python():
     venv = BUILD / "venv"
     run([sys.executable, "-m", "venv", venv], 300)
-    run([venv / "bin/pip", "install", "-q", "--only-binary", ":all:", "--disable-pip-version-check", "-r",
+    run([venv / "bin/pip", "install", "-q", "--no-compile", "--only-binary", ":all:", "--disable-pip-version-check", "-r",
          HERE / "python/requirements.txt"], 600)
 
 
@@ -122,9 +122,10 @@ def install_kind(kind, reasons):
         (BUILD / kind).mkdir(parents=True, exist_ok=True)
         digest = hashlib.sha256(b"".join((HERE / name).read_bytes() for name in files)).hexdigest()
         stamp = BUILD / f"{kind}.made"
-        if not files or not stamp.exists() or stamp.read_text() != digest:
-            make()
-            stamp.write_text(digest)
+        with build_lock(f"clients-{kind}"):
+            if not files or not stamp.exists() or stamp.read_text() != digest:
+                make()
+                stamp.write_text(digest)
         reasons[kind] = None
     except (RuntimeError, OSError) as reason:
         reasons[kind] = str(reason).replace("\n", " ")

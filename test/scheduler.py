@@ -1,0 +1,128 @@
+"""Run jobs in parallel within a CPU budget, longest first. test/SCHEDULE declares their weights."""
+import contextlib
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Generator
+from dataclasses import dataclass, field
+from fnmatch import fnmatch
+from pathlib import Path
+
+BACKGROUND_NICENESS = 15
+CLEANUP_SECONDS = 10  # Between SIGINT and SIGKILL, so that a suite can stop its servers and unmount.
+
+
+@dataclass
+class Job:
+    name: str
+    command: list[str]
+    seconds: float = 0  # Expected wall time; decides only the order.
+    cores: float = 1
+    background: bool = False
+    after: list[str] = field(default_factory=list)  # Names of jobs; those that are not in the run are ignored.
+
+
+@dataclass
+class Result:
+    job: Job
+    code: int
+    wall_seconds: float
+    cpu_seconds: float  # Of the job and all descendants that were waited for.
+    log: Path
+
+
+def weighted(schedule: str, name: str, command: list[str]) -> Job:
+    """A job with the weights of the first line of `schedule` that matches its name."""
+    for line in schedule.splitlines():
+        fields = line.partition("#")[0].split()
+        if fields and fnmatch(name, fields[0]):
+            if len(fields) < 4 or fields[3] not in ("fg", "bg"):
+                raise ValueError(f"test/SCHEDULE: expected `pattern seconds cores fg|bg [job...]`: {line}")
+            return Job(name, command, float(fields[1]), float(fields[2]), fields[3] == "bg", fields[4:])
+    raise ValueError(f"test/SCHEDULE: no line matches {name}")
+
+
+def longest_first(jobs: list[Job]) -> list[Job]:
+    """Sort by a job's own time plus the longest chain of jobs that wait for it."""
+    def chain(job: Job) -> float:
+        return job.seconds + max((chain(other) for other in jobs if job.name in other.after), default=0)
+    return sorted(jobs, key=chain, reverse=True)
+
+
+def next_job(waiting: list[Job], running: list[Job], cores: float) -> Job | None:
+    """The job to start now, if any. With 0 cores, jobs run one at a time.
+
+    Foreground and background jobs each have a budget of `cores`; a job that exceeds it gets the whole
+    budget. No job overtakes a ready job of its class, so light jobs cannot starve a heavy one.
+    """
+    if running and cores == 0:
+        return None
+    unfinished = {job.name for job in waiting + running}
+    for background in (False, True):
+        ready = [job for job in waiting if job.background == background and unfinished.isdisjoint(job.after)]
+        used = sum(job.cores for job in running if job.background == background)
+        if ready and (used == 0 or round(used + ready[0].cores, 3) <= cores):
+            return ready[0]
+    return None
+
+
+class Process:
+    """A running job in its own process group, with all output in a log file."""
+
+    def __init__(self, job: Job, logs: Path, timeout_seconds: float) -> None:
+        self.job = job
+        self.log = logs / f"{job.name}.log"
+        self.log.parent.mkdir(parents=True, exist_ok=True)
+        self.started = time.monotonic()
+        self.deadline = self.started + timeout_seconds
+        self.interrupted = False
+        command = ["nice", "-n", str(BACKGROUND_NICENESS if job.background else 0), *job.command]
+        with self.log.open("wb") as log:
+            # Not a new session: with autogroup scheduling, niceness has no effect between sessions.
+            self.child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
+
+    def send(self, number: int) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.child.pid, number)
+
+    def interrupt(self) -> None:
+        self.send(signal.SIGKILL if self.interrupted else signal.SIGINT)
+        self.interrupted = True
+        self.deadline = time.monotonic() + CLEANUP_SECONDS
+
+    def poll(self) -> Result | None:
+        """Enforce the timeout. Once the job has exited, kill what it left behind and return its result."""
+        if os.waitid(os.P_PID, self.child.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
+            if time.monotonic() > self.deadline:
+                self.interrupt()
+            return None
+        self.send(signal.SIGKILL)  # Before the job is reaped, so its process group ID cannot have been reused.
+        _, status, usage = os.wait4(self.child.pid, 0)
+        self.child.returncode = 124 if self.interrupted else os.waitstatus_to_exitcode(status)
+        wall = time.monotonic() - self.started
+        if self.interrupted:
+            with self.log.open("a") as log:
+                log.write(f"\ntimed out or interrupted after {wall:.0f} s\n")
+        return Result(self.job, self.child.returncode, wall, usage.ru_utime + usage.ru_stime, self.log)
+
+
+def run(jobs: list[Job], cores: float, logs: Path, timeout_seconds: float) -> Generator[Result, None, None]:
+    """Yield each job's result as it finishes. Closing the generator stops the running jobs."""
+    waiting = longest_first(jobs)
+    running: list[Process] = []
+    try:
+        while waiting or running:
+            while job := next_job(waiting, [process.job for process in running], cores):
+                waiting.remove(job)
+                running.append(Process(job, logs, timeout_seconds))
+            time.sleep(0.05)
+            for process in list(running):
+                if result := process.poll():
+                    running.remove(process)
+                    yield result
+    finally:
+        for process in running:
+            process.interrupt()
+        while running := [process for process in running if process.poll() is None]:
+            time.sleep(0.05)
