@@ -188,6 +188,9 @@ MUST_USE int logs_replica(struct logs *logs, const struct logs_replica *in, stru
 /* The log of a partition that is there, or NULL. O(1). */
 struct log *logs_find(const struct logs *logs, struct view topic, int32_t partition);
 
+/* The future replica of a partition that is being moved, or NULL. O(1). */
+struct log *logs_find_future(const struct logs *logs, struct view topic, int32_t partition);
+
 /* Every log, in an order that repeats; until `each` returns false. `each` may delete the log. */
 void logs_each(struct logs *logs, bool (*each)(void *context, struct log *log), void *context);
 

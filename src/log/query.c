@@ -333,6 +333,7 @@ int log_times_load(struct log *log)
     int result = LOG_OK;
     for (uint32_t i = 0; i < log->segment_count && result == LOG_OK; i++)
         if (!log->segments[i]->times_known) result = times_take(load, log->segments[i]);
+    if (result == LOG_LATER && load->count > 0) result = LOG_OK; /* The next job takes the rest. */
     if (result != LOG_OK) {
         times_free(log, load);
         return result;

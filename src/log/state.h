@@ -556,8 +556,6 @@ MUST_USE struct log *log_new(struct log_directory *directory, struct view topic,
 MUST_USE struct log *log_new_future(struct log_directory *directory,
                                     struct view topic,
                                     int32_t partition);
-/* The copy of a partition, or NULL. */
-struct log *logs_find_future(const struct logs *logs, struct view topic, int32_t partition);
 void log_free(struct log *log);
 bool log_name_taken(const struct log *log);
 void logs_gone_turn(struct logs *logs);
@@ -656,6 +654,8 @@ void log_unsynced_drop(struct segment *segment);
 
 /* ballast.c */
 void log_directory_full(struct log_directory *directory);
+/* LOG_OK if the log directory has space for this append. */
+MUST_USE int log_ballast_admit(const struct log *log, const struct log_append *in);
 void log_ballast_take(struct log_directory *directory);
 /* A plain file of the directory, at start: a ballast that another shard has left is removed. False:
  * the directory has failed. */

@@ -94,6 +94,16 @@ void log_ballast_free(struct log_directory *directory)
     if (error < 0) log_directory_fail(directory, error);
 }
 
+int log_ballast_admit(const struct log *log, const struct log_append *in)
+{
+    const struct log_directory *directory = log->directory;
+    if (!directory->full) return LOG_OK;
+    if (!in->last_room) return LOG_E_FULL;
+    if (directory->ballast_busy) return LOG_E_BUSY;
+    bool fits = directory->unsynced_bytes + in->size_bytes <= directory->ballast_bytes;
+    return fits ? LOG_OK : LOG_E_FULL;
+}
+
 static bool resubmit(void *context, struct log *log)
 {
     if (log->directory == context && !list_empty(&log->writes)) log_writes_submit(log);

@@ -255,8 +255,7 @@ static bool stranger_look(void *context, const char *name)
 {
     struct stranger *look = context;
     struct io_stat stat;
-    look->result = io_disk_stat(look->io, disk_join(look->path, name).text, &stat);
-    if (look->result < 0) return false;
+    if (io_disk_stat(look->io, disk_join(look->path, name).text, &stat) < 0) return true;
     if (!stat.is_directory || names_parse(name).kind != NAMES_BAD) return true;
     (void)snprintf(look->name, 256, "%s", name);
     look->result = LOG_DIR_STRANGER;
