@@ -47,7 +47,10 @@ void io_count_done(struct io *io, const struct io_op *op)
 
 struct io_counts io_counts(struct io *io)
 {
-    struct io_counts counts = io->counts;
+    struct io_counts counts; /* Lanes write `failures`, so the plain copy stops before it. */
+    _Static_assert(offsetof(struct io_counts, failures) + sizeof(uint64_t) == sizeof(counts),
+                   "failures comes last");
+    memcpy(&counts, &io->counts, offsetof(struct io_counts, failures));
     counts.failures = __atomic_load_n(&io->counts.failures, __ATOMIC_RELAXED);
     return counts;
 }

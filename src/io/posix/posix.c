@@ -15,7 +15,6 @@
 #include <sys/eventfd.h>
 #include <sys/random.h>
 #include <sys/resource.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -136,7 +135,8 @@ static void lane_run(struct posix *p, struct io_op *op)
 static void *lane_main(void *argument)
 {
     struct lane *lane = argument;
-    if (lane->background) setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), 10);
+    /* On Linux the nice value belongs to the calling thread. */
+    if (lane->background) setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + 10);
     for (;;) {
         pthread_mutex_lock(&lane->lock);
         while (list_empty(&lane->queue) && !lane->stop)
@@ -267,8 +267,7 @@ static void hand_over(struct posix *p, struct io_op *op)
     switch ((enum io_kind)op->kind) {
     case IO_WRITE: hand_over_writes(p, op); break;
     case IO_READ:
-        op->result =
-            posix_readv_cached(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset);
+        op->result = posix_readv_cached(op->rw.file, op->rw.iov, op->rw.iov_count, op->rw.offset);
         if (op->result == -EAGAIN)
             posix_lane_push(&p->work, op);
         else
@@ -497,7 +496,8 @@ struct io *posix_new(struct mem *mem)
     struct epoll_event event = {.events = EPOLLIN};
     memcpy(&event.data.ptr, &(const void *){&wake_mark},
            sizeof(event.data.ptr)); /* epoll has no const. */
-    bool seeded = getrandom(p->random, sizeof(p->random), 0) == (ssize_t)sizeof(p->random);
+    bool seeded = TEMP_FAILURE_RETRY(getrandom(p->random, sizeof(p->random), 0)) ==
+                  (ssize_t)sizeof(p->random);
     if (p->epoll_fd < 0 || p->wake_fd < 0 || !seeded ||
         epoll_ctl(p->epoll_fd, EPOLL_CTL_ADD, p->wake_fd, &event) != 0) {
         int reason = errno;

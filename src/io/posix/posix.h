@@ -11,7 +11,8 @@ struct say;
  * files to the hard one. */
 struct io *posix_new(struct mem *mem);
 
-/* Where the handle warns that it cannot accept connections. Borrowed until io_free. */
+/* Where the handle warns of waiting connections and of mounts that ignore syncs. Borrowed until
+ * io_free. */
 void posix_set_log(struct io *io, const struct say *say);
 
 /* From now on nothing is made durable, though it is answered as if: for a process whose files end

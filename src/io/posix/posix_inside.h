@@ -2,6 +2,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "io/backend.h"
 #include "io/posix/posix.h"
@@ -13,7 +14,7 @@
  * 92 ms one by one, 2.7 ms by syncfs). */
 #define POSIX_SYNCFS_FILES 8u
 
-/* Threads of one io_disk_sync_all, the caller's among them: what waits at the same time shares a
+/* Threads of one sync of many files, the caller's among them: what waits at the same time shares a
  * commit of the filesystem, so more of them gain nothing. */
 #define POSIX_SYNC_THREADS 4u
 
@@ -25,6 +26,9 @@
 
 /* Neighbouring writes to one file that are made by one call. */
 #define POSIX_WRITES_PER_CALL 64u
+
+/* Devices are hashed into this many slots; a prime. */
+#define POSIX_DEVICE_SLOTS 61u
 
 struct posix;
 
@@ -58,6 +62,7 @@ struct posix {
     struct lane work;
     struct lane compute[IO_COMPUTE_LANES];
     struct lane sync[POSIX_SYNC_LANES];
+    _Atomic int64_t uncached_until_us[POSIX_DEVICE_SLOTS]; /* See posix_cache.c. */
     uint64_t random[IO_RANDOM_STREAMS][4];
 };
 
@@ -66,6 +71,12 @@ struct io_file {
     uint32_t lane;      /* Which sync lane serves it. */
     uint32_t in_flight; /* Operations that hold it. Only the shard's thread counts. */
     bool closing;
+    dev_t device;
+    /* Shared by the shard and its jobs; see posix_cache.c. */
+    _Atomic bool lacks_nowait;     /* The file system rejects RWF_NOWAIT. */
+    _Atomic bool retry_expected;   /* A job has read the missed range for the shard. */
+    _Atomic uint32_t missed_bytes; /* The last cache miss; 0: none is pending. */
+    _Atomic uint64_t missed_offset;
 };
 
 /* What epoll's data points at: the kind tells which of the two follows. */
@@ -111,13 +122,6 @@ void posix_close(struct io *io, struct io_file *file);
 void posix_file_put(struct io_file *file); /* Really close. */
 int posix_stat(struct io *io, const char *path, struct io_stat *out);
 int64_t posix_size(struct io *io, struct io_file *file);
-int64_t posix_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);
-int64_t posix_read_cached(struct io *io,
-                          struct io_file *file,
-                          void *out,
-                          size_t size,
-                          uint64_t offset);
-size_t posix_cached(struct io *io, struct io_file *file, uint64_t offset, size_t size);
 int64_t posix_write(struct io *io,
                     struct io_file *file,
                     const void *bytes,
@@ -125,9 +129,6 @@ int64_t posix_write(struct io *io,
                     uint64_t offset);
 int posix_truncate(struct io *io, struct io_file *file, uint64_t size);
 int posix_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
-int posix_sync(struct io *io, struct io_file *file);
-int posix_sync_dir(struct io *io, const char *path);
-int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count);
 /* A thread with a lane's stack that takes no signals. False: there is none to be had. */
 bool posix_thread(pthread_t *thread, void *(*run)(void *), void *argument);
 int posix_rename(struct io *io, const char *from, const char *to);
@@ -143,11 +144,40 @@ int posix_writev_all(int fd,
                      uint32_t count,
                      uint64_t offset,
                      int64_t *done);
-/* Bytes read, fewer only at the end of the file; the second -EAGAIN when the page cache has not got
- * all of it. */
+/* Bytes read, fewer only at the end of the file. */
 int64_t posix_readv(int fd, const struct iovec *iov, uint32_t count, uint64_t offset);
-int64_t posix_readv_cached(int fd, const struct iovec *iov, uint32_t count, uint64_t offset);
+
+/* posix_cache.c */
+int64_t posix_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);
+int64_t posix_read_cached(struct io *io,
+                          struct io_file *file,
+                          void *out,
+                          size_t size,
+                          uint64_t offset);
+size_t posix_cached(struct io *io, struct io_file *file, uint64_t offset, size_t size);
+/* As posix_readv, or -EAGAIN unless all of it is known to be in the page cache. */
+int64_t posix_readv_cached(struct io_file *file,
+                           const struct iovec *iov,
+                           uint32_t count,
+                           uint64_t offset);
+void posix_cache_closing(struct io *io, const struct io_file *file);
+
+/* posix_sync.c */
+int posix_sync(struct io *io, struct io_file *file);
+int posix_sync_dir(struct io *io, const char *path);
+int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count);
 int64_t posix_durable(struct io_file **files, uint32_t count);
+
+/* posix_filesystem.c */
+enum posix_sync_method {
+    POSIX_SYNC_EACH_FILE,
+    POSIX_SYNC_FILESYSTEM, /* syncfs is known to flush and to report errors. */
+    POSIX_SYNC_IN_MEMORY   /* A sync returns at once, so threads gain nothing. */
+};
+/* For the file system of `file`; EACH_FILE whenever something cannot be determined. */
+enum posix_sync_method posix_sync_method(const struct io_file *file);
+/* Logs a warning if the file is on an overlay that ignores every sync. */
+void posix_warn_if_volatile(struct io *io, const struct io_file *file, const char *path);
 
 /* posix_stream.c */
 int posix_listen(struct io *io,

@@ -19,6 +19,7 @@
 #include "sys/say.h"
 
 #define POSIX_BACKLOG             1024
+#define POSIX_COPY_BYTES          (32u * 1024u)
 #define POSIX_WARNING_INTERVAL_MS 60000
 
 union address {
@@ -80,6 +81,13 @@ static uint32_t epoll_of(int want)
 {
     return (want & IO_READABLE ? (uint32_t)EPOLLIN : 0) |
            (want & IO_WRITABLE ? (uint32_t)EPOLLOUT : 0);
+}
+
+/* close() alone leaves a socket in epoll while a forked child still refers to it, and its events
+ * would then point to freed memory. */
+static void unregister(struct io *io, int fd)
+{
+    (void)epoll_ctl(posix_of(io)->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
 }
 
 /* ---- listeners ------------------------------------------------------------------------------- */
@@ -150,6 +158,7 @@ void posix_unlisten(struct io *io, struct io_listener *listener)
     assert(!listener->closed);
     listener->closed = true;
     list_remove(&listener->grave);
+    unregister(io, listener->fd);
     close(listener->fd);
     posix_socket_closed();
     if (listener->path[0] != '\0') unlink(listener->path);
@@ -256,7 +265,7 @@ int posix_connect(struct io *io, const struct io_address *address, struct io_str
     if (size == 0) return -EINVAL;
     int fd = socket(a.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -errno;
-    if (connect(fd, &a.any, size) != 0 && errno != EINPROGRESS) {
+    if (connect(fd, &a.any, size) != 0 && errno != EINPROGRESS && errno != EINTR) {
         int reason = -errno;
         close(fd);
         return reason;
@@ -335,18 +344,34 @@ int64_t posix_send(struct io *io,
     return put < 0 ? -errno : put;
 }
 
+/* For a file system without sendfile. Bytes that the socket does not take are read again. */
+static int64_t send_copy(struct io *io,
+                         struct io_stream *stream,
+                         struct io_file *file,
+                         uint64_t offset,
+                         size_t size)
+{
+    uint8_t bytes[POSIX_COPY_BYTES];
+    struct iovec iov = {bytes, MIN(size, sizeof(bytes))};
+    int64_t got = posix_readv(file->fd, &iov, 1, offset);
+    if (got <= 0) return got;
+    iov.iov_len = (size_t)got;
+    return posix_send(io, stream, &iov, 1, false);
+}
+
 int64_t posix_send_file(struct io *io,
                         struct io_stream *stream,
                         struct io_file *file,
                         uint64_t offset,
                         size_t size)
 {
-    (void)io;
     off_t at = (off_t)offset;
     ssize_t put;
     do {
         put = sendfile(stream->fd, file->fd, &at, size);
     } while (put < 0 && errno == EINTR);
+    if (put < 0 && (errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP))
+        return send_copy(io, stream, file, offset, size);
     return put < 0 ? -errno : put;
 }
 
@@ -375,6 +400,7 @@ void posix_close_stream(struct io *io, struct io_stream *stream)
     assert(!stream->closed);
     stream->closed = true;
     list_remove(&stream->grave);
+    if (stream->registered) unregister(io, stream->fd);
     close(stream->fd);
     posix_socket_closed();
     list_append(&posix_of(io)->graves, &stream->grave);

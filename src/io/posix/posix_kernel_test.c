@@ -1,0 +1,228 @@
+/* posix_kernel_test.c - results that the manual pages allow but the test machine does not give.
+ * The functions defined here replace libc's for this program. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <setjmp.h>
+
+#include <cmocka.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <sys/socket.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "io/posix/posix_inside.h"
+#include "sys/memory.h"
+
+#define FILES 20
+
+static struct kernel {
+    const char *release;
+    uint32_t filesystem;
+    _Atomic int syncfs_calls, fdatasync_calls;
+    _Atomic int sync_error; /* Of the next fsync or fdatasync. */
+    int writeback_failed_fd, nowait_error;
+    bool resident;
+} kernel;
+
+static struct mem mem;
+static struct io *io;
+static struct io_file *files[FILES];
+
+static int status(int error)
+{
+    errno = error;
+    return error != 0 ? -1 : 0;
+}
+
+int uname(struct utsname *name)
+{
+    (void)snprintf(name->release, sizeof(name->release), "%s", kernel.release);
+    return 0;
+}
+
+int fstatfs(int fildes, struct statfs *buf)
+{
+    buf->f_type = kernel.filesystem;
+    return 0;
+}
+
+int syncfs(int fd)
+{
+    kernel.syncfs_calls++;
+    return 0;
+}
+
+int fsync(int fd)
+{
+    return status(atomic_exchange(&kernel.sync_error, 0));
+}
+
+int fdatasync(int fildes)
+{
+    kernel.fdatasync_calls++;
+    return fildes == kernel.writeback_failed_fd ? status(EIO) : fsync(fildes);
+}
+
+int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
+{
+    return status(fd == kernel.writeback_failed_fd && flags != SYNC_FILE_RANGE_WRITE ? EIO : 0);
+}
+
+ssize_t preadv2(int fp, const struct iovec *iovec, int count, off_t offset, int flags)
+{
+    return status(kernel.nowait_error);
+}
+
+int mincore(void *start, size_t len, unsigned char *vec)
+{
+    vec[0] = kernel.resident;
+    return 0;
+}
+
+ssize_t sendfile(int out_fd, int in_fd, off_t *offset, size_t count)
+{
+    return status(EINVAL);
+}
+
+static int setup(void **state)
+{
+    kernel = (struct kernel){
+        .release = "6.1.0", .filesystem = XFS_SUPER_MAGIC, .writeback_failed_fd = -1};
+    memory_init(&mem, 0);
+    io = posix_new(&mem);
+    char path[] = "/tmp/dohle-kernel-XXXXXX";
+    close(mkstemp(path));
+    for (int i = 0; i < FILES; i++)
+        assert_int_equal(io_disk_open(io, path, IO_OPEN_WRITE, &files[i]), 0);
+    assert_int_equal(io_disk_write(io, files[0], "record", 6, 0), 6);
+    return unlink(path);
+}
+
+static int teardown(void **state)
+{
+    for (int i = 0; i < FILES; i++)
+        io_disk_close(io, files[i]);
+    io_free(io);
+    return 0;
+}
+
+static void expect_commit(const char *release,
+                          uint32_t filesystem,
+                          int syncfs_calls,
+                          int file_calls)
+{
+    kernel.release = release;
+    kernel.filesystem = filesystem;
+    kernel.syncfs_calls = kernel.fdatasync_calls = 0;
+    assert_int_equal(posix_durable(files, FILES), 0);
+    assert_int_equal(kernel.syncfs_calls, syncfs_calls);
+    assert_int_equal(kernel.fdatasync_calls, file_calls);
+}
+
+static void test_syncfs_only_where_known(void **state)
+{
+    expect_commit("5.17.0-1-amd64", XFS_SUPER_MAGIC, 1, 1);
+    expect_commit("10.0", XFS_SUPER_MAGIC, 1, 1);
+    expect_commit("5.16.20", XFS_SUPER_MAGIC, 0, FILES);
+    expect_commit("5.4.0", XFS_SUPER_MAGIC, 0, FILES);
+    expect_commit("6.1.0", OVERLAYFS_SUPER_MAGIC, 0, FILES);
+    expect_commit("6.1.0", NFS_SUPER_MAGIC, 0, FILES);
+    expect_commit("6.1.0", TMPFS_MAGIC, 0, FILES);
+    files[7]->device++;
+    expect_commit("6.1.0", XFS_SUPER_MAGIC, 1, 2);
+    files[0]->device = 0; /* No journal can be found for it. */
+    expect_commit("6.1.0", EXT4_SUPER_MAGIC, 0, FILES);
+}
+
+static void test_error_of_any_file_fails_the_commit(void **state)
+{
+    for (int i = 0; i < 2 * FILES; i++) {
+        kernel.filesystem = i < FILES ? XFS_SUPER_MAGIC : OVERLAYFS_SUPER_MAGIC;
+        kernel.writeback_failed_fd = files[i % FILES]->fd;
+        assert_int_equal(posix_durable(files, FILES), -EIO);
+    }
+}
+
+static void test_sync_errors(void **state)
+{
+    static const struct {
+        int error, of_file, of_directory;
+    } cases[] = {
+        {EINTR,  0,       0      },
+        {ENOMEM, -EIO,    -EIO   },
+        {EINVAL, -EINVAL, 0      },
+        {ENOSPC, -ENOSPC, -ENOSPC}
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        kernel.sync_error = cases[i].error;
+        assert_int_equal(io_disk_sync(io, files[0]), cases[i].of_file);
+        kernel.sync_error = cases[i].error;
+        assert_int_equal(io_disk_sync_dir(io, "/tmp"), cases[i].of_directory);
+    }
+    assert_int_equal(io_sync_result(-EMFILE, -EIO), -EIO);
+    assert_int_equal(io_sync_result(-EIO, -EMFILE), -EIO);
+    assert_int_equal(io_sync_result(-EMFILE, 0), -EMFILE);
+}
+
+static void test_retry_succeeds_without_page_cache(void **state)
+{
+    static const int errors[] = {0, EAGAIN, EOPNOTSUPP, ENOSYS, EINVAL, EPERM};
+    for (size_t i = 0; i < ARRAY_SIZE(errors); i++) {
+        char bytes[8] = "";
+        kernel.nowait_error = errors[i];
+        files[i]->device = i;
+        assert_int_equal(io_disk_read_cached(io, files[i], bytes, 8, 0), -EAGAIN);
+        assert_int_equal(io_disk_read(io, files[i], bytes, 1, 0), 1);
+        assert_int_equal(io_disk_read_cached(io, files[i], bytes, 8, 0), 6);
+        assert_string_equal(bytes, "record");
+    }
+}
+
+static void test_retry_succeeds_when_open_drops_the_cache(void **state)
+{
+    char bytes[8];
+    kernel.nowait_error = EOPNOTSUPP;
+    assert_int_equal(io_disk_read_cached(io, files[0], bytes, 8, 0), -EAGAIN);
+    kernel.resident = true;
+    assert_int_equal(io_disk_read(io, files[0], bytes, 8, 0), 6);
+    kernel.resident = false; /* So far the cache works, and a miss does not block. */
+    assert_int_equal(io_disk_read_cached(io, files[1], bytes, 8, 0), -EAGAIN);
+    io_disk_close(io, files[0]);
+    files[0] = NULL;
+    assert_int_equal(io_disk_read_cached(io, files[1], bytes, 8, 0), 6);
+}
+
+static void test_send_without_sendfile(void **state)
+{
+    int pair[2];
+    char bytes[8] = "";
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+    struct io_stream stream = {.fd = pair[0]};
+    assert_int_equal(io_stream_send_file(io, &stream, files[0], 2, 100), 4);
+    assert_int_equal(io_stream_send_file(io, &stream, files[0], 6, 100), 0);
+    assert_int_equal(read(pair[1], bytes, sizeof(bytes)), 4);
+    assert_string_equal(bytes, "cord");
+    close(pair[0]);
+    close(pair[1]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_syncfs_only_where_known, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_error_of_any_file_fails_the_commit, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_sync_errors, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_retry_succeeds_without_page_cache, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_retry_succeeds_when_open_drops_the_cache, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_send_without_sendfile, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

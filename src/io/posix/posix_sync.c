@@ -1,0 +1,139 @@
+/* posix_sync.c - makes files and directories durable.
+ *
+ * A failed sync is never retried: the second may succeed although the pages are lost. EINTR is the
+ * exception, because it consumes no write-back error. */
+#include "io/posix/posix_inside.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+/* Callers retry a shortage, so a sync must not report one. */
+static int sync_status(long returned)
+{
+    if (returned == 0) return 0;
+    return io_is_shortage(-errno) ? -EIO : -errno;
+}
+
+static int sync_file(const struct io_file *file)
+{
+    return sync_status(TEMP_FAILURE_RETRY(fdatasync(file->fd)));
+}
+
+static int sync_directory(const char *path)
+{
+    int fd = (int)TEMP_FAILURE_RETRY(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (fd < 0) return -errno;
+    int error = sync_status(TEMP_FAILURE_RETRY(fsync(fd)));
+    close(fd);
+    /* Some network and shared-folder file systems have no such operation for directories. */
+    return error == -EINVAL || error == -EOPNOTSUPP ? 0 : error;
+}
+
+static bool syncs_are_off(struct io *io)
+{
+    return container_of(io, struct posix, io)->no_sync;
+}
+
+int posix_sync(struct io *io, struct io_file *file)
+{
+    return syncs_are_off(io) ? 0 : sync_file(file);
+}
+
+int posix_sync_dir(struct io *io, const char *path)
+{
+    return syncs_are_off(io) ? 0 : sync_directory(path);
+}
+
+/* ---- many syncs in parallel ------------------------------------------------------------------ */
+
+/* One thread's work: every `step`-th item from `first` on. */
+struct share {
+    int (*sync)(const void *items, uint32_t index);
+    const void *items;
+    uint32_t first, step, count;
+    int result;
+};
+
+static void *share_run(void *argument)
+{
+    struct share *share = argument;
+    for (uint32_t i = share->first; i < share->count; i += share->step)
+        share->result = io_sync_result(share->result, share->sync(share->items, i));
+    return NULL;
+}
+
+/* The caller runs the first share, and any other whose thread cannot be created. */
+static int sync_each(int (*sync)(const void *items, uint32_t index),
+                     const void *items,
+                     uint32_t count,
+                     bool parallel)
+{
+    struct share shares[POSIX_SYNC_THREADS];
+    pthread_t threads[POSIX_SYNC_THREADS];
+    bool started[POSIX_SYNC_THREADS] = {false};
+    uint32_t used = parallel ? MIN(count, POSIX_SYNC_THREADS) : 1;
+    for (uint32_t i = used; i-- > 0;) {
+        shares[i] = (struct share){sync, items, i, used, count, 0};
+        started[i] = i > 0 && posix_thread(&threads[i], share_run, &shares[i]);
+        if (!started[i]) (void)share_run(&shares[i]);
+    }
+    int result = 0;
+    for (uint32_t i = 0; i < used; i++) {
+        if (started[i]) pthread_join(threads[i], NULL);
+        result = io_sync_result(result, shares[i].result);
+    }
+    return result;
+}
+
+static int sync_part_at(const void *parts, uint32_t index)
+{
+    const struct io_sync *part = (const struct io_sync *)parts + index;
+    int error = part->file != NULL ? sync_file(part->file) : sync_directory(part->folder);
+    return error == -ENOENT && part->gone_ok ? 0 : error;
+}
+
+int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count)
+{
+    return syncs_are_off(io) ? 0 : sync_each(sync_part_at, parts, count, true);
+}
+
+/* ---- commits --------------------------------------------------------------------------------- */
+
+static int sync_file_at(const void *files, uint32_t index)
+{
+    return sync_file(((struct io_file *const *)files)[index]);
+}
+
+/* Collects the write-back error of a file that syncfs has written, without a device flush. */
+static int writeback_status(const struct io_file *file)
+{
+    int error = sync_status(sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE));
+    return error == -ENOSYS || error == -EPERM ? sync_file(file) : error;
+}
+
+/* One syncfs for the file system of the first file. Its success alone is not proof:
+ * - a symbolic link or a mount may have put a partition on another file system;
+ * - it omits an error that another caller saw before this descriptor was opened;
+ * - it may return 0 once the file system is shut down or read-only, where fdatasync fails. */
+static int sync_filesystem(struct io_file **files, uint32_t count)
+{
+    int error = sync_status(syncfs(files[0]->fd));
+    for (uint32_t i = 1; i < count && error == 0; i++)
+        error =
+            files[i]->device == files[0]->device ? writeback_status(files[i]) : sync_file(files[i]);
+    return error != 0 ? error : sync_file(files[0]);
+}
+
+int64_t posix_durable(struct io_file **files, uint32_t count)
+{
+    if (count == 1) return sync_file(files[0]);
+    bool many = count > POSIX_SYNCFS_FILES;
+    enum posix_sync_method method = many ? posix_sync_method(files[0]) : POSIX_SYNC_EACH_FILE;
+    if (method == POSIX_SYNC_FILESYSTEM) return sync_filesystem(files, count);
+    if (method == POSIX_SYNC_IN_MEMORY) return sync_each(sync_file_at, files, count, false);
+    /* Only a hint that starts all write-back together; it consumes no error. */
+    for (uint32_t i = 0; i < count; i++)
+        (void)sync_file_range(files[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    return sync_each(sync_file_at, files, count, many);
+}
