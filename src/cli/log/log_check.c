@@ -208,7 +208,7 @@ static void check_files(struct check_partition *part, struct dirent **entries, i
 
 static int is_file(const struct dirent *entry)
 {
-    return entry->d_type == DT_REG || entry->d_type == DT_UNKNOWN;
+    return entry->d_type == DT_REG || entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN;
 }
 
 static void check_partition(struct dump *dump,
@@ -293,7 +293,8 @@ static bool is_partition(const char *path)
 
 static int is_folder(const struct dirent *entry)
 {
-    return entry->d_name[0] != '.' && (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN);
+    return entry->d_name[0] != '.' &&
+           (entry->d_type == DT_DIR || entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN);
 }
 
 /* A partition that the checkpoint knows and that has no folder is lost, not empty. */

@@ -52,16 +52,16 @@ bool dump_file_open(struct dump *dump, const char *path, struct dump_file *out)
     name_partition(out);
 
     struct stat stat;
-    int file = open(path, O_RDONLY | O_CLOEXEC);
+    int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* It may be a FIFO. */
     if (file < 0 || fstat(file, &stat) != 0) {
         (void)cli_fail(dump->cli, CLI_FAILED, "could not open \"%s\": %s", path, strerror(errno));
         if (file >= 0) (void)close(file);
         dump->problems++;
         return false;
     }
-    void *bytes = NULL;
+    void *bytes = NULL; /* Mapped privately: FUSE with direct_io rejects shared mappings. */
     if (stat.st_size > 0 && stat.st_size <= (off_t)UINT32_MAX)
-        bytes = mmap(NULL, (size_t)stat.st_size, PROT_READ, MAP_SHARED, file, 0);
+        bytes = mmap(NULL, (size_t)stat.st_size, PROT_READ, MAP_PRIVATE, file, 0);
     (void)close(file);
     if (stat.st_size > (off_t)UINT32_MAX || bytes == MAP_FAILED) {
         (void)cli_fail(dump->cli, CLI_FAILED, "could not read \"%s\": %s", path,
