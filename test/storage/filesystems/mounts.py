@@ -1,10 +1,12 @@
 """File systems for a test. Needs root; the caller should be in a mount namespace of its own."""
 import contextlib
 import fcntl
+import functools
 import os
 import shutil
 import struct
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
@@ -92,3 +94,25 @@ class Mounts(contextlib.ExitStack):
 def exhaust(image: Path) -> None:
     """Make writes to the holes of an image fail, as on a thin-provisioned device whose pool is full."""
     run("mount", "-o", f"remount,size={shutil.disk_usage(image.parent).used}", image.parent)
+
+
+def enter_namespace() -> str | None:
+    """Restart this program in its own mount namespace. Returns None there, else the reason why it cannot."""
+    if os.environ.get("DOHLE_TEST_MOUNTS") == str(os.getpid()):
+        return None
+    try:
+        run("unshare", "--mount", "true")
+    except Unavailable as reason:
+        return f"needs root ({reason})"
+    os.environ["DOHLE_TEST_MOUNTS"] = str(os.getpid())
+    os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
+
+
+@functools.cache
+def why_unavailable(kind: str) -> str | None:
+    try:
+        with Mounts() as mounts:
+            mounts.new(kind)
+    except Unavailable as reason:
+        return str(reason)
+    return None
