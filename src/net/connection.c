@@ -16,7 +16,8 @@
 #define BROKER_REGISTRATION_KEY      62
 #define BROKER_HEARTBEAT_KEY         63
 #define CONSUMER_GROUP_HEARTBEAT_KEY 68
-#define CONNECTION_READS_MAX         4u /* Of one connection in one turn. */
+#define CONNECTION_READS_MAX         4u   /* Of one connection in one turn. */
+#define CONNECTION_PIPELINE_US       2000 /* For its pipelined requests, before others are served. */
 #define CONNECTION_BUF_MIN           1024u
 #define CONNECTION_BUF_SLOW          (64u * 1024u) /* Below, a buffer is at most twice what has arrived. */
 
@@ -49,12 +50,24 @@ static struct window staged(const struct connection *connection)
     return (struct window){connection->in, connection->in_at, connection->in_end};
 }
 
-static bool whole_frame_staged(const struct connection *connection)
+bool connection_has_frame(const struct connection *connection)
 {
     if (connection->in == NULL) return false;
     struct window in = staged(connection);
     struct view frame;
     return next_frame(connection, &in, &frame) != FRAME_PARTIAL;
+}
+
+/* A request that is meant to wait. Input behind it does not hold the watermark: a JoinGroup would
+ * otherwise delay the rebalance timeout that it waits for. */
+static bool is_long_poll(int16_t key)
+{
+    switch (key) {
+    case FETCH_KEY:
+    case JOIN_GROUP_KEY:
+    case SYNC_GROUP_KEY: return true;
+    default: return false;
+    }
 }
 
 static bool renews_session(struct view frame)
@@ -92,13 +105,14 @@ static bool may_follow(const struct connection *connection, struct view frame)
 {
     if (connection->request_count == 0) return true;
     if (connection->request_count >= NET_PIPELINE_MAX || frame.size < 2) return false;
-    const struct request *first =
-        container_of(connection->requests.next, const struct request, link);
+    const struct request *last =
+        container_of(connection->requests.previous, const struct request, link);
+    if (last->offloaded || last->exclusive) return false;
     uint16_t key = load_be16(frame.data);
     bool together =
         key == PRODUCE_KEY ||
         (key == HEARTBEAT_KEY && connection->shard->state->charging == SHARD_CHARGE_NOTHING);
-    return together && first->api->key == key; /* All in process have one. */
+    return together && last->api->key == key; /* All in process have one. */
 }
 
 static uint8_t holds_of(const struct connection *connection, struct view frame)
@@ -115,6 +129,9 @@ static uint8_t holds_of(const struct connection *connection, struct view frame)
 /* A small frame gets a buffer of its own, so that a parked request keeps no more than it needs. */
 static void begin(struct connection *connection, struct buf *buf, struct view frame)
 {
+    if (connection->stream == NULL && frame.size >= 2 &&
+        is_long_poll((int16_t)load_be16(frame.data)))
+        return; /* See hangup.c. */
     if (frame.size >= buf->size_bytes / 4 || frame.size == 0) {
         request_begin(connection, buf, frame);
         return;
@@ -129,11 +146,23 @@ static void begin(struct connection *connection, struct buf *buf, struct view fr
     buf_release(copy);
 }
 
+/* Whether to serve others before the connection's next frame. The clock covers handlers that do not
+ * count their work; it is read only for pipelined frames. */
+static bool share_used(struct shard *shard, uint32_t handled, int64_t *start_us)
+{
+    if (handled == 0) return false;
+    if (handled == NET_FRAMES_PER_TURN || slice_exhausted(shard)) return true;
+    int64_t now_us = io_now_us(shard->io);
+    if (handled == 1) *start_us = now_us;
+    return now_us - *start_us > CONNECTION_PIPELINE_US;
+}
+
 static void handle_frames(struct connection *connection, struct window *in)
 {
     enum next_frame next = FRAME_PARTIAL;
     struct view frame;
     uint32_t handled = 0;
+    int64_t start_us = 0;
     uint8_t before = connection->holds;
     connection->holds = 0;
     slice_begin(connection->shard);
@@ -141,7 +170,7 @@ static void handle_frames(struct connection *connection, struct window *in)
            (next = next_frame(connection, in, &frame)) == FRAME_WHOLE) {
         connection->holds = holds_of(connection, frame);
         if (connection->holds != 0) break;
-        if (handled++ == NET_FRAMES_PER_TURN || slice_exhausted(connection->shard)) {
+        if (share_used(connection->shard, handled++, &start_us)) {
             connection_resume(connection);
             break;
         }
@@ -170,6 +199,14 @@ static void release_in(struct connection *connection)
     connection->in = buf_release(connection->in);
     connection->in_at = connection->in_end = 0;
     shard_budget_release(connection->shard, size_bytes);
+}
+
+void connection_set_input(struct connection *connection, struct buf *buf, uint32_t size_bytes)
+{
+    release_in(connection);
+    shard_budget_charge(connection->shard, buf->size_bytes);
+    connection->in = buf;
+    connection->in_end = size_bytes;
 }
 
 static void drop_in(struct connection *connection)
@@ -206,28 +243,24 @@ static bool keep(struct connection *connection, const struct window *in)
         return false;
     }
     memcpy(buf->data, in->buf->data + in->at, left);
-    release_in(connection);
-    shard_budget_charge(connection->shard, buf->size_bytes);
-    connection->in = buf;
-    connection->in_at = 0;
-    connection->in_end = left;
+    connection_set_input(connection, buf, left);
     return true;
 }
 
 /* ---- holding --------------------------------------------------------------------------------- */
 
-/* Is the request in process one that waits for others, or for a time, because it is meant to? A
- * join may wait for the end of a rebalance, which the horizon judges: bytes behind it that held the
- * horizon would hold it up themselves. */
-static bool waits_as_asked(const struct connection *connection)
+bool connection_in_long_poll(const struct connection *connection)
 {
     if (list_empty(&connection->requests)) return false;
-    switch (container_of(connection->requests.next, struct request, link)->api->key) {
-    case FETCH_KEY:
-    case JOIN_GROUP_KEY:
-    case SYNC_GROUP_KEY: return true;
-    default: return false;
-    }
+    const struct request *first = container_of(connection->requests.next, struct request, link);
+    return !first->offloaded && is_long_poll(first->api->key);
+}
+
+/* Its newest request has arrived but has not reached its handler, or is back on a worker thread. */
+static bool in_offload(const struct connection *connection)
+{
+    return !list_empty(&connection->requests) &&
+           container_of(connection->requests.previous, struct request, link)->offloaded;
 }
 
 /* How long it has been muted so far. */
@@ -242,7 +275,8 @@ static int64_t muted_so_far_ms(const struct connection *connection)
  * besides, a slow disk say, is not the client's doing. */
 static bool own_doing(const struct connection *connection)
 {
-    if (connection->holds & CONNECTION_OUTPUT_FULL || waits_as_asked(connection)) return true;
+    if (connection->holds & CONNECTION_OUTPUT_FULL || connection_in_long_poll(connection))
+        return true;
     return connection->holds & CONNECTION_THROTTLED &&
            connection->muted_ms - connection->since_muted_ms > NET_MUTE_HOLD_MAX_MS;
 }
@@ -260,11 +294,12 @@ static void hold(struct connection *connection, bool waits, int64_t since_ms)
 
 void connection_watch(struct connection *connection)
 {
-    if (connection->closed) return;
+    if (connection->stream == NULL) return;
     int want = connection->write_blocked ? IO_WRITABLE : 0;
-    if (connection->doomed == NULL && !connection->turned_away &&
+    if (connection->doomed == NULL && !connection->turned_away && !connection->input_ended &&
+        !connection->growing &&
         !(connection->holds & (CONNECTION_NO_BUDGET | CONNECTION_SHARD_HELD)) &&
-        !whole_frame_staged(connection))
+        !connection_has_frame(connection))
         want |= IO_READABLE;
     if (want == connection->want) return;
     int64_t now_ms = io_now_ms(connection->shard->io);
@@ -294,13 +329,13 @@ static void settle(struct connection *connection, const struct window *in)
     } else if (left > 0 && !keep(connection, in)) {
         return;
     }
-    bool waits = whole_frame_staged(connection);
+    bool waits = connection_has_frame(connection);
     if (connection->doomed == NULL && (!waits || connection->holds != 0))
         list_remove(&connection->resume);
     if (left == 0 || waits) connection->frame_start_ms = 0;
     if (left > 0 && !waits && connection->frame_start_ms == 0)
         connection->frame_start_ms = connection->read_ms;
-    hold(connection, waits, connection->since_ms);
+    hold(connection, waits || in_offload(connection), connection->since_ms);
     connection_watch(connection);
 }
 
@@ -315,12 +350,13 @@ void connection_resumed(struct connection *connection)
     struct window in = staged(connection);
     if (in.buf == NULL) {
         connection->holds = 0;
-        hold(connection, false, 0);
+        hold(connection, in_offload(connection), connection->since_ms);
         connection_watch(connection);
-        return;
+    } else {
+        handle_frames(connection, &in);
+        settle(connection, &in);
     }
-    handle_frames(connection, &in);
-    settle(connection, &in);
+    hangup_continue(connection);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -345,14 +381,16 @@ static bool may_read(struct connection *connection)
     return false;
 }
 
-/* Where to receive to: the shard's buffer, or behind what is there. False: closed for no memory. */
+/* Where to receive to: the shard's buffer, or behind what is there. False: there is no room now. */
 static bool receive_room(struct connection *connection, struct window *in)
 {
     struct shard *shard = connection->shard;
     struct shard_state *state = shard->state;
     if (connection->in != NULL) {
         *in = staged(connection);
-        if (in->end == in->buf->size_bytes && !keep(connection, in)) return false;
+        if (in->end == in->buf->size_bytes &&
+            (offload_grow_input(connection, room_for(connection, in)) || !keep(connection, in)))
+            return false;
         *in = staged(connection);
         assert(in->end < in->buf->size_bytes);
         return true;
@@ -389,7 +427,8 @@ static bool receive(struct connection *connection)
 {
     struct shard *shard = connection->shard;
     struct window in;
-    if (connection->doomed != NULL || whole_frame_staged(connection)) return false;
+    if (connection->doomed != NULL || connection_has_frame(connection)) return false;
+    if (connection->input_ended || connection->growing) return false;
     learn_after(connection);
     if (!may_read(connection)) {
         hold(connection, true, io_now_ms(shard->io));
@@ -404,8 +443,10 @@ static bool receive(struct connection *connection)
         return false;
     }
     if (got <= 0) {
-        if (got < 0) metric_add(&shard->metrics, METRIC_CONNECTIONS_FAILED, 1);
-        connection_close(connection, NULL);
+        if (got < 0)
+            hangup_reset(connection);
+        else
+            hangup_end_of_file(connection);
         return false;
     }
     assert((uint64_t)got <= room);
@@ -440,10 +481,7 @@ static void ready(void *context, struct io_stream *stream, int what)
             reads++;
         if (reads == CONNECTION_READS_MAX) connection->shard->state->turn_unfinished = true;
     }
-    if ((what & IO_HANGUP) && !connection->closed) {
-        metric_add(&connection->shard->metrics, METRIC_CONNECTIONS_FAILED, 1);
-        connection_close(connection, NULL);
-    }
+    if ((what & IO_HANGUP) && connection->stream != NULL) hangup_reset(connection);
 }
 
 static const struct io_stream_events stream_events = {.ready = ready};
@@ -631,7 +669,7 @@ void connection_close(struct connection *connection, const char *why)
     connection->closed = true;
     metric_add(&shard->metrics, METRIC_CONNECTIONS_CLOSED, 1);
     say_closed(connection, why);
-    io_stream_close(shard->io, connection->stream);
+    if (connection->stream != NULL) io_stream_close(shard->io, connection->stream);
     connection->stream = NULL;
     shard_timer_cancel(&connection->unmute);
     shard_timer_cancel(&connection->idle);
@@ -680,7 +718,7 @@ void connection_bury(struct connection *connection)
 void connection_local(struct connection *connection, struct io_address *out)
 {
     *out = (struct io_address){0};
-    if (!connection->closed) io_stream_local(connection->shard->io, connection->stream, out);
+    if (connection->stream != NULL) io_stream_local(connection->shard->io, connection->stream, out);
 }
 
 struct view connection_software(const struct connection *connection)

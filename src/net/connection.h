@@ -16,7 +16,8 @@
  *      cap). A held connection with bytes keeps its watermark (watermark.h) where they arrived.
  * Closed when: a length is negative or above socket.request.max.bytes; a header or body does not
  *      parse, an API or version is not served here; nothing moved for connections.max.idle.ms; a
- *      frame takes longer than that plus a second per NET_SLOWEST_BYTES; the peer is gone.
+ *      frame takes longer than that plus a second per NET_SLOWEST_BYTES; the peer is gone and the
+ *      requests that had arrived in full are processed (hangup.c).
  *
  * Thread: its shard's. */
 #pragma once

@@ -9,11 +9,11 @@
 
 #include "net/inside.h"
 
-static void errand_free(struct errand *errand)
+static void errand_free(struct shard *shard, struct errand *errand)
 {
     struct mem *mem = errand->home->mem;
     assert(list_empty(&errand->request.ranges));
-    errand->request.buf = buf_release(errand->request.buf);
+    offload_release(shard, &errand->request);
     arena_free(&errand->request.arena);
     mem_put(mem, errand, sizeof(*errand));
 }
@@ -70,6 +70,7 @@ static void errand_nudged(void *owner, struct letter *letter)
     struct request *request = &errand->request;
     void (*act)(struct request * request) = errand->orphaned ? request->gone : request->hurry;
     assert(owner == errand->there);
+    if (request->offloaded) return;
     if (act != NULL) act(request); /* Both are NULL when it has been ended. */
 }
 
@@ -80,7 +81,7 @@ static void errand_buried(void *owner, struct letter *letter)
     assert(owner == errand->there);
     while (!list_empty(ranges))
         request_range_done(container_of(ranges->next, struct net_range, link));
-    errand_free(errand);
+    errand_free(errand->there, errand);
 }
 
 /* ---- home ------------------------------------------------------------------------------------ */
@@ -140,7 +141,7 @@ void errand_recall(struct errand *errand)
 static void errand_bury(struct errand *errand)
 {
     if (list_empty(&errand->request.ranges) && !errand->nudged) {
-        errand_free(errand);
+        errand_free(errand->home, errand);
         return;
     }
     errand->letter.open = errand_buried;
@@ -189,6 +190,14 @@ struct view errand_value(struct errand *errand, struct view value)
     }
     errand->ranges_out += count;
     return request_ranges(requester, first);
+}
+
+void errand_keep(struct errand *errand)
+{
+    assert(errand->state == ERRAND_HOME);
+    assert(errand->requester->errand == NULL);
+    errand->next = errand->requester->errands;
+    errand->requester->errands = errand;
 }
 
 void errand_end(struct errand *errand)

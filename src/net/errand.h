@@ -41,6 +41,7 @@ struct errand {
     struct shard *home, *there;
     struct letter letter; /* There and back, and to be buried. */
     struct letter nudge;
+    struct errand *next; /* In requester->errands. */
     bool nudged, orphaned;
     char host[sizeof(((struct io_address *)0)->host)]; /* Whom the requester's peer is. */
     uint32_t ranges_out; /* Taken over by the requester and not sent yet. */
@@ -68,6 +69,10 @@ struct view errand_value(struct errand *errand, struct view value);
 
 /* The response is not needed any more. NULL is fine. */
 void errand_end(struct errand *errand);
+
+/* Instead of errand_end: the response stays valid until the requester, a client's request, is
+ * freed. */
+void errand_keep(struct errand *errand);
 
 /* request.c: the request of an errand was ended. */
 void errand_answered(struct errand *errand, void *response, const char *closed);

@@ -214,6 +214,7 @@ static void client_goes(void **state)
     send_frame(fd, 13, 0, 1);
     turns(&rig, 3);
     assert_int_equal(rig.handled, 1);
+    connection_close(newest_connection(rig.shard), NULL);
     close(fd);
     turns(&rig, 4);
     assert_int_equal(rig.gone, 1);

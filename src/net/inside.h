@@ -10,6 +10,11 @@
 
 #define SHARD_HANDLERS_MAX 128 /* API keys are below. */
 
+/* Sizes above which work leaves the event loop. Each takes a millisecond or two. */
+#define OFFLOAD_FRAME_BYTES  (2u * 1024u * 1024u) /* A frame to decode or to copy. */
+#define OFFLOAD_ARENA_BYTES  (1024u * 1024u)      /* Structs to decode into or to encode from. */
+#define OFFLOAD_MEMORY_BYTES (8u * 1024u * 1024u) /* Memory to free. */
+
 /* ---- output ---------------------------------------------------------------------------------- */
 
 /* One piece of a connection's output: bytes, or a range of a file. A chunk is a piece with its own
@@ -36,18 +41,20 @@ struct connection {
     uint64_t id;
     struct shard *shard;
     struct listener *listener;
-    struct net_peer *peer; /* Its address, which does not change while the connection lives. */
-    struct letter letter;  /* From the listener's shard to this one, and back at its end. */
-    struct io_stream *stream;
-    uint32_t request_count; /* Of `requests`. */
-    uint8_t want;           /* What the seam was asked for: a set of enum io_ready. */
-    uint8_t holds;          /* Why its bytes wait: a set of enum connection_hold. */
+    struct net_peer *peer;    /* Its address, which does not change while the connection lives. */
+    struct letter letter;     /* From the listener's shard to this one, and back at its end. */
+    struct io_stream *stream; /* NULL after a close or a reset. */
+    uint32_t request_count;   /* Of `requests`. */
+    uint8_t want;             /* What the seam was asked for: a set of enum io_ready. */
+    uint8_t holds;            /* Why its bytes wait: a set of enum connection_hold. */
     bool closed;
     bool turned_away;   /* Above its address's rate: closed at `muted_until_ms`. */
     bool write_blocked; /* The stream took less than all: told when it is writable. */
     bool has_session;   /* It has carried a request of a group member or a broker session. */
     bool announced;     /* Its waiting input is known to all shards (watermark.c). */
     bool read_all;      /* The last read emptied the socket. */
+    bool input_ended;   /* The client has closed or reset it (hangup.c). */
+    bool growing;       /* A job copies `in` to a larger buffer: not read, not freed. */
     uint16_t port;      /* The client's. */
     const char *doomed; /* Why it is closed when its requests are answered; NULL: it is not. */
     struct warm *warm;  /* A job brings the file piece at the head to memory; or NULL. */
@@ -151,7 +158,7 @@ struct shard_state {
     struct list blocked; /* Others that wait for the receive budget or for shard_hold(). */
     struct map peers;    /* of struct net_peer */
     uint32_t connection_count;
-    uint32_t warm_count;            /* Jobs of warm.c. */
+    uint32_t job_count;             /* Jobs of warm.c and offload.c. */
     uint32_t admitted;              /* Connections of this shard's listeners, on any shard. */
     uint32_t dealt[NET_SHARDS_MAX]; /* Of these, by the shard that has them. */
     bool disconnected;              /* shard_disconnect: what still comes in is closed. */
@@ -222,11 +229,17 @@ void connection_mute(struct connection *connection, int64_t until_ms);
 void connection_doom(struct connection *connection, const char *why);
 /* Whether its waiting input may contain a request that renews a session. */
 bool connection_may_renew_session(const struct connection *connection);
+bool connection_has_frame(const struct connection *connection); /* A whole one is staged. */
+bool connection_in_long_poll(const struct connection *connection);
+/* Replace `in` by `buf`, whose first `size_bytes` are unhandled input. Takes the reference. */
+void connection_set_input(struct connection *connection, struct buf *buf, uint32_t size_bytes);
 void connection_set_software(struct connection *connection, struct view name, struct view version);
 
 /* request.c: make a request of a whole frame (without its length) at `at` of `buf`, and handle it.
  */
 void request_begin(struct connection *connection, struct buf *buf, struct view frame);
+/* Call a function that may end the request, and count its processor time. */
+void request_call(struct request *request, void (*function)(struct request *request));
 /* The connection goes: end what waits in it. */
 void request_orphan(struct request *request);
 /* Its last piece is sent, or will never be. */
@@ -235,6 +248,18 @@ void request_free(struct request *request);
 void request_range_done(struct net_range *range);
 /* Free the spares. */
 void request_free_spares(struct shard *shard);
+
+/* hangup.c */
+void hangup_end_of_file(struct connection *connection);
+void hangup_reset(struct connection *connection);
+/* Close the connection if its input has ended and nothing is left to do. */
+void hangup_continue(struct connection *connection);
+
+/* offload.c */
+/* Release the request's frame and empty its arena. `shard` is the caller's. */
+void offload_release(struct shard *shard, struct request *request);
+/* Start to move a large partial frame to a buffer of `room_bytes`. False: the caller does it. */
+bool offload_grow_input(struct connection *connection, uint32_t room_bytes);
 
 /* watermark.c */
 /* Announce and retract waiting input. Returns the time that the shard's watermark must not pass. */

@@ -210,6 +210,10 @@ static void flush_all(struct connection *connection)
             connection->write_blocked = connection->warm == NULL;
             break;
         }
+        if (sent == -EPIPE || sent == -ECONNRESET || sent == -ETIMEDOUT) {
+            hangup_reset(connection);
+            return;
+        }
         if (sent < 0) {
             metric_add(metrics, METRIC_CONNECTIONS_FAILED, 1);
             connection_close(connection, NULL);
@@ -228,8 +232,10 @@ void output_flush(struct connection *connection)
 {
     list_remove(&connection->flush);
     if (connection->closed) return;
+    if (connection->stream == NULL) output_drop(connection);
     flush_all(connection);
     if (connection->closed) return;
+    if (connection->input_ended && list_empty(&connection->output)) connection_resume(connection);
     if ((connection->holds & CONNECTION_OUTPUT_FULL) &&
         connection->output_bytes < NET_OUTPUT_HIGH_BYTES)
         connection_resume(connection);

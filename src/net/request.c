@@ -14,8 +14,10 @@
 #include "gen/request_header.h"
 #include "gen/response_header.h"
 
-#define API_VERSIONS_KEY 18
-#define FRAME_MIN_BYTES  8 /* Key, version, correlation id: the shortest header. */
+#define API_VERSIONS_KEY     18
+#define FRAME_MIN_BYTES      8 /* Key, version, correlation id: the shortest header. */
+#define RESPONSE_MAX_BYTES   (INT32_MAX - 64) /* A body that a frame's length can express. */
+#define BYTES_PER_SLICE_UNIT 512u             /* Of decoded structs or of an encoded response. */
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
@@ -77,8 +79,12 @@ void request_free(struct request *request)
         request_range_done(container_of(request->ranges.next, struct net_range, link));
     shard_budget_release(shard, request->frame_bytes);
     list_remove(&request->link);
-    request->buf = buf_release(request->buf);
-    arena_reset(&request->arena);
+    while (request->errands != NULL) {
+        struct errand *errand = request->errands;
+        request->errands = errand->next;
+        errand_end(errand);
+    }
+    offload_release(shard, request);
     if (state->spare_count < NET_SPARE_REQUESTS) {
         list_append(&state->spares, &request->link);
         state->spare_count++;
@@ -107,7 +113,8 @@ static void leave_queue(struct request *request)
     assert(connection->request_count > 0);
     connection->request_count--;
     /* What is staged may go on; or it was the last before the end. */
-    if (connection->in != NULL || connection->doomed != NULL) connection_resume(connection);
+    if (connection->in != NULL || connection->doomed != NULL || connection->input_ended)
+        connection_resume(connection);
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
@@ -166,7 +173,8 @@ struct answer {
     struct response_header head;
 };
 
-static void answer_measure(struct request *request, const void *response, struct answer *answer)
+/* False: too large for a frame. */
+static bool answer_measure(struct request *request, const void *response, struct answer *answer)
 {
     int16_t version = wire_response_header_version(request->api, request->version);
     answer->header = wire_form(&wire_response_header, version);
@@ -178,8 +186,8 @@ static void answer_measure(struct request *request, const void *response, struct
         (struct response_header){.correlation_id = request->correlation_id, .tags = VIEW_EMPTY};
     answer->header_bytes = (uint32_t)wire_size(answer->header, &answer->head);
     size_t body = wire_size_external(answer->body, response, &answer->external);
-    assert(body <= INT32_MAX - 64);
     answer->own_bytes = (uint32_t)(4 + answer->header_bytes + body - answer->external.bytes);
+    return body <= RESPONSE_MAX_BYTES;
 }
 
 /* Length, header and own bytes of the body to `out`. */
@@ -236,7 +244,7 @@ static bool answer_ranges(struct request *request, const struct wire_gap *gap)
 static bool answer_build(struct request *request, const struct answer *answer)
 {
     uint32_t count = answer->external.count;
-    uint8_t *own = arena_get(&request->arena, answer->own_bytes);
+    uint8_t *own = arena_take(&request->arena, answer->own_bytes);
     struct wire_gap *gaps = arena_get(&request->arena, (count + 1) * sizeof(*gaps));
     if (own == NULL || gaps == NULL) return false;
     answer_encode(answer, own, gaps);
@@ -277,6 +285,20 @@ void request_rest(struct request *request)
     request->work_ns = 0;
 }
 
+void request_call(struct request *request, void (*function)(struct request *request))
+{
+    struct shard_state *state = request->shard->state;
+    if (request->errand != NULL) { /* Another thread may free it once it has ended. */
+        function(request);
+        return;
+    }
+    request_work(request);
+    state->working = request;
+    function(request);
+    if (state->working != NULL) request_rest(state->working); /* It is parked. */
+    state->working = NULL;
+}
+
 /* Its quotas: the wait goes into the answer, if there is one with a place for it. */
 static void charge(struct request *request, void *response)
 {
@@ -315,7 +337,7 @@ static bool is_first(const struct request *request)
 
 static void answer_lost(struct request *request)
 {
-    connection_close(request->connection, "no memory for an answer"); /* Orphans the request. */
+    connection_close(request->connection, "a response exceeds 2 GiB or the available memory");
     request_free(request);
 }
 
@@ -339,12 +361,12 @@ void request_reply(struct request *request, void *response)
         request_free(request);
         return;
     }
-    if (!whole) {
+    struct answer answer;
+    if (!whole || !answer_measure(request, response, &answer)) {
         answer_lost(request);
         return;
     }
-    struct answer answer;
-    answer_measure(request, response, &answer);
+    slice_spend(request->shard, answer.own_bytes / BYTES_PER_SLICE_UNIT);
     if (is_first(request) && answer.external.count == 0) {
         uint8_t *out = output_reserve(connection, answer.own_bytes);
         if (out == NULL) {
@@ -364,6 +386,50 @@ void request_reply(struct request *request, void *response)
     }
     request->state = REQUEST_ANSWERED;
     drain_queue(connection);
+}
+
+/* On a worker thread. `parked` is the response, and NULL afterwards if it cannot be sent. */
+static void encode_response(struct request *request)
+{
+    struct answer answer;
+    if (!answer_measure(request, request->parked, &answer) || !answer_build(request, &answer))
+        request->parked = NULL;
+}
+
+static void response_encoded(struct request *request)
+{
+    if (request->connection == NULL) {
+        request_free(request);
+    } else if (request->parked == NULL) {
+        answer_lost(request);
+    } else {
+        request->state = REQUEST_ANSWERED;
+        drain_queue(request->connection);
+    }
+}
+
+/* An estimate, because measuring a response costs almost as much as encoding it. */
+static bool response_is_large(const struct request *request)
+{
+    size_t bytes = request->arena.used_bytes;
+    for (const struct errand *errand = request->errands; errand != NULL; errand = errand->next)
+        bytes += errand->request.arena.used_bytes;
+    return request->yielded || bytes > OFFLOAD_ARENA_BYTES ||
+           request->frame_bytes > OFFLOAD_FRAME_BYTES;
+}
+
+void request_reply_owned(struct request *request, void *response)
+{
+    if (request->connection == NULL || request->arena.failed || !response_is_large(request)) {
+        request_reply(request, response);
+        return;
+    }
+    slice_forget_request(request);
+    charge(request, response);
+    account(request);
+    request->gone = NULL;
+    request->parked = response;
+    request_offload(request, true, encode_response, response_encoded);
 }
 
 void request_finish(struct request *request)
@@ -419,7 +485,7 @@ void request_orphan(struct request *request)
     request->peer.host = NULL;
     if (request->state == REQUEST_ANSWERED)
         request_free(request);
-    else if (request->gone != NULL)
+    else if (request->gone != NULL && !request->offloaded)
         request->gone(request);
 }
 
@@ -464,8 +530,10 @@ static void refuse(struct connection *connection, enum metric metric, const char
     connection_doom(connection, why);
 }
 
-/* Header, then body. False: refused, the connection is closed. */
-static bool decode(struct request *request, struct reader *in, const struct net_handler *handler)
+/* False: refused, the connection is closed. */
+static bool decode_header(struct request *request,
+                          struct reader *in,
+                          const struct net_handler *handler)
 {
     struct connection *connection = request->connection;
     struct metrics *metrics = &request->shard->metrics;
@@ -485,19 +553,69 @@ static bool decode(struct request *request, struct reader *in, const struct net_
         connection_doom(connection, "a version that is not served");
         return false;
     }
+    return true;
+}
+
+/* On any thread. `parked` is a reader; `message` is set if the body is valid. */
+static void decode_body(struct request *request)
+{
+    struct reader *in = request->parked;
     void *message = arena_get(&request->arena, request->api->request->size_bytes);
-    if (message == NULL || !wire_decode(in, wire_form(request->api->request, request->version),
-                                        &request->arena, message)) {
+    if (message != NULL && wire_decode(in, wire_form(request->api->request, request->version),
+                                       &request->arena, message))
+        request->message = message;
+}
+
+static void body_decoded(struct request *request)
+{
+    struct connection *connection = request->connection;
+    struct shard *shard = request->shard;
+    const struct reader *in = request->parked;
+    request->parked = NULL;
+    if (connection == NULL) {
+        request_free(request);
+        return;
+    }
+    if (request->message == NULL) {
+        leave_queue(request);
         refuse(connection, METRIC_MALFORMED_BODY,
-               message == NULL || in->fault == READER_MEMORY
+               request->arena.failed || in->fault == READER_MEMORY
                    ? "a request body takes more memory than there is for it"
                    : "a request body does not parse");
-        return false;
+        request_free(request);
+        return;
     }
-    request->message = message;
-    metric_add(metrics, METRIC_ODDITIES, in->oddities);
-    if (reader_left(in) > 0) metric_add(metrics, METRIC_TRAILING_BYTES, 1);
-    return true;
+    metric_add(&shard->metrics, METRIC_ODDITIES, in->oddities);
+    if (reader_left(in) > 0) metric_add(&shard->metrics, METRIC_TRAILING_BYTES, 1);
+    request->handled_ms = io_now_ms(shard->io);
+    size_t decoded_bytes = request->arena.used_bytes;
+    handler_of(connection, request->api->key)->handle(shard, request);
+    slice_spend(shard, decoded_bytes / BYTES_PER_SLICE_UNIT);
+}
+
+/* The cost of decoding follows the number of items, which a frame's size does not tell: a megabyte
+ * of records is one item. So it is tried here with limited memory first. `parked` is a reader. */
+static void decode_and_handle(struct request *request)
+{
+    struct reader start = *(const struct reader *)request->parked;
+    if (request->frame_bytes <= OFFLOAD_FRAME_BYTES) {
+        request->arena.limit_bytes = OFFLOAD_ARENA_BYTES;
+        decode_body(request);
+        request->arena.limit_bytes = 0;
+        if (!request->arena.failed) {
+            body_decoded(request);
+            return;
+        }
+        arena_reset(&request->arena);
+    }
+    struct reader *in = arena_take(&request->arena, sizeof(*in));
+    if (in == NULL) {
+        body_decoded(request);
+        return;
+    }
+    *in = start;
+    request->parked = in;
+    request_offload(request, true, decode_body, body_decoded);
 }
 
 static void enqueue(struct request *request)
@@ -537,16 +655,12 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
     request->handled_ms = io_now_ms(shard->io);
     request_work(request);
     struct reader in = reader_of(frame);
-    if (!decode(request, &in, handler)) {
+    if (!decode_header(request, &in, handler)) {
         request_free(request);
         return;
     }
     enqueue(request);
-    shard->state->working = request;
-    if (request->message == NULL)
-        net_api_versions_unsupported(request);
-    else
-        handler->handle(shard, request);
-    if (shard->state->working != NULL) request_rest(shard->state->working); /* It is parked. */
-    shard->state->working = NULL;
+    request->parked = &in;
+    request_call(request, version_served(request, handler) ? decode_and_handle
+                                                           : net_api_versions_unsupported);
 }

@@ -61,6 +61,7 @@ struct request {
     void (*hurry)(struct request *request); /* End now with what there is; for errands. Or NULL. */
     void *parked;                           /* The handler's own: what it waits on. */
     int64_t patience_ms; /* How long the client asked to wait: not counted as slow. */
+    bool exclusive;      /* No later request of the connection starts until this one has ended. */
 
     /* The rest is net's. */
     struct shard *shard;
@@ -76,6 +77,9 @@ struct request {
 
     struct slice_task slice;
     void (*resume)(struct request *request); /* Set while it has yielded. */
+    bool yielded;                            /* At least once. */
+    bool offloaded;                          /* A worker thread is using it. */
+    struct errand *errands;                  /* Ended with it (errand_keep). */
 };
 
 enum request_state {
@@ -89,6 +93,20 @@ enum request_state {
  * answer, or was none for a part of it (the request's arena has failed), or the connection is gone,
  * ranges are released and the connection is closed. */
 void request_reply(struct request *request, void *response);
+
+/* As request_reply, for a response that lies in the request's arena and points only to that arena,
+ * the frame, kept subrequests (errand_keep) or constants. A large one is encoded on a worker
+ * thread. */
+void request_reply_owned(struct request *request, void *response);
+
+/* Call `run`, then `resume`: inside this call, or, if `large`, `run` on a worker thread and
+ * `resume` later on the shard. `run` may use only the request's message, arena and `parked`. No
+ * later request of the connection starts meanwhile. `gone` must be NULL, or request_finish to skip
+ * `resume` when the connection has closed. */
+void request_offload(struct request *request,
+                     bool large,
+                     void (*run)(struct request *request),
+                     void (*resume)(struct request *request));
 
 /* Work for a request that was parked begins, and pauses (or it is ended): its processor time counts
  * as the request's. Not needed inside the handler, nor while no time is charged. */

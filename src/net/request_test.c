@@ -209,6 +209,7 @@ static void gone(void **state)
     answer(rig->parked[1]);
     rig->parked[2]->gone = NULL; /* One whose handler ends it later. */
     struct request *late = rig->parked[2];
+    connection_close(late->connection, NULL);
     close(fd);
     turns(rig, 3);
     assert_int_equal(rig->gone, 1);

@@ -225,9 +225,10 @@ static void flush_all(struct shard *shard)
 
 static void bury_all(struct shard *shard)
 {
-    struct list *closing = &shard->state->closing;
-    while (!list_empty(closing))
-        connection_bury(container_of(closing->next, struct connection, link));
+    list_foreach (node, &shard->state->closing) {
+        struct connection *connection = container_of(node, struct connection, link);
+        if (!connection->growing) connection_bury(connection);
+    }
 }
 
 static void gauges(struct shard *shard)
@@ -460,7 +461,7 @@ void shard_disconnect(struct shard *shard)
 bool shard_quiet(const struct shard *shard)
 {
     struct shard_state *state = shard->state;
-    return state->request_count == 0 && state->warm_count == 0 && state->admitted == 0 &&
+    return state->request_count == 0 && state->job_count == 0 && state->admitted == 0 &&
            state->slices.request_count == 0 && mailbox_empty(&state->mailbox);
 }
 
@@ -470,12 +471,14 @@ struct shard *shard_close(struct shard *shard)
     struct shard_state *state = shard->state;
     struct mem *mem = shard->mem;
     shard_disconnect(shard);
-    while (state->warm_count > 0)
+    while (state->job_count > 0) { /* Never if the shard is quiet. */
         (void)io_turn(shard->io, io_now_ms(shard->io) + 10);
+        slice_finish_requests(shard);
+    }
     (void)mailbox_open(&state->mailbox, shard);
     bury_all(shard);
     assert(state->request_count == 0);
-    assert(state->warm_count == 0);
+    assert(state->job_count == 0);
     assert(state->admitted == 0);
     struct list *node;
     while ((node = list_pop(&state->listeners)) != NULL)

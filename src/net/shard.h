@@ -123,12 +123,14 @@ int shard_open(const struct shard_options *options, struct shard **out);
  * errands out end in later turns, when these have come home. */
 void shard_disconnect(struct shard *shard);
 
-/* No request, no letter, no connection on any shard that came through its listeners: a node with
- * several shards turns all of them until each is quiet before it closes the first. */
+/* No request, no background job, no letter, no connection on any shard that came through its
+ * listeners: a node with several shards turns all of them until each is quiet before it closes the
+ * first. */
 bool shard_quiet(const struct shard *shard);
 
 /* Closes connections and listeners and frees all. Every parked request must have been ended, or is
- * ended by its `gone`. Returns NULL. */
+ * ended by its `gone`. Waits for background jobs, but never runs the event loop if shard_quiet()
+ * holds. Returns NULL. */
 struct shard *shard_close(struct shard *shard);
 
 /* A timer that calls. Embedded in what waits; initialise once, set again at will. */

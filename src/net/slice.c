@@ -69,16 +69,10 @@ uint32_t slice_run_tasks(struct shard *shard)
 static void resume_request(struct shard *shard, struct slice_task *task)
 {
     struct request *request = container_of(task, struct request, slice);
-    struct shard_state *state = shard->state;
+    assert(shard == request->shard);
     void (*resume)(struct request *) = request->resume;
     slice_forget_request(request);
-    if (request->errand == NULL) {
-        request_work(request);
-        state->working = request;
-    }
-    resume(request);
-    if (state->working != NULL) request_rest(state->working);
-    state->working = NULL;
+    request_call(request, resume);
 }
 
 void request_yield(struct request *request, void (*resume)(struct request *request))
@@ -86,6 +80,7 @@ void request_yield(struct request *request, void (*resume)(struct request *reque
     assert(request->state == REQUEST_RUNNING);
     assert(request->resume == NULL);
     request->resume = resume;
+    request->yielded = true;
     request->shard->state->slices.request_count++;
     slice_schedule(request->shard, &request->slice, resume_request);
 }

@@ -39,7 +39,7 @@ static void warm_done(struct io_op *op)
     struct warm *warm = container_of(op, struct warm, op);
     struct connection *connection = warm->connection;
     struct shard *shard = warm->shard;
-    shard->state->warm_count--;
+    shard->state->job_count--;
     output_release_all(shard, &warm->pieces);
     if (connection != NULL) {
         connection->warm = NULL;
@@ -69,7 +69,7 @@ bool warm_start(struct connection *connection, struct output_piece *piece)
     warm->size_bytes = MIN(piece->size_bytes, IO_PROBE_BYTES);
     list_init(&warm->pieces);
     connection->warm = warm;
-    shard->state->warm_count++;
+    shard->state->job_count++;
     io_job(shard->io, &warm->op, warm_run, warm);
     return true;
 }

@@ -1,0 +1,75 @@
+/* hangup.c - the client has closed or reset its connection.
+ *
+ * Every request that arrived in full is still processed, in order and within its quotas: a producer
+ * with acks=0 may close right after its last write. After an end of file the responses are sent
+ * too, because the client may have closed only its sending side. Fetch, JoinGroup and SyncGroup are
+ * abandoned instead: they can wait for minutes and are useless without their response. */
+#include "net/inside.h"
+
+#define HANGUP_READ_BYTES (16u * 1024u)
+#define HANGUP_READS_MAX  2048u /* 32 MiB, the largest default of Linux's tcp_rmem. */
+
+void hangup_continue(struct connection *connection)
+{
+    if (connection->closed || !connection->input_ended) return;
+    if (connection_in_long_poll(connection)) {
+        request_orphan(container_of(connection->requests.next, struct request, link));
+        connection_resume(connection);
+    }
+    if (connection->request_count == 0 && !connection_has_frame(connection) &&
+        list_empty(&connection->output))
+        connection_close(connection, NULL);
+}
+
+void hangup_end_of_file(struct connection *connection)
+{
+    connection->input_ended = true;
+    hangup_continue(connection);
+    connection_watch(connection);
+}
+
+/* Append to the connection's input. False: no memory, or the receive budget is used up. */
+static bool append_input(struct connection *connection, const uint8_t *bytes, uint32_t size)
+{
+    struct shard_state *state = connection->shard->state;
+    if (connection->in == NULL || connection->in->size_bytes - connection->in_end < size) {
+        uint32_t left = connection->in_end - connection->in_at;
+        uint64_t room = 2 * (uint64_t)left + size, limit = state->settings.receive_budget_bytes;
+        if (room > INT32_MAX || (limit > 0 && state->budget_used_bytes >= limit)) return false;
+        struct buf *buf = buf_new(connection->shard->mem, (uint32_t)room);
+        if (buf == NULL) return false;
+        if (connection->in != NULL)
+            memcpy(buf->data, connection->in->data + connection->in_at, left);
+        connection_set_input(connection, buf, left);
+    }
+    memcpy(connection->in->data + connection->in_end, bytes, size);
+    connection->in_end += size;
+    return true;
+}
+
+/* A broken stream is reported in every iteration, so it is emptied and closed at once. */
+void hangup_reset(struct connection *connection)
+{
+    struct shard *shard = connection->shard;
+    assert(connection->stream != NULL);
+    metric_add(&shard->metrics, METRIC_CONNECTIONS_FAILED, 1);
+    if (connection->doomed != NULL || connection->turned_away) {
+        connection_close(connection, NULL);
+        return;
+    }
+    uint8_t bytes[HANGUP_READ_BYTES];
+    for (uint32_t i = 0; i < HANGUP_READS_MAX; i++) {
+        int64_t got = io_stream_recv(shard->io, connection->stream, bytes, sizeof(bytes));
+        if (got <= 0 || !append_input(connection, bytes, (uint32_t)got)) break;
+        metric_add(&shard->metrics, METRIC_RECEIVED_BYTES, (uint64_t)got);
+        connection->read_ms = connection->active_ms = io_now_ms(shard->io);
+    }
+    io_stream_close(shard->io, connection->stream);
+    connection->stream = NULL;
+    connection->want = 0;
+    connection->write_blocked = false;
+    connection->input_ended = true;
+    output_drop(connection);
+    hangup_continue(connection);
+    connection_resume(connection);
+}
