@@ -30,6 +30,7 @@ static struct request *request_new(struct connection *connection)
         request = container_of(node, struct request, link);
         shard->state->spare_count--;
         struct arena arena = request->arena;
+        arena.limit_bytes = 0;
         *request = (struct request){.arena = arena};
     } else {
         request = mem_get(shard->mem, sizeof(*request));

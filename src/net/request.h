@@ -142,6 +142,10 @@ void request_throttle(struct request *request, int64_t throttle_ms);
  * request_close(request, "no memory") is right). */
 MUST_USE void *request_response(struct request *request);
 
+/* Zeroed state of `size_bytes` for a read-only handler that yields: sets `parked` to it, and `gone`
+ * to request_finish. NULL: no memory, and the request has been closed. */
+MUST_USE void *request_cursor(struct request *request, size_t size_bytes);
+
 /* The value of a bytes or records field of this request's response: the bytes of these ranges, from
  * `first` on (NULL: the empty value). From here on the ranges are the request's: each is released
  * once, even if the value is not used. Once per range. */

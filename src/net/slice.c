@@ -75,6 +75,15 @@ static void resume_request(struct shard *shard, struct slice_task *task)
     request_call(request, resume);
 }
 
+void *request_cursor(struct request *request, size_t size_bytes)
+{
+    void *cursor = arena_get(&request->arena, size_bytes);
+    request->parked = cursor;
+    request->gone = request_finish;
+    if (cursor == NULL) request_close(request, "no memory for a response");
+    return cursor;
+}
+
 void request_yield(struct request *request, void (*resume)(struct request *request))
 {
     assert(request->state == REQUEST_RUNNING);

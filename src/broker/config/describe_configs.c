@@ -1,5 +1,6 @@
 /* describe_configs.c - DescribeConfigs: every setting with its value, where it comes from, and why.
  * The table of settings is schema/configs.json; values are core/cluster's. */
+#include "base/view_sort.h"
 #include "broker/config/loggers.h"
 #include "core/config.h"
 #include "core/group/group_config.h"
@@ -10,7 +11,15 @@
 /* The topic's own, two dynamic ones, the file's under up to eight names, the default. */
 #define SYNONYMS_MAX 12
 
+/* A few bytes of a request can ask for 100 KiB of response, so its memory is limited. */
+#define DESCRIBE_MEMORY_MAX_BYTES ((size_t)1 << 30)
+
+/* The configuration keys of a larger request are sorted on a worker thread. */
+#define DESCRIBE_INLINE_BYTES (16u * 1024u)
+
 struct describing {
+    /* The entries of a topic without overrides; built once per slice and shared. */
+    struct describe_configs_response_describe_configs_result *inherited;
     struct request *request;
     const struct describe_configs_request_describe_configs_resource *in;
     struct cluster_config_context context;
@@ -42,8 +51,15 @@ static struct view describe_static(void *context, struct view name)
 static bool wanted(const struct describing *d, struct view name)
 {
     if (d->in->configuration_keys.count <= 0) return true;
-    for (int32_t i = 0; i < d->in->configuration_keys.count; i++)
-        if (view_equal(d->in->configuration_keys.items[i], name)) return true;
+    for (int32_t low = 0, high = d->in->configuration_keys.count; low < high;) { /* sort_keys() */
+        int32_t middle = low + (high - low) / 2;
+        int order = view_compare(d->in->configuration_keys.items[middle], name);
+        if (order == 0) return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
     return false;
 }
 
@@ -200,12 +216,66 @@ static bool describe_all(struct describing *d)
 {
     uint32_t count;
     const struct config_def *defs = config_all(d->scope, &count);
-    d->out->configs.items = broker_array(d->request, count, sizeof(*d->out->configs.items));
+    int32_t keys = d->in->configuration_keys.count;
+    uint32_t room = keys > 0 ? MIN(count, (uint32_t)keys) : count;
+    slice_spend(d->request->shard, count / 16);
+    d->out->configs.items = broker_array(d->request, room, sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
         if (!defs[i].internal && wanted(d, view_of_string(defs[i].name)))
             (d->scope == CONFIG_GROUP ? describe_group_one : describe_one)(
                 d, &defs[i], &d->out->configs.items[d->out->configs.count++]);
+    return true;
+}
+
+/* Copy what may point into the image, which can change before the response is encoded, and count
+ * the work for these entries. */
+static void detach_entries(
+    struct request *request,
+    struct describe_configs_response_describe_configs_resource_result *entries,
+    int32_t count)
+{
+    struct arena *arena = &request->arena;
+    for (int32_t i = 0; i < count; i++) {
+        entries[i].name = arena_copy(arena, entries[i].name);
+        entries[i].value = arena_copy(arena, entries[i].value);
+        for (int32_t j = 0; j < entries[i].synonyms.count; j++) {
+            struct describe_configs_response_describe_configs_synonym *synonym =
+                &entries[i].synonyms.items[j];
+            synonym->name = arena_copy(arena, synonym->name);
+            synonym->value = arena_copy(arena, synonym->value);
+        }
+        slice_spend(request->shard,
+                    1 + (uint64_t)entries[i].synonyms.count + entries[i].value.size / 1024);
+    }
+}
+
+/* All configs of a topic: the inherited entries, or a copy with its overrides replaced. */
+static bool describe_topic(struct describing *d)
+{
+    if (d->inherited->configs.items == NULL) {
+        struct describing plain = *d;
+        plain.topic = VIEW_NULL;
+        plain.out = d->inherited;
+        if (!describe_all(&plain)) return false;
+        detach_entries(d->request, plain.out->configs.items, plain.out->configs.count);
+    }
+    d->out->configs = d->inherited->configs;
+    slice_spend(d->request->shard, 2);
+    const struct image_configs *own =
+        image_configs(d->context.image, IMAGE_RESOURCE_TOPIC, d->topic);
+    if (own == NULL) return true;
+    size_t bytes = (size_t)d->out->configs.count * sizeof(*d->out->configs.items);
+    struct describe_configs_response_describe_configs_resource_result *entries =
+        arena_take(&d->request->arena, bytes);
+    if (entries == NULL) return false;
+    d->out->configs.items = memcpy(entries, d->inherited->configs.items, bytes);
+    slice_spend(d->request->shard, 4);
+    for (int32_t i = 0; i < d->out->configs.count; i++) {
+        if (image_config(own, entries[i].name).null) continue;
+        describe_one(d, config_find(CONFIG_TOPIC, entries[i].name), &entries[i]);
+        detach_entries(d->request, &entries[i], 1);
+    }
     return true;
 }
 
@@ -282,6 +352,7 @@ static bool describe_broker(struct describing *d)
         image, IMAGE_RESOURCE_BROKER, broker_text(d->request, "%d", d->context.node_id));
     const struct image_configs *all = image_configs(image, IMAGE_RESOURCE_BROKER, VIEW_EMPTY);
     const struct config_def *defs = config_all(CONFIG_BROKER, &count);
+    slice_spend(d->request->shard, (count + set_count(own) + set_count(all)) / 8);
     d->out->configs.items = broker_array(d->request, count + set_count(own) + set_count(all),
                                          sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
@@ -406,6 +477,7 @@ static bool describe_resource(struct describing *d)
     else
         d->out->error_code = KAFKA_INVALID_REQUEST;
     if (d->out->error_code == KAFKA_NONE) {
+        if (!d->topic.null && d->in->configuration_keys.count <= 0) return describe_topic(d);
         bool broker = d->in->resource_type == IMAGE_RESOURCE_BROKER;
         bool defaults = broker && d->in->resource_name.size == 0;
         bool subscription = d->in->resource_type == IMAGE_RESOURCE_CLIENT_METRICS;
@@ -415,6 +487,7 @@ static bool describe_resource(struct describing *d)
                : subscription ? describe_subscription(d)
                : broker       ? describe_broker(d)
                               : describe_all(d);
+        detach_entries(d->request, d->out->configs.items, d->out->configs.count);
     } else {
         request_error(d->request, d->out->error_code);
         if (d->out->error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
@@ -423,23 +496,50 @@ static bool describe_resource(struct describing *d)
     return made;
 }
 
-void handle_describe_configs(struct shard *shard, struct request *request)
+/* Any thread. */
+static void sort_keys(struct request *request)
 {
     const struct describe_configs_request *in = request->message;
-    struct node *node = node_of(shard);
-    struct describe_configs_response *out = request_response(request);
-    if (out != NULL)
-        out->results.items =
-            broker_array(request, (size_t)MAX(in->resources.count, 1), sizeof(*out->results.items));
-    bool made = out != NULL && out->results.items != NULL;
-    for (int32_t i = 0; made && i < in->resources.count; i++) {
+    for (int32_t i = 0; i < in->resources.count; i++)
+        view_sort(in->resources.items[i].configuration_keys.items,
+                  (uint32_t)MAX(in->resources.items[i].configuration_keys.count, 0));
+}
+
+static void describe_continue(struct request *request)
+{
+    const struct describe_configs_request *in = request->message;
+    struct describe_configs_response *out = request->parked;
+    struct node *node = node_of(request->shard);
+    struct describe_configs_response_describe_configs_result inherited = {0};
+    for (; !request->arena.failed && out->results.count < in->resources.count;
+         out->results.count++) {
+        if (request_yield_if_due(request, describe_continue)) return;
         struct describing d = {
+            .inherited = &inherited,
             .request = request,
-            .in = &in->resources.items[i],
+            .in = &in->resources.items[out->results.count],
             .context = {node->image, node->options.node_id, describe_static, request},
-            .out = &out->results.items[out->results.count++],
+            .out = &out->results.items[out->results.count],
         };
-        made = describe_resource(&d);
+        slice_spend(request->shard, 1);
+        if (!describe_resource(&d)) break;
     }
-    broker_answer(request, out, made);
+    if (out->results.count < in->resources.count)
+        request_close(request, "no memory for a DescribeConfigs response; request fewer resources");
+    else
+        request_reply_owned(request, out);
+}
+
+void handle_describe_configs(struct shard *shard, struct request *request)
+{
+    (void)shard;
+    const struct describe_configs_request *in = request->message;
+    struct describe_configs_response *out = request_cursor(request, sizeof(*out));
+    if (out == NULL) return;
+    wire_defaults(request->api->response, out);
+    request->arena.limit_bytes = request->arena.used_bytes + DESCRIBE_MEMORY_MAX_BYTES;
+    out->results.items = arena_take(&request->arena, (size_t)MAX(in->resources.count, 0) *
+                                                         sizeof(*out->results.items));
+    request_offload(request, request->frame_bytes > DESCRIBE_INLINE_BYTES, sort_keys,
+                    describe_continue);
 }

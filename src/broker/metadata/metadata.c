@@ -2,10 +2,14 @@
  *
  * All of it is read from the committed image. Endpoints are those of the listener that
  * the client came through; a node that advertises no address of its own tells each client the one
- * by which it was reached. */
+ * by which it was reached.
+ *
+ * Large responses are built in slices (net/slice.h); each partition is described as it is in its
+ * slice. */
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/metadata/metadata_listing.h"
 #include "core/names.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
@@ -65,9 +69,9 @@ static int32_t metadata_brokers(struct request *request, struct metadata_respons
             &out->brokers.items[out->brokers.count++];
         wire_struct_defaults(&wire_metadata_response_metadata_response_broker_shape, item);
         item->node_id = broker->id;
-        item->host = place.host;
+        item->host = arena_copy(&request->arena, place.host);
         item->port = place.port;
-        item->rack = broker->rack;
+        item->rack = arena_copy(&request->arena, broker->rack);
         any = broker->id;
     }
     return any;
@@ -83,9 +87,9 @@ static bool broker_alive(const struct node *node, int32_t id)
 static int16_t leader_error(struct request *request, int32_t leader)
 {
     const struct node *node = node_of(request->shard);
-    struct metadata_place place;
+    struct view listener = view_of_string(request->listener->name);
     if (leader == IMAGE_NO_LEADER || !broker_alive(node, leader)) return KAFKA_LEADER_NOT_AVAILABLE;
-    if (metadata_place(request, image_broker(node->image, leader), &place)) return KAFKA_NONE;
+    if (image_endpoint(image_broker(node->image, leader), listener) != NULL) return KAFKA_NONE;
     return request->version >= 6 ? KAFKA_LISTENER_NOT_FOUND : KAFKA_LEADER_NOT_AVAILABLE;
 }
 
@@ -101,6 +105,16 @@ static int32_t *ids_of(struct request *request, struct image_ids ids, int alive,
 }
 
 /* ---- Metadata -------------------------------------------------------------------------------- */
+
+struct metadata_cursor {
+    struct metadata_response *out;
+    bool all, by_id;
+    struct metadata_listing listing; /* If `all`. */
+    uint32_t *requested; /* Otherwise: indexes of the request's topics, without duplicates. */
+    uint64_t seed;
+    uint32_t next, count;               /* Topics. */
+    int32_t partition, partition_count; /* Of the response's last topic. */
+};
 
 static void metadata_partition(struct request *request,
                                const struct image_partition *in,
@@ -127,15 +141,14 @@ static void metadata_topic_found(struct request *request,
                                  struct metadata_response_metadata_response_topic *out)
 {
     const struct metadata_request *in = request->message;
-    out->name = topic->name;
+    struct metadata_cursor *cursor = request->parked;
+    out->name = arena_copy(&request->arena, topic->name);
     out->topic_id = topic->id;
     out->is_internal = topic_is_internal(topic->name);
-    out->partitions.items =
-        broker_array(request, (size_t)topic->partition_count, sizeof(*out->partitions.items));
-    for (int32_t i = 0; out->partitions.items != NULL && i < topic->partition_count; i++)
-        if (topic->partitions[i] != NULL)
-            metadata_partition(request, topic->partitions[i], i,
-                               &out->partitions.items[out->partitions.count++]);
+    out->partitions.items = arena_take(&request->arena, (size_t)topic->partition_count *
+                                                            sizeof(*out->partitions.items));
+    cursor->partition = 0;
+    cursor->partition_count = topic->partition_count;
     out->topic_authorized_operations =
         in->include_topic_authorized_operations ? AUTH_TOPIC_OPERATIONS : AUTH_NOT_ASKED;
 }
@@ -151,6 +164,7 @@ static int16_t metadata_topic_missing(struct request *request, struct view name)
     if (!auth_allows(request, AUTH_CREATE, AUTH_CLUSTER, VIEW("kafka-cluster")) &&
         !auth_allows(request, AUTH_CREATE, AUTH_TOPIC, name))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    slice_spend(request->shard, 10);
     controller_auto_create(node, name, request);
     return KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* The client asks again. */
 }
@@ -163,7 +177,6 @@ static void metadata_topic_asked(struct request *request,
     struct node *node = node_of(request->shard);
     const struct image_topic *topic =
         by_id ? image_topic_by_id(node->image, in->topic_id) : image_topic(node->image, in->name);
-    wire_struct_defaults(&wire_metadata_response_metadata_response_topic_shape, out);
     if (by_id) {
         out->topic_id = in->topic_id;
         out->name = VIEW_NULL;
@@ -182,23 +195,28 @@ static void metadata_topic_asked(struct request *request,
     if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);
 }
 
-static bool metadata_all(struct request *request, struct metadata_response *out)
+/* More partitions of the response's last topic. If it was deleted since the previous slice, it is
+ * looked up again from the start. */
+static void metadata_partitions(struct request *request, struct metadata_cursor *cursor)
 {
-    struct node *node = node_of(request->shard);
-    uint32_t count = 0;
-    const struct image_object *const *topics =
-        image_sorted(node->image, IMAGE_TOPIC, &request->arena, &count);
-    out->topics.items = broker_array(request, count, sizeof(*out->topics.items));
-    if (count > 0 && (topics == NULL || out->topics.items == NULL)) return false;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct image_topic *topic = (const struct image_topic *)topics[i];
-        if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->name)) continue;
-        struct metadata_response_metadata_response_topic *item =
-            &out->topics.items[out->topics.count++];
-        wire_struct_defaults(&wire_metadata_response_metadata_response_topic_shape, item);
-        metadata_topic_found(request, topic, item);
+    struct metadata_response_metadata_response_topic *out =
+        &cursor->out->topics.items[cursor->out->topics.count - 1];
+    const struct image_topic *topic =
+        image_topic_by_id(node_of(request->shard)->image, out->topic_id);
+    if (topic == NULL) {
+        cursor->out->topics.count--;
+        cursor->next--;
+        cursor->partition_count = 0;
+        return;
     }
-    return true;
+    while (cursor->partition < cursor->partition_count && !slice_exhausted(request->shard)) {
+        const struct image_partition *partition = image_partition(topic, cursor->partition);
+        if (partition != NULL)
+            metadata_partition(request, partition, cursor->partition,
+                               &out->partitions.items[out->partitions.count++]);
+        cursor->partition++;
+        slice_spend(request->shard, 1);
+    }
 }
 
 /* 42 for requests that name and identify at once where their version may not. */
@@ -215,59 +233,98 @@ static int16_t metadata_check(const struct request *request, bool *by_id)
     return KAFKA_NONE;
 }
 
-static bool metadata_topics(struct request *request, struct metadata_response *out)
+/* Validate the requested topics and drop duplicates. Any thread. */
+static void metadata_select(struct request *request)
 {
     const struct metadata_request *in = request->message;
-    if (in->topics.count < 0 || (request->version == 0 && in->topics.count == 0))
-        return metadata_all(request, out);
-    bool by_id;
-    int16_t error = metadata_check(request, &by_id);
-    out->error_code = error;
-    out->topics.items = broker_array(request, (size_t)in->topics.count, sizeof(*out->topics.items));
+    struct metadata_cursor *cursor = request->parked;
+    uint32_t count = (uint32_t)in->topics.count;
     struct names seen;
-    if ((in->topics.count > 0 && out->topics.items == NULL) ||
-        !names_init(&seen, &request->arena, (uint32_t)in->topics.count,
-                    io_random(request->shard->io, IO_RANDOM_HASH)))
-        return false;
-    for (int32_t i = 0; i < in->topics.count; i++) {
-        struct view key =
-            by_id ? view_of(in->topics.items[i].topic_id.bytes, 16) : in->topics.items[i].name;
-        if (error == KAFKA_NONE && !key.null && names_see(&seen, key) > 1) continue;
-        struct metadata_response_metadata_response_topic *item =
-            &out->topics.items[out->topics.count];
-        if (error != KAFKA_NONE) {
-            wire_struct_defaults(&wire_metadata_response_metadata_response_topic_shape, item);
-            item->error_code = error;
-            item->name = in->topics.items[i].name.null ? VIEW_EMPTY : in->topics.items[i].name;
-            item->topic_id = in->topics.items[i].topic_id;
-        } else if (by_id && uuid_is_zero(in->topics.items[i].topic_id)) {
-            continue;
-        } else {
-            metadata_topic_asked(request, &in->topics.items[i], by_id, item);
-        }
-        out->topics.count++;
+    cursor->out->error_code = metadata_check(request, &cursor->by_id);
+    cursor->requested = broker_array(request, count, sizeof(*cursor->requested));
+    if (cursor->requested == NULL || !names_init(&seen, &request->arena, count, cursor->seed))
+        return;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct metadata_request_metadata_request_topic *topic = &in->topics.items[i];
+        struct view key = cursor->by_id ? view_of(topic->topic_id.bytes, 16) : topic->name;
+        bool skip = (!key.null && names_see(&seen, key) > 1) ||
+                    (cursor->by_id && uuid_is_zero(topic->topic_id));
+        if (!skip || cursor->out->error_code != KAFKA_NONE) cursor->requested[cursor->count++] = i;
     }
-    if (error != KAFKA_NONE) request_error(request, error);
-    return true;
+}
+
+static void metadata_next_topic(struct request *request, struct metadata_cursor *cursor)
+{
+    const struct metadata_request *in = request->message;
+    struct metadata_response *out = cursor->out;
+    struct metadata_response_metadata_response_topic *item = &out->topics.items[out->topics.count];
+    uint32_t index = cursor->next++;
+    slice_spend(request->shard, 1);
+    wire_struct_defaults(&wire_metadata_response_metadata_response_topic_shape, item);
+    if (cursor->all) {
+        struct view name = cursor->listing.keys[index];
+        const struct image_topic *topic = image_topic(node_of(request->shard)->image, name);
+        if (topic == NULL || !auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) return;
+        metadata_topic_found(request, topic, item);
+    } else if (out->error_code != KAFKA_NONE) {
+        item->error_code = out->error_code;
+        item->name = in->topics.items[index].name.null ? VIEW_EMPTY : in->topics.items[index].name;
+        item->topic_id = in->topics.items[index].topic_id;
+    } else {
+        metadata_topic_asked(request, &in->topics.items[cursor->requested[index]], cursor->by_id,
+                             item);
+    }
+    out->topics.count++;
+}
+
+static void metadata_continue(struct request *request)
+{
+    const struct metadata_request *in = request->message;
+    struct metadata_cursor *cursor = request->parked;
+    struct metadata_response *out = cursor->out;
+    while (!request->arena.failed &&
+           (cursor->next < cursor->count || cursor->partition < cursor->partition_count)) {
+        if (request_yield_if_due(request, metadata_continue)) return;
+        if (cursor->partition < cursor->partition_count)
+            metadata_partitions(request, cursor);
+        else
+            metadata_next_topic(request, cursor);
+    }
+    if (out->error_code != KAFKA_NONE) { /* As Kafka: the topics with the error, and no more. */
+        request_error(request, out->error_code);
+    } else {
+        out->controller_id = metadata_brokers(request, out);
+        out->cluster_id = node_cluster_id(node_of(request->shard));
+        out->cluster_authorized_operations =
+            in->include_cluster_authorized_operations ? AUTH_CLUSTER_OPERATIONS : AUTH_NOT_ASKED;
+    }
+    request_reply_owned(request, out);
+}
+
+static void metadata_begin(struct request *request)
+{
+    struct metadata_cursor *cursor = request->parked;
+    if (cursor->all) cursor->count = cursor->listing.count;
+    cursor->out->topics.items =
+        arena_take(&request->arena, cursor->count * sizeof(*cursor->out->topics.items));
+    metadata_continue(request);
 }
 
 void handle_metadata(struct shard *shard, struct request *request)
 {
     const struct metadata_request *in = request->message;
-    struct metadata_response *out = request_response(request);
-    if (out == NULL || !metadata_topics(request, out)) {
-        request_close(request, "no memory for a metadata answer");
+    struct metadata_response *out = broker_response(request);
+    struct metadata_cursor *cursor = out != NULL ? request_cursor(request, sizeof(*cursor)) : NULL;
+    if (cursor == NULL) return;
+    cursor->out = out;
+    cursor->all = in->topics.count < 0 || (request->version == 0 && in->topics.count == 0);
+    if (cursor->all) {
+        metadata_list(request, &cursor->listing, IMAGE_TOPIC, metadata_begin);
         return;
     }
-    if (out->error_code != KAFKA_NONE) { /* As Kafka: the topics with the error, and no more. */
-        request_reply(request, out);
-        return;
-    }
-    out->controller_id = metadata_brokers(request, out);
-    out->cluster_id = node_cluster_id(node_of(shard));
-    out->cluster_authorized_operations =
-        in->include_cluster_authorized_operations ? AUTH_CLUSTER_OPERATIONS : AUTH_NOT_ASKED;
-    request_reply(request, out);
+    cursor->seed = io_random(shard->io, IO_RANDOM_HASH);
+    request_offload(request, in->topics.count > METADATA_INLINE_ITEMS, metadata_select,
+                    metadata_begin);
 }
 
 /* ---- DescribeCluster ------------------------------------------------------------------------- */
@@ -381,7 +438,10 @@ static void described_partition(
 
 struct described {
     struct describe_topic_partitions_response *out;
-    int32_t limit; /* Partitions that may still be described. */
+    int32_t limit;                 /* Partitions that may still be described. */
+    struct metadata_listing names; /* Sorted: the requested topics, or all. */
+    uint32_t next;
+    bool refused; /* The request's cursor is invalid. */
 };
 
 /* The next request goes on here. */
@@ -396,16 +456,6 @@ static void described_cursor(struct request *request,
                          d->out->next_cursor);
     d->out->next_cursor->topic_name = name;
     d->out->next_cursor->partition_index = partition;
-}
-
-/* A cursor names one of the topics asked for, and no negative partition. */
-static bool described_cursor_fits(const struct describe_topic_partitions_request *in,
-                                  const struct view *names,
-                                  int32_t count)
-{
-    for (int32_t i = 0; i < count; i++)
-        if (view_equal(names[i], in->cursor->topic_name)) return in->cursor->partition_index >= 0;
-    return false;
 }
 
 /* The answer has no error of its own: each topic carries it. */
@@ -450,74 +500,80 @@ static bool described_topic(struct request *request,
     }
     out->topic_id = topic->id;
     out->is_internal = topic_is_internal(name);
-    int32_t end = MIN(topic->partition_count, first + d->limit);
+    int32_t end = (int32_t)MIN((int64_t)topic->partition_count, (int64_t)first + d->limit);
     out->partitions.items =
         broker_array(request, (size_t)MAX(end - first, 0), sizeof(*out->partitions.items));
     for (int32_t i = first; out->partitions.items != NULL && i < end; i++)
         if (topic->partitions[i] != NULL)
             described_partition(request, topic->partitions[i], i,
                                 &out->partitions.items[out->partitions.count++]);
+    slice_spend(request->shard, (uint64_t)out->partitions.count);
     d->limit -= MAX(end - first, 0);
     if (end >= topic->partition_count) return true;
     described_cursor(request, d, name, end);
     return false;
 }
 
-/* The names asked for, sorted; all topics if none are named. NULL and -1: no memory. */
-static struct view *described_names(struct request *request, int32_t *count)
+/* Sort the requested names; a cursor must name one of them. Any thread. */
+static void described_sort(struct request *request)
 {
     const struct describe_topic_partitions_request *in = request->message;
-    *count = in->topics.count;
-    if (in->topics.count <= 0) {
-        uint32_t all = 0;
-        const struct image_object *const *topics =
-            image_sorted(node_of(request->shard)->image, IMAGE_TOPIC, &request->arena, &all);
-        struct view *names = broker_array(request, all, sizeof(*names));
-        for (uint32_t i = 0; names != NULL && i < all; i++)
-            names[i] = ((const struct image_topic *)topics[i])->name;
-        *count = all > 0 && names == NULL ? -1 : (int32_t)all;
-        return names;
+    struct described *d = request->parked;
+    bool found = in->cursor == NULL;
+    d->names.keys = broker_array(request, (size_t)in->topics.count, sizeof(*d->names.keys));
+    if (d->names.keys == NULL) return;
+    d->names.count = (uint32_t)in->topics.count;
+    for (uint32_t i = 0; i < d->names.count; i++) {
+        d->names.keys[i] = in->topics.items[i].name;
+        found = found || view_equal(d->names.keys[i], in->cursor->topic_name);
     }
-    struct view *names = broker_array(request, (size_t)*count, sizeof(*names));
-    if (names == NULL) {
-        *count = -1;
-        return NULL;
+    d->refused = d->refused || !found;
+    view_sort(d->names.keys, d->names.count);
+}
+
+static void described_continue(struct request *request)
+{
+    const struct describe_topic_partitions_request *in = request->message;
+    const struct image *image = node_of(request->shard)->image;
+    struct described *d = request->parked;
+    if (d->out->topics.items == NULL)
+        d->out->topics.items =
+            arena_take(&request->arena, d->names.count * sizeof(*d->out->topics.items));
+    for (; !request->arena.failed && d->next < d->names.count; d->next++) {
+        if (request_yield_if_due(request, described_continue)) return;
+        slice_spend(request->shard, 1);
+        struct view name = d->names.keys[d->next];
+        if (d->next > 0 && view_equal(name, d->names.keys[d->next - 1])) continue;
+        int32_t first = 0;
+        if (in->cursor != NULL && !d->refused) {
+            int order = view_compare(name, in->cursor->topic_name);
+            if (order < 0) continue;
+            if (order == 0) first = in->cursor->partition_index;
+        }
+        if (in->topics.count <= 0 && image_topic(image, name) == NULL)
+            continue; /* Deleted since. */
+        if (d->refused)
+            described_refused(request, d, name);
+        else if (!described_topic(request, d, name, first))
+            break;
     }
-    for (int32_t i = 0; i < *count; i++)
-        names[i] = in->topics.items[i].name;
-    view_sort(names, (uint32_t)*count);
-    return names;
+    request_reply_owned(request, d->out);
 }
 
 void handle_describe_topic_partitions(struct shard *shard, struct request *request)
 {
     const struct describe_topic_partitions_request *in = request->message;
-    struct describe_topic_partitions_response *out = request_response(request);
-    int32_t count = 0;
-    struct view *names = described_names(request, &count);
-    if (out != NULL)
-        out->topics.items =
-            broker_array(request, (size_t)MAX(count, 1), sizeof(*out->topics.items));
-    if (out == NULL || count < 0 || out->topics.items == NULL) {
-        request_close(request, "no memory for an answer");
-        return;
-    }
+    struct describe_topic_partitions_response *out = broker_response(request);
+    struct described *d = out != NULL ? request_cursor(request, sizeof(*d)) : NULL;
+    if (d == NULL) return;
     int32_t most =
         (int32_t)broker_setting_number(node_of(shard), "max.request.partition.size.limit");
-    struct described d = {out, MAX(1, MIN(in->response_partition_limit, most))};
-    bool refused = in->cursor != NULL && !described_cursor_fits(in, names, count);
-    for (int32_t i = 0; i < count; i++) {
-        if (i > 0 && view_equal(names[i], names[i - 1])) continue;
-        int32_t first = 0;
-        if (in->cursor != NULL && !refused) {
-            int order = view_compare(names[i], in->cursor->topic_name);
-            if (order < 0) continue;
-            if (order == 0) first = in->cursor->partition_index;
-        }
-        if (refused)
-            described_refused(request, &d, names[i]);
-        else if (!described_topic(request, &d, names[i], first))
-            break;
-    }
-    request_reply(request, out);
+    d->out = out;
+    d->limit = MAX(1, MIN(in->response_partition_limit, most));
+    d->refused = in->cursor != NULL && in->cursor->partition_index < 0;
+    if (in->topics.count <= 0)
+        metadata_list(request, &d->names, IMAGE_TOPIC, described_continue);
+    else
+        request_offload(request, in->topics.count > METADATA_INLINE_ITEMS, described_sort,
+                        described_continue);
 }

@@ -1,12 +1,18 @@
 /* quota_admin.c - DescribeClientQuotas: the quotas of the committed image that a filter lets pass.
  * They are altered by core/controller/cluster_quota.c. */
 #include "broker/broker.h"
-#include "core/names.h"
+#include "broker/metadata/metadata_listing.h"
 #include "gen/client_quota_record.h"
 #include "gen/describe_client_quotas_request.h"
 #include "gen/describe_client_quotas_response.h"
 
 /* ---- quotas ---------------------------------------------------------------------------------- */
+
+struct quota_query {
+    struct describe_client_quotas_response *out;
+    struct metadata_listing listing;
+    bool complete;
+};
 
 enum match { MATCH_EXACT, MATCH_DEFAULT, MATCH_ANY };
 
@@ -26,17 +32,15 @@ static int16_t filter_check(struct request *request, struct describe_client_quot
 {
     const struct describe_client_quotas_request *in = request->message;
     uint32_t ips = 0, others = 0;
-    struct names types;
-    if (!names_init(&types, &request->arena, (uint32_t)MAX(in->components.count, 0),
-                    io_random(request->shard->io, IO_RANDOM_HASH)))
-        return filter_fail(request, out, KAFKA_UNKNOWN_SERVER_ERROR, "no memory");
     for (int32_t i = 0; i < in->components.count; i++) {
         const struct describe_client_quotas_request_component_data *c = &in->components.items[i];
         bool ip = view_is(c->entity_type, "ip");
         if (c->entity_type.size == 0)
             return filter_fail(request, out, KAFKA_INVALID_REQUEST, "an entity type is empty");
-        if (names_see(&types, c->entity_type) > 1)
-            return filter_fail(request, out, KAFKA_INVALID_REQUEST, "an entity type comes twice");
+        for (int32_t j = 0; j < i; j++) /* Short: only three types are valid. */
+            if (view_equal(in->components.items[j].entity_type, c->entity_type))
+                return filter_fail(request, out, KAFKA_INVALID_REQUEST,
+                                   "an entity type comes twice");
         if (!ip && !view_is(c->entity_type, "user") && !view_is(c->entity_type, "client-id"))
             return filter_fail(request, out, KAFKA_UNSUPPORTED_VERSION,
                                "entities have users, client ids and addresses only");
@@ -105,21 +109,21 @@ static bool entry_begin(struct request *request,
 }
 
 /* All quotas that match, those of one entity together: the image sorts them so. */
-static bool quotas_fill(struct request *request, struct describe_client_quotas_response *out)
+static bool quotas_fill(struct request *request,
+                        const struct metadata_listing *listing,
+                        struct describe_client_quotas_response *out)
 {
     struct arena *arena = &request->arena;
-    const struct image *image = node_of(request->shard)->image;
-    uint32_t count;
-    const struct image_object *const *all = image_sorted(image, IMAGE_QUOTA, arena, &count);
+    uint32_t count = listing->count;
     out->entries.items = broker_array(request, count + 1, sizeof(*out->entries.items));
     struct describe_client_quotas_response_value_data *values =
         broker_array(request, count + 1, sizeof(*values));
-    if (out->entries.items == NULL || values == NULL || (all == NULL && count > 0)) return false;
+    if (out->entries.items == NULL || values == NULL) return false;
     out->entries.count = 0;
     const struct client_quota_record *last = NULL;
     for (uint32_t i = 0; i < count; i++) {
         struct step_record record;
-        if (!step_decode(((const struct image_raw *)all[i])->record, arena, &record)) return false;
+        if (!step_decode(metadata_listed_record(listing->keys[i]), arena, &record)) return false;
         const struct client_quota_record *quota = record.value.value;
         if (!filter_matches(request->message, quota)) continue;
         if (last == NULL || !same_entity(last, quota)) {
@@ -135,18 +139,41 @@ static bool quotas_fill(struct request *request, struct describe_client_quotas_r
     return true;
 }
 
+/* Any thread. */
+static void query_run(struct request *request)
+{
+    struct quota_query *query = request->parked;
+    query->complete = quotas_fill(request, &query->listing, query->out);
+}
+
+static void query_reply(struct request *request)
+{
+    struct quota_query *query = request->parked;
+    if (query->complete)
+        request_reply_owned(request, query->out);
+    else
+        request_close(request, "no memory for a response");
+}
+
+static void query_listed(struct request *request)
+{
+    struct quota_query *query = request->parked;
+    request_offload(request, query->listing.count > METADATA_INLINE_ITEMS, query_run, query_reply);
+}
+
 void handle_describe_client_quotas(struct shard *shard, struct request *request)
 {
     (void)shard;
-    struct describe_client_quotas_response *out = request_response(request);
-    bool made = out != NULL;
-    if (made) {
-        out->error_message = VIEW_EMPTY;
-        out->entries.count = -1;
-        if (!auth_allows(request, AUTH_DESCRIBE_CONFIGS, AUTH_CLUSTER, VIEW("kafka-cluster")))
-            (void)filter_fail(request, out, KAFKA_CLUSTER_AUTHORIZATION_FAILED, NULL);
-        else if (filter_check(request, out) == KAFKA_NONE)
-            made = quotas_fill(request, out);
-    }
-    broker_answer(request, out, made);
+    struct describe_client_quotas_response *out = broker_response(request);
+    struct quota_query *query = out != NULL ? request_cursor(request, sizeof(*query)) : NULL;
+    if (query == NULL) return;
+    query->out = out;
+    out->error_message = VIEW_EMPTY;
+    out->entries.count = -1;
+    if (!auth_allows(request, AUTH_DESCRIBE_CONFIGS, AUTH_CLUSTER, VIEW("kafka-cluster")))
+        (void)filter_fail(request, out, KAFKA_CLUSTER_AUTHORIZATION_FAILED, NULL);
+    if (out->error_code == KAFKA_NONE && filter_check(request, out) == KAFKA_NONE)
+        metadata_list(request, &query->listing, IMAGE_QUOTA, query_listed);
+    else
+        request_reply(request, out);
 }

@@ -166,30 +166,45 @@ static void spread_end(struct spread *spread)
         if (spread->errands[i] != NULL) errand_end(spread->errands[i]);
 }
 
-/* The errands' answers are joined, or there is none. The spread lies in the request's arena. */
+/* Any thread, unless the request went to one shard as a whole. */
+static void spread_join(struct request *request)
+{
+    struct spread *spread = request->parked;
+    spread->response = spread->join(spread);
+}
+
+static void spread_reply(struct request *request)
+{
+    struct spread *spread = request->parked;
+    if (spread->response != NULL)
+        request_reply_owned(request, spread->response);
+    else
+        request_close(request, "no memory to join a response");
+}
+
+/* All subrequests have returned. Their responses stay valid as long as the request. */
 static void spread_finish(struct spread *spread)
 {
     struct request *request = spread->request;
-    struct errand *errands[NET_SHARDS_MAX];
     const char *why = NULL;
     bool silent = spread->gone;
-    uint32_t count = spread->node->count;
-    memcpy(errands, spread->errands, count * sizeof(errands[0]));
-    for (uint32_t i = 0; i < count; i++) {
-        if (errands[i] == NULL) continue;
-        if (errands[i]->closed != NULL) why = errands[i]->closed;
-        if (errands[i]->response == NULL) silent = true;
+    size_t bytes = request->arena.used_bytes;
+    for (uint32_t i = 0; i < spread->node->count; i++) {
+        struct errand *errand = spread->errands[i];
+        if (errand == NULL) continue;
+        if (errand->closed != NULL) why = errand->closed;
+        if (errand->response == NULL) silent = true;
+        bytes += errand->request.arena.used_bytes;
+        errand_keep(errand);
     }
-    void *response = why != NULL || silent ? NULL : spread->join(spread);
-    if (why == NULL && !silent && response == NULL) why = "no memory to join an answer";
+    request->gone = request_finish;
     if (why != NULL && !spread->gone)
         request_close(request, why);
-    else if (response != NULL)
-        request_reply(request, response);
-    else
+    else if (silent)
         request_finish(request);
-    for (uint32_t i = 0; i < count; i++)
-        errand_end(errands[i]); /* After the answer was encoded from what they brought. */
+    else
+        request_offload(request, spread->rule != NULL && bytes > SPREAD_INLINE_BYTES, spread_join,
+                        spread_reply);
 }
 
 static void spread_home(struct errand *errand)

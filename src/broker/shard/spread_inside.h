@@ -34,6 +34,9 @@ struct spread_rule {
     void *(*join)(struct spread *spread);  /* ALL */
 };
 
+/* Above this much decoded data, splitting and joining run on a worker thread. */
+#define SPREAD_INLINE_BYTES (512u * 1024u)
+
 /* A request that is out at other shards. In the request's arena. */
 struct spread {
     struct request *request;
@@ -42,7 +45,12 @@ struct spread {
     struct errand **errands; /* By shard; NULL: nothing for it. */
     uint32_t out;            /* Not home yet. */
     bool gone;
-    uint8_t *owners; /* By item of the request, in its order. */
+    uint8_t *owners;                    /* By item of the request, in its order. */
+    size_t item_count, item_next;       /* How many there are, and how many have an owner so far. */
+    int32_t topic_next, partition_next; /* Where item_next is in a request by topics. */
+    uint64_t owner_set;                 /* One bit per shard. */
+    void **messages;                    /* By shard, after the split. */
+    void *response;                     /* After the join. */
     /* Make the response from those of the errands; NULL: no memory, or they do not fit. */
     void *(*join)(struct spread *spread);
 };

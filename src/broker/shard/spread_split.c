@@ -69,12 +69,68 @@ static uint8_t *message_push(void *message, const struct spread_array *what, con
     return place;
 }
 
-/* If all of it is one shard's: its index; else UINT32_MAX. */
-static uint32_t single_owner(const uint8_t *owners, size_t count, uint32_t none)
+/* Start to route `count` items. NULL: no memory, and the request has been closed. */
+static struct spread *route_begin(struct request *request,
+                                  const struct spread_rule *rule,
+                                  size_t count)
 {
-    for (size_t i = 1; i < count; i++)
-        if (owners[i] != owners[0]) return UINT32_MAX;
-    return count == 0 ? none : owners[0];
+    struct spread *spread = spread_new(request, rule);
+    if (spread != NULL) {
+        spread->owners = arena_take(&request->arena, count);
+        spread->messages = broker_array(request, request->shard->count, sizeof(void *));
+    }
+    if (spread == NULL || request->arena.failed) {
+        spread_refuse(spread, request);
+        return NULL;
+    }
+    spread->item_count = count;
+    request->parked = spread;
+    request->gone = request_finish;
+    return spread;
+}
+
+/* Record the owner of the next item, which was found by hashing `name`. */
+static void route_item(struct spread *spread, uint32_t owner, struct view name)
+{
+    _Static_assert(NET_SHARDS_MAX <= 64, "owner_set has one bit per shard");
+    spread->owners[spread->item_next++] = (uint8_t)owner;
+    spread->owner_set |= (uint64_t)1 << owner;
+    if (spread->item_next % 8 == 0 || name.size > 512)
+        slice_spend(spread->request->shard, 1 + name.size / 512);
+}
+
+/* A later Produce request of the connection must not overtake one that yields here. */
+static bool route_yield(struct request *request, void (*resume)(struct request *request))
+{
+    if (!request_yield_if_due(request, resume)) return false;
+    request->exclusive = true;
+    return true;
+}
+
+static void route_send(struct request *request)
+{
+    struct spread *spread = request->parked;
+    bool added = !request->arena.failed;
+    for (uint32_t i = 0; added && i < spread->node->count; i++)
+        if (spread->messages[i] != NULL) added = spread_add(spread, i, spread->messages[i]);
+    if (added)
+        spread_send(spread);
+    else
+        spread_refuse(spread, request);
+}
+
+/* All owners are known. `split` fills spread->messages, on any thread, or fails the arena. */
+static void route_end(struct spread *spread, void (*split)(struct request *request))
+{
+    struct request *request = spread->request;
+    if ((spread->owner_set & (spread->owner_set - 1)) != 0) {
+        bool large = request->arena.used_bytes * spread->node->count > SPREAD_INLINE_BYTES;
+        request_offload(request, large, split, route_send);
+        return;
+    }
+    request->parked = NULL;
+    request->gone = NULL;
+    spread_whole(request, spread->item_count > 0 ? spread->owners[0] : spread->node->index);
 }
 
 /* A copy of the first response in hand, as the frame of the joined one. */
@@ -116,46 +172,39 @@ static void *join_keys(struct spread *spread)
     return frame;
 }
 
-/* Messages for the owners, filled by `push`; then off. */
-static bool keys_split(struct spread *spread, struct array asked)
+static void keys_split(struct request *request)
 {
-    struct request *request = spread->request;
-    const struct spread_rule *rule = spread->rule;
-    void **messages = broker_array(request, spread->node->count, sizeof(void *));
-    if (messages == NULL) return false;
-    for (int32_t i = 0; i < asked.count; i++) {
-        void **message = &messages[spread->owners[i]];
-        if (*message == NULL) {
-            *message = message_copy(request, &rule->request);
-            if (*message == NULL || !spread_add(spread, spread->owners[i], *message)) return false;
-        }
-        (void)message_push(*message, &rule->request, element(&asked, &rule->request, i));
+    struct spread *spread = request->parked;
+    const struct spread_array *what = &spread->rule->request;
+    struct array keys = array_get(request->message, what->at);
+    for (int32_t i = 0; i < keys.count; i++) {
+        void **message = &spread->messages[spread->owners[i]];
+        if (*message == NULL) *message = message_copy(request, what);
+        if (*message == NULL) return;
+        (void)message_push(*message, what, element(&keys, what, i));
     }
-    return true;
+}
+
+static void keys_route(struct request *request)
+{
+    struct spread *spread = request->parked;
+    const struct spread_array *what = &spread->rule->request;
+    struct array keys = array_get(request->message, what->at);
+    while (spread->item_next < spread->item_count) {
+        if (route_yield(request, keys_route)) return;
+        struct view group = key_of(element(&keys, what, (int32_t)spread->item_next), what);
+        route_item(spread, shards_group_owner(spread->node, group), group);
+    }
+    route_end(spread, keys_split);
 }
 
 void spread_keys(struct request *request, const struct spread_rule *rule)
 {
-    struct node *node = node_of(request->shard);
-    struct array asked = array_get(request->message, rule->request.at);
-    uint8_t *owners = broker_array(request, (size_t)MAX(asked.count, 1), 1);
-    for (int32_t i = 0; owners != NULL && i < asked.count; i++)
-        owners[i] = (uint8_t)shards_group_owner(
-            node, key_of(element(&asked, &rule->request, i), &rule->request));
-    uint32_t owner =
-        owners == NULL ? UINT32_MAX : single_owner(owners, (size_t)asked.count, node->index);
-    if (owner != UINT32_MAX) {
-        spread_whole(request, owner);
-        return;
-    }
-    struct spread *spread = owners == NULL ? NULL : spread_new(request, rule);
-    if (spread != NULL) spread->owners = owners;
-    if (spread == NULL || !keys_split(spread, asked)) {
-        spread_refuse(spread, request);
-        return;
-    }
+    struct array keys = array_get(request->message, rule->request.at);
+    struct spread *spread = route_begin(request, rule, (size_t)keys.count);
+    if (spread == NULL) return;
     spread->join = join_keys;
-    spread_send(spread);
+    keys_route(request);
 }
 
 /* ---- topics ---------------------------------------------------------------------------------- */
@@ -178,25 +227,6 @@ static struct view topic_name(const struct request *request,
     memcpy(&id, (const uint8_t *)topic + rule->topic_id, sizeof(id));
     const struct image_topic *known = image_topic_by_id(node_of(request->shard)->image, id);
     return known == NULL ? VIEW_NULL : known->name;
-}
-
-static void topics_owners(const struct request *request,
-                          const struct spread_rule *rule,
-                          const struct array *topics,
-                          uint8_t *owners)
-{
-    const struct node *node = node_of(request->shard);
-    for (int32_t t = 0; t < topics->count; t++) {
-        const void *topic = element(topics, &rule->request, t);
-        struct view name = topic_name(request, rule, topic);
-        struct array parts = array_get(topic, rule->parts.at);
-        for (int32_t p = 0; p < parts.count; p++) {
-            int32_t index;
-            memcpy(&index, (uint8_t *)element(&parts, &rule->parts, p) + rule->parts.key,
-                   sizeof(index));
-            *owners++ = (uint8_t)(name.null ? node->index : shards_owner(node, name, index));
-        }
-    }
 }
 
 /* The message that a shard gets, its topic that is being filled, and which of the request's it is.
@@ -224,29 +254,26 @@ static uint8_t *side_topic(struct spread *spread,
     return parts.items == NULL ? NULL : side->topic;
 }
 
-static bool topics_split(struct spread *spread, const struct array *topics)
+static void topics_split(struct request *request)
 {
-    struct request *request = spread->request;
+    struct spread *spread = request->parked;
     const struct spread_rule *rule = spread->rule;
+    struct array topics = array_get(request->message, rule->request.at);
     struct topics_side *sides = broker_array(request, spread->node->count, sizeof(*sides));
     const uint8_t *owner = spread->owners;
-    if (sides == NULL) return false;
-    for (int32_t t = 0; t < topics->count; t++) {
-        const void *topic = element(topics, &rule->request, t);
+    if (sides == NULL) return;
+    for (int32_t t = 0; t < topics.count; t++) {
+        const void *topic = element(&topics, &rule->request, t);
         struct array parts = array_get(topic, rule->parts.at);
         for (int32_t p = 0; p < parts.count; p++, owner++) {
             struct topics_side *side = &sides[*owner];
-            if (side->message == NULL) {
-                side->message = message_copy(request, &rule->request);
-                if (side->message == NULL || !spread_add(spread, *owner, side->message))
-                    return false;
-            }
-            uint8_t *place = side_topic(spread, side, topic, t);
-            if (place == NULL) return false;
+            if (side->message == NULL)
+                side->message = spread->messages[*owner] = message_copy(request, &rule->request);
+            uint8_t *place = side->message != NULL ? side_topic(spread, side, topic, t) : NULL;
+            if (place == NULL) return;
             (void)message_push(place, &rule->parts, element(&parts, &rule->parts, p));
         }
     }
-    return true;
 }
 
 /* How far a shard's answer has been taken over. */
@@ -347,26 +374,35 @@ static void *join_topics(struct spread *spread)
     return frame;
 }
 
+static void topics_route(struct request *request)
+{
+    struct spread *spread = request->parked;
+    const struct spread_rule *rule = spread->rule;
+    const struct node *node = spread->node;
+    struct array topics = array_get(request->message, rule->request.at);
+    for (; spread->item_next < spread->item_count; spread->topic_next++) {
+        const void *topic = element(&topics, &rule->request, spread->topic_next);
+        struct array parts = array_get(topic, rule->parts.at);
+        if (parts.count == 0) continue;
+        struct view name = topic_name(request, rule, topic);
+        for (; spread->partition_next < parts.count; spread->partition_next++) {
+            if (route_yield(request, topics_route)) return;
+            int32_t index =
+                part_of(element(&parts, &rule->parts, spread->partition_next), &rule->parts);
+            route_item(spread, name.null ? node->index : shards_owner(node, name, index), name);
+        }
+        spread->partition_next = 0;
+    }
+    route_end(spread, topics_split);
+}
+
 void spread_topics(struct request *request, const struct spread_rule *rule)
 {
-    struct node *node = node_of(request->shard);
     struct array topics = array_get(request->message, rule->request.at);
-    size_t count = parts_count(rule, &topics);
-    uint8_t *owners = broker_array(request, MAX(count, 1), 1);
-    if (owners != NULL) topics_owners(request, rule, &topics, owners);
-    uint32_t owner = owners == NULL ? UINT32_MAX : single_owner(owners, count, node->index);
-    if (owner != UINT32_MAX) {
-        spread_whole(request, owner);
-        return;
-    }
-    struct spread *spread = owners == NULL ? NULL : spread_new(request, rule);
-    if (spread != NULL) spread->owners = owners;
-    if (spread == NULL || !topics_split(spread, &topics)) {
-        spread_refuse(spread, request);
-        return;
-    }
+    struct spread *spread = route_begin(request, rule, parts_count(rule, &topics));
+    if (spread == NULL) return;
     spread->join = join_topics;
-    spread_send(spread);
+    topics_route(request);
 }
 
 /* ---- every shard's part ---------------------------------------------------------------------- */
