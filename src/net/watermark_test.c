@@ -1,0 +1,92 @@
+/* watermark_test.c - waiting input holds back the watermark of its own connection, on all shards.
+ */
+#include "net/rig_test.h"
+
+enum { PRODUCE = 0, JOIN_GROUP = 11, HEARTBEAT = 12, PARKS = 13 };
+
+static void send_request(int fd, int16_t key)
+{
+    uint8_t frame[256];
+    client_send(fd, frame, frame_make(frame, key, 4, 1));
+}
+
+static void pass_time(struct rig *rig)
+{
+    turns(rig, 3);
+    usleep(3000 * WATERMARK_SHARED_MS);
+    turns(rig, 3);
+}
+
+/* A request with `key` waits behind a parked one. `member`: a heartbeat came before both. */
+static void check_backlog(bool member, int16_t key, bool holds_own, bool holds_others)
+{
+    for (uint32_t shards = 1; shards <= RIG_SHARDS; shards++) {
+        struct rig rig;
+        rig_open_shards(&rig, default_settings(), shards);
+        struct shard *coordinator = rig.peers[shards - 1];
+        int fd = client_open(&rig);
+        uint64_t id = newest_connection(rig.shard)->id;
+        if (member) send_request(fd, HEARTBEAT);
+        send_request(fd, PARKS);
+        send_request(fd, key);
+        int64_t sent_ms = io_now_us(rig.io) / 1000;
+        pass_time(&rig);
+        assert_true(shard_horizon_all_ms(coordinator) > sent_ms);
+        assert_int_equal(watermark_of_connection(coordinator, id) <= sent_ms, holds_own);
+        assert_int_equal(watermark_of_connection(coordinator, 0) <= sent_ms, holds_others);
+        if (shards == 2)
+            connection_close(newest_connection(rig.shard), NULL);
+        else
+            answer(rig.parked[0]);
+        pass_time(&rig);
+        assert_true(watermark_of_connection(coordinator, id) > sent_ms);
+        close(fd);
+        rig_close(&rig);
+    }
+}
+
+static void member_holds_only_its_own(void **state)
+{
+    (void)state;
+    check_backlog(true, HEARTBEAT, true, false);
+    check_backlog(true, PRODUCE, true, false); /* A heartbeat may be unread behind it. */
+}
+
+static void producer_holds_nothing(void **state)
+{
+    (void)state;
+    check_backlog(false, PRODUCE, false, false);
+}
+
+static void first_heartbeat_after_a_reconnect_counts(void **state)
+{
+    (void)state;
+    check_backlog(false, HEARTBEAT, true, true);
+}
+
+static void reading_resumes_behind_a_long_poll(void **state)
+{
+    struct rig *rig = *state;
+    int fd = client_open(rig);
+    send_request(fd, JOIN_GROUP);
+    turns(rig, 3);
+    shard_hold(rig->shard, true);
+    send_request(fd, HEARTBEAT);
+    turns(rig, 3);
+    shard_hold(rig->shard, false);
+    answer(rig->parked[0]);
+    turns(rig, 3);
+    assert_int_equal(rig->handled, 2);
+    close(fd);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(member_holds_only_its_own),
+        cmocka_unit_test(producer_holds_nothing),
+        cmocka_unit_test(first_heartbeat_after_a_reconnect_counts),
+        RIG_TEST(reading_resumes_behind_a_long_poll),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
