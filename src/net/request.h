@@ -9,7 +9,8 @@
  * A request that is not ended when its handler returns is parked: it stays as it is, with its arena
  * and buffer, until somebody ends it. When its connection goes meanwhile, `gone` (if set) is called
  * once, so that what waits may stop waiting; the request must be ended all the same, and ending it
- * is then harmless: nothing is sent.
+ * is then harmless: nothing is sent. A client that disconnects causes this only for Fetch,
+ * JoinGroup and SyncGroup; other requests run to their end first (hangup.c).
  *
  * Memory: `message` and the views in it lie in `arena` and `buf`. A handler may take more from
  * `arena` (it is charged to the request), and may take a reference on `buf` to keep bytes longer
