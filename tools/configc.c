@@ -56,11 +56,24 @@ static const struct choice forms[] = {
     {"unreserved", "CONFIG_FORM_UNRESERVED"},
     {NULL,         NULL                    }
 };
+static const struct choice needs[] = {
+    {"nothing",        "CONFIG_NEEDS_NOTHING"       },
+    {"authorizer",     "CONFIG_NEEDS_AUTHORIZER"    },
+    {"policy",         "CONFIG_NEEDS_POLICY"        },
+    {"plugin",         "CONFIG_NEEDS_PLUGIN"        },
+    {"tls",            "CONFIG_NEEDS_TLS"           },
+    {"sasl",           "CONFIG_NEEDS_SASL"          },
+    {"flush",          "CONFIG_NEEDS_FLUSH"         },
+    {"quorum",         "CONFIG_NEEDS_QUORUM"        },
+    {"limit",          "CONFIG_NEEDS_LIMIT"         },
+    {"tiered-storage", "CONFIG_NEEDS_TIERED_STORAGE"},
+    {NULL,             NULL                         }
+};
 
-static const char *const keys[] = {"name",     "scope",    "type",   "default",   "meaning",
-                                   "synonyms", "values",   "min",    "max",       "dynamic",
-                                   "honoured", "form",     "except", "non-empty", "ignore-case",
-                                   "required", "internal", "own"};
+static const char *const keys[] = {
+    "name",        "scope",    "type",     "default",  "meaning", "synonyms", "values",
+    "min",         "max",      "dynamic",  "honoured", "form",    "except",   "non-empty",
+    "ignore-case", "required", "internal", "own",      "needs",   "refused",  "per-listener"};
 
 static void fail(const char *name, const char *what)
 {
@@ -184,6 +197,9 @@ static void write_entry(FILE *out, struct json_object *entry)
     fprintf(out, ", .not_zero = %s, .not_empty = %s, .any_case = %s, .required = %s",
             except != NULL ? "true" : "false", flag_of(entry, "non-empty"),
             flag_of(entry, "ignore-case"), flag_of(entry, "required"));
+    fprintf(out, ",\n     .name_size = %zu, .needs = %s, .refused = %s, .per_listener = %s",
+            strlen(name_of(entry)), choice_of(entry, "needs", needs, "nothing"),
+            flag_of(entry, "refused"), flag_of(entry, "per-listener"));
     fprintf(out, ", .internal = %s, .own = %s},\n", flag_of(entry, "internal"),
             flag_of(entry, "own"));
 }
@@ -202,6 +218,18 @@ static void check_order(struct json_object *before, struct json_object *entry)
     if (scope_index(before) > scope_index(entry)) fail(name_of(entry), "its scope is out of order");
     if (scope_index(before) == scope_index(entry) && strcmp(name_of(before), name_of(entry)) >= 0)
         fail(name_of(entry), "its name is out of order");
+}
+
+static void write_scope_starts(FILE *out, struct json_object *configs)
+{
+    size_t count = json_object_array_length(configs), at = 0;
+    fputs("\nconst uint32_t config_scope_start[] = {", out);
+    for (int scope = 0; scopes[scope].text != NULL; scope++) {
+        fprintf(out, "%zu, ", at);
+        while (at < count && scope_index(json_object_array_get_idx(configs, at)) == scope)
+            at++;
+    }
+    fputs("CONFIG_COUNT};\n", out);
 }
 
 int main(int argc, char **argv)
@@ -223,7 +251,9 @@ int main(int argc, char **argv)
         header.file,
         "/* config_table.h - made by tools/configc from schema/configs.json. */\n#pragma once\n\n"
         "#include \"core/config.h\"\n\n#define CONFIG_COUNT %zu\n\n"
-        "extern const struct config_def config_table[CONFIG_COUNT];\n",
+        "extern const struct config_def config_table[CONFIG_COUNT];\n\n"
+        "/* The first row of each scope, then CONFIG_COUNT. */\n"
+        "extern const uint32_t config_scope_start[];\n",
         json_object_array_length(configs));
     output_close(&header);
 
@@ -239,6 +269,7 @@ int main(int argc, char **argv)
         write_entry(table.file, entry);
     }
     fputs("};\n", table.file);
+    write_scope_starts(table.file, configs);
     output_close(&table);
     json_object_put(configs);
     return 0;

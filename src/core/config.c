@@ -1,6 +1,7 @@
 /* config.c - finding settings and judging values. Text in, verdict out; no locale, no libc. */
 #include "core/config.h"
 
+#include "core/join.h"
 #include "gen/config_table.h"
 
 #define CONFIG_VALUE_MAX 32767u /* Characters of a value, as in Kafka. */
@@ -10,25 +11,18 @@
 
 const struct config_def *config_all(enum config_scope scope, uint32_t *count)
 {
-    uint32_t first = 0;
-    while (first < CONFIG_COUNT && config_table[first].scope != scope)
-        first++;
-    uint32_t end = first;
-    while (end < CONFIG_COUNT && config_table[end].scope == scope)
-        end++;
-    *count = end - first;
-    return &config_table[first];
+    *count = config_scope_start[scope + 1] - config_scope_start[scope];
+    return &config_table[config_scope_start[scope]];
 }
 
 const struct config_def *config_find(enum config_scope scope, struct view name)
 {
-    uint32_t low = 0;
-    uint32_t high = CONFIG_COUNT;
+    uint32_t low = config_scope_start[scope];
+    uint32_t high = config_scope_start[scope + 1];
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
         const struct config_def *def = &config_table[middle];
-        int order = (int)def->scope - (int)scope;
-        if (order == 0) order = view_compare(view_of_string(def->name), name);
+        int order = view_compare(config_name(def), name);
         if (order == 0) return def;
         if (order < 0)
             low = middle + 1;
@@ -36,6 +30,30 @@ const struct config_def *config_find(enum config_scope scope, struct view name)
             high = middle;
     }
     return NULL;
+}
+
+/* What follows the first dot at or after `at`; `name` itself if there is none. */
+static struct view config_after_dot(struct view name, uint32_t at)
+{
+    while (at < name.size && name.data[at] != '.')
+        at++;
+    return at < name.size ? view_of(name.data + at + 1, name.size - at - 1) : name;
+}
+
+struct view config_without_listener(struct view name)
+{
+    struct view prefix = VIEW("listener.name.");
+    if (name.size <= prefix.size || memcmp(name.data, prefix.data, prefix.size) != 0) return name;
+    return config_after_dot(name, prefix.size);
+}
+
+const struct config_def *config_resolve(enum config_scope scope, struct view name)
+{
+    struct view plain = scope == CONFIG_BROKER ? config_without_listener(name) : name;
+    const struct config_def *def = config_find(scope, plain);
+    if (def != NULL || plain.size == name.size) return def;
+    def = config_find(scope, config_after_dot(plain, 0));
+    return def != NULL && def->needs == CONFIG_NEEDS_SASL ? def : NULL;
 }
 
 /* Edits (insert, delete, replace) between two short names. */
@@ -77,7 +95,7 @@ const struct config_def *config_nearest(enum config_scope scope, struct view nam
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
-static struct view config_trim(struct view text)
+struct view config_trim(struct view text)
 {
     if (text.null) return text;
     while (text.size > 0 && text.data[0] <= ' ') {
@@ -107,13 +125,73 @@ bool config_spaced(struct view text)
     return config_trim(text).size != text.size;
 }
 
-struct view config_shown(const struct config_def *def, struct view value)
+struct view config_normalize(const struct config_def *def, struct view value)
 {
     bool flag;
-    if (value.null || def->type == CONFIG_STRING || def->type == CONFIG_PASSWORD) return value;
     if (def->type == CONFIG_BOOLEAN && config_parse_bool(value, &flag))
         return flag ? VIEW("true") : VIEW("false");
-    return config_trim(value);
+    value = config_trim(value);
+    if (def->type == CONFIG_INT || def->type == CONFIG_SHORT || def->type == CONFIG_LONG)
+        while (value.size > 1 && (value.data[0] == '+' || value.data[0] == '0'))
+            value = view_of(value.data + 1, value.size - 1);
+    return value;
+}
+
+struct view config_format(const struct config_def *def, struct view value, struct arena *arena)
+{
+    value = config_normalize(def, value);
+    bool spaced = false;
+    for (uint32_t i = 0; def->type == CONFIG_LIST && i < value.size; i++)
+        spaced = spaced || value.data[i] <= ' ';
+    if (!spaced) return value;
+    uint8_t *text = arena_get(arena, value.size + 1);
+    if (text == NULL) return value;
+    uint32_t size = 0;
+    for (struct view item; config_list_next(&value, &item);) {
+        memcpy(text + size, item.data, item.size);
+        size += item.size;
+        text[size++] = ',';
+    }
+    return view_of(text, size - 1);
+}
+
+bool config_map_entry(struct view item, struct view *key, struct view *value)
+{
+    uint32_t at = item.size;
+    while (at > 0 && item.data[at - 1] != ':')
+        at--;
+    if (at == 0) return false;
+    *key = config_trim(view_of(item.data, at - 1));
+    *value = config_trim(view_of(item.data + at, item.size - at));
+    return true;
+}
+
+static bool config_contains(struct view text, struct view word)
+{
+    for (uint32_t i = 0; i + word.size <= text.size; i++)
+        if (config_same_word(view_of(text.data + i, word.size), word)) return true;
+    return false;
+}
+
+bool config_quotable(const struct config_def *def, struct view value)
+{
+    if (def == NULL || def->type == CONFIG_PASSWORD || value.null) return false;
+    /* A stray backslash or a lost line break makes the next property part of this value. */
+    static const char *const signs[] = {"=", "\n", "passw", "passphrase", "secret", ".key"};
+    for (size_t i = 0; i < ARRAY_SIZE(signs); i++)
+        if (config_contains(value, view_of_string(signs[i]))) return false;
+    /* A URL with user information. */
+    return !(config_contains(value, VIEW("://")) && config_contains(value, VIEW("@")));
+}
+
+bool config_name_quotable(struct view name)
+{
+    for (uint32_t i = 0; i < name.size; i++) {
+        uint8_t c = name.data[i];
+        bool alphanumeric = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+        if (!alphanumeric && c != '.' && c != '_' && c != '-') return false;
+    }
+    return true;
 }
 
 bool config_parse_bool(struct view text, bool *out)
@@ -148,6 +226,8 @@ bool config_parse_double(struct view text, double *out)
 {
     text = config_trim(text);
     if (text.null || text.size == 0) return false;
+    uint8_t suffix = config_lower(text.data[text.size - 1]);
+    if (suffix == 'd' || suffix == 'f') text.size--; /* Java accepts 0.5d and 0.5f. */
     uint32_t i = text.data[0] == '-' || text.data[0] == '+' ? 1 : 0;
     bool negative = text.data[0] == '-';
     double value = 0;
@@ -351,6 +431,87 @@ enum config_fault config_check(const struct config_def *def, struct view value)
     case CONFIG_LIST: return config_check_list(def, value);
     default: return config_check_text(def, value);
     }
+}
+
+static struct view config_bound(double bound, struct arena *arena)
+{
+    int64_t whole = (int64_t)bound;
+    int64_t hundredths = (int64_t)((bound - (double)whole) * 100 + 0.5);
+    if (hundredths == 0) return join_number(arena, whole);
+    return JOIN(arena, join_number(arena, whole), hundredths < 10 ? VIEW(".0") : VIEW("."),
+                join_number(arena, hundredths));
+}
+
+static struct view config_range(const struct config_def *def, struct arena *arena)
+{
+    bool low = def->min > (double)INT64_MIN, high = def->max < (double)INT64_MAX;
+    struct view min = low ? config_bound(def->min, arena) : VIEW_EMPTY;
+    struct view max = high ? config_bound(def->max, arena) : VIEW_EMPTY;
+    struct view zero = def->not_zero ? VIEW(", and not 0") : VIEW_EMPTY;
+    if (low && high) return JOIN(arena, VIEW("must be between "), min, VIEW(" and "), max, zero);
+    if (low) return JOIN(arena, VIEW("must be at least "), min, zero);
+    return high ? JOIN(arena, VIEW("must be at most "), max, zero) : VIEW("must not be 0");
+}
+
+struct view config_requirement(const struct config_def *def,
+                               enum config_fault fault,
+                               struct arena *arena)
+{
+    static const char *const types[] = {
+        [CONFIG_BOOLEAN] = "must be true or false",  [CONFIG_INT] = "must be a 32-bit integer",
+        [CONFIG_SHORT] = "must be a 16-bit integer", [CONFIG_LONG] = "must be a 64-bit integer",
+        [CONFIG_DOUBLE] = "must be a number",
+    };
+    static const char *const forms[] = {
+        [CONFIG_FORM_REPLICAS] = "must be * or a list of partition:broker",
+        [CONFIG_FORM_RESET] = "must be latest, earliest or by_duration:PnDTnHnMnS",
+        [CONFIG_FORM_DISTINCT] = "must not contain duplicates",
+        [CONFIG_FORM_UNRESERVED] = "must not start with __",
+    };
+    assert(fault != CONFIG_OK);
+    if (fault == CONFIG_E_PARSE) return view_of_string(types[def->type]);
+    if (fault == CONFIG_E_RANGE) return config_range(def, arena);
+    if (fault == CONFIG_E_EMPTY) return VIEW("must not be empty or contain empty items");
+    if (fault == CONFIG_E_LONG) return VIEW("must not be longer than 32767 characters");
+    if (fault == CONFIG_E_NULL) return VIEW("must not be null");
+    if (def->values == NULL) return view_of_string(forms[def->form]);
+    struct view text = VIEW("must be one of: ");
+    for (uint32_t i = 0; def->values[i] != NULL; i++)
+        text = JOIN(arena, text, i == 0 ? VIEW_EMPTY : VIEW(", "), view_of_string(def->values[i]));
+    return text;
+}
+
+/* ---- unimplemented configs ------------------------------------------------------------------- */
+
+static const char *const config_reasons[] = {
+    [CONFIG_NEEDS_NOTHING] = "Dohle does not use it",
+    [CONFIG_NEEDS_AUTHORIZER] = "authorization is not supported, so no ACL would be enforced",
+    [CONFIG_NEEDS_POLICY] = "Java plugins are not supported, so the policy would not be enforced",
+    [CONFIG_NEEDS_PLUGIN] = "Java plugins are not supported",
+    [CONFIG_NEEDS_TLS] = "TLS is not supported; connections are not encrypted or authenticated",
+    [CONFIG_NEEDS_SASL] = "SASL is not supported; clients are not authenticated",
+    [CONFIG_NEEDS_FLUSH] =
+        "to flush records before they are acknowledged, use acks=all with dohle.ack.durability=sync",
+    [CONFIG_NEEDS_QUORUM] = "only a single-node controller quorum is supported",
+    [CONFIG_NEEDS_LIMIT] = "this limit is not enforced",
+    [CONFIG_NEEDS_TIERED_STORAGE] = "tiered storage is not supported; all data stays on local disk",
+};
+
+enum config_effect config_effect(const struct config_def *def,
+                                 struct view name,
+                                 struct view value,
+                                 const char **reason)
+{
+    if (def->honoured != CONFIG_IGNORED) {
+        if (name.size == def->name_size || def->per_listener) return CONFIG_EFFECT_NORMAL;
+        *reason = "it cannot be set per listener";
+        return CONFIG_EFFECT_UNSAFE;
+    }
+    if (view_is(config_normalize(def, value), def->default_text == NULL ? "" : def->default_text))
+        return CONFIG_EFFECT_NORMAL;
+    *reason = config_reasons[def->needs];
+    if (def->refused) return CONFIG_EFFECT_REFUSED;
+    return def->needs == CONFIG_NEEDS_NOTHING ? CONFIG_EFFECT_IGNORED : CONFIG_EFFECT_UNSAFE;
 }
 
 /* ---- rules over several settings ------------------------------------------------------------- */

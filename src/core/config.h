@@ -4,7 +4,8 @@
  * gen/config_table.c. The controller checks topic and broker overrides with it, the server reads
  * server.properties by it, DescribeConfigs and `dohle config` print it.
  *
- * A value is text as it was given, and stays so; it is parsed where it is used. Pure. */
+ * The metadata stores a value as the client sent it, as Kafka does. Lookups return it through
+ * config_normalize(), so callers can compare the text directly. Pure. */
 #pragma once
 
 #include "base/arena.h"
@@ -48,6 +49,20 @@ enum config_form {
     CONFIG_FORM_UNRESERVED /* A text that does not begin with two underscores. */
 };
 
+/* The missing feature that makes it unsafe to ignore a config: "needs" in the table. */
+enum config_needs {
+    CONFIG_NEEDS_NOTHING,
+    CONFIG_NEEDS_AUTHORIZER,
+    CONFIG_NEEDS_POLICY,
+    CONFIG_NEEDS_PLUGIN,
+    CONFIG_NEEDS_TLS,
+    CONFIG_NEEDS_SASL,
+    CONFIG_NEEDS_FLUSH,
+    CONFIG_NEEDS_QUORUM,
+    CONFIG_NEEDS_LIMIT,
+    CONFIG_NEEDS_TIERED_STORAGE
+};
+
 #define CONFIG_UNBOUNDED __builtin_inf()
 
 struct config_def {
@@ -59,21 +74,37 @@ struct config_def {
     const char *const *values;   /* The only values (of a list: items) allowed; NULL: any. */
     double min; /* Of numbers; both bounds are inclusive. CONFIG_UNBOUNDED: none. */
     double max;
-    uint8_t type;     /* enum config_type */
-    uint8_t scope;    /* enum config_scope */
-    uint8_t dynamic;  /* enum config_dynamic */
-    uint8_t honoured; /* enum config_honoured */
-    uint8_t form;     /* enum config_form */
-    bool not_zero;    /* A number that must not be 0, though it lies within the bounds. */
-    bool not_empty;   /* A list or text that must not be empty. */
-    bool any_case;    /* `values` are compared without case. */
-    bool required;    /* Kafka has no default: somebody must set it (Dohle has its own). */
-    bool internal;    /* Not shown by DescribeConfigs. */
-    bool own;         /* Dohle's, not Kafka's. */
+    uint8_t name_size; /* strlen(name) */
+    uint8_t needs;     /* enum config_needs */
+    uint8_t type;      /* enum config_type */
+    uint8_t scope;     /* enum config_scope */
+    uint8_t dynamic;   /* enum config_dynamic */
+    uint8_t honoured;  /* enum config_honoured */
+    uint8_t form;      /* enum config_form */
+    bool not_zero;     /* A number that must not be 0, though it lies within the bounds. */
+    bool not_empty;    /* A list or text that must not be empty. */
+    bool any_case;     /* `values` are compared without case. */
+    bool required;     /* Kafka has no default: somebody must set it (Dohle has its own). */
+    bool refused;      /* Any value but the default is an error. */
+    bool per_listener; /* Also takes effect with the prefix listener.name.NAME. */
+    bool internal;     /* Not shown by DescribeConfigs. */
+    bool own;          /* Dohle's, not Kafka's. */
 };
+
+static inline struct view config_name(const struct config_def *def)
+{
+    return view_of(def->name, def->name_size);
+}
 
 /* The setting, or NULL. Names are compared exactly. O(log n). */
 const struct config_def *config_find(enum config_scope scope, struct view name);
+
+/* `name` without a leading "listener.name.NAME.". */
+struct view config_without_listener(struct view name);
+
+/* Like config_find, but a broker config may have the prefix listener.name.NAME. or
+ * listener.name.NAME.MECHANISM. */
+const struct config_def *config_resolve(enum config_scope scope, struct view name);
 
 /* All settings of a scope, by name. */
 const struct config_def *config_all(enum config_scope scope, uint32_t *count);
@@ -98,9 +129,47 @@ MUST_USE enum config_fault config_check(const struct config_def *def, struct vie
 /* Are there spaces around it? A broker's number in a resource's name has none. */
 bool config_spaced(struct view text);
 
-/* A valid value as it is shown: numbers and lists without the spaces around them, a boolean in
- * small letters. */
-struct view config_shown(const struct config_def *def, struct view value);
+/* What a value with this fault must be, such as "must be at least 1". Constant or in the arena;
+ * null: out of memory. */
+struct view config_requirement(const struct config_def *def,
+                               enum config_fault fault,
+                               struct arena *arena);
+
+/* `text` without leading and trailing white space, as by Java's String.trim(). */
+struct view config_trim(struct view text);
+
+/* A value as Kafka parses it: trimmed, a boolean in lower case, a positive integer without sign
+ * or leading zeros. The result is constant or part of `value`. */
+struct view config_normalize(const struct config_def *def, struct view value);
+#define config_shown config_normalize
+
+/* A value as DescribeConfigs reports it: normalized, list items separated by a comma alone.
+ * May be in the arena; out of memory sets arena->failed. */
+struct view config_format(const struct config_def *def, struct view value, struct arena *arena);
+
+/* Split a map entry KEY:VALUE at its last colon and trim both parts. False: no colon. */
+MUST_USE bool config_map_entry(struct view item, struct view *key, struct view *value);
+
+/* May a log line or an error quote this value? `def` is NULL for an unknown config. */
+bool config_quotable(const struct config_def *def, struct view value);
+
+/* May a log line quote this unknown name? Only if it has the characters of a config name. */
+bool config_name_quotable(struct view name);
+
+/* What happens when a config is set, in order of severity. */
+enum config_effect {
+    CONFIG_EFFECT_NORMAL,  /* It is implemented, or has its default value. */
+    CONFIG_EFFECT_IGNORED, /* Harmless: tuning, or for an API that is not offered. */
+    CONFIG_EFFECT_UNSAFE,  /* Ignored, and the user may rely on it: log a warning. */
+    CONFIG_EFFECT_REFUSED
+};
+
+/* The effect of setting `name`, which resolves to `def`, to a valid value. Unless it is NORMAL,
+ * `*reason` is a constant explanation. */
+enum config_effect config_effect(const struct config_def *def,
+                                 struct view name,
+                                 struct view value,
+                                 const char **reason);
 
 /* Parsed values. False: the text is not one. Spaces around are ignored, as by Kafka. */
 MUST_USE bool config_parse_bool(struct view text, bool *out);

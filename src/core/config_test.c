@@ -22,6 +22,10 @@ static void test_table(void **state)
         for (uint32_t i = 0; i < count; i++) {
             const struct config_def *def = &all[i];
             assert_ptr_equal(config_find(scopes[s], view_of_string(def->name)), def);
+            if (def->needs != CONFIG_NEEDS_NOTHING) assert_int_equal(def->honoured, CONFIG_IGNORED);
+            bool risky = def->refused || def->type == CONFIG_CLASS || def->type == CONFIG_PASSWORD;
+            if (risky && def->honoured == CONFIG_IGNORED)
+                assert_int_not_equal(def->needs, CONFIG_NEEDS_NOTHING);
             /* A default is a value that could be set; a list may be empty until it is. */
             struct view value = view_of_string(def->default_text);
             if (!value.null && !(value.size == 0 && def->not_empty))

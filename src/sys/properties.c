@@ -204,6 +204,8 @@ static enum properties_result read_line(struct scan *in,
     out->name = view_of(room, (uint32_t)(at - room));
     if (result != PROPERTIES_OK) return result;
     *at++ = '\0';
+    skip_blank(in);
+    out->assigned = in->at < in->end && *in->at == '=';
     skip_separator(in);
     uint8_t *value = at;
     result = read_part(in, false, &at);
@@ -223,6 +225,8 @@ enum properties_result properties_parse(struct properties *properties,
     if (room == NULL) return PROPERTIES_E_NO_MEMORY;
     struct scan in = {text.data, text.data + text.size, 1};
     while (in.at < in.end) {
+        /* At any line, because files get concatenated. */
+        if (in.end - in.at >= 3 && memcmp(in.at, "\xef\xbb\xbf", 3) == 0) in.at += 3;
         skip_space(&in);
         if (line_end(&in)) continue;
         if (*in.at == '#' || *in.at == '!') {
@@ -249,6 +253,6 @@ enum properties_result properties_set(struct properties *properties,
     if (name.size > 0) memcpy(copy, name.data, name.size);
     if (value.size > 0) memcpy(copy + name.size + 1, value.data, value.size);
     struct property property = {view_of(copy, name.size), view_of(copy + name.size + 1, value.size),
-                                0, 0};
+                                0, 0, true};
     return put(properties, property, config);
 }

@@ -5,7 +5,7 @@
  * begin a comment where a key would begin. A backslash at the end of a line joins the next to it;
  * elsewhere \t \n \r \f, \uXXXX, and a backslash before any other character is that character.
  * A key that comes twice has its last value (and remembers the line of the first). Bytes are taken
- * as UTF-8.
+ * as UTF-8; a byte order mark is skipped.
  *
  * Pure but for the arena's memory. */
 #pragma once
@@ -18,6 +18,7 @@ struct property {
     struct view value;      /* Never null. */
     uint32_t line;          /* Where it begins, from 1; 0: given on the command line. */
     uint32_t replaced_line; /* An earlier line that gave the same name; 0: none. */
+    bool assigned;          /* The separator is '='. */
 };
 
 struct properties {

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "broker/broker.h"
+#include "broker/config/ignored_configs.h"
 #include "broker/controller/controller.h"
 #include "broker/monitoring/client_metrics.h"
 #include "broker/node/lifecycle.h"
+#include "broker/node/listeners.h"
 #include "broker/node/listening.h"
 #include "broker/quota/admission.h"
 #include "core/config.h"
@@ -32,13 +34,9 @@ static bool begins(struct view name, const char *with)
 static bool host_limit(struct view item, struct shard_host_limit *out)
 {
     int64_t count;
-    uint32_t at = item.size;
-    while (at > 0 && item.data[at - 1] != ':')
-        at--;
-    if (at < 2) return false;
-    if (!config_parse_int64(view_of(item.data + at, item.size - at), &count)) return false;
-    if (count < 0 || count > INT32_MAX) return false;
-    out->host = view_of(item.data, at - 1);
+    struct view number;
+    if (!config_map_entry(item, &out->host, &number) || out->host.size == 0) return false;
+    if (!config_parse_int64(number, &count) || count < 0 || count > INT32_MAX) return false;
     if (out->host.size > 2 && out->host.data[0] == '[')
         out->host = view_of(out->host.data + 1, out->host.size - 2);
     out->connections_max = (uint32_t)count;
@@ -50,7 +48,21 @@ static const char *judge_overrides(struct view value)
     struct shard_host_limit limit;
     struct view rest = config_list(value), item;
     while (config_list_next(&rest, &item))
-        if (!host_limit(item, &limit)) return "items are host:count";
+        if (!host_limit(item, &limit)) return "entries must be host:count";
+    return NULL;
+}
+
+const char *dynamic_host_limits_warning(struct view value)
+{
+    struct view rest = config_list(value), item;
+    for (uint32_t count = 0; config_list_next(&rest, &item); count++) {
+        struct shard_host_limit limit;
+        char host[64], address[64];
+        if (count == HOST_LIMITS_MAX) return "entries after the first 1000 are ignored";
+        if (!host_limit(item, &limit) ||
+            !listeners_literal(say_bytes(limit.host, host, sizeof(host)), address, sizeof(address)))
+            return "entries other than IP-ADDRESS:COUNT are ignored; host names are not resolved";
+    }
     return NULL;
 }
 
@@ -63,9 +75,9 @@ static const char *judge_threads(const struct node *node, struct view name, int6
     for (size_t i = 0; i < ARRAY_SIZE(pools); i++) {
         if (!view_is(name, pools[i])) continue;
         int64_t before = broker_setting_number(node, pools[i]);
-        if (count < 1) return "there is at least one thread";
-        if (count > before * 2) return "not more than double of what there is now, in one step";
-        if (count < before / 2) return "not less than half of what there is now, in one step";
+        if (count < 1) return "the thread count must be at least 1";
+        if (count > before * 2) return "must not be more than double the current value";
+        if (count < before / 2) return "must be at least half the current value";
     }
     return NULL;
 }
@@ -77,7 +89,7 @@ static const char *judge_cordons(const struct node *node, struct view value)
         bool known = view_is(item, "*");
         for (uint32_t i = 0; i < node->options.log_dir_count; i++)
             known = known || view_is(item, node->options.log_dirs[i]);
-        if (!known) return "it names a directory that is not in log.dirs";
+        if (!known) return "every directory must be in log.dirs";
     }
     return NULL;
 }
@@ -92,12 +104,12 @@ static const char *judge_value(const struct node *node, struct view name, struct
     if (plain.size == name.size &&
         (begins(name, "ssl.keystore.") || begins(name, "ssl.truststore.") ||
          view_is(name, "ssl.key.password")))
-        return "it can be changed at run time for one listener only: listener.name.NAME. before it";
+        return "a dynamic update requires the prefix listener.name.NAME.";
     if (!is_number) return NULL;
-    if (view_is(plain, "max.connections") && number < 1) return "there is at least one connection";
+    if (view_is(plain, "max.connections") && number < 1) return "must be at least 1";
     if (view_is(plain, "max.connections.per.ip") && number == 0 &&
         broker_setting(node, VIEW("max.connections.per.ip.overrides")).size == 0)
-        return "0 is for who sets max.connections.per.ip.overrides";
+        return "can be 0 only if max.connections.per.ip.overrides is set";
     return judge_threads(node, plain, number);
 }
 
@@ -111,8 +123,7 @@ struct view dynamic_judge(void *context, struct view resource, struct view name,
     if (name.null) {
         (void)snprintf(id, sizeof(id), "%d", node->options.node_id);
         if (view_is(resource, id)) return VIEW_NULL;
-        return broker_text(call->client, "this is broker %s: it changes no settings of another",
-                           id);
+        return broker_text(call->client, "unexpected broker id, expected %s", id);
     }
     const char *why = judge_value(node, name, value);
     if (why == NULL) return VIEW_NULL;
@@ -141,7 +152,8 @@ bool dynamic_listener_number(const struct node *node,
     if (size < 0 || (size_t)size >= sizeof(full)) return false;
     for (char *c = full; *c != '\0'; c++)
         if (*c >= 'A' && *c <= 'Z') *c = (char)(*c - 'A' + 'a');
-    const struct config_def def = {.name = full, .scope = CONFIG_BROKER};
+    const struct config_def def = {
+        .name = full, .name_size = (uint8_t)size, .scope = CONFIG_BROKER};
     struct cluster_config_context context = {
         .image = node->image,
         .node_id = node->options.node_id,
@@ -162,8 +174,7 @@ static void apply_hosts(struct node *node, struct shard_limits *limits)
     struct view text = arena_copy(arena, value);
     struct shard_host_limit *hosts = arena_get(arena, HOST_LIMITS_MAX * sizeof(*hosts));
     if (text.null || hosts == NULL) {
-        say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "max.connections.per.ip.overrides: no memory for it");
+        say(node->say, SAY_ERROR, SAY_IN_NODE, "max.connections.per.ip.overrides: out of memory");
         return;
     }
     rest = config_list(text);
@@ -202,10 +213,10 @@ void dynamic_apply_listeners(struct node *node)
 
 void dynamic_apply(struct node *node)
 {
+    topic_defaults_refresh(node);
     if (node->shard == NULL || node->logs == NULL) return; /* It opens, and comes back then. */
-    say(node->say, SAY_DEBUG, SAY_IN_CONFIG,
-        "shard %u follows the settings of the broker, change %u", node->index,
-        node->config_changes);
+    say(node->say, SAY_DEBUG, SAY_IN_CONFIG, "shard %u applies broker config change %u",
+        node->index, node->config_changes);
     struct shard_limits limits = {
         .connections_max = (uint32_t)broker_setting_number(node, "max.connections"),
         .connections_per_ip = (uint32_t)broker_setting_number(node, "max.connections.per.ip"),
@@ -221,5 +232,6 @@ void dynamic_apply(struct node *node)
 
 void dynamic_close(struct node *node)
 {
+    ignored_configs_close(node);
     arena_free(&node->host_limits);
 }

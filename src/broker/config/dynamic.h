@@ -21,6 +21,9 @@ struct view dynamic_judge_all(void *context,
                               const struct cluster_override *overrides,
                               uint32_t count);
 
+/* Why part of this max.connections.per.ip.overrides value has no effect (constant), or NULL. */
+const char *dynamic_host_limits_warning(struct view value);
+
 /* Settings of the broker have changed, or the node has opened: do what they say now. */
 void dynamic_apply(struct node *node);
 void dynamic_close(struct node *node);

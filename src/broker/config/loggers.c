@@ -70,9 +70,9 @@ static bool check_shape(struct request *request,
     for (uint32_t i = 0; i < count; i++) {
         const struct CONFIG_OF *config = &in->configs.items[i];
         if (names_see(&names, config->name) > 1)
-            refuse(out, KAFKA_INVALID_REQUEST, VIEW("a logger is named twice"));
+            refuse(out, KAFKA_INVALID_REQUEST, VIEW("duplicate logger name"));
         else if (config->value.null && config->config_operation != LOGGER_DELETE)
-            refuse(out, KAFKA_INVALID_REQUEST, VIEW("a logger without a level"));
+            refuse(out, KAFKA_INVALID_REQUEST, VIEW("the log level must not be null"));
     }
     return true;
 }
@@ -86,17 +86,18 @@ static int16_t check_config(struct request *request,
     struct arena *arena = &request->arena;
     if (in->config_operation != LOGGER_SET && in->config_operation != LOGGER_DELETE)
         return refuse(out, KAFKA_INVALID_REQUEST,
-                      VIEW("a level can be set and deleted, nothing can be added to it"));
+                      VIEW("only SET and DELETE are allowed for a log level"));
     if (!area_of(in->name, &area))
         return refuse(out, KAFKA_INVALID_CONFIG,
-                      JOIN(arena, VIEW("there is no logger \""), in->name,
-                           VIEW("\"; describing this resource tells which there are")));
+                      JOIN(arena, VIEW("unknown logger \""), in->name,
+                           VIEW("\"; describe this resource to list the loggers")));
     if (in->config_operation == LOGGER_SET && !level_of(in->value, &level))
-        return refuse(out, KAFKA_INVALID_CONFIG,
-                      JOIN(arena, VIEW("\""), in->value,
-                           VIEW("\" is no level: TRACE, DEBUG, INFO, WARN, ERROR, FATAL")));
+        return refuse(
+            out, KAFKA_INVALID_CONFIG,
+            JOIN(arena, VIEW("\""), in->value,
+                 VIEW("\" is not a log level; use one of TRACE, DEBUG, INFO, WARN, ERROR, FATAL")));
     if (in->config_operation == LOGGER_DELETE && area == SAY_IN_ROOT)
-        return refuse(out, KAFKA_INVALID_REQUEST, VIEW("the level of root can only be set"));
+        return refuse(out, KAFKA_INVALID_REQUEST, VIEW("the root log level cannot be deleted"));
     return KAFKA_NONE;
 }
 
@@ -109,8 +110,8 @@ static void apply_config(struct node *node, const struct CONFIG_OF *in)
         say_unset(node->say->levels, area);
     else if (level_of(in->value, &level))
         say_set(node->say->levels, area, level);
-    say(node->say, SAY_INFO, SAY_IN_CONFIG, "log lines of %s are said from %s on",
-        say_area_name(area), loggers_level_name(say_level_of(node->say, area)));
+    say(node->say, SAY_INFO, SAY_IN_CONFIG, "log level of %s set to %s", say_area_name(area),
+        loggers_level_name(say_level_of(node->say, area)));
 }
 
 bool loggers_alter(struct request *request,
@@ -126,15 +127,14 @@ bool loggers_alter(struct request *request,
     out->resource_type = in->resource_type;
     out->resource_name = in->resource_name;
     if (!once)
-        refuse(out, KAFKA_INVALID_REQUEST, VIEW("a resource is named twice"));
+        refuse(out, KAFKA_INVALID_REQUEST, VIEW("duplicate resource"));
     else if (!check_shape(request, in, out))
         return false;
     if (out->error_code == KAFKA_NONE && !auth_is_broker(request))
         refuse(out, KAFKA_CLUSTER_AUTHORIZATION_FAILED, VIEW_NULL);
     if (out->error_code == KAFKA_NONE && !loggers_own_id(request, in->resource_name))
         refuse(out, KAFKA_INVALID_REQUEST,
-               broker_text(request, "this is node %d: it has no loggers of another",
-                           node->options.node_id));
+               broker_text(request, "unexpected node id, expected %d", node->options.node_id));
     for (int32_t i = 0; i < in->configs.count && out->error_code == KAFKA_NONE; i++)
         (void)check_config(request, &in->configs.items[i], out);
     if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);

@@ -37,3 +37,6 @@ int64_t broker_setting_kept(const struct node *node, struct setting_number *sett
 
 /* The configuration of a topic's logs. O(the topic's overrides). */
 void topic_log_config(const struct node *node, struct view topic, struct log_config *out);
+
+/* Recompute the defaults that topic_log_config() starts from, after a broker config changed. */
+void topic_defaults_refresh(struct node *node);

@@ -79,51 +79,85 @@ static int16_t compression_of(struct view name)
     return LOG_COMPRESSION_PRODUCER;
 }
 
-static bool flag_of(const struct node *node, struct view topic, const char *name)
+static void apply_number(struct log_config *out, struct view name, int64_t n)
 {
-    bool value = false;
-    return config_parse_bool(topic_setting(node, topic, view_of_string(name)), &value) && value;
+    if (view_equal(name, VIEW("segment.ms"))) out->segment_ms = n;
+    if (view_equal(name, VIEW("segment.jitter.ms"))) out->segment_jitter_ms = n;
+    if (view_equal(name, VIEW("retention.ms"))) out->retention_ms = n;
+    if (view_equal(name, VIEW("retention.bytes"))) out->retention_bytes = n;
+    if (view_equal(name, VIEW("delete.retention.ms"))) out->delete_retention_ms = n;
+    if (view_equal(name, VIEW("file.delete.delay.ms"))) out->file_delete_delay_ms = n;
+    if (view_equal(name, VIEW("min.compaction.lag.ms"))) out->min_compaction_lag_ms = n;
+    if (view_equal(name, VIEW("max.compaction.lag.ms"))) out->max_compaction_lag_ms = n;
+    if (view_equal(name, VIEW("message.timestamp.before.max.ms"))) out->timestamp_before_max_ms = n;
+    if (view_equal(name, VIEW("message.timestamp.after.max.ms"))) out->timestamp_after_max_ms = n;
+    if (view_equal(name, VIEW("segment.bytes"))) out->segment_bytes = (uint32_t)n;
+    if (view_equal(name, VIEW("segment.index.bytes"))) out->segment_index_bytes = (uint32_t)n;
+    if (view_equal(name, VIEW("index.interval.bytes"))) out->index_interval_bytes = (uint32_t)n;
+    if (view_equal(name, VIEW("max.message.bytes"))) out->max_message_bytes = (uint32_t)n;
+    if (view_equal(name, VIEW("compression.gzip.level"))) out->compression_gzip_level = (int16_t)n;
+    if (view_equal(name, VIEW("compression.lz4.level"))) out->compression_lz4_level = (int16_t)n;
+    if (view_equal(name, VIEW("compression.zstd.level"))) out->compression_zstd_level = (int32_t)n;
+}
+
+/* Copy one normalized topic config into its field, if logs use it. */
+static void apply_config(struct log_config *out,
+                         const struct config_def *def,
+                         const struct cluster_config_value *value)
+{
+    struct view name = config_name(def), text = value->value;
+    double ratio;
+    if (text.null || def->honoured == CONFIG_IGNORED) return;
+    if (def->type == CONFIG_INT || def->type == CONFIG_LONG) {
+        apply_number(out, name, cluster_config_number(value));
+    } else if (view_is(name, "cleanup.policy")) {
+        out->cleanup_compact = config_list_has(text, VIEW("compact"));
+        out->cleanup_delete = config_list_has(text, VIEW("delete"));
+    } else if (view_is(name, "compression.type")) {
+        out->compression = compression_of(text);
+    } else if (view_is(name, "message.timestamp.type")) {
+        out->log_append_time = view_is(text, "LogAppendTime");
+    } else if (view_is(name, "preallocate")) {
+        out->preallocate = view_is(text, "true");
+    } else if (view_is(name, "min.cleanable.dirty.ratio") && config_parse_double(text, &ratio)) {
+        out->min_cleanable_dirty_permil = (uint32_t)(ratio * 1000 + 0.5);
+    }
+}
+
+static struct log_config log_defaults(const struct node *node)
+{
+    struct log_config out = LOG_CONFIG_DEFAULT;
+    uint32_t count;
+    const struct config_def *defs = config_all(CONFIG_TOPIC, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct cluster_config_value value =
+            setting_of(node, CONFIG_TOPIC, VIEW_NULL, config_name(&defs[i]));
+        apply_config(&out, &defs[i], &value);
+    }
+    out.producer_id_expiration_ms = broker_setting_number(node, "producer.id.expiration.ms");
+    out.header_only = view_is(broker_setting(node, VIEW("dohle.produce.validation")), "header");
+    return out;
+}
+
+void topic_defaults_refresh(struct node *node)
+{
+    node->config.log_defaults = log_defaults(node);
+    node->config.log_defaults_valid = true;
 }
 
 void topic_log_config(const struct node *node, struct view topic, struct log_config *out)
 {
-    double ratio = 0.5;
-    struct view cleanup = topic_setting(node, topic, VIEW("cleanup.policy"));
-    *out = LOG_CONFIG_DEFAULT;
-    out->segment_ms = topic_setting_number(node, topic, "segment.ms");
-    out->segment_jitter_ms = topic_setting_number(node, topic, "segment.jitter.ms");
-    out->retention_ms = topic_setting_number(node, topic, "retention.ms");
-    out->retention_bytes = topic_setting_number(node, topic, "retention.bytes");
-    out->delete_retention_ms = topic_setting_number(node, topic, "delete.retention.ms");
-    out->file_delete_delay_ms = topic_setting_number(node, topic, "file.delete.delay.ms");
-    out->min_compaction_lag_ms = topic_setting_number(node, topic, "min.compaction.lag.ms");
-    out->max_compaction_lag_ms = topic_setting_number(node, topic, "max.compaction.lag.ms");
-    out->timestamp_before_max_ms =
-        topic_setting_number(node, topic, "message.timestamp.before.max.ms");
-    out->timestamp_after_max_ms =
-        topic_setting_number(node, topic, "message.timestamp.after.max.ms");
-    out->producer_id_expiration_ms = broker_setting_number(node, "producer.id.expiration.ms");
-    out->segment_bytes = (uint32_t)topic_setting_number(node, topic, "segment.bytes");
-    struct view tiny = topic_setting(node, topic, VIEW("internal.segment.bytes"));
+    *out = node->config.log_defaults_valid ? node->config.log_defaults : log_defaults(node);
+    const struct image_configs *own = image_configs(node->image, IMAGE_RESOURCE_TOPIC, topic);
+    if (own == NULL) return;
+    for (uint32_t i = 0; i < own->count; i++) {
+        const struct config_def *def = config_find(CONFIG_TOPIC, own->items[i].name);
+        if (def == NULL) continue; /* Stored by another version of Kafka. */
+        struct cluster_config_value value = {.value = config_normalize(def, own->items[i].value),
+                                             .factor = 1};
+        apply_config(out, def, &value);
+    }
     int64_t bytes;
-    if (!tiny.null && config_parse_int64(tiny, &bytes))
+    if (config_parse_int64(image_config(own, VIEW("internal.segment.bytes")), &bytes))
         out->segment_bytes = (uint32_t)MAX(bytes, 1);
-    out->segment_index_bytes = (uint32_t)topic_setting_number(node, topic, "segment.index.bytes");
-    out->index_interval_bytes = (uint32_t)topic_setting_number(node, topic, "index.interval.bytes");
-    out->max_message_bytes = (uint32_t)topic_setting_number(node, topic, "max.message.bytes");
-    if (config_parse_double(topic_setting(node, topic, VIEW("min.cleanable.dirty.ratio")), &ratio))
-        out->min_cleanable_dirty_permil = (uint32_t)(ratio * 1000);
-    out->compression = compression_of(topic_setting(node, topic, VIEW("compression.type")));
-    out->compression_gzip_level =
-        (int16_t)topic_setting_number(node, topic, "compression.gzip.level");
-    out->compression_lz4_level =
-        (int16_t)topic_setting_number(node, topic, "compression.lz4.level");
-    out->compression_zstd_level =
-        (int32_t)topic_setting_number(node, topic, "compression.zstd.level");
-    out->log_append_time =
-        view_is(topic_setting(node, topic, VIEW("message.timestamp.type")), "LogAppendTime");
-    out->cleanup_compact = config_list_has(cleanup, VIEW("compact"));
-    out->cleanup_delete = config_list_has(cleanup, VIEW("delete"));
-    out->preallocate = flag_of(node, topic, "preallocate");
-    out->header_only = view_is(broker_setting(node, VIEW("dohle.produce.validation")), "header");
 }

@@ -101,7 +101,8 @@ static bool parse_endpoint(struct view item, struct endpoint *out)
     uint32_t colon = item.size;
     while (colon > name + 3 && item.data[colon - 1] != ':')
         colon--;
-    if (colon == name + 3) return false; /* No port. */
+    if (colon == name + 3) return false;                    /* No port. */
+    if (memchr(item.data, '=', name) != NULL) return false; /* Two properties on one line. */
     uint32_t host = name + 3;
     return copy_upper(view_of(item.data, name), out->name, sizeof(out->name)) &&
            parse_host(view_of(item.data + host, colon - 1 - host), out->host, sizeof(out->host)) &&
@@ -113,22 +114,21 @@ static uint32_t parse_endpoints(struct reading *r, const char *name, struct endp
 {
     struct view rest = value_of(r, view_of_string(name)), item;
     uint32_t count = 0;
-    while (!rest.null && config_list_next(&rest, &item)) {
-        char shown[300];
+    for (uint32_t entry = 1; config_list_next(&rest, &item); entry++) {
         if (count == NODE_LISTENERS_MAX) {
             fault(r, name, "more than %u listeners", NODE_LISTENERS_MAX);
             break;
         }
         struct endpoint *endpoint = &out[count];
         if (!parse_endpoint(item, endpoint)) {
-            fault(r, name, "%s is not NAME://HOST:PORT", say_bytes(item, shown, sizeof(shown)));
+            fault(r, name, "entry %u is not NAME://HOST:PORT", entry);
             continue;
         }
         if (endpoint->port < 0 || endpoint->port > 65535)
-            fault(r, name, "the port of %s is not from 0 to 65535", endpoint->name);
+            fault(r, name, "the port of %s must be between 0 and 65535", endpoint->name);
         for (uint32_t i = 0; i < count; i++)
             if (strcmp(out[i].name, endpoint->name) == 0)
-                fault(r, name, "%s is there twice", endpoint->name);
+                fault(r, name, "duplicate listener name %s", endpoint->name);
         count++;
     }
     return count;
@@ -168,23 +168,23 @@ static int protocol_of(struct reading *r, const char *name)
         int protocol = protocol_of_name(view_of_string(name));
         return protocol < 0 && is_controller(r, name) ? LISTENER_PLAINTEXT : protocol;
     }
-    while (config_list_next(&rest, &item)) {
-        uint32_t colon = item.size;
-        while (colon > 0 && item.data[colon - 1] != ':')
-            colon--;
+    int protocol = -1;
+    while (config_list_next(&rest, &item)) { /* The last entry of a name wins, as in Kafka. */
+        struct view key, value;
         char text[NODE_NAME_BYTES];
-        if (colon == 0 || !copy_upper(view_of(item.data, colon - 1), text, sizeof(text))) {
-            fault(r, "listener.security.protocol.map", "an item is not NAME:PROTOCOL");
+        if (!config_map_entry(item, &key, &value) || !copy_upper(key, text, sizeof(text))) {
+            if (protocol >= 0) continue; /* Such as a trailing comma. */
+            fault(r, "listener.security.protocol.map", "entries must be NAME:PROTOCOL");
             return -1;
         }
         if (strcmp(text, name) != 0) continue;
-        int protocol = protocol_of_name(view_of(item.data + colon, item.size - colon));
+        protocol = protocol_of_name(value);
         if (protocol < 0)
             fault(r, "listener.security.protocol.map",
-                  "the protocol of %s is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL", name);
-        return protocol;
+                  "the security protocol of %s must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+                  name);
     }
-    return -1;
+    return protocol;
 }
 
 static bool secured(int protocol)
@@ -198,7 +198,7 @@ static void check_protocol(struct reading *r, const struct endpoint *endpoint, i
     if (protocol < 0)
         fault(r, "listeners", "%s is not in listener.security.protocol.map", endpoint->name);
     else if (secured(protocol))
-        fault(r, "listeners", "%s asks for %s, which is not served; only PLAINTEXT is",
+        fault(r, "listeners", "listener %s uses security protocol %s; only PLAINTEXT is supported",
               endpoint->name, protocol_names[protocol]);
 }
 
@@ -232,9 +232,10 @@ static void check_ports(struct reading *r, const struct endpoint *endpoints, uin
                            is_numeric(b->host);
             bool differ = (strchr(a->host, ':') == NULL) != (strchr(b->host, ':') == NULL);
             if (!literal || !differ)
-                fault(r, "listeners",
-                      "%s and %s share port %d; only one IPv4 and one IPv6 address may", a->name,
-                      b->name, a->port);
+                fault(
+                    r, "listeners",
+                    "%s and %s share port %d; each listener needs its own port, unless one is IPv4 and the other IPv6",
+                    a->name, b->name, a->port);
         }
     }
 }
@@ -286,7 +287,9 @@ static void advertise(struct reading *r)
             continue;
         }
         if (strcmp(endpoint->host, "0.0.0.0") == 0 || strcmp(endpoint->host, "::") == 0)
-            fault(r, setting, "%s is no address that a client can reach", endpoint->host);
+            fault(r, setting,
+                  "cannot advertise the nonroutable address %s; use one that clients can reach",
+                  endpoint->host);
         memcpy(listener->advertised_host, endpoint->host, sizeof(listener->advertised_host));
         listener->advertised_port = (uint16_t)endpoint->port;
     }
@@ -297,7 +300,7 @@ static void advertise(struct reading *r)
         for (uint32_t k = 0; k < count; k++)
             there = there || strcmp(endpoints[k].name, listener->name) == 0;
         if (!there && listener->inter_broker)
-            fault(r, setting, "%s, the listener between brokers, is missing", listener->name);
+            fault(r, setting, "the inter-broker listener %s is missing", listener->name);
     }
 }
 
@@ -308,7 +311,8 @@ static void choose_inter_broker(struct reading *r)
     struct view given = value_of(r, VIEW("inter.broker.listener.name"));
     struct view protocol = value_of(r, VIEW("security.inter.broker.protocol"));
     const char *setting = "inter.broker.listener.name";
-    if (!given.null && !protocol.null) fault(r, setting, "excludes security.inter.broker.protocol");
+    if (!given.null && !protocol.null)
+        fault(r, setting, "cannot be set together with security.inter.broker.protocol");
     if (given.null && !protocol.null) setting = "security.inter.broker.protocol";
     if (!given.null || !protocol.null)
         (void)copy_upper(given.null ? protocol : given, name, sizeof(name));
@@ -318,10 +322,10 @@ static void choose_inter_broker(struct reading *r)
         for (uint32_t i = 0; i < r->out->count && chosen == NULL; i++)
             if (!r->out->listeners[i].controller) chosen = &r->out->listeners[i];
     if (chosen == NULL) {
-        fault(r, setting, "%s is not in listeners", name);
+        fault(r, setting, "must name a broker listener that is in listeners");
         return;
     }
-    if (chosen->controller) fault(r, setting, "%s is a controller's listener", name);
+    if (chosen->controller) fault(r, setting, "%s is a controller listener", name);
     chosen->inter_broker = true;
     struct node_listener first = *chosen;
     *chosen = r->out->listeners[0];
@@ -332,10 +336,10 @@ static void check_controllers(struct reading *r)
 {
     const char *setting = "controller.listener.names";
     struct view rest = value_of(r, view_of_string(setting)), item;
-    char name[NODE_NAME_BYTES], shown[100];
-    while (!rest.null && config_list_next(&rest, &item))
+    char name[NODE_NAME_BYTES];
+    for (uint32_t entry = 1; config_list_next(&rest, &item); entry++)
         if (!copy_upper(item, name, sizeof(name)) || listener_by_name(r, name) == NULL)
-            fault(r, setting, "%s is not in listeners", say_bytes(item, shown, sizeof(shown)));
+            fault(r, setting, "entry %u is not in listeners", entry);
 }
 
 /* A controller's port stands in the record of the voters, which brokers go by. */
@@ -344,9 +348,10 @@ static void check_controller_ports(struct reading *r)
     for (uint32_t i = 0; i < r->out->count; i++) {
         const struct node_listener *listener = &r->out->listeners[i];
         if (listener->controller && listener->port == 0 && listener->advertised_port == 0)
-            fault(r, "listeners", "%s is a controller's and needs a port", listener->name);
+            fault(r, "listeners", "controller listener %s needs a fixed port", listener->name);
         if (!listener->controller && r->source->controller_only)
-            fault(r, "listeners", "%s is a broker's listener, and process.roles names no broker",
+            fault(r, "listeners",
+                  "%s is not in controller.listener.names, but process.roles is controller",
                   listener->name);
     }
 }
@@ -354,6 +359,13 @@ static void check_controller_ports(struct reading *r)
 /* No `listeners`: the machine itself may connect, nobody else. */
 static void loopback(struct reading *r)
 {
+    int protocol = value_of(r, VIEW("listener.security.protocol.map")).size > 0
+                       ? protocol_of(r, "PLAINTEXT")
+                       : -1;
+    if (protocol >= 0) check_protocol(r, &(struct endpoint){.name = "PLAINTEXT"}, protocol);
+    struct view between = value_of(r, VIEW("security.inter.broker.protocol"));
+    if (!between.null && secured(protocol_of_name(between)))
+        fault(r, "security.inter.broker.protocol", "only PLAINTEXT is supported");
     r->out->loopback = true;
     r->out->count = 1;
     r->out->listeners[0] =
@@ -383,7 +395,7 @@ bool listeners_read(const struct listeners_source *source, struct listeners_set 
     if (!value_of(&r, VIEW("listeners")).null) {
         read_listeners(&r);
     } else {
-        if (source->controller_only) fault(&r, "listeners", "must name the controller's listener");
+        if (source->controller_only) fault(&r, "listeners", "must include a controller listener");
         loopback(&r);
     }
     return !r.wrong;

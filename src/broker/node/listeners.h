@@ -12,8 +12,8 @@ struct listeners_source {
     struct view (*given)(void *context, struct view name);
     /* Told each thing that is wrong with a setting, in words. */
     void (*fault)(void *context, const char *setting, const char *text);
-    /* The address of the host of a listener, as digits. Returns NULL, or why there is none: "has no
-     * address here". */
+    /* The address of the host of a listener, as digits. Returns NULL, or why there is none: "cannot
+     * be resolved". */
     const char *(
         *resolve)(void *context, const char *listener, const char *host, char *out, size_t size);
     void (*own_name)(void *context, char *out, size_t size); /* Of this machine; NUL-terminated. */

@@ -13,8 +13,8 @@ static const char *const type_names[] = {
 };
 static const char *const scope_names[] = {"broker", "topic", "group", "client-metrics"};
 static const char *const honoured_names[] = {"no", "partly", "yes"};
-static const char *const dynamic_names[] = {"only at start", "per broker, while it runs",
-                                            "for the cluster or per broker, while it runs"};
+static const char *const dynamic_names[] = {"read-only (requires a restart)", "per-broker",
+                                            "cluster-wide"};
 
 static int scope_of(const char *name)
 {
@@ -51,7 +51,7 @@ static int run_list(struct cli *cli)
     const struct config_def *defs = config_all((enum config_scope)scope, &count);
     out_text(&cli->out, "NAME");
     out_column(&cli->out, 52);
-    out_text(&cli->out, "TYPE     DOES   DEFAULT\n");
+    out_text(&cli->out, "TYPE     USED   DEFAULT\n");
     for (uint32_t i = 0; i < count; i++) {
         if (!wanted(cli, &defs[i])) continue;
         put_row(&cli->out, &defs[i]);
@@ -91,9 +91,14 @@ static void put_page(struct out *out, const struct config_def *def)
                                               : def->default_text);
     put_values(out, def);
     if (def->scope == CONFIG_BROKER)
-        out_format(out, "  changed   %s\n", dynamic_names[def->dynamic]);
+        out_format(out, "  update    %s\n", dynamic_names[def->dynamic]);
     out_format(out, "  honoured  %s\n", honoured_names[def->honoured]);
-    if (def->own) out_text(out, "  from      Dohle; Apache Kafka does not know it\n");
+    if (def->honoured == CONFIG_IGNORED)
+        out_format(out, "  if set    %s\n",
+                   def->refused                         ? "refused"
+                   : def->needs != CONFIG_NEEDS_NOTHING ? "ignored, with a warning"
+                                                        : "ignored");
+    if (def->own) out_text(out, "  from      Dohle; not an Apache Kafka setting\n");
     if (def->synonyms != NULL) {
         out_text(out, "  default   comes from the broker's ");
         for (uint32_t i = 0; def->synonyms[i] != NULL; i++)
@@ -118,26 +123,25 @@ static int run_explain(struct cli *cli)
         }
     }
     if (found > 0) return CLI_OK;
-    cli_fail(cli, CLI_FAILED, "there is no setting %s", cli->words[0]);
+    cli_fail(cli, CLI_FAILED, "unknown setting %s", cli->words[0]);
     if (nearest.best != NULL) cli_hint(cli, "did you mean %s?", nearest.best);
     return CLI_FAILED;
 }
 
 static const struct cli_option list_options[] = {
-    {"scope", 0, "SCOPE", "broker|topic|group|client-metrics",
-     "whose settings; broker if not said"                                                                  },
-    {"own",   0, NULL,    NULL,                                "only those that Apache Kafka does not have"},
-    {NULL,    0, NULL,    NULL,                                NULL                                        },
+    {"scope", 0, "SCOPE", "broker|topic|group|client-metrics", "resource type (default: broker)"},
+    {"own",   0, NULL,    NULL,                                "only Dohle-specific settings"   },
+    {NULL,    0, NULL,    NULL,                                NULL                             },
 };
 
 extern const struct cli_command command_config_list;
 const struct cli_command command_config_list = {
     .name = "config list",
     .group = CLI_RUN,
-    .summary = "every setting with its type, default, and whether it does something here",
+    .summary = "list settings with their type, default and whether they are implemented",
     .arguments = "[PART] [--scope SCOPE] [--own]",
-    .about = "Names, types and defaults are Apache Kafka's. DOES tells whether Dohle does what the "
-             "setting says; one that it does not is taken and has no effect.",
+    .about =
+        "Names, types and defaults are Apache Kafka's. USED shows whether Dohle implements the setting. An unimplemented setting is logged and ignored, or refused if ignoring it is unsafe.",
     .options = list_options,
     .words_max = 1,
     .run = run_list,
@@ -147,7 +151,7 @@ extern const struct cli_command command_config_explain;
 const struct cli_command command_config_explain = {
     .name = "config explain",
     .group = CLI_RUN,
-    .summary = "all about one setting",
+    .summary = "describe one setting",
     .arguments = "NAME",
     .words_min = 1,
     .words_max = 1,

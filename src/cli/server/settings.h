@@ -2,7 +2,8 @@
  *
  * The names and their rules are core/config.h's (schema/configs.json). An unknown name is a warning
  * with the nearest known one, a wrong value an error with file and line; all errors are said, not
- * only the first. Memory: in the arena `config`. Immutable after loading: any thread may read. */
+ * only the first. Values are normalized once, on loading. No message shows a secret. Memory: in the
+ * arena `config`. Immutable after loading: any thread may read. */
 #pragma once
 
 #include "base/arena.h"
@@ -54,6 +55,26 @@ struct view settings_given(void *context, struct view name);
 /* Say that a setting is wrong: "server.properties:12: name = "value": ...". */
 void settings_fault(struct settings *settings, const char *name, const char *format, ...)
     PRINTF(3, 4);
+
+/* Log a message about a given property with its file and line. An error sets `wrong`. The value
+ * appears only in errors, and only if config_quotable() allows it. */
+void settings_report(struct settings *settings,
+                     enum say_level level,
+                     const struct property *property,
+                     const char *format,
+                     ...) PRINTF(4, 5);
+
+/* settings_unsupported.c: refuse or report every setting that would have no effect. Needs the
+ * listeners. */
+void settings_check_unsupported(struct settings *settings);
+
+/* settings_quorum.c: refuse voters and bootstrap servers other than this node. Needs the
+ * listeners. May block on name resolution. */
+void settings_check_quorum(struct settings *settings);
+
+/* Is controller.quorum.voters unset, or exactly `node_id`? False: an error was logged. Call it
+ * once the node id is known, which may come from meta.properties. Negative: any one voter. */
+bool settings_check_voter(struct settings *settings, int32_t node_id);
 
 /* settings_listeners.c: the listener settings together. Fills `listeners`, the one between brokers
  * first. */

@@ -24,14 +24,14 @@ static const char *resolve(void *context,
     (void)context;
     (void)listener;
     if (listeners_literal(host, out, size)) return NULL; /* Nobody needs to be asked. */
-    if (getaddrinfo(host, NULL, &hints, &found) != 0) return "has no address here";
+    if (getaddrinfo(host, NULL, &hints, &found) != 0) return "cannot be resolved";
     const struct addrinfo *best = found;
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
         if (at->ai_family == AF_INET && best->ai_family != AF_INET) best = at;
     bool done = getnameinfo(best->ai_addr, best->ai_addrlen, out, (socklen_t)size, NULL, 0,
                             NI_NUMERICHOST) == 0;
     freeaddrinfo(found);
-    return done ? NULL : "has no address here";
+    return done ? NULL : "cannot be resolved";
 }
 
 static void own_name(void *context, char *out, size_t size)
@@ -54,7 +54,8 @@ static void warn_open(const struct settings *settings)
             (listener->host[0] != '\0' && !reaches_others(listener->host)))
             continue;
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
-            "listener %s is open to the network and asks nobody who they are", listener->name);
+            "listener %s is reachable from the network without authentication or encryption",
+            listener->name);
     }
 }
 

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "core/config.h"
 #include "net/listener.h"
 #include "sys/memory.h"
 
@@ -122,7 +123,10 @@ static void ignored_settings_are_told(void **state)
     rig_open(&rig);
     assert_true(load(&rig, "num.io.threads=8\nnum.network.threads=9\nnum.partitions=2\n"
                            "metric.reporters=a.B\nlog.dirs=/a,/b\nmetadata.log.dir=/a\n"));
-    assert_non_null(strstr(rig.said, "without effect here: num.network.threads, metric.reporters"));
+    assert_non_null(
+        strstr(rig.said, "info config: s.properties:2: num.network.threads: accepted but ignored"));
+    assert_non_null(
+        strstr(rig.said, "warn config: s.properties:4: metric.reporters: accepted but ignored"));
     assert_null(strstr(rig.said, "num.io.threads"));
     rig_close(&rig);
 }
@@ -145,6 +149,9 @@ static void order_of_sources(void **state)
     rig_close(&rig);
 }
 
+#define OPEN_LISTENER                                                                              \
+    "warn config: listener PLAINTEXT is reachable from the network without authentication or encryption\n"
+
 /* What is taken with a warning. */
 static void warned(void **state)
 {
@@ -152,23 +159,17 @@ static void warned(void **state)
     static const struct {
         const char *text, *said;
     } cases[] = {
-        {"num.partition=3",                                                       "warn config: s.properties:1: num.partition = \"3\": is not a known "
-                            "setting, it has no effect; is num.partitions meant?\n"},
-        {"#\n\nzzzzzzzzzzzzzzzzzzzzzzzzzzzz=1",
-         "warn config: s.properties:3: zzzzzzzzzzzzzzzzzzzzzzzzzzzz = \"1\": is not a known setting, "
-         "it has no effect\n"                                                                                 },
+        {"num.partition=3",
+         "warn config: s.properties:1: num.partition: unknown setting, ignored; did you mean num.partitions?\n"                                       },
+        {"#\n\nzzzz.zzzz=1",                                                      "warn config: s.properties:3: zzzz.zzzz: unknown setting, ignored\n"},
         {"num.partitions=1\nnum.partitions=2",
-         "warn config: s.properties:2: num.partitions = \"2\": "
-         "replaces the value of line 1\n"                                                                     },
-        {"listeners=PLAINTEXT://:9092",
-         "warn config: listener PLAINTEXT is open to the network and "
-         "asks nobody who they are\n"                                                                         },
-        {"listeners=PLAINTEXT://0.0.0.0:9092",
-         "warn config: listener PLAINTEXT is open to the network and asks nobody who they are\n"              },
-        {"listener.name.plaintext.max.connections=5",                             ""                          },
-        {"listeners=plaintext://[::1]:9092",                                      ""                          },
-        {"listeners=A://127.0.0.1:1\nlistener.security.protocol.map=a:plaintext", ""                          },
-        {"queued.max.request.bytes=-1",                                           ""                          },
+         "warn config: s.properties:2: num.partitions: overrides the value on line 1\n"                                                               },
+        {"listeners=PLAINTEXT://:9092",                                           OPEN_LISTENER                                                       },
+        {"listeners=PLAINTEXT://0.0.0.0:9092",                                    OPEN_LISTENER                                                       },
+        {"listener.name.plaintext.max.connections=5",                             ""                                                                  },
+        {"listeners=plaintext://[::1]:9092",                                      ""                                                                  },
+        {"listeners=A://127.0.0.1:1\nlistener.security.protocol.map=a:plaintext", ""                                                                  },
+        {"queued.max.request.bytes=-1",                                           ""                                                                  },
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct rig rig;
@@ -186,48 +187,48 @@ static void refused(void **state)
     static const struct {
         const char *text, *said;
     } cases[] = {
-        {"num.partitions=x",                                                                 "s.properties:1: num.partitions = \"x\": is not a whole number"},
-        {"\nnum.partitions=0",                                                               "s.properties:2: num.partitions = \"0\": must be at least 1"   },
-        {"auto.create.topics.enable=yes",                                                    "is not true or false"                                         },
-        {"dohle.ack.durability=maybe",                                                       "must be sync, replicated"                                     },
-        {"a=\\u12",                                                                          "s.properties:1: \\u without four"                             },
-        {"node.id=1\nbroker.id=2",                                                           "broker.id = \"2\": is not node.id, which is 1"                },
-        {"process.roles=broker",                                                             "a broker without a controller"                                },
-        {"process.roles=controller",                                                         "must name the controller's listener"                          },
+        {"num.partitions=x",                                                                 "s.properties:1: num.partitions = \"x\": must be a 32-bit integer"},
+        {"\nnum.partitions=0",                                                               "s.properties:2: num.partitions = \"0\": must be at least 1"      },
+        {"auto.create.topics.enable=yes",                                                    "must be true or false"                                           },
+        {"dohle.ack.durability=maybe",                                                       "must be one of: sync, replicated"                                },
+        {"a=\\u12",                                                                          "s.properties:1: \\u without four"                                },
+        {"node.id=1\nbroker.id=2",                                                           "broker.id = \"2\": must equal node.id (1)"                       },
+        {"process.roles=broker",                                                             "broker-only nodes are not supported"                             },
+        {"process.roles=controller",                                                         "must include a controller listener"                              },
         {"process.roles=controller\nlisteners=C://127.0.0.1:0\ncontroller.listener.names=C",
-         "C is a controller's and needs a port"                                                                                                             },
+         "listener C needs a fixed port"                                                                                                                       },
         {"process.roles=controller\ncontroller.listener.names=C\n"
-         "listeners=C://127.0.0.1:1,PLAINTEXT://127.0.0.1:2",                       "PLAINTEXT is a broker's listener"                             },
-        {"controller.quorum.voters=1@a:1,2@b:2",                                             "more than this node"                                          },
-        {"max.connections.per.ip=0",                                                         "max.connections.per.ip.overrides"                             },
-        {"queued.max.request.bytes=1000",                                                    "must not be less than socket.request.max.bytes"               },
-        {"authorizer.class.name=org.example.Own",                                            "enforces no ACL yet"                                          },
-        {"log.dirs=/a,/b\nmetadata.log.dir=/b",
-         "the metadata log is in the first log directory, /a"                                                                                               },
-        {"log.dirs=/a,/a",                                                                   "names /a twice"                                               },
-        {"listeners=",                                                                       "must not be empty"                                            },
-        {"listeners=PLAINTEXT:9092",                                                         "PLAINTEXT:9092 is not NAME://HOST:PORT"                       },
-        {"listeners=PLAINTEXT://:x",                                                         "is not NAME://HOST:PORT"                                      },
-        {"listeners=PLAINTEXT://a b:1",                                                      "is not NAME://HOST:PORT"                                      },
-        {"listeners=://:1",                                                                  "is not NAME://HOST:PORT"                                      },
-        {"listeners=PLAINTEXT://:65536",                                                     "is not from 0 to 65535"                                       },
-        {"listeners=PLAINTEXT://:-1",                                                        "is not from 0 to 65535"                                       },
-        {"listeners=PLAINTEXT://127.0.0.1:1,plaintext://127.0.0.1:2",                        "PLAINTEXT is there twice"                                     },
-        {"listeners=FOO://:1",                                                               "FOO is not in listener.security.protocol.map"                 },
-        {"listeners=SSL://127.0.0.1:1",                                                      "SSL asks for SSL, which is not served"                        },
-        {"listeners=A://127.0.0.1:1\nlistener.security.protocol.map=A:X",
-         "the protocol of A is none"                                                                                                                        },
+         "listeners=C://127.0.0.1:1,PLAINTEXT://127.0.0.1:2",                       "PLAINTEXT is not in controller.listener.names"                   },
+        {"controller.quorum.voters=1@a:1,2@b:2",                                             "more than one voter"                                             },
+        {"max.connections.per.ip=0",                                                         "max.connections.per.ip.overrides"                                },
+        {"queued.max.request.bytes=1000",                                                    "must not be less than socket.request.max.bytes"                  },
+        {"authorizer.class.name=org.example.Own",                                            "no ACL would be enforced"                                        },
+        {"log.dirs=/a,/b\nmetadata.log.dir=/b",                                              "must be the first log directory, /a"                             },
+        {"log.dirs=/a,/a",                                                                   "duplicate directory /a"                                          },
+        {"listeners=",                                                                       "must not be empty"                                               },
+        {"listeners=PLAINTEXT:9092",                                                         "entry 1 is not NAME://HOST:PORT"                                 },
+        {"listeners=PLAINTEXT://:x",                                                         "is not NAME://HOST:PORT"                                         },
+        {"listeners=PLAINTEXT://a b:1",                                                      "is not NAME://HOST:PORT"                                         },
+        {"listeners=://:1",                                                                  "is not NAME://HOST:PORT"                                         },
+        {"listeners=PLAINTEXT://:65536",                                                     "between 0 and 65535"                                             },
+        {"listeners=PLAINTEXT://:-1",                                                        "between 0 and 65535"                                             },
+        {"listeners=PLAINTEXT://127.0.0.1:1,plaintext://127.0.0.1:2",
+         "duplicate listener name PLAINTEXT"                                                                                                                   },
+        {"listeners=FOO://:1",                                                               "FOO is not in listener.security.protocol.map"                    },
+        {"listeners=SSL://127.0.0.1:1",                                                      "SSL; only PLAINTEXT is supported"                                },
+        {"listeners=A://127.0.0.1:1\nlistener.security.protocol.map=A:X",                    "protocol of A must be"                                           },
         {"listeners=A://127.0.0.1:1,B://127.0.0.1:1\n"
-         "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT",                  "A and B share port 1"                                         },
+         "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT",                  "A and B share port 1"                                            },
         {"listeners=PLAINTEXT://127.0.0.1:1\ninter.broker.listener.name=X",
-         "X is not in listeners"                                                                                                                            },
-        {"listeners=PLAINTEXT://127.0.0.1:1\ncontroller.listener.names=C",                   "C is not in listeners"                                        },
+         "must name a broker listener"                                                                                                                         },
+        {"listeners=PLAINTEXT://127.0.0.1:1\ncontroller.listener.names=C",
+         "entry 1 is not in listeners"                                                                                                                         },
         {"listeners=PLAINTEXT://127.0.0.1:1\ncontroller.listener.names=PLAINTEXT\n"
-         "inter.broker.listener.name=PLAINTEXT",                                    "PLAINTEXT is a controller's listener"                         },
-        {"advertised.listeners=X://a:1",                                                     "X is not in listeners"                                        },
-        {"advertised.listeners=PLAINTEXT://0.0.0.0:1",                                       "no address that a client can reach"                           },
-        {"advertised.listeners=PLAINTEXT://[::]:1",                                          "no address that a client can reach"                           },
-        {"listeners=PLAINTEXT://no.such.host.invalid:1",                                     "has no address here"                                          },
+         "inter.broker.listener.name=PLAINTEXT",                                    "PLAINTEXT is a controller listener"                              },
+        {"advertised.listeners=X://a:1",                                                     "X is not in listeners"                                           },
+        {"advertised.listeners=PLAINTEXT://0.0.0.0:1",                                       "nonroutable address"                                             },
+        {"advertised.listeners=PLAINTEXT://[::]:1",                                          "nonroutable address"                                             },
+        {"listeners=PLAINTEXT://no.such.host.invalid:1",                                     "cannot be resolved"                                              },
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct rig rig;
@@ -274,6 +275,116 @@ static void command_line(void **state)
     }
 }
 
+/* Load `text`; the log must contain `said`, and never the secret "hunter2". */
+static void expect(bool accepted, const char *text, const char *said)
+{
+    struct rig rig;
+    rig_open(&rig);
+    if (load(&rig, text) != accepted || strstr(rig.said, said) == NULL ||
+        strcasestr(rig.said, "hunter2") != NULL)
+        fail_msg("%s\nlogged: %s", text, rig.said);
+    rig_close(&rig);
+}
+
+#define CONTROLLER(host)                                                                           \
+    "process.roles=controller\nnode.id=1\ncontroller.listener.names=C\nlisteners=C://" host        \
+    ":9093\n"
+#define VOTERS    "controller.quorum.voters="
+#define BOOTSTRAP "controller.quorum.bootstrap.servers="
+
+static void quorum_is_this_node(void **state)
+{
+    (void)state;
+    expect(true, CONTROLLER("") VOTERS "1@kafka:29093 ", "");
+    expect(true, CONTROLLER("") VOTERS "1@:9093", "");
+    expect(false, CONTROLLER("") VOTERS "2@localhost:9093", "voter 2 is not this node");
+    expect(false, CONTROLLER("") VOTERS "localhost:9093", "must be ID@HOST:PORT");
+    expect(false, "broker.id=3\n" VOTERS "1@localhost:9093", "voter 1 is not this node");
+    expect(true, CONTROLLER("") BOOTSTRAP "localhost:9093, 127.0.0.1:9093", "");
+    expect(true, CONTROLLER("[::1]") BOOTSTRAP "C://[::1]:9093", "");
+    expect(true, CONTROLLER("") BOOTSTRAP "kafka:19093\nadvertised.listeners=C://kafka:19093", "");
+    expect(false, CONTROLLER("") BOOTSTRAP "localhost:9094", "entry 1 is not a controller");
+    expect(false, CONTROLLER("") BOOTSTRAP "localhost:9093,203.0.113.9:9093", "entry 2 is not");
+    expect(false, CONTROLLER("127.0.0.1") BOOTSTRAP "127.0.0.2:9093", "s.properties:5:");
+    expect(false, BOOTSTRAP "localhost:9093", "entry 1 is not a controller");
+    expect(false, CONTROLLER("") BOOTSTRAP "localhost", "is not HOST:PORT");
+}
+
+static void unsafe_settings(void **state)
+{
+    (void)state;
+    expect(false, CONTROLLER("") "authorizer.class.name=a.B", "no ACL would be enforced");
+    expect(false,
+           "\xef\xbb\xbf"
+           "authorizer.class.name=a.B\r\n",
+           "s.properties:1:");
+    expect(true, "authorizer.class.name=\\ \ncreate.topic.policy.class.name=", "");
+    expect(false, "create.topic.policy.class.name=a.B", "policy would not be enforced");
+    expect(false, "alter.config.policy.class.name=a.B", "policy would not be enforced");
+    expect(false, "config.providers=file, env\nlog.dirs=${env:D}", "replace the variable");
+    expect(true, "config.providers=env\nssl.key.password=${env:P}", "plugins are not supported");
+    expect(false, "listener.security.protocol.map=PLAINTEXT:SSL", "only PLAINTEXT");
+    expect(false, "security.inter.broker.protocol=SSL", "only PLAINTEXT");
+    expect(false, "listeners=A://:1\nlistener.security.protocol.map=A:PLAINTEXT,A:SSL",
+           "only PLAINTEXT");
+    expect(true, "listener.name.plaintext.ssl.client.auth=required", "TLS is not supported");
+    expect(true, "listener.name.plaintext.socket.request.max.bytes=9",
+           "cannot be set per listener");
+    expect(true, "listener.name.PLAINTEXT.max.connections=9", "matches no listener");
+    expect(true, "max.connections.per.ip.overrides=db:0", "host names are not resolved");
+    expect(true, "log.flush.interval.messages=1", "warn config: s.properties:1:");
+    expect(true, "max.decompressed.message.bytes=1000", "limit is not enforced");
+    expect(true, "remote.log.storage.system.enable=TRUE", "tiered storage is not supported");
+}
+
+static void secrets_are_not_logged(void **state)
+{
+    (void)state;
+    uint32_t count;
+    const struct config_def *defs = config_all(CONFIG_BROKER, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        char text[512];
+        const char *name = defs[i].name;
+        if (defs[i].type != CONFIG_PASSWORD) continue;
+        (void)snprintf(text, sizeof(text), "%s=hunter2\n%s=hunter2\nlistener.name.a.%s=hunter2",
+                       name, name, name);
+        expect(true, text, name);
+    }
+    expect(true, "listener.name.a.plain.sasl.jaas.config=M p=\"hunter2\";",
+           "SASL is not supported");
+    expect(true, "vendor.token=hunter2", "vendor.token: unknown setting");
+    expect(true, "ssl.key.password=\nhunter2", "s.properties:2: [hidden]");
+    expect(true, "hunter2==\nmy.hunter2\nhunter2.a b\n\"a.hunter2\"=;\nuser_a=\"hunter2\";", ":5:");
+    expect(false, "num.partitions=3\\\nssl.key.password=hunter2", "num.partitions: must be");
+    expect(false, "listeners=PLAINTEXT://:1,\\\nssl.key.password=hunter2", "entry 2");
+    expect(false, "listeners=PLAINTEXT://me:hunter2@a:1", "entry 1");
+}
+
+static void values_are_normalized(void **state)
+{
+    (void)state;
+    struct rig rig;
+    rig_open(&rig);
+    assert_true(load(
+        &rig, "\xef\xbb\xbf"
+              "compression.type=gzip \r\nlog.cleaner.enable=False\t\r\n"
+              "num.io.threads=+08\r\nlog.cleanup.policy=compact , delete\r\n"
+              "listeners=A://127.0.0.1:1 \r\ninter.broker.listener.name=a \r\n"
+              "listener.security.protocol.map=A : PLAINTEXT\r\n"
+              "log.dirs=/a \r\nmetadata.log.dir=/a/ \r\nlog.cleaner.min.cleanable.ratio=0.5d"));
+    assert_string_equal(rig.said, "");
+    static const char *const values[][2] = {
+        {"compression.type",   "gzip"          },
+        {"log.cleaner.enable", "false"         },
+        {"num.io.threads",     "8"             },
+        {"log.cleanup.policy", "compact,delete"}
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(values); i++)
+        assert_string_equal((const char *)settings_value(&rig.settings, values[i][0]).data,
+                            values[i][1]);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,7 +393,10 @@ int main(void)
         cmocka_unit_test(ignored_settings_are_told),
         cmocka_unit_test(order_of_sources),
         cmocka_unit_test(warned),
-        cmocka_unit_test(ignored_settings_are_told),
+        cmocka_unit_test(quorum_is_this_node),
+        cmocka_unit_test(unsafe_settings),
+        cmocka_unit_test(secrets_are_not_logged),
+        cmocka_unit_test(values_are_normalized),
         cmocka_unit_test(refused),
         cmocka_unit_test(command_line),
         cmocka_unit_test(controller_alone),

@@ -7,7 +7,7 @@
 
 /* ---- effective values ------------------------------------------------------------------------ */
 
-static struct view config_dynamic(const struct image *image, int32_t node_id, struct view name)
+static const struct image_configs *config_of_broker(const struct image *image, int32_t node_id)
 {
     uint8_t digits[12];
     uint32_t at = sizeof(digits);
@@ -17,7 +17,7 @@ static struct view config_dynamic(const struct image *image, int32_t node_id, st
         left /= 10;
     } while (left > 0);
     struct view id = view_of(digits + at, (uint32_t)sizeof(digits) - at);
-    return image_config(image_configs(image, IMAGE_RESOURCE_BROKER, id), name);
+    return image_configs(image, IMAGE_RESOURCE_BROKER, id);
 }
 
 static struct view config_static(const struct cluster_config_context *context, struct view name)
@@ -49,18 +49,21 @@ static bool config_by_synonym(const struct cluster_config_context *context,
 {
     const char *const own[] = {def->name, NULL};
     const char *const *names = def->scope == CONFIG_BROKER ? own : def->synonyms;
-    const struct image_configs *defaults =
-        image_configs(context->image, IMAGE_RESOURCE_BROKER, VIEW_EMPTY);
+    const struct image_configs *dynamic = NULL;
+    if (source != CLUSTER_SOURCE_STATIC) {
+        dynamic = source == CLUSTER_SOURCE_BROKER
+                      ? config_of_broker(context->image, context->node_id)
+                      : image_configs(context->image, IMAGE_RESOURCE_BROKER, VIEW_EMPTY);
+        if (dynamic == NULL) return false;
+    }
     for (; names != NULL && *names != NULL; names++) {
-        struct view name = view_of_string(*names);
+        struct view name = names == own ? config_name(def) : view_of_string(*names);
         struct view value =
-            source == CLUSTER_SOURCE_BROKER ? config_dynamic(context->image, context->node_id, name)
-            : source == CLUSTER_SOURCE_BROKER_DEFAULT ? image_config(defaults, name)
-                                                      : config_static(context, name);
+            dynamic != NULL ? image_config(dynamic, name) : config_static(context, name);
         if (value.null) continue;
-        out->value = value;
+        out->value = config_normalize(def, value);
         out->source = source;
-        out->factor = config_factor(view_of_string(def->name), name);
+        out->factor = config_factor(config_name(def), name);
         return true;
     }
     return false;
@@ -70,7 +73,7 @@ struct cluster_config_value cluster_config_value(const struct cluster_config_con
                                                  struct view topic,
                                                  const struct config_def *def)
 {
-    struct view name = view_of_string(def->name);
+    struct view name = config_name(def);
     struct cluster_config_value out = {
         .value = view_of_string(def->default_text),
         .source = CLUSTER_SOURCE_DEFAULT,
@@ -80,7 +83,7 @@ struct cluster_config_value cluster_config_value(const struct cluster_config_con
         struct view value =
             image_config(image_configs(context->image, IMAGE_RESOURCE_TOPIC, topic), name);
         if (!value.null) {
-            out.value = value;
+            out.value = config_normalize(def, value);
             out.source = CLUSTER_SOURCE_TOPIC;
             return out;
         }
@@ -163,23 +166,20 @@ bool cluster_static_flag(const struct cluster *cluster, struct view name)
 
 /* ---- judging values -------------------------------------------------------------------------- */
 
-static const char *const config_faults[] = {
-    [CONFIG_E_PARSE] = "is not a value of its type",
-    [CONFIG_E_RANGE] = "is outside of what is allowed",
-    [CONFIG_E_VALUE] = "is not one of the allowed values",
-    [CONFIG_E_EMPTY] = "is empty, or has an empty item",
-    [CONFIG_E_LONG] = "is longer than 32767 characters",
-    [CONFIG_E_NULL] = "must not be null",
-};
-
 struct view cluster_config_fault(struct step *step, const struct config_def *def, struct view value)
 {
     enum config_fault fault = config_check(def, value);
-    if (fault == CONFIG_OK) return VIEW_NULL;
-    struct view what = view_of_string(config_faults[fault]);
-    if (value.null || value.size > 100)
-        return JOIN(step->arena, view_of_string(def->name), VIEW(": the value "), what);
-    return JOIN(step->arena, view_of_string(def->name), VIEW(": \""), value, VIEW("\" "), what);
+    struct view name = config_name(def);
+    if (fault == CONFIG_OK) {
+        const char *reason;
+        if (config_effect(def, name, value, &reason) != CONFIG_EFFECT_REFUSED) return VIEW_NULL;
+        return JOIN(step->arena, name, VIEW(": "), view_of_string(reason));
+    }
+    struct view quoted = value.size <= 100 && config_quotable(def, value)
+                             ? JOIN(step->arena, VIEW(" \""), value, VIEW("\""))
+                             : VIEW_EMPTY;
+    return JOIN(step->arena, VIEW("invalid value"), quoted, VIEW(" for configuration "), name,
+                VIEW(": "), config_requirement(def, fault, step->arena));
 }
 
 /* The topic's settings as they would be. */
@@ -212,14 +212,10 @@ struct view cluster_topic_configs_fault(struct cluster *cluster,
         if (overrides[i].value.null) continue;
         const struct config_def *def = config_find(CONFIG_TOPIC, overrides[i].name);
         if (def == NULL)
-            return JOIN(step->arena, VIEW("unknown topic setting \""), overrides[i].name,
+            return JOIN(step->arena, VIEW("unknown topic config name \""), overrides[i].name,
                         VIEW("\""));
         struct view fault = cluster_config_fault(step, def, overrides[i].value);
         if (!fault.null) return fault;
-        bool flag;
-        if (view_is(overrides[i].name, "remote.storage.enable") &&
-            config_parse_bool(overrides[i].value, &flag) && flag)
-            return VIEW("remote.storage.enable: this cluster has no tiered storage");
     }
     struct config_result result = {cluster, step, before, overrides, count};
     return view_of_string(config_check_topic(config_result_lookup, &result));
@@ -227,12 +223,7 @@ struct view cluster_topic_configs_fault(struct cluster *cluster,
 
 struct view cluster_config_plain(struct view name)
 {
-    static const char prefix[] = "listener.name.";
-    uint32_t at = sizeof(prefix) - 1;
-    if (name.size <= at || memcmp(name.data, prefix, at) != 0) return name;
-    while (at < name.size && name.data[at] != '.')
-        at++;
-    return at < name.size ? view_of(name.data + at + 1, name.size - at - 1) : name;
+    return config_without_listener(name);
 }
 
 /* ---- records ----------------------------------------------------------------------------------

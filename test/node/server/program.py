@@ -44,15 +44,15 @@ def test_wrong_settings_are_refused_with_their_place():
             file.write("# mine\nnum.partition=3\nlog.dirs=%s/d\nnum.partitions=many\nnode.id=-5\n" % folder)
         done = run("start", "--config", path)
         assert done.returncode == 1 and done.stdout == "", done
-        assert f'{path}:2: num.partition = "3": is not a known setting' in done.stderr
-        assert "is num.partitions meant?" in done.stderr
-        assert f'{path}:4: num.partitions = "many": is not a whole number' in done.stderr
+        assert f'{path}:2: num.partition: unknown setting' in done.stderr
+        assert "did you mean num.partitions?" in done.stderr
+        assert f'{path}:4: num.partitions = "many": must be a 32-bit integer' in done.stderr
         assert f"{path}:5: node.id" in done.stderr
         assert not os.path.exists(folder + "/d")
 
 
 def test_command_line_is_checked():
-    for arguments, words in ((["start", "--set", "x"], "is not name=value"), (["start", "--topic", "a:1"], "--test"),
+    for arguments, words in ((["start", "--set", "x"], "expected NAME=VALUE"), (["start", "--topic", "a:1"], "--test"),
                              (["start", "--test", "--topic", "a:0"], "NAME:PARTITIONS"),
                              (["start", "--config", "/no/such"], "could not open")):
         done = run(*arguments)
