@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "broker/config/dynamic.h"
+#include "broker/config/ignored_configs.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/node/directories.h"
@@ -190,6 +191,7 @@ static int advance_registering(struct node *first)
     for (uint32_t i = 0; i < first->count && !first->options.controller_only; i++)
         replicas_settle(first->peers[i]);
     first->process->deadline_ms = INT64_MAX;
+    ignored_configs_open(first);
     enter(first, PROCESS_SERVING);
     return 0;
 }

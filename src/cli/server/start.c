@@ -122,7 +122,7 @@ static enum cli_exit load_settings(struct start *start)
     memcpy(&text, &source.text.data, sizeof(text)); /* Ours to give back. */
     mem_put(cli->mem, text, room);
     if (fine) return CLI_OK;
-    cli_hint(cli, "`dohle config explain NAME` tells what a setting takes");
+    cli_hint(cli, "run `dohle config explain NAME` for the valid values");
     return CLI_FAILED;
 }
 
@@ -198,6 +198,7 @@ static enum cli_exit open_node(struct start *start)
     };
     memcpy(options.listeners, settings->listeners, sizeof(options.listeners));
     settings->node_id = options.node_id;
+    if (!settings_check_voter(settings, options.node_id)) return CLI_FAILED;
     if (node_open(&options, &start->node) == 0) return CLI_OK;
     start->node = NULL;
     return CLI_FAILED; /* It has said why. */
