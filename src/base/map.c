@@ -1,7 +1,12 @@
-/* map.c - chained hash map with doubling. Load factor at most one. */
+/* map.c - chained hash map with doubling. Load factor at most one.
+ *
+ * Rehashing touches every node, which stalls the event loop if the map is large. So a large map
+ * only copies its buckets when it doubles, and the following inserts split a few each. */
 #include "base/map.h"
 
-#define MAP_BUCKETS_FIRST 16u
+#define MAP_BUCKETS_FIRST    16u
+#define MAP_SPLIT_AT_GROWTH  4096u
+#define MAP_SPLIT_PER_INSERT 8u
 
 /* Multiply and fold (wyhash's step): cheap, seeded, well mixed. */
 static uint64_t map_mix(uint64_t a, uint64_t b)
@@ -39,10 +44,15 @@ void map_free(struct map *map)
     map->buckets = NULL;
     map->bucket_count = 0;
     map->count = 0;
+    map->unsplit = 0;
 }
 
 static struct map_node **map_bucket(const struct map *map, uint64_t hash)
 {
+    if (UNLIKELY(map->unsplit > 0)) {
+        uint64_t lower = hash & (map->bucket_count / 2 - 1);
+        if (lower < map->unsplit) return &map->buckets[lower];
+    }
     return &map->buckets[hash & (map->bucket_count - 1)];
 }
 
@@ -55,6 +65,21 @@ struct map_node *map_find(const struct map *map, struct view key)
     return NULL;
 }
 
+static void map_split(struct map *map, uint32_t count)
+{
+    for (; count > 0 && map->unsplit > 0; count--) {
+        struct map_node *node = map->buckets[--map->unsplit];
+        map->buckets[map->unsplit] = NULL;
+        while (node != NULL) {
+            struct map_node *next = node->next;
+            struct map_node **bucket = &map->buckets[node->hash & (map->bucket_count - 1)];
+            node->next = *bucket;
+            *bucket = node;
+            node = next;
+        }
+    }
+}
+
 static bool map_grow(struct map *map)
 {
     uint32_t count = map->bucket_count == 0 ? MAP_BUCKETS_FIRST : map->bucket_count * 2;
@@ -65,16 +90,9 @@ static bool map_grow(struct map *map)
     uint32_t old_count = map->bucket_count;
     map->buckets = buckets;
     map->bucket_count = count;
-    for (uint32_t i = 0; i < old_count; i++) {
-        struct map_node *node = old[i];
-        while (node != NULL) {
-            struct map_node *next = node->next;
-            struct map_node **bucket = map_bucket(map, node->hash);
-            node->next = *bucket;
-            *bucket = node;
-            node = next;
-        }
-    }
+    map->unsplit = old_count;
+    if (old_count > 0) memcpy(buckets, old, old_count * sizeof(old[0]));
+    map_split(map, MAP_SPLIT_AT_GROWTH);
     mem_put(map->mem, old, old_count * sizeof(old[0]));
     return true;
 }
@@ -82,7 +100,15 @@ static bool map_grow(struct map *map)
 bool map_insert(struct map *map, struct map_node *node)
 {
     assert_slow(map_find(map, node->key) == NULL);
-    if (map->count >= map->bucket_count && !map_grow(map)) return false;
+    return map_insert_duplicate(map, node);
+}
+
+bool map_insert_duplicate(struct map *map, struct map_node *node)
+{
+    if (UNLIKELY(map->unsplit > 0))
+        map_split(map, MAP_SPLIT_PER_INSERT);
+    else if (map->count >= map->bucket_count && !map_grow(map))
+        return false;
     node->hash = map_hash(map->seed, node->key);
     struct map_node **bucket = map_bucket(map, node->hash);
     node->next = *bucket;
@@ -108,7 +134,7 @@ struct map_node *map_next(const struct map *map, const struct map_node *node)
     uint32_t i = 0;
     if (node != NULL) {
         if (node->next != NULL) return node->next;
-        i = (uint32_t)(node->hash & (map->bucket_count - 1)) + 1;
+        i = (uint32_t)(map_bucket(map, node->hash) - map->buckets) + 1;
     }
     for (; i < map->bucket_count; i++)
         if (map->buckets[i] != NULL) return map->buckets[i];

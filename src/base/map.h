@@ -18,6 +18,8 @@ struct map {
     struct map_node **buckets; /* A power of two of them; NULL while the map is empty. */
     uint32_t bucket_count;
     uint32_t count;
+    uint32_t
+        unsplit;   /* After growth: the first so many buckets also hold their upper twin's nodes. */
     uint64_t seed; /* Random per map: no client can choose colliding keys. */
 };
 
@@ -33,11 +35,14 @@ struct map_node *map_find(const struct map *map, struct view key);
  */
 MUST_USE bool map_insert(struct map *map, struct map_node *node);
 
+/* As map_insert(), but the key may be in the map already; map_find() returns any such node. */
+MUST_USE bool map_insert_duplicate(struct map *map, struct map_node *node);
+
 /* Take out a node that is in the map. */
 void map_remove(struct map *map, struct map_node *node);
 
 /* Next node after `node` in bucket order, the first for NULL; NULL at the end. To remove while
- * walking, ask for the next node first. */
+ * walking, ask for the next node first. An insert may change the order. */
 struct map_node *map_next(const struct map *map, const struct map_node *node);
 
 #define map_foreach(node, map)                                                                     \
