@@ -1,15 +1,14 @@
-/* replay.c - load for one server, Dohle, Apache Kafka or a floor, and what it cost: one JSON line.
+/* replay.c - load for one server, Dohle or Apache Kafka, and what it cost: one JSON line.
  *
  *   replay create HOST:PORT [options]      make the topic
  *   replay first HOST:PORT                 wait for the server, make a topic, produce one record
  *   replay produce HOST:PORT [options]     one batch, again and again
  *   replay fetch HOST:PORT [options]       read the topic from its start, around and around
- *   replay park HOST:PORT [options]        wait for records of an empty topic, again and again
- *   replay verify HOST:PORT [options]      read all back: every batch's CRC, offsets without a gap
+ *   replay verify HOST:PORT [options]      check CRCs and offsets of the last `--requests` batches
  *
  * The frames are made once, before the load (drive.h). `--follow` (produce, one partition) adds a
  * consumer that waits for the records, and the latency from when a record was due until it was
- * delivered. `--recorded FILE` sends a frame that a client made (lib/recorded.py). */
+ * delivered. `--offset` is the log end offset before the load. */
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,10 +27,9 @@ struct replay {
     const char *mode;
     const char *topic;
     uint32_t partitions, records, record_bytes, connections, depth, bytes_max;
-    uint64_t requests, warm;
-    enum codec codec;
-    const char *recorded; /* A file with the frame to produce; NULL: it is made. */
-    double seconds, warmup_s, rate;
+    uint64_t requests;
+    uint64_t base_offset; /* The offsets of the links are relative to it. */
+    double seconds, rate;
     pid_t server; /* Whose CPU is read; 0: nobody's. */
     bool follow;
     struct mem mem;
@@ -49,20 +47,13 @@ static bool produce_answer(struct drive_link *link, struct view head, uint32_t s
 {
     const struct replay *replay = link->context;
     (void)size;
-    return produce_answer_fine(head, replay->topic, (int16_t)load_be16(link->frame.data + 6));
+    return produce_answer_fine(head, replay->topic);
 }
 
 /* Fetch v12: correlation, tags, throttle time: then the error. */
 static bool error_is_none(struct view head)
 {
     return head.size >= 4 + 1 + 4 + 2 && load_be16(head.data + 4 + 1 + 4) == 0;
-}
-
-static bool park_answer(struct drive_link *link, struct view head, uint32_t size)
-{
-    (void)link;
-    (void)size;
-    return error_is_none(head);
 }
 
 /* Whole batches were read, all of one size: the next fetch goes on behind them. */
@@ -81,7 +72,7 @@ static bool follow_answer(struct drive_link *link, struct view head)
     struct replay *replay = link->context;
     uint32_t at = 4 + 1 + 4 + 2 + 4 + 1 + 1 + (uint32_t)strlen(replay->topic) + 1 + 4 + 2;
     if (!error_is_none(head) || head.size < at + 8) return false;
-    uint64_t end = load_be64(head.data + at);
+    uint64_t end = load_be64(head.data + at) - replay->base_offset;
     int64_t now_ns = drive_now_ns();
     for (; link->offset < end; link->offset++) {
         uint64_t request = link->offset / replay->records;
@@ -99,7 +90,8 @@ static bool produce_or_follow(struct drive_link *link, struct view head, uint32_
 
 static void patch_offset(struct drive_link *link, uint8_t *at)
 {
-    store_be64(at + fetch_offset_at(link->frame), link->offset);
+    const struct replay *replay = link->context;
+    store_be64(at + fetch_offset_at(link->frame), replay->base_offset + link->offset);
 }
 
 static void patch_follower(struct drive_link *link, uint8_t *at)
@@ -109,38 +101,19 @@ static void patch_follower(struct drive_link *link, uint8_t *at)
 
 /* ---- frames ---------------------------------------------------------------------------------- */
 
-/* As a client sent it; only the correlation id is ours when it leaves. */
-static void recorded_frame(struct sink *out, const char *path)
-{
-    FILE *file = fopen(path, "re");
-    uint8_t *room;
-    size_t got;
-    if (file == NULL) client_die("there is no recorded frame in %s", path);
-    do {
-        room = sink_room(out, 1u << 16);
-        if (room == NULL) client_die("no memory for a frame");
-        got = fread(room, 1, 1u << 16, file);
-        sink_used(out, (uint32_t)got);
-    } while (got > 0);
-    (void)fclose(file);
-}
-
 static void frame_of(struct replay *replay, uint32_t number, bool follower)
 {
     const struct produce_shape produce = {.topic = replay->topic,
                                           .partition = (int32_t)(number % replay->partitions),
                                           .records = replay->records,
                                           .record_bytes = replay->record_bytes,
-                                          .acks = -1,
-                                          .codec = replay->codec};
+                                          .acks = -1};
     const struct fetch_shape fetch = {.topic = replay->topic,
                                       .partition = (int32_t)(number % replay->partitions),
                                       .bytes_max = (int32_t)replay->bytes_max,
                                       .wait_ms = 500};
     if (follower || strcmp(replay->mode, "produce") != 0)
         fetch_frame(&replay->frames, &fetch);
-    else if (replay->recorded != NULL)
-        recorded_frame(&replay->frames, replay->recorded);
     else
         produce_frame(&replay->frames, &produce);
 }
@@ -203,8 +176,6 @@ static int load(struct replay *replay)
                                     .depth = replay->depth,
                                     .rate = replay->rate,
                                     .seconds = replay->seconds,
-                                    .warmup_s = replay->warmup_s,
-                                    .warm = replay->warm,
                                     .follower = replay->follow,
                                     .mem = &replay->mem,
                                     .frame = first_frame,
@@ -214,8 +185,6 @@ static int load(struct replay *replay)
         options.requests = replay->requests;
         options.answer = produce_or_follow;
         options.patch = patch_follower;
-    } else if (strcmp(replay->mode, "park") == 0) {
-        options.answer = park_answer;
     } else {
         options.answer = fetch_answer;
         options.patch = patch_offset;
@@ -223,12 +192,10 @@ static int load(struct replay *replay)
     const struct drive_result *result = &replay->result;
     drive_run(&options, mark, &replay->result);
     printf("{\"requests\": %llu, \"all\": %llu, \"errors\": %llu, \"seconds\": %.3f, "
-           "\"answer_bytes\": %llu, \"client_cpu_s\": %.4f, \"server_cpu_s\": %.4f, "
-           "\"warm\": %llu",
+           "\"answer_bytes\": %llu, \"client_cpu_s\": %.4f, \"server_cpu_s\": %.4f",
            (unsigned long long)result->requests, (unsigned long long)result->all,
            (unsigned long long)result->errors, result->seconds,
-           (unsigned long long)result->answer_bytes, result->cpu_s, replay->server_cpu_s,
-           (unsigned long long)result->warm);
+           (unsigned long long)result->answer_bytes, result->cpu_s, replay->server_cpu_s);
     put_latency("", &result->latency);
     if (replay->follow) put_latency("delivered_", &replay->delivered);
     printf("}\n");
@@ -257,10 +224,12 @@ static uint64_t count_records(struct view records, int64_t *offset)
     return count;
 }
 
+/* Returns the number of records that were ever appended to the partition. */
 static uint64_t read_partition(struct replay *replay, struct client *client, int32_t partition)
 {
-    int64_t end = end_offset_call(client, replay->topic, partition), offset = 0;
-    uint64_t count = 0;
+    int64_t end = end_offset_call(client, replay->topic, partition);
+    int64_t offset = MAX(end - (int64_t)(replay->requests * replay->records), 0);
+    uint64_t count = (uint64_t)offset;
     while (offset < end) {
         struct fetch_shape shape = {.topic = replay->topic,
                                     .partition = partition,
@@ -296,12 +265,14 @@ static int first(struct replay *replay)
     struct client client;
     client_wait(replay->host, replay->port);
     client_open(&client, &replay->mem, replay->host, replay->port);
-    do {
+    for (;;) {
         create_topic_try(&client, replay->topic, 1);
         sink_reset(&client.frame);
         produce_frame(&client.frame, &shape);
         client_exchange_frame(&client);
-    } while (produce_error(&client) != -1);
+        if (produce_error(&client) == -1) break;
+        client_pause(); /* Leave the cores to the starting server. */
+    }
     client_close(&client);
     return 0;
 }
@@ -319,11 +290,7 @@ static int create(struct replay *replay)
 {
     struct client client;
     client_open(&client, &replay->mem, replay->host, replay->port);
-    int64_t start_ns = drive_now_ns();
-    double cpu_s = server_cpu_s(replay->server);
     create_topic_call(&client, replay->topic, (int32_t)replay->partitions);
-    printf("{\"seconds\": %.4f, \"server_cpu_s\": %.4f}\n",
-           (double)(drive_now_ns() - start_ns) * 1e-9, server_cpu_s(replay->server) - cpu_s);
     wait_for_leaders(replay, &client);
     client_close(&client);
     return 0;
@@ -341,10 +308,7 @@ static const struct option option_names[] = {
     {"max-bytes",   1, NULL, 'b'},
     {"requests",    1, NULL, 'n'},
     {"seconds",     1, NULL, 'S'},
-    {"warmup",      1, NULL, 'w'},
-    {"warm",        1, NULL, 'W'},
-    {"codec",       1, NULL, 'C'},
-    {"recorded",    1, NULL, 'F'},
+    {"offset",      1, NULL, 'o'},
     {"rate",        1, NULL, 'R'},
     {"server-pid",  1, NULL, 'P'},
     {"follow",      0, NULL, 'f'},
@@ -364,13 +328,7 @@ static void option(struct replay *replay, int which)
     case 'b': replay->bytes_max = (uint32_t)number; break;
     case 'n': replay->requests = (uint64_t)number; break;
     case 'S': replay->seconds = number; break;
-    case 'w': replay->warmup_s = number; break;
-    case 'W': replay->warm = (uint64_t)number; break;
-    case 'F': replay->recorded = optarg; break;
-    case 'C':
-        if (!compress_by_name(view_of_string(optarg), &replay->codec))
-            client_die("no such codec: %s", optarg);
-        break;
+    case 'o': replay->base_offset = (uint64_t)number; break;
     case 'R': replay->rate = number; break;
     case 'P': replay->server = (pid_t)number; break;
     case 'f': replay->follow = true; break;
@@ -387,8 +345,7 @@ int main(int argc, char **argv)
                                    .connections = 1,
                                    .depth = 1,
                                    .bytes_max = 1 << 20,
-                                   .seconds = 3,
-                                   .warmup_s = 0.5};
+                                   .seconds = 3};
     int which;
     memory_init(&replay.mem, 0);
     sink_init(&replay.frames, &replay.mem, 1u << 30);
@@ -396,7 +353,7 @@ int main(int argc, char **argv)
         option(&replay, which);
     if (optind + 2 != argc ||
         sscanf(argv[optind + 1], "%63[^:]:%hu", replay.host, &replay.port) != 2)
-        client_die("usage: replay create|produce|fetch|park|verify HOST:PORT [options]");
+        client_die("usage: replay create|produce|fetch|first|verify HOST:PORT [options]");
     replay.mode = argv[optind];
     if (replay.partitions == 0 || replay.records == 0 || replay.connections == 0)
         client_die("a count that cannot be");

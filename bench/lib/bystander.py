@@ -104,13 +104,13 @@ def restart(node: Node) -> None:
     node.start(probe.TIMEOUT_S)
 
 
-def create(node: Node, names: list[str], partition_count: int = 1) -> None:
-    call(node, "CreateTopics", 4, {"timeoutMs": TIMEOUT_MS, "Topics": [
+def create(node: Node, names: list[str], partition_count: int = 1) -> Message:
+    return call(node, "CreateTopics", 4, {"timeoutMs": TIMEOUT_MS, "Topics": [
         {"Name": name, "NumPartitions": partition_count, "ReplicationFactor": 1} for name in names]})
 
 
-def delete(node: Node, names: list[str]) -> None:
-    call(node, "DeleteTopics", 3, {"TopicNames": names, "TimeoutMs": TIMEOUT_MS})
+def delete(node: Node, names: list[str]) -> Message:
+    return call(node, "DeleteTopics", 3, {"TopicNames": names, "TimeoutMs": TIMEOUT_MS})
 
 
 def set_broker_config(node: Node, name: str, value: str) -> None:

@@ -14,7 +14,6 @@ import re
 import shutil
 import subprocess
 import tempfile
-from datetime import date
 from pathlib import Path
 
 import kafka
@@ -24,14 +23,6 @@ PROGRAM = ROOT / "build/bench/codec"
 PEERS = ROOT / "bench/peers"
 COUNTED = 6400
 WITH_RECORDS = ("FetchResponse-16", "ProduceRequest-9")
-# What decoding and encoding must be faster than Java's by (docs/performance.md).
-GOALS = {("HeartbeatRequest-4", "decode"): 5, ("FetchRequest-16", "decode"): 3, ("BrokerHeartbeatRequest-2", "decode"): 1}
-ENCODE_GOAL = 3
-
-
-def goal_of(name, way):
-    encodes = "send" if name in WITH_RECORDS else "encode"
-    return ENCODE_GOAL if way == encodes else GOALS.get((name, way))
 
 
 def pinned():
@@ -121,22 +112,17 @@ def ratio(rows, key):
 
 
 def show(rows, instructions):
-    print(f"{'ns per message':32} {'way':6} " + " ".join(f"{name:>14}" for name in rows) + "   Java/ours  goal   instructions")
-    missed = []
+    print(f"{'ns per message':32} {'way':6} " + " ".join(f"{name:>14}" for name in rows) + "   Java/ours   instructions")
     for key in rows["dohle"]:
-        goal = goal_of(*key)
         times = ratio(rows, key)
-        if goal and times and times < goal:
-            missed.append(f"{key[0]} {key[1]}")
         cells = " ".join(f"{rows[name][key]:14.1f}" if key in rows[name] else f"{'-':>14}" for name in rows)
-        print(f"{key[0]:32} {key[1]:6} {cells} {f'{times:.1f}' if times else '-':>11} {goal or '-':>5} {instructions.get(key, 0):14.0f}")
-    print("below its goal: " + (", ".join(missed) or "nothing"))
+        print(f"{key[0]:32} {key[1]:6} {cells} {f'{times:.1f}' if times else '-':>11} {instructions.get(key, 0):14.0f}")
 
 
 def main(words):
     subprocess.run(["make", "-s", "build/bench/codec"], cwd=ROOT, check=True)
     quick = "--full" not in words
-    rows, left_out = {}, {}
+    rows = {}
     with tempfile.TemporaryDirectory(prefix="dohle-codec-") as place:
         samples = Path(place, "samples")
         samples.mkdir()
@@ -145,12 +131,7 @@ def main(words):
             try:
                 rows[name] = library(samples, place, quick)
             except RuntimeError as reason:
-                left_out[name] = str(reason)
                 print(f"without {name}: {reason}")
         instructions = counted(place) if shutil.which("valgrind") else {}
     show(rows, instructions)
-    result = {"date": date.today().isoformat(), "rows": [{"message": key[0], "way": key[1], "ns": {name: rows[name][key] for name in rows if key in rows[name]},
-                        "java_ratio": ratio(rows, key), "goal": goal_of(*key),
-                        "instructions": instructions.get(key)} for key in rows["dohle"]], "left_out": left_out}
-    (ROOT / "bench/results/codec.json").write_text(json.dumps(result, indent=1) + "\n")
     return 0

@@ -237,16 +237,6 @@ static void run_until(struct drive *drive, int64_t until_ns)
     }
 }
 
-/* Work that is not measured: the same for every server, however long it takes it. */
-static void warm_up(struct drive *drive, int64_t start_ns)
-{
-    run_until(drive, start_ns + (int64_t)(drive->options->warmup_s * 1e9));
-    int64_t end_ns = drive_now_ns() + (int64_t)DRIVE_WARM_S * 1000000000;
-    while (drive->answered < drive->options->warm && may_send(drive) && drive_now_ns() < end_ns)
-        turn(drive, end_ns);
-    drive->result->warm = drive->answered;
-}
-
 void drive_run(const struct drive_options *options,
                void (*mark)(void *context, bool begins),
                struct drive_result *result)
@@ -269,7 +259,6 @@ void drive_run(const struct drive_options *options,
     }
     for (uint32_t i = 0; i < link_count(&drive); i++)
         if (options->rate <= 0 || drive.links[i].follower) fill(&drive.links[i]);
-    warm_up(&drive, start_ns);
     double cpu = cpu_s();
     mark(options->context, true);
     start_ns = drive_now_ns();

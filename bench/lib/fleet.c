@@ -1,7 +1,6 @@
 /* fleet.c - see fleet.h.
  *
- *   classic   WANTS_JOIN -> JoinGroup -> SyncGroup -> RESTS -> Heartbeat -> RESTS, or WANTS_JOIN
- *   consumer  WANTS_JOIN -> ConsumerGroupHeartbeat, and again at once for each new assignment
+ *   WANTS_JOIN -> JoinGroup -> SyncGroup -> RESTS -> Heartbeat -> RESTS, or WANTS_JOIN
  *
  * A link has one request on its way, of the member that it serves. */
 #include "bench/lib/fleet.h"
@@ -14,32 +13,22 @@
 
 #include "bench/lib/drive.h"
 #include "bench/lib/requests.h"
-#include "gen/consumer_group_heartbeat_request.h"
-#include "gen/consumer_group_heartbeat_response.h"
 #include "gen/errors.h"
 #include "gen/heartbeat_request.h"
 #include "gen/heartbeat_response.h"
 #include "gen/join_group_request.h"
 #include "gen/join_group_response.h"
-#include "gen/leave_group_request.h"
-#include "gen/leave_group_response.h"
 #include "gen/sync_group_request.h"
 #include "gen/sync_group_response.h"
 
 #define API_JOIN_GROUP     11
 #define API_HEARTBEAT      12
-#define API_LEAVE_GROUP    13
 #define API_SYNC_GROUP     14
-#define API_CONSUMER_BEAT  68
 #define JOIN_VERSION       3 /* The last that gives an id and lets in at once. */
 #define SYNC_VERSION       5
 #define BEAT_VERSION       4
-#define CONSUMER_VERSION   1
-#define CONSUMER_JOINS     0
-#define CONSUMER_LEAVES    (-1)
 #define FLEET_EVENTS       256
 #define FLEET_GIVE_UP_MS   600000
-#define FLEET_CALM_MS      1500 /* Longer than group.consumer.assignment.interval.ms. */
 #define EMPTY_SUBSCRIPTION VIEW("\0\1\0\0\0\0\377\377\377\377")
 
 struct fleet_group {
@@ -53,7 +42,6 @@ struct fleet_link {
     struct client client;
     struct fleet *fleet;
     uint32_t member;
-    uint32_t until;     /* When it is answered, the next of its members below this one is served. */
     bool asked;         /* Its answer is on the way. */
     int32_t generation; /* Of the assignment that it asks for. */
 };
@@ -215,125 +203,7 @@ static void beaten(struct fleet_link *link, const struct heartbeat_response *ans
         client_die("Heartbeat: error %d", answer->error_code);
 }
 
-static void ask_leave(struct fleet_link *link)
-{
-    struct leave_group_request request;
-    struct leave_group_request_member_identity identity;
-    char name[FLEET_NAME_BYTES];
-    wire_defaults(&wire_leave_group_request, &request);
-    wire_struct_defaults(&wire_leave_group_request_member_identity_shape, &identity);
-    group_name(link->fleet, link->member, name);
-    identity.member_id = view_of_string(member_of(link)->id);
-    identity.group_instance_id = VIEW_NULL;
-    request.group_id = view_of_string(name);
-    request.members.items = &identity;
-    request.members.count = 1;
-    ask(link, API_LEAVE_GROUP, 5, &request);
-}
-
-/* ---- consumer -------------------------------------------------------------------------------- */
-
-/* One that changes nothing. `name` holds the group's name for as long as the request is used. */
-static void fill_consumer(const struct fleet *fleet,
-                          uint32_t member,
-                          char name[FLEET_NAME_BYTES],
-                          struct consumer_group_heartbeat_request *request)
-{
-    wire_defaults(&wire_consumer_group_heartbeat_request, request);
-    group_name(fleet, member, name);
-    request->group_id = view_of_string(name);
-    request->member_id = view_of_string(fleet->members[member].id);
-    request->member_epoch = fleet->members[member].generation;
-    request->topic_partitions.count = -1;
-    request->subscribed_topic_names.count = -1;
-}
-
-static void ask_consumer(struct fleet_link *link, int32_t epoch)
-{
-    struct consumer_group_heartbeat_request request;
-    struct view topic = view_of_string(link->fleet->options.topic);
-    char name[FLEET_NAME_BYTES];
-    fill_consumer(link->fleet, link->member, name, &request);
-    request.member_epoch = epoch;
-    if (epoch == CONSUMER_JOINS) {
-        request.rebalance_timeout_ms = 300000;
-        request.subscribed_topic_names.items = &topic;
-        request.subscribed_topic_names.count = 1;
-        request.topic_partitions.count = 0;
-    }
-    ask(link, API_CONSUMER_BEAT, CONSUMER_VERSION, &request);
-}
-
-/* It holds what it was given, and nothing else any more. */
-static void ask_acknowledge(struct fleet_link *link)
-{
-    struct consumer_group_heartbeat_request request;
-    struct consumer_group_heartbeat_request_topic_partitions held;
-    const struct fleet_member *member = member_of(link);
-    char name[FLEET_NAME_BYTES];
-    fill_consumer(link->fleet, link->member, name, &request);
-    wire_struct_defaults(&wire_consumer_group_heartbeat_request_topic_partitions_shape, &held);
-    held.topic_id = member->topic;
-    held.partitions.items = member->owned;
-    held.partitions.count = (int32_t)member->owned_count;
-    request.topic_partitions.items = &held;
-    request.topic_partitions.count = member->owned_count > 0;
-    ask(link, API_CONSUMER_BEAT, CONSUMER_VERSION, &request);
-}
-
-static void take_assignment(struct fleet_member *member,
-                            const struct consumer_group_heartbeat_response_assignment *given)
-{
-    uint32_t count = 0;
-    for (int32_t i = 0; i < given->topic_partitions.count; i++)
-        count += (uint32_t)given->topic_partitions.items[i].partitions.count;
-    member->owned_count = 0;
-    member->owned = realloc(member->owned, (count + 1) * sizeof(*member->owned));
-    if (member->owned == NULL) client_die("no memory for an assignment");
-    for (int32_t i = 0; i < given->topic_partitions.count; i++) {
-        const struct consumer_group_heartbeat_response_topic_partitions *topic =
-            &given->topic_partitions.items[i];
-        member->topic = topic->topic_id;
-        for (int32_t j = 0; j < topic->partitions.count; j++)
-            member->owned[member->owned_count++] = topic->partitions.items[j];
-    }
-}
-
-static void consumer_told(struct fleet_link *link,
-                          const struct consumer_group_heartbeat_response *answer)
-{
-    struct fleet_member *member = member_of(link);
-    if (answer->error_code != KAFKA_NONE)
-        client_die("ConsumerGroupHeartbeat: error %d", answer->error_code);
-    if (answer->member_epoch < 0) return; /* It has left. */
-    tell(link, answer->member_epoch);
-    if (answer->assignment == NULL) return;
-    take_assignment(member, answer->assignment);
-    ask_acknowledge(link);
-}
-
 /* ---- the loop -------------------------------------------------------------------------------- */
-
-static bool is_consumer(const struct fleet *fleet)
-{
-    return fleet->options.protocol == FLEET_CONSUMER;
-}
-
-static void start_join(struct fleet_link *link)
-{
-    if (is_consumer(link->fleet))
-        ask_consumer(link, CONSUMER_JOINS);
-    else
-        ask_join(link);
-}
-
-static void start_beat(struct fleet_link *link)
-{
-    if (is_consumer(link->fleet))
-        ask_consumer(link, member_of(link)->generation);
-    else
-        ask_beat(link);
-}
 
 static void answered(struct fleet_link *link)
 {
@@ -343,13 +213,12 @@ static void answered(struct fleet_link *link)
     case API_JOIN_GROUP: joined(link, answer); break;
     case API_SYNC_GROUP: synced(link, answer); break;
     case API_HEARTBEAT: beaten(link, answer); break;
-    case API_CONSUMER_BEAT: consumer_told(link, answer); break;
-    default: break; /* LeaveGroup. */
+    default: client_die("unexpected response");
     }
 }
 
 /* What has come within `wait_ms`, and what follows from it. */
-static void turn(struct fleet *fleet, int wait_ms, void (*start)(struct fleet_link *link))
+static void turn(struct fleet *fleet, int wait_ms)
 {
     struct epoll_event events[FLEET_EVENTS];
     int count = epoll_wait(fleet->epoll_fd, events, FLEET_EVENTS, wait_ms);
@@ -357,9 +226,6 @@ static void turn(struct fleet *fleet, int wait_ms, void (*start)(struct fleet_li
         struct fleet_link *link = events[i].data.ptr;
         if (!link->asked) client_die("a connection was closed");
         answered(link);
-        if (link->asked || link->member + fleet->options.links >= link->until) continue;
-        link->member += fleet->options.links;
-        start(link);
     }
 }
 
@@ -370,44 +236,12 @@ static bool any_asked(const struct fleet *fleet)
     return false;
 }
 
-/* Every member of [first, first + count) asks once, each link's one after the other. */
-static void pass(struct fleet *fleet,
-                 uint32_t first,
-                 uint32_t count,
-                 void (*start)(struct fleet_link *link))
-{
-    for (uint32_t i = first; i < first + MIN(count, fleet->options.links); i++) {
-        struct fleet_link *link = link_of(fleet, i);
-        link->member = i;
-        link->until = first + count;
-        start(link);
-    }
-    while (any_asked(fleet))
-        turn(fleet, FLEET_GIVE_UP_MS, start);
-    for (uint32_t i = 0; i < fleet->options.links; i++)
-        fleet->links[i].until = 0;
-}
-
-/* Every member of it holds its share of the partitions, and none is left. */
-static bool balanced(const struct fleet *fleet, uint32_t group)
-{
-    uint32_t held = 0, first = group * fleet->options.group_size;
-    uint32_t size = fleet->groups[group].size, all = fleet->options.partitions;
-    for (uint32_t i = first; i < first + fleet->options.group_size; i++) {
-        const struct fleet_member *member = &fleet->members[i];
-        if (member->generation == FLEET_NOT_JOINED) continue;
-        if (member->owned_count < all / size || member->owned_count > all / size + 1) return false;
-        held += member->owned_count;
-    }
-    return held == all;
-}
-
 static bool settled(const struct fleet *fleet, uint32_t group)
 {
     const struct fleet_group *it = &fleet->groups[group];
     if (it->size == 0) return true;
     if (it->told != it->size) return false;
-    return is_consumer(fleet) ? balanced(fleet, group) : it->known == it->size;
+    return it->known == it->size;
 }
 
 static void beat_unsettled(struct fleet *fleet)
@@ -416,7 +250,7 @@ static void beat_unsettled(struct fleet *fleet)
         struct fleet_link *link = &fleet->links[i];
         bool in = member_of(link)->generation != FLEET_NOT_JOINED;
         if (in && !link->asked && !settled(fleet, link->member / fleet->options.group_size))
-            start_beat(link);
+            ask_beat(link);
     }
 }
 
@@ -433,49 +267,21 @@ static void settle(struct fleet *fleet, uint32_t first, uint32_t count)
                 beat_unsettled(fleet);
                 beat_ns = now_ns + (int64_t)FLEET_BEAT_MS * 1000000;
             }
-            turn(fleet, (int)((beat_ns - now_ns) / 1000000) + 1, NULL);
+            turn(fleet, (int)((beat_ns - now_ns) / 1000000) + 1);
         }
         i = (group + 1) * fleet->options.group_size - 1;
     }
     while (any_asked(fleet))
-        turn(fleet, FLEET_BEAT_MS, NULL);
+        turn(fleet, FLEET_BEAT_MS);
 }
 
-void fleet_join(struct fleet *fleet, uint32_t first, uint32_t count)
+static void join_members(struct fleet *fleet, uint32_t first, uint32_t count)
 {
-    for (uint32_t i = first; i < first + count; i++)
-        group_of(fleet, i)->size++;
-    if (is_consumer(fleet)) {
-        pass(fleet, first, count, start_join);
-    } else {
-        assert(count <= fleet->options.links);
-        for (uint32_t i = first; i < first + count; i++) {
-            link_of(fleet, i)->member = i;
-            ask_join(link_of(fleet, i));
-        }
-    }
-    settle(fleet, first, count);
-}
-
-static void start_leave(struct fleet_link *link)
-{
-    if (is_consumer(link->fleet))
-        ask_consumer(link, CONSUMER_LEAVES);
-    else
-        ask_leave(link);
-}
-
-void fleet_leave(struct fleet *fleet, uint32_t first, uint32_t count)
-{
-    pass(fleet, first, count, start_leave);
+    assert(count <= fleet->options.links);
     for (uint32_t i = first; i < first + count; i++) {
-        struct fleet_group *group = group_of(fleet, i);
-        group->size--;
-        group->told -= fleet->members[i].generation == group->generation;
-        fleet->members[i].generation = FLEET_NOT_JOINED;
-        fleet->members[i].owned_count = 0;
-        fleet->members[i].id[0] = is_consumer(fleet) ? fleet->members[i].id[0] : '\0';
-        if (!is_consumer(fleet)) group->told = 0; /* A new generation is to come. */
+        group_of(fleet, i)->size++;
+        link_of(fleet, i)->member = i;
+        ask_join(link_of(fleet, i));
     }
     settle(fleet, first, count);
 }
@@ -484,48 +290,16 @@ void fleet_fill(struct fleet *fleet)
 {
     const struct fleet_options *options = &fleet->options;
     uint32_t part = options->links / options->group_size * options->group_size;
-    if (is_consumer(fleet)) {
-        for (uint32_t i = 0; i < options->members; i++)
-            group_of(fleet, i)->size++;
-        pass(fleet, 0, options->members, start_join);
-        bool all;
-        do { /* Until nothing has moved for longer than assignments are gathered. */
-            (void)usleep(FLEET_CALM_MS * 1000);
-            pass(fleet, 0, options->members, start_beat);
-            all = true;
-            for (uint32_t i = 0; i < fleet->group_count && all; i++)
-                all = fleet->groups[i].told == fleet->groups[i].size;
-        } while (!all);
-        return;
-    }
     for (uint32_t first = 0; first < options->members; first += part)
-        fleet_join(fleet, first, MIN(part, options->members - first));
-}
-
-int16_t fleet_beat(struct fleet *fleet, uint32_t member)
-{
-    struct fleet_link *link = link_of(fleet, member);
-    link->member = member;
-    start_beat(link);
-    link->asked = false;
-    const void *answer = client_answer(&link->client);
-    return is_consumer(fleet)
-               ? ((const struct consumer_group_heartbeat_response *)answer)->error_code
-               : ((const struct heartbeat_response *)answer)->error_code;
+        join_members(fleet, first, MIN(part, options->members - first));
 }
 
 void fleet_frame(const struct fleet *fleet, uint32_t member, struct sink *out)
 {
     char name[FLEET_NAME_BYTES];
-    if (is_consumer(fleet)) {
-        struct consumer_group_heartbeat_request request;
-        fill_consumer(fleet, member, name, &request);
-        (void)client_encode(out, API_CONSUMER_BEAT, CONSUMER_VERSION, 0, &request);
-    } else {
-        struct heartbeat_request request;
-        fill_beat(fleet, member, name, &request);
-        (void)client_encode(out, API_HEARTBEAT, BEAT_VERSION, 0, &request);
-    }
+    struct heartbeat_request request;
+    fill_beat(fleet, member, name, &request);
+    (void)client_encode(out, API_HEARTBEAT, BEAT_VERSION, 0, &request);
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -560,20 +334,15 @@ void fleet_open(struct fleet *fleet, const struct fleet_options *options)
     if (fleet->members == NULL || fleet->groups == NULL || fleet->links == NULL ||
         fleet->epoll_fd < 0)
         client_die("no memory for members");
-    for (uint32_t i = 0; i < options->members; i++) {
+    for (uint32_t i = 0; i < options->members; i++)
         fleet->members[i].generation = FLEET_NOT_JOINED;
-        if (is_consumer(fleet) || options->bare) /* As long as an id of Kafka's classic kind. */
-            (void)snprintf(fleet->members[i].id, FLEET_NAME_BYTES, "bench-%036u", i);
-    }
-    if (!options->bare) open_links(fleet);
+    open_links(fleet);
 }
 
 void fleet_close(struct fleet *fleet)
 {
-    for (uint32_t i = 0; i < fleet->options.links && !fleet->options.bare; i++)
+    for (uint32_t i = 0; i < fleet->options.links; i++)
         client_close(&fleet->links[i].client);
-    for (uint32_t i = 0; i < fleet->options.members; i++)
-        free(fleet->members[i].owned);
     close(fleet->epoll_fd);
     free(fleet->members);
     free(fleet->groups);
