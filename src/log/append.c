@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "log/state.h"
-#include "record/legacy.h"
+#include "record/batch_prepare.h"
 
 /* What an append has come to: whole checked batches in a buffer. */
 struct append {
@@ -40,39 +40,9 @@ static int32_t append_level(const struct log_config *config)
     }
 }
 
-/* The append's bytes are these from now on, in a buffer of its own, if they were made without a
- * fault. */
-static int append_written_anew(struct append *append, enum record_fault fault, struct view bytes)
+void log_batch_rules(const struct log *log, const struct log_append *in, struct batch_rules *out)
 {
-    if (fault != RECORD_OK) return fault == RECORD_MEMORY ? LOG_E_MEMORY : LOG_E_INVALID;
-    struct buf *buf = buf_new(append->log->logs->mem, bytes.size);
-    if (buf == NULL) return LOG_E_MEMORY;
-    memcpy(buf->data, bytes.data, bytes.size);
-    buf_release(append->buf);
-    append->buf = buf;
-    append->at_bytes = 0;
-    append->size_bytes = bytes.size;
-    return LOG_OK;
-}
-
-/* The batch with another codec, in a buffer of its own. */
-static int append_recompress(struct append *append, struct batch_verdict *verdict)
-{
-    struct log *log = append->log;
-    struct mem *mem = log->logs->mem;
-    struct sink out;
-    sink_init(&out, mem, log->config.max_message_bytes);
-    verdict->fault = batch_recompress(&log->logs->compress, verdict,
-                                      view_of(append_bytes(append), append->size_bytes), &out);
-    int result = append_written_anew(append, verdict->fault, sink_view(&out));
-    sink_free(&out);
-    return result;
-}
-
-static void append_rules(const struct append *append, struct batch_rules *out)
-{
-    const struct log_append *in = append->in;
-    const struct log_config *config = &append->log->config;
+    const struct log_config *config = &log->config;
     *out = (struct batch_rules){
         .origin = in->origin == LOG_CLIENT ? BATCH_FROM_CLIENT : BATCH_FROM_COORDINATOR,
         .produce_version = in->produce_version,
@@ -86,45 +56,6 @@ static void append_rules(const struct append *append, struct batch_rules *out)
         .after_max_ms = config->timestamp_after_max_ms,
         .wall_ms = in->wall_ms,
     };
-}
-
-/* Is it a message set, as Produce requests below version 3 may bring? Nothing whole is one too. */
-static bool append_is_old(const struct append *append)
-{
-    if (append->in->origin != LOG_CLIENT || append->in->produce_version >= 3) return false;
-    return append->size_bytes <= BATCH_AT_MAGIC || append_bytes(append)[BATCH_AT_MAGIC] < 2;
-}
-
-/* A message set as one batch in a buffer of its own. */
-static int append_upgrade(struct append *append, struct batch_verdict *verdict)
-{
-    struct log *log = append->log;
-    struct batch_rules rules;
-    struct sink out;
-    append_rules(append, &rules);
-    sink_init(&out, log->logs->mem, log->config.max_message_bytes);
-    (void)legacy_upgrade(&log->logs->compress, &rules,
-                         view_of(append_bytes(append), append->size_bytes), &out, verdict);
-    int result = append_written_anew(append, verdict->fault, sink_view(&out));
-    sink_free(&out);
-    return result;
-}
-
-static int append_validate(struct append *append, struct batch_verdict *verdict)
-{
-    const struct log *log = append->log;
-    const struct log_append *in = append->in;
-    struct batch_rules rules;
-    append_rules(append, &rules);
-    struct arena own;
-    arena_init(&own, log->logs->mem, 0);
-    struct view bytes = view_of(append_bytes(append), append->size_bytes);
-    enum record_fault fault = batch_validate(
-        &log->logs->compress, in->request == NULL ? &own : in->request, &rules, bytes, verdict);
-    if (in->request == NULL) verdict->errors = NULL;
-    arena_free(&own);
-    if (fault == RECORD_OK) return LOG_OK;
-    return fault == RECORD_MEMORY ? LOG_E_MEMORY : LOG_E_INVALID;
 }
 
 /* May the batch's producer write it? Fills `out` for a duplicate. */
@@ -150,32 +81,53 @@ static int append_producer(const struct append *append,
     return result;
 }
 
-static int append_check_leader(struct append *append, struct log_appended *out)
+static int append_check_prepared(struct append *append,
+                                 const struct batch_prepared *prepared,
+                                 struct log_appended *out)
 {
     struct log *log = append->log;
-    struct batch_verdict verdict = {0};
-    bool old = append_is_old(append);
-    int result = old ? append_upgrade(append, &verdict) : append_validate(append, &verdict);
-    if (old && verdict.fault == RECORD_NO_BATCH) return LOG_OK; /* Nothing to append, as in 3.9. */
-    if (result == LOG_OK && !old) {
-        append->size_bytes = verdict.size_bytes;
-        if (verdict.rebuild) result = append_recompress(append, &verdict);
+    const struct batch_verdict *verdict = &prepared->verdict;
+    if (prepared->empty) return LOG_OK; /* Nothing to append, as in 3.9. */
+    out->fault = verdict->fault;
+    out->error_total = verdict->error_total;
+    if (verdict->fault != RECORD_OK)
+        return verdict->fault == RECORD_MEMORY ? LOG_E_MEMORY : LOG_E_INVALID;
+    append->size_bytes = verdict->size_bytes;
+    if (prepared->rebuilt != NULL) {
+        buf_release(append->buf);
+        append->buf = buf_hold(prepared->rebuilt);
+        append->at_bytes = 0;
+        append->size_bytes = prepared->rebuilt->size_bytes;
     }
-    out->fault = verdict.fault;
-    out->errors = verdict.errors;
-    out->error_count = verdict.errors == NULL ? 0 : verdict.error_count;
-    out->error_total = verdict.error_total;
-    if (result != LOG_OK) return result;
     if (append->size_bytes > log->config.segment_bytes) return LOG_E_SEGMENT;
 
-    result = append_producer(append, &verdict.header, out);
+    int result = append_producer(append, &verdict->header, out);
     if (result != LOG_OK) return result;
     append->batch_count = 1;
     append->offset_first = log->end;
-    append->offset_last = log->end + verdict.header.last_offset_delta;
-    append->append_time = verdict.append_time;
-    append->max_timestamp_ms = verdict.max_timestamp_ms;
+    append->offset_last = log->end + verdict->header.last_offset_delta;
+    append->append_time = verdict->append_time;
+    append->max_timestamp_ms =
+        verdict->append_time ? append->in->wall_ms : verdict->max_timestamp_ms;
     return LOG_OK;
+}
+
+static int append_check_leader(struct append *append, struct log_appended *out)
+{
+    const struct batch_prepared *given = append->in->prepared;
+    if (given != NULL) {
+        out->errors = given->verdict.errors;
+        out->error_count = given->verdict.error_count;
+        return append_check_prepared(append, given, out);
+    }
+    struct logs *logs = append->log->logs;
+    struct batch_rules rules;
+    struct batch_prepared own;
+    log_batch_rules(append->log, append->in, &rules);
+    batch_prepare(&logs->compress, &rules, view_of(append_bytes(append), append->size_bytes), &own);
+    int result = append_check_prepared(append, &own, out);
+    batch_prepared_free(logs->mem, &own);
+    return result;
 }
 
 /* ---- check: follower ------------------------------------------------------------------------- */

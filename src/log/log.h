@@ -19,7 +19,7 @@
 #include "base/list.h"
 #include "io/io.h"
 #include "log/log_config.h"
-#include "record/batch_validate.h"
+#include "record/batch_prepare.h"
 
 struct log;      /* One replica of a partition. */
 struct log_file; /* A counted open file. */
@@ -67,7 +67,8 @@ struct log_append {
                                 magic 0 and 1 are taken, and become one batch. */
     bool last_room;          /* It may give room back: it may use the last of a full directory. */
     int16_t marker_txn_version; /* Of WriteTxnMarkers: 2 asks for the stricter epoch rule. */
-    struct arena *request;      /* For the list of failed records; NULL: none is wanted. */
+    /* Result of batch_prepare() for these bytes, borrowed; NULL: the log validates them itself. */
+    const struct batch_prepared *prepared;
 };
 
 struct log_appended {
@@ -75,8 +76,8 @@ struct log_appended {
     int64_t offset_end;   /* One past the last record. */
     int64_t append_time_ms; /* For the response: `wall_ms` under LogAppendTime, the stored batch's
                                MaxTimestamp if LOG_DUPLICATE, else -1. */
-    /* If LOG_E_INVALID: the rule that failed, and the records that failed it (in the request's
-     * arena; empty for rules that are not about single records). */
+    /* If LOG_E_INVALID: the rule that failed, and the records that failed it (borrowed from
+     * `prepared`; empty without it, and for rules that are not about single records). */
     enum record_fault fault;
     const struct batch_record_error *errors;
     int32_t error_count; /* In `errors`. */
@@ -103,6 +104,9 @@ struct log_appended {
  * Cost: O(size_bytes). Recompression (compression.type other than the batch's codec) makes a new
  * buffer; nothing else allocates more than a small block. A roll creates a file. */
 MUST_USE int log_append(struct log *log, const struct log_append *in, struct log_appended *out);
+
+/* The rules that log_append() validates `in` by. The log need not be open. */
+void log_batch_rules(const struct log *log, const struct log_append *in, struct batch_rules *out);
 
 /* ---- the ends -------------------------------------------------------------------------------- */
 
@@ -265,6 +269,13 @@ struct log_producer {
 MUST_USE int log_producers(struct log *log,
                            bool (*each)(void *context, const struct log_producer *producer),
                            void *context);
+
+/* As log_producers(), in steps of about 256 producers. `*cursor` is 0 before the first step and
+ * after the last. A producer that exists throughout is reported exactly once. */
+MUST_USE int log_producers_step(struct log *log,
+                                uint32_t *cursor,
+                                bool (*each)(void *context, const struct log_producer *producer),
+                                void *context);
 
 /* ---- change ---------------------------------------------------------------------------------- */
 

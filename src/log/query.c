@@ -21,6 +21,8 @@ struct query_work {
     int64_t start;            /* The log's. */
     int64_t max_timestamp_ms; /* Of the segment, for LOG_MAX_TIMESTAMP. */
     bool watching;
+    bool over_budget; /* Decompression would have delayed the work lane. */
+    bool unlimited;   /* The walk is being repeated on the long compute lane. */
 };
 
 static void query_done(struct log_query *query, int result)
@@ -85,6 +87,8 @@ static int64_t query_run(struct io *io, void *argument)
     scan_begin(&scan, io, &work->memory.mem, SCAN_WINDOW_LARGE);
     struct compress_work compress;
     compress_work_init(&compress, &work->memory.mem);
+    if (!work->unlimited) compress_work_budget(&compress, COMPRESS_BUDGET_INLINE);
+    int64_t expect_offset = work->expect_offset;
     scan_seek(&scan, work->file->file, work->from_bytes, work->end_bytes);
     int result = LOG_NOT_FOUND;
     while (result == LOG_NOT_FOUND) {
@@ -97,6 +101,8 @@ static int64_t query_run(struct io *io, void *argument)
         else
             result = next == SCAN_FAILED ? scan_failure(&scan) : LOG_E_DAMAGED;
     }
+    work->expect_offset = expect_offset;
+    work->over_budget = compress.over_budget;
     compress_work_free(&compress);
     scan_end(&scan);
     return result;
@@ -105,6 +111,12 @@ static int64_t query_run(struct io *io, void *argument)
 static void query_ran(struct io_op *op)
 {
     struct log_query *query = container_of(op, struct log_query, op);
+    struct query_work *work = query->work;
+    if (work->over_budget) {
+        work->unlimited = true;
+        io_compute(query->log->logs->io, op, IO_COMPUTE_LONG, query_run, query);
+        return;
+    }
     query->log->logs->in_flight--;
     query_done(query, (int)op->result);
 }
@@ -382,5 +394,46 @@ int log_aborted_in(struct log *log,
             if (txn.last_stable >= in->offset_end) return LOG_OK;
         }
     }
+    return LOG_OK;
+}
+
+/* ---- producers ------------------------------------------------------------------------------- */
+
+#define PRODUCER_BUCKETS_PER_STEP 256u
+
+int log_producers_step(struct log *log,
+                       uint32_t *cursor,
+                       bool (*each)(void *context, const struct log_producer *producer),
+                       void *context)
+{
+    const struct map *map = &log->producers.map;
+    int usable = log_usable(log);
+    if (usable != LOG_OK) return usable;
+    uint32_t at = *cursor & (map->bucket_count - 1);
+    *cursor = 0;
+    for (uint32_t i = 0; i < PRODUCER_BUCKETS_PER_STEP && map->count > 0; i++) {
+        for (struct map_node *node = map->buckets[at]; node != NULL; node = node->next) {
+            const struct producer *producer = container_of(node, struct producer, node);
+            if (producer->epoch < 0) continue;
+            struct log_producer out = {
+                .producer_id = producer->id,
+                .last_timestamp_ms = producer->timestamp_ms,
+                .txn_offset_first = producer->txn_offset_first,
+                .last_sequence = producer->batch_count == 0
+                                     ? BATCH_NO_SEQUENCE
+                                     : producer->batches[producer->batch_count - 1].sequence_last,
+                .coordinator_epoch = producer->coordinator_epoch,
+                .epoch = producer->epoch,
+            };
+            if (!each(context, &out)) return LOG_OK;
+        }
+        /* Count from the top bit down: visited buckets stay visited when the map doubles. */
+        uint32_t bit = map->bucket_count / 2;
+        for (; at & bit; bit /= 2)
+            at ^= bit;
+        if (bit == 0) return LOG_OK;
+        at |= bit;
+    }
+    if (map->count > 0) *cursor = at;
     return LOG_OK;
 }
