@@ -4,7 +4,10 @@
  * whether there is enough to answer; if not, the fetch lets go of what it found,
  * waits on its replicas until something moved that it may read, and reads anew at the end of that
  * turn, so that many appends in one turn cost one look. The first partition with data may exceed
- * the limits by one batch, no other one does (10.4). */
+ * the limits by one batch, no other one does (10.4). Reading and building the response are sliced.
+ *
+ * Kafka returns every record that was acknowledged before the fetch arrived. A consumer's fetch
+ * that reaches the high watermark therefore also waits until such records are synced. */
 #include "broker/fetch/fetch.h"
 
 #include "broker/fetch/fetch_old.h"
@@ -18,10 +21,21 @@
 
 #define FETCH_ABORTED_FIRST 16u
 
+/* Slice units (net/slice.h) of an item with records: it may need a few system calls. */
+#define FETCH_RECORDS_UNITS 5u
+
 static void fetch_range_done(struct net_range *range)
 {
     struct fetch_range *mine = container_of(range, struct fetch_range, net);
     log_range_release(&mine->log);
+}
+
+/* request_yield_if_due() that also stops the CPU clock which fetches_resume() has started. */
+static bool fetch_yield(struct request *request, void (*resume)(struct request *request))
+{
+    if (!request_yield_if_due(request, resume)) return false;
+    request_rest(request);
+    return true;
 }
 
 static void fetch_release(struct fetch *fetch)
@@ -53,8 +67,13 @@ static int16_t fetch_locate(struct fetch *fetch, struct fetch_item *item)
     if (topic == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     int16_t error = fetch_is_old(fetch->request) ? fetch_old_check(fetch, topic) : KAFKA_NONE;
     if (error != KAFKA_NONE) return error;
-    return replica_leader(fetch->node, topic, item->wanted.partition, item->wanted.leader_epoch,
-                          &item->replica);
+    struct replica *replica = NULL;
+    error = replica_leader(fetch->node, topic, item->wanted.partition, item->wanted.leader_epoch,
+                           &replica);
+    if (replica == NULL) return error;
+    replica_wait_on(replica, &item->wait);
+    if (item->sync_offset < 0) item->sync_offset = replica->acked_end;
+    return error;
 }
 
 /* The upper end for this reader. */
@@ -68,8 +87,9 @@ static int64_t fetch_bound(const struct fetch *fetch, const struct replica *repl
 static int16_t fetch_diverging(struct fetch_item *item)
 {
     if (item->wanted.last_fetched_epoch < 0) return KAFKA_NONE;
-    struct log_epoch_end end = log_epoch_end(item->replica->log, item->wanted.last_fetched_epoch);
-    if (end.end < 0 || item->wanted.fetch_offset < log_start(item->replica->log))
+    struct log_epoch_end end =
+        log_epoch_end(item->wait.replica->log, item->wanted.last_fetched_epoch);
+    if (end.end < 0 || item->wanted.fetch_offset < log_start(item->wait.replica->log))
         return KAFKA_OFFSET_OUT_OF_RANGE;
     item->diverging =
         end.epoch < item->wanted.last_fetched_epoch || end.end < item->wanted.fetch_offset;
@@ -80,7 +100,7 @@ static int16_t fetch_diverging(struct fetch_item *item)
 
 static int16_t fetch_follower(struct fetch *fetch, struct fetch_item *item)
 {
-    struct log *log = item->replica->log;
+    struct log *log = item->wait.replica->log;
     struct partition_ends ends = {log_start(log), log_end_assigned(log), log_end_written(log),
                                   log_end_durable(log)};
     struct partition_fetch told = {
@@ -90,13 +110,13 @@ static int16_t fetch_follower(struct fetch *fetch, struct fetch_item *item)
         .log_start = item->wanted.log_start_offset,
         .now_ms = io_now_ms(fetch->node->io),
     };
-    enum partition_fetched result =
-        partition_fetched(item->replica->state, &told, &ends, replica_min_insync(item->replica));
+    enum partition_fetched result = partition_fetched(item->wait.replica->state, &told, &ends,
+                                                      replica_min_insync(item->wait.replica));
     if (result == PARTITION_E_REPLICA)
         return item->wanted.leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH
                                               : KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (result == PARTITION_E_STALE) return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (result == PARTITION_HW_ROSE) replica_moved(item->replica);
+    if (result == PARTITION_HW_ROSE) replica_moved(item->wait.replica);
     return KAFKA_NONE;
 }
 
@@ -108,13 +128,15 @@ static int16_t fetch_read(struct fetch *fetch,
 {
     int16_t error = fetch_locate(fetch, item);
     if (error != KAFKA_NONE) return error;
-    int result = replica_open(item->replica);
+    int result = replica_open(item->wait.replica);
     item->opening = result == LOG_LATER;
     if (item->opening) return KAFKA_NONE;
     if (result != LOG_OK) return replica_error(result);
-    if (partition_role(item->replica->state) != PARTITION_LEADER)
+    if (partition_role(item->wait.replica->state) != PARTITION_LEADER)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    struct log *log = item->replica->log;
+    struct log *log = item->wait.replica->log;
+    bool unsynced =
+        fetch->replica_id == -1 && replica_sync_pending(item->wait.replica, item->sync_offset);
     item->high_watermark = log_high_watermark(log);
     item->last_stable = log_last_stable(log);
     item->log_start = log_start(log);
@@ -127,12 +149,13 @@ static int16_t fetch_read(struct fetch *fetch,
     if (error != KAFKA_NONE) return error;
     struct log_read read = {
         .offset = item->wanted.fetch_offset,
-        .offset_end = fetch_bound(fetch, item->replica),
+        .offset_end = fetch_bound(fetch, item->wait.replica),
         .max_bytes = max_bytes,
         .min_one = min_one,
     };
-    if (read.offset >= read.offset_end) return KAFKA_NONE;
-    result = log_read(log, &read, &item->range);
+    if (read.offset < read.offset_end) result = log_read(log, &read, &item->range);
+    int64_t reached = item->range.size_bytes > 0 ? item->range.offset_next : read.offset;
+    if (unsynced && reached >= item->high_watermark) fetch->pass.unsynced = true;
     if (result == LOG_OK && fetch->read_committed && item->range.size_bytes > 0) {
         uint32_t count; /* They may have to be read first. */
         read.offset_end = item->range.offset_next;
@@ -150,26 +173,35 @@ static bool is_replica_error(int16_t error)
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_FENCED_LEADER_EPOCH;
 }
 
-/* Read every item; true: there is a reason to answer now. */
-static bool fetch_read_all(struct fetch *fetch)
+static uint32_t item_units(const struct fetch_item *item)
 {
-    uint64_t left = fetch->max_bytes, found = 0;
-    bool min_one = fetch->request->version >= 3, answer = fetch->item_count == 0;
-    for (uint32_t i = 0; i < fetch->item_count; i++) {
-        struct fetch_item *item = &fetch->items[i];
-        uint32_t max = (uint32_t)MIN((uint64_t)MAX(item->wanted.max_bytes, 0), left);
-        item->high_watermark = item->last_stable = item->log_start = -1;
-        item->diverging = false;
-        item->error = fetch_read(fetch, item, max, min_one);
-        if (item->error != KAFKA_NONE || item->diverging) answer = true;
-        if (item->error != KAFKA_NONE)
-            item->high_watermark = item->last_stable = item->log_start = -1;
-        if (item->range.size_bytes == 0) continue;
-        min_one = false;
-        found += item->range.size_bytes;
-        left -= MIN(left, (uint64_t)item->range.size_bytes);
-    }
-    return answer || found >= fetch->min_bytes;
+    return item->range.size_bytes > 0 ? FETCH_RECORDS_UNITS : 1;
+}
+
+static void fetch_read_next(struct fetch *fetch)
+{
+    struct fetch_pass *pass = &fetch->pass;
+    struct fetch_item *item = &fetch->items[pass->next++];
+    uint64_t left = fetch->max_bytes - MIN(pass->found_bytes, (uint64_t)fetch->max_bytes);
+    uint32_t max = (uint32_t)MIN((uint64_t)MAX(item->wanted.max_bytes, 0), left);
+    bool min_one = fetch->request->version >= 3 && pass->found_bytes == 0;
+    replica_wait_end(&item->wait);
+    item->high_watermark = item->last_stable = item->log_start = -1;
+    item->diverging = item->opening = false;
+    item->error = fetch_read(fetch, item, max, min_one);
+    if (item->error != KAFKA_NONE) fetch_item_fail(item, item->error);
+    if (item->error != KAFKA_NONE || item->diverging) pass->urgent = true;
+    if (item->opening) pass->opening = true;
+    pass->found_bytes += item->range.size_bytes;
+    slice_spend(fetch->node->shard, item_units(item));
+}
+
+void fetch_item_fail(struct fetch_item *item, int16_t error)
+{
+    log_range_release(&item->range);
+    item->error = error;
+    item->diverging = false;
+    item->high_watermark = item->last_stable = item->log_start = -1;
 }
 
 /* ---- the answer ------------------------------------------------------------------------------ */
@@ -217,7 +249,7 @@ static void fetch_aborted(struct fetch *fetch,
     for (;;) {
         found = broker_array(fetch->request, capacity, sizeof(*found));
         if (found == NULL ||
-            log_aborted_in(item->replica->log, &read, found, capacity, &count) != LOG_OK) {
+            log_aborted_in(item->wait.replica->log, &read, found, capacity, &count) != LOG_OK) {
             /* Without the list the client would take aborted records for good ones: send none. */
             log_range_release(&item->range);
             return;
@@ -293,11 +325,13 @@ static void fetch_fill(struct fetch *fetch,
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fetch_aborted(fetch, item, out);
-    out->records = fetch->old != NULL ? item->old_set : fetch_records(fetch->request, &item->range);
+    out->records =
+        fetch->old != NULL ? fetch_old_records(item) : fetch_records(fetch->request, &item->range);
     if (item->error != KAFKA_NONE) request_error(fetch->request, item->error);
-    if (fetch->request->version >= 16 && is_replica_error(item->error) && item->replica != NULL) {
-        out->current_leader.leader_id = partition_leader(item->replica->state);
-        out->current_leader.leader_epoch = partition_leader_epoch(item->replica->state);
+    if (fetch->request->version >= 16 && is_replica_error(item->error) &&
+        item->wait.replica != NULL) {
+        out->current_leader.leader_id = partition_leader(item->wait.replica->state);
+        out->current_leader.leader_epoch = partition_leader_epoch(item->wait.replica->state);
     }
 }
 
@@ -327,38 +361,32 @@ static bool same_topic(const struct fetch *fetch,
                               : view_equal(a->wanted.name, b->wanted.name);
 }
 
-static bool fetch_answer_topics(struct fetch *fetch, struct fetch_response *response)
+static void fetch_output_next(struct fetch *fetch)
 {
-    struct request *request = fetch->request;
-    struct fetch_response_fetchable_topic_response *topics =
-        broker_array(request, fetch->item_count, sizeof(*topics));
-    struct fetch_response_partition_data *parts =
-        broker_array(request, fetch->item_count, sizeof(*parts));
-    if (fetch->item_count > 0 && (topics == NULL || parts == NULL)) return false;
-    uint32_t topic_count = 0, part_count = 0;
-    const struct fetch_item *last = NULL;
-    for (uint32_t i = 0; i < fetch->item_count; i++) {
-        struct fetch_item *item = &fetch->items[i];
-        if (!fetch_news(fetch, item)) continue;
-        if (last == NULL || !same_topic(fetch, last, item)) {
-            wire_struct_defaults(&wire_fetch_response_fetchable_topic_response_shape,
-                                 &topics[topic_count]);
-            topics[topic_count].topic = item->wanted.name;
-            topics[topic_count].topic_id = item->wanted.topic_id;
-            topics[topic_count].partitions.items = &parts[part_count];
-            topic_count++;
-        }
-        last = item;
-        fetch_fill(fetch, item, &parts[part_count++]);
-        topics[topic_count - 1].partitions.count++;
+    struct fetch_output *output = &fetch->output;
+    struct fetch_response *response = output->response;
+    struct fetch_item *item = &fetch->items[output->next++];
+    if (!fetch_news(fetch, item)) return;
+    slice_spend(fetch->node->shard, item_units(item));
+    if (output->last == NULL || !same_topic(fetch, output->last, item)) {
+        struct fetch_response_fetchable_topic_response *topic =
+            &response->responses.items[response->responses.count++];
+        wire_struct_defaults(&wire_fetch_response_fetchable_topic_response_shape, topic);
+        topic->topic = item->wanted.name;
+        topic->topic_id = item->wanted.topic_id;
+        topic->partitions.items = output->free_part;
     }
-    response->responses.items = topics;
-    response->responses.count = (int32_t)topic_count;
-    return true;
+    output->last = item;
+    fetch_fill(fetch, item, output->free_part++);
+    response->responses.items[response->responses.count - 1].partitions.count++;
+    log_range_release(&item->range);
 }
 
+/* Release everything outside the arena. */
 static void fetch_detach(struct fetch *fetch)
 {
+    fetch_release(fetch);
+    fetch_old_end(fetch->old);
     for (uint32_t i = 0; i < fetch->item_count; i++)
         replica_wait_end(&fetch->items[i].wait);
     shard_timer_cancel(&fetch->timeout);
@@ -374,25 +402,22 @@ static void fetch_withhold(struct fetch *fetch, struct fetch_response *response)
     for (uint32_t i = 0; i < fetch->item_count; i++)
         if (fetch->items[i].cached != NULL) fetch->items[i].cached->sent_high_watermark = -2;
     if (fetch->session == NULL || !fetch->full) return;
-    fetch_session_drop(&fetch->node->sessions, fetch->session);
+    fetch_session_drop(&fetch->node->fetches->sessions, fetch->session);
     response->session_id = 0;
 }
 
-void fetch_answer(struct fetch *fetch)
+static void fetch_respond(struct request *request)
 {
-    struct request *request = fetch->request;
-    fetch_detach(fetch);
-    if (fetch_is_old(request) && fetch_old_begin(fetch)) return;
-    struct fetch_old *old = fetch->old;
-    struct fetch_response *response = request_response(request);
-    if (response == NULL || !fetch_answer_topics(fetch, response)) {
-        fetch_release(fetch);
-        request_close(request, "no memory for a fetch answer");
-        fetch_old_end(old);
-        return;
+    struct fetch *fetch = request->parked;
+    struct fetch_response *response = fetch->output.response;
+    while (fetch->output.next < fetch->item_count) {
+        /* A spread fetch only links what other shards have read. */
+        bool may_yield = fetch->spread == NULL && fetch->output.next > 0;
+        if (may_yield && fetch_yield(request, fetch_respond)) return;
+        fetch_output_next(fetch);
     }
     response->session_id = fetch->session != NULL ? fetch->session->id : 0;
-    fetch_release(fetch);
+    fetch_detach(fetch);
     if (fetch->replica_id >= 0)
         request->charged = true; /* Brokers are exempt. */
     else if (request->errand != NULL && fetch->session == NULL)
@@ -401,73 +426,114 @@ void fetch_answer(struct fetch *fetch)
                           wire_size(wire_form(&wire_fetch_response, request->version), response)))
         fetch_withhold(fetch, response);
     request_reply(request, response);
-    fetch_old_end(old);
+}
+
+void fetch_answer(struct fetch *fetch)
+{
+    struct request *request = fetch->request;
+    struct fetch_output *output = &fetch->output;
+    fetch->phase = FETCH_RESPONDING;
+    shard_timer_cancel(&fetch->timeout);
+    if (fetch_is_old(request) && fetch_old_begin(fetch)) return;
+    output->response = request_response(request);
+    struct fetch_response_fetchable_topic_response *topics =
+        arena_take(&request->arena, fetch->item_count * sizeof(*topics));
+    output->free_part = arena_take(&request->arena, fetch->item_count * sizeof(*output->free_part));
+    if (request->arena.failed) {
+        fetch_detach(fetch);
+        request_close(request, "no memory for a fetch response");
+        return;
+    }
+    output->response->responses.items = topics;
+    fetch_respond(request);
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
+
+static void fetch_make_due(struct fetch *fetch)
+{
+    if (fetch->phase == FETCH_WAITING && list_empty(&fetch->due))
+        list_append(&fetch->node->fetches->due, &fetch->due);
+}
 
 static void fetch_wake(struct replica_wait *wait, struct replica *replica, int events)
 {
     struct fetch_item *item = container_of(wait, struct fetch_item, wait);
     struct fetch *fetch = item->fetch;
+    if (wait->replica == NULL) fetch_item_fail(item, wait->deleted_error);
     bool matters = (events & (LOG_EVENT_FAILED | LOG_EVENT_READY)) != 0 || replica->log == NULL ||
                    !replica->began || partition_role(replica->state) != PARTITION_LEADER ||
                    fetch_bound(fetch, replica) > item->wanted.fetch_offset ||
-                   item->wanted.fetch_offset < log_start(replica->log);
-    if (!matters || !list_empty(&fetch->due)) return;
-    list_append(&fetch->node->fetches_due, &fetch->due);
+                   item->wanted.fetch_offset < log_start(replica->log) ||
+                   (fetch->pass.unsynced && item->high_watermark < item->sync_offset);
+    if (!matters) return;
+    fetch->pass.stale = true;
+    fetch_make_due(fetch);
 }
 
-static void fetch_wait(struct fetch *fetch)
+/* When to respond if nothing changes after this pass. A log that is being opened does not delay
+ * the records of other partitions. */
+static int64_t fetch_respond_at_ms(const struct fetch *fetch)
 {
-    fetch_release(fetch);
-    for (uint32_t i = 0; i < fetch->item_count; i++) {
-        struct fetch_item *item = &fetch->items[i];
-        replica_wait_end(&item->wait);
-        if (item->replica != NULL) replica_wait_on(item->replica, &item->wait);
+    const struct fetch_pass *pass = &fetch->pass;
+    if (pass->unsynced) return fetch->disk_until_ms;
+    if (pass->urgent || fetch->hurried || fetch->item_count == 0) return 0;
+    if (pass->opening && pass->found_bytes == 0) return MAX(fetch->disk_until_ms, fetch->until_ms);
+    return pass->found_bytes >= fetch->min_bytes ? 0 : fetch->until_ms;
+}
+
+static void fetch_read_some(struct request *request)
+{
+    struct fetch *fetch = request->parked;
+    assert(fetch->phase == FETCH_READING);
+    while (fetch->pass.next < fetch->item_count) {
+        if (fetch_yield(request, fetch_read_some)) return;
+        fetch_read_next(fetch);
     }
+    int64_t now_ms = io_now_ms(fetch->node->io);
+    if (now_ms >= fetch->disk_until_ms) fetch->pass.unsynced = false;
+    int64_t at_ms = fetch_respond_at_ms(fetch);
+    if (at_ms <= now_ms) {
+        fetch_answer(fetch);
+        return;
+    }
+    fetch_release(fetch);
+    fetch->phase = FETCH_WAITING;
+    shard_timer_set(request->shard, &fetch->timeout, at_ms);
+    if (fetch->pass.stale) fetch_make_due(fetch);
+    request_rest(request);
 }
 
-void fetch_turn_end(struct node *node)
+void fetches_resume(struct node *node)
 {
-    struct list *link;
-    while ((link = list_pop(&node->fetches_due)) != NULL) {
+    for (struct list *link; (link = list_pop(&node->fetches->due)) != NULL;) {
         struct fetch *fetch = container_of(link, struct fetch, due);
+        assert(fetch->phase == FETCH_WAITING);
+        fetch->phase = FETCH_READING;
+        fetch->pass = (struct fetch_pass){0};
         request_work(fetch->request);
-        if (fetch_read_all(fetch)) {
-            fetch_answer(fetch);
-        } else {
-            fetch_wait(fetch);
-            request_rest(fetch->request);
-        }
+        fetch_read_some(fetch->request);
     }
 }
 
 static void fetch_expired(struct shard *shard, struct shard_timer *timer)
 {
-    struct fetch *fetch = container_of(timer, struct fetch, timeout);
     (void)shard;
-    request_work(fetch->request);
-    (void)fetch_read_all(fetch);
-    fetch_answer(fetch);
+    fetch_make_due(container_of(timer, struct fetch, timeout));
 }
 
 /* Another shard has enough for the answer that this is a part of. */
 static void fetch_hurry(struct request *request)
 {
     struct fetch *fetch = request->parked;
-    (void)fetch_read_all(fetch);
-    fetch_answer(fetch);
+    fetch->hurried = true;
+    fetch_make_due(fetch);
 }
 
 void fetch_gone(struct request *request)
 {
-    struct fetch *fetch = request->parked;
-    struct fetch_old *old = fetch->old;
-    fetch_detach(fetch);
-    fetch_release(fetch);
+    fetch_detach(request->parked);
     request_finish(request);
-    fetch_old_end(old);
 }
 
 void fetch_start(struct fetch *fetch, int32_t max_wait_ms)
@@ -478,16 +544,13 @@ void fetch_start(struct fetch *fetch, int32_t max_wait_ms)
         fetch_spread_start(fetch, max_wait_ms);
         return;
     }
-    if (fetch_read_all(fetch) || max_wait_ms <= 0) {
-        fetch_answer(fetch);
-        return;
-    }
     request->parked = fetch;
     request->gone = fetch_gone;
     request->hurry = fetch_hurry;
-    request->patience_ms = max_wait_ms;
-    fetch_wait(fetch);
-    shard_timer_set(request->shard, &fetch->timeout, io_now_ms(fetch->node->io) + max_wait_ms);
+    request->patience_ms = MAX(max_wait_ms, 0);
+    fetch->until_ms = io_now_ms(fetch->node->io) + request->patience_ms;
+    fetch->disk_until_ms = io_now_ms(fetch->node->io) + REPLICA_WAIT_MS;
+    fetch_read_some(request);
 }
 
 void fetch_init(struct fetch *fetch, struct request *request)
@@ -499,7 +562,7 @@ void fetch_init(struct fetch *fetch, struct request *request)
     int32_t replica_id = request->version >= 15 ? in->replica_state.replica_id : in->replica_id;
     fetch->replica_id = MAX(replica_id, -1); /* Kafka reads to the log's end for -3, its own. */
     fetch->replica_epoch = request->version >= 15 ? in->replica_state.replica_epoch : -1;
-    int64_t broker_max = broker_setting_kept(fetch->node, &fetch->node->fetch_max_bytes);
+    int64_t broker_max = broker_setting_kept(fetch->node, &fetch->node->fetches->max_bytes);
     int64_t max = request->version >= 3 ? MAX(in->max_bytes, 0) : INT32_MAX;
     fetch->max_bytes = (uint32_t)MIN(max, broker_max);
     if (fetch->replica_id == -1)
@@ -515,6 +578,7 @@ void fetch_item_init(struct fetch *fetch,
 {
     item->fetch = fetch;
     item->wanted = *wanted;
+    item->sync_offset = -1;
     list_init(&item->wait.link);
     item->wait.wake = fetch_wake;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/fetch/fetches.h"
 
 /* A file range on its way out, with the log's hold on the file. */
 struct fetch_range {
@@ -13,6 +14,7 @@ struct fetch_range {
 struct fetch_old;
 struct errand;
 struct fetch_spread;
+struct fetch_response;
 struct fetch_response_partition_data;
 
 struct fetch_item {
@@ -20,9 +22,8 @@ struct fetch_item {
     struct fetch *fetch;
     struct fetch_partition *cached; /* In the session; NULL without one. */
     struct fetch_wanted wanted;
-    struct replica *replica;
+    int64_t sync_offset; /* The replica's acked_end when the request arrived; -1 before. */
     struct log_range range;
-    struct view old_set; /* Below version 4: what goes out in place of the range. */
     int64_t high_watermark, last_stable, log_start; /* -1 with an error. */
     int64_t diverging_end;
     int32_t diverging_epoch;
@@ -32,6 +33,30 @@ struct fetch_item {
     /* Of a fetch that is spread over shards: what the owner has answered, and its bearer. */
     const struct fetch_response_partition_data *told;
     struct errand *errand;
+};
+
+enum fetch_phase {
+    FETCH_READING, /* A pass over the items finds their file ranges. */
+    FETCH_WAITING, /* Holds no ranges; an event or the timeout starts another pass. */
+    FETCH_RESPONDING,
+};
+
+/* Progress and findings of a reading pass. */
+struct fetch_pass {
+    uint32_t next; /* Item. */
+    uint64_t found_bytes;
+    bool urgent;   /* An error or a diverging epoch. */
+    bool opening;  /* A log or an index is being loaded. */
+    bool unsynced; /* Acknowledged records that belong in the response wait for a sync. */
+    bool stale;    /* A partition changed during the pass. */
+};
+
+/* Progress of building the response. */
+struct fetch_output {
+    uint32_t next; /* Item. */
+    struct fetch_response *response;
+    struct fetch_response_partition_data *free_part;
+    const struct fetch_item *last; /* The last item in the response. */
 };
 
 struct fetch {
@@ -48,6 +73,12 @@ struct fetch {
     bool full;                   /* Every item is in the answer. */
     struct fetch_spread *spread; /* NULL: all items are this shard's. */
     struct fetch_old *old;       /* Below version 4: who turned the items' bytes. */
+    enum fetch_phase phase;
+    struct fetch_pass pass;
+    struct fetch_output output;
+    int64_t until_ms;      /* End of the wait for min_bytes. */
+    int64_t disk_until_ms; /* End of the wait for this node's disk. */
+    bool hurried;
     struct list due;
     struct shard_timer timeout;
 };
@@ -57,6 +88,9 @@ void fetch_init(struct fetch *fetch, struct request *request);
 void fetch_item_init(struct fetch *fetch,
                      struct fetch_item *item,
                      const struct fetch_wanted *wanted);
+
+/* Replace what the item has found by an error. */
+void fetch_item_fail(struct fetch_item *item, int16_t error);
 
 /* The bytes of a range as the value of the answer's `records`: copied if they are few, else from
  * the file; the answer holds the file then and `range` is empty. */
@@ -68,7 +102,8 @@ void fetch_gone(struct request *request);
 /* Read and answer, or wait. Ends the request. */
 void fetch_start(struct fetch *fetch, int32_t max_wait_ms);
 
-/* Answer with what the items have found. Ends the request. */
+/* Respond with what the items have found. Ends the request; before it returns if the fetch is
+ * spread. */
 void fetch_answer(struct fetch *fetch);
 
 /* fetch_spread.c. Has it items of other shards? */

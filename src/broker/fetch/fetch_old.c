@@ -1,22 +1,33 @@
-/* fetch_old.c - see fetch_old.h. The bytes are read and turned by a job, with a share of the node's
- * memory; they are copied into the answer, so they live until that is encoded. */
+/* fetch_old.c - see fetch_old.h. Conversion runs as a series of jobs on the short compute lane, so
+ * other clients' jobs run in between. A partition's records end where the work budget does, and the
+ * client fetches the rest later. A first batch that exceeds the budget goes to the long lane. */
 #include "broker/fetch/fetch_old.h"
 
 #include "record/legacy.h"
-#include "sys/memory.h"
 
-/* What one fetch may take while it is turned: its bytes, one inflated batch, and the sets. */
-#define FETCH_OLD_BYTES_MAX (2u * RECORD_INFLATED_MAX)
+/* No further partition is converted once the response has this size. */
+#define RESPONSE_BYTES_MAX (64u * 1024u * 1024u)
 
+/* Budget units (record/compress.h). */
+#define BYTE_UNITS 4u
+#define JOB_UNITS  (COMPRESS_BUDGET_SHORT / 10) /* A job starts no further item after this. */
+
+struct message_set {
+    struct net_range range;
+    struct sink sink;
+    int16_t error;
+    bool in_response;
+};
+
+/* In the request's arena. While a job runs, the shard touches only `gone`, and no item. */
 struct fetch_old {
     struct io_op op;
-    struct fetch *fetch;        /* Gone with its request, before this ends. */
-    struct mem *home;           /* Holds this. */
-    struct memory_share memory; /* Counted to the node, on the job's thread too. */
-    struct compress_work work;
-    bool gone; /* The client is, while the job runs. */
-    uint32_t sink_count;
-    struct sink sinks[]; /* One for each item. */
+    struct fetch *fetch;
+    enum io_compute_lane lane;
+    uint32_t next; /* Item. */
+    uint64_t response_bytes;
+    bool gone;                 /* The connection has closed. */
+    struct message_set sets[]; /* One for each item. */
 };
 
 /* A length that no message has: the client sees that something is there which it cannot take,
@@ -39,100 +50,144 @@ static int16_t turn_error(enum record_fault fault)
     }
 }
 
-static int16_t turn_item(struct io *io,
-                         struct fetch_old *old,
-                         struct fetch_item *item,
-                         struct sink *out)
+/* Convert batches until the budget ends, or on the long lane until there is a message. */
+static enum record_fault convert_batches(struct fetch_old *old,
+                                         struct compress_work *work,
+                                         struct view batches)
 {
-    uint32_t size = item->range.size_bytes;
+    struct sink *out = &old->sets[old->next].sink;
+    int64_t offset = old->fetch->items[old->next].wanted.fetch_offset;
     int8_t magic = old->fetch->request->version < 2 ? 0 : 1;
-    uint8_t *bytes = mem_get(&old->memory.mem, size);
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch)) {
+        uint32_t before = out->size_bytes;
+        if (before > 0 && old->lane == IO_COMPUTE_LONG) break;
+        if (!compress_work_spend(work, (uint64_t)batch.size * BYTE_UNITS)) break;
+        enum record_fault fault = legacy_downgrade(work, batch, magic, offset, out);
+        if (work->over_budget || (fault == RECORD_ZSTD_OLD && before > 0)) {
+            out->size_bytes = before;
+            break;
+        }
+        if (fault != RECORD_OK) return fault;
+    }
+    return scan.fault;
+}
+
+static int16_t convert_item(struct io *io, struct fetch_old *old, struct compress_work *work)
+{
+    const struct log_range *range = &old->fetch->items[old->next].range;
+    uint8_t *bytes = mem_take(work->mem, range->size_bytes);
     if (bytes == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
-    int64_t got = io_disk_read(io, item->range.file, bytes, size, item->range.at_bytes);
+    int64_t got = io_disk_read(io, range->file, bytes, range->size_bytes, range->at_bytes);
     int16_t error = KAFKA_KAFKA_STORAGE_ERROR;
-    if (got == (int64_t)size)
-        error = turn_error(legacy_downgrade(&old->work, view_of(bytes, size), magic,
-                                            item->wanted.fetch_offset, out));
-    mem_put(&old->memory.mem, bytes, size);
+    if (got == (int64_t)range->size_bytes)
+        error = turn_error(convert_batches(old, work, view_of(bytes, range->size_bytes)));
+    mem_put(work->mem, bytes, range->size_bytes);
     return error;
 }
 
-static int64_t turn_run(struct io *io, void *argument)
+static bool convert_finished(const struct fetch_old *old)
 {
-    struct fetch_old *old = argument;
-    for (uint32_t i = 0; i < old->sink_count; i++) {
-        struct fetch_item *item = &old->fetch->items[i];
-        if (item->error != KAFKA_NONE || item->range.size_bytes == 0) continue;
-        item->error = turn_item(io, old, item, &old->sinks[i]);
-    }
-    return 0;
+    return old->next == old->fetch->item_count || old->response_bytes >= RESPONSE_BYTES_MAX;
 }
 
-static void turn_done(struct io_op *op)
+/* Returns the lane for the next job. */
+static int64_t convert_run(struct io *io, void *argument)
+{
+    struct fetch_old *old = argument;
+    bool unlimited = old->lane == IO_COMPUTE_LONG;
+    enum io_compute_lane next_lane = IO_COMPUTE_SHORT;
+    struct compress_work work;
+    compress_work_init(&work, old->fetch->node->mem);
+    for (uint64_t spent = 0; spent < JOB_UNITS && !convert_finished(old); old->next++) {
+        struct message_set *set = &old->sets[old->next];
+        if (old->fetch->items[old->next].range.size_bytes == 0) continue;
+        if (!unlimited) compress_work_budget(&work, COMPRESS_BUDGET_SHORT);
+        set->error = convert_item(io, old, &work);
+        if (work.over_budget && set->sink.size_bytes == 0) {
+            next_lane = IO_COMPUTE_LONG;
+            break;
+        }
+        if (set->error != KAFKA_NONE) sink_free(&set->sink);
+        old->response_bytes += set->sink.size_bytes;
+        spent += unlimited ? JOB_UNITS : COMPRESS_BUDGET_SHORT - work.budget;
+    }
+    compress_work_free(&work);
+    return next_lane;
+}
+
+static void convert_done(struct io_op *op)
 {
     struct fetch_old *old = container_of(op, struct fetch_old, op);
     struct fetch *fetch = old->fetch;
-    compress_work_free(&old->work);
-    for (uint32_t i = 0; i < old->sink_count; i++) {
-        struct fetch_item *item = &fetch->items[i];
-        if (item->range.size_bytes == 0) continue;
-        item->old_set = sink_view(&old->sinks[i]);
-        if (item->old_set.size == 0 && item->error == KAFKA_NONE)
-            item->old_set = view_of(nothing_left, sizeof(nothing_left));
-        if (fetch->request->errand != NULL) /* Its answer is read at home, after this has ended. */
-            item->old_set = arena_copy(&fetch->request->arena, item->old_set);
-        if (item->error == KAFKA_NONE) continue;
-        item->old_set = VIEW_EMPTY;
-        item->high_watermark = item->last_stable = item->log_start = -1;
-    }
-    if (!old->gone) {
-        fetch_answer(fetch);
+    if (old->gone) {
+        fetch_gone(fetch->request);
         return;
     }
-    fetch_gone(fetch->request);
+    if (!convert_finished(old)) {
+        old->lane = (enum io_compute_lane)op->result;
+        io_compute(fetch->node->io, op, old->lane, convert_run, old);
+        return;
+    }
+    for (uint32_t i = 0; i < fetch->item_count; i++) {
+        if (i >= old->next)
+            log_range_release(&fetch->items[i].range);
+        else if (old->sets[i].error != KAFKA_NONE)
+            fetch_item_fail(&fetch->items[i], old->sets[i].error);
+    }
+    fetch->request->gone = fetch_gone;
+    fetch_answer(fetch);
 }
 
-static void turn_gone(struct request *request)
+static void convert_gone(struct request *request)
 {
     struct fetch *fetch = request->parked;
-    fetch->old->gone = true; /* The job has the items; the request ends with it. */
+    fetch->old->gone = true; /* The request ends when the job has finished. */
 }
 
 bool fetch_old_begin(struct fetch *fetch)
 {
     struct request *request = fetch->request;
-    bool any = false;
-    for (uint32_t i = 0; i < fetch->item_count; i++)
-        any = any || fetch->items[i].range.size_bytes > 0;
-    if (!any || fetch->old != NULL || fetch->spread != NULL) return false;
-    struct mem *home = fetch->node->mem;
-    struct fetch_old *old = mem_get(home, sizeof(*old) + fetch->item_count * sizeof(old->sinks[0]));
-    if (old == NULL) {
-        for (uint32_t i = 0; i < fetch->item_count; i++)
-            log_range_release(&fetch->items[i].range);
-        return false;
+    if (fetch->pass.found_bytes == 0 || fetch->old != NULL || fetch->spread != NULL) return false;
+    struct fetch_old *old =
+        broker_array(request, 1, sizeof(*old) + fetch->item_count * sizeof(old->sets[0]));
+    if (old == NULL) return false;
+    for (uint32_t i = 0; i < fetch->item_count; i++) {
+        replica_wait_end(&fetch->items[i].wait); /* Its range stays readable after a deletion. */
+        sink_init(&old->sets[i].sink, fetch->node->mem, RECORD_INFLATED_MAX);
     }
     old->fetch = fetch;
-    old->home = home;
-    old->sink_count = fetch->item_count;
-    memory_share(&old->memory, home, FETCH_OLD_BYTES_MAX);
-    compress_work_init(&old->work, &old->memory.mem);
-    for (uint32_t i = 0; i < old->sink_count; i++)
-        sink_init(&old->sinks[i], &old->memory.mem, RECORD_INFLATED_MAX);
-    old->op.done = turn_done;
+    old->lane = IO_COMPUTE_SHORT;
+    old->op.done = convert_done;
     fetch->old = old;
-    request->parked = fetch;
-    request->gone = turn_gone;
+    request->gone = convert_gone;
     request->hurry = NULL;
-    io_job(fetch->node->io, &old->op, turn_run, old);
+    request_rest(request);
+    io_compute(fetch->node->io, &old->op, old->lane, convert_run, old);
     return true;
+}
+
+static void set_sent(struct net_range *range)
+{
+    sink_free(&container_of(range, struct message_set, range)->sink);
+}
+
+struct view fetch_old_records(struct fetch_item *item)
+{
+    struct fetch *fetch = item->fetch;
+    struct message_set *set = &fetch->old->sets[item - fetch->items];
+    if (item->range.size_bytes == 0) return VIEW_EMPTY;
+    if (set->sink.size_bytes == 0) return view_of(nothing_left, sizeof(nothing_left));
+    set->in_response = true;
+    set->range = (struct net_range){
+        .bytes = set->sink.data, .size_bytes = set->sink.size_bytes, .release = set_sent};
+    return request_ranges(fetch->request, &set->range);
 }
 
 void fetch_old_end(struct fetch_old *old)
 {
-    if (old == NULL) return;
-    for (uint32_t i = 0; i < old->sink_count; i++)
-        sink_free(&old->sinks[i]);
-    assert(old->memory.mem.used_bytes == 0);
-    mem_put(old->home, old, sizeof(*old) + old->sink_count * sizeof(old->sinks[0]));
+    for (uint32_t i = 0; old != NULL && i < old->fetch->item_count; i++)
+        if (!old->sets[i].in_response) sink_free(&old->sets[i].sink);
 }

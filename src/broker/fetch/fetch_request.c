@@ -86,13 +86,13 @@ static bool session_take(struct node *node,
         for (int32_t p = 0; p < in->topics.items[t].partitions.count; p++) {
             struct fetch_wanted wanted;
             wanted_from(&in->topics.items[t], &in->topics.items[t].partitions.items[p], &wanted);
-            if (!fetch_session_put(&node->sessions, session, &wanted)) return false;
+            if (!fetch_session_put(&node->fetches->sessions, session, &wanted)) return false;
         }
     }
     for (int32_t t = 0; t < in->forgotten_topics_data.count; t++) {
         const struct fetch_request_forgotten_topic *topic = &in->forgotten_topics_data.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++)
-            fetch_session_forget(&node->sessions, session, topic->topic_id, topic->topic,
+            fetch_session_forget(&node->fetches->sessions, session, topic->topic_id, topic->topic,
                                  topic->partitions.items[p]);
     }
     return true;
@@ -103,12 +103,12 @@ static void session_begin(struct fetch *fetch, const struct fetch_request *in)
 {
     struct node *node = fetch->node;
     struct fetch_session *session =
-        fetch_session_new(&node->sessions, io_random(node->io, IO_RANDOM_SESSION),
+        fetch_session_new(&node->fetches->sessions, io_random(node->io, IO_RANDOM_SESSION),
                           io_now_ms(node->io), wanted_count(in), fetch->replica_id >= 0);
     if (session == NULL) return;
     session->by_topic_id = fetch->by_topic_id;
     if (!session_take(node, session, in)) {
-        fetch_session_drop(&node->sessions, session);
+        fetch_session_drop(&node->fetches->sessions, session);
         return;
     }
     fetch->session = session;
@@ -130,7 +130,7 @@ static int16_t session_check(const struct fetch *fetch,
 static bool session_go_on(struct fetch *fetch, const struct fetch_request *in, bool *memory)
 {
     struct node *node = fetch->node;
-    struct fetch_session *session = fetch_session_find(&node->sessions, in->session_id);
+    struct fetch_session *session = fetch_session_find(&node->fetches->sessions, in->session_id);
     int16_t error = session_check(fetch, session, in);
     if (error != KAFKA_NONE) {
         fetch_refuse(fetch->request, error);
@@ -138,9 +138,9 @@ static bool session_go_on(struct fetch *fetch, const struct fetch_request *in, b
     }
     *memory = session_take(node, session, in);
     session->epoch = fetch_session_epoch_next(session->epoch);
-    fetch_session_touch(&node->sessions, session, io_now_ms(node->io));
+    fetch_session_touch(&node->fetches->sessions, session, io_now_ms(node->io));
     if (session->by_key.count == 0) {
-        fetch_session_drop(&node->sessions, session);
+        fetch_session_drop(&node->fetches->sessions, session);
         return true;
     }
     fetch->session = session;
@@ -166,9 +166,10 @@ void handle_fetch(struct shard *shard, struct request *request)
     if (incremental) {
         if (!session_go_on(fetch, in, &memory)) return;
     } else {
-        struct fetch_session *old = fetch_session_find(&fetch->node->sessions, in->session_id);
+        struct fetch_session *old =
+            fetch_session_find(&fetch->node->fetches->sessions, in->session_id);
         if (request->version >= FETCH_SESSIONS_SINCE && old != NULL && !old->busy)
-            fetch_session_drop(&fetch->node->sessions, old);
+            fetch_session_drop(&fetch->node->fetches->sessions, old);
         fetch->full = true;
         if (request->version >= FETCH_SESSIONS_SINCE && in->session_epoch == 0)
             session_begin(fetch, in);

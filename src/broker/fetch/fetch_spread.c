@@ -72,11 +72,12 @@ static struct fetch_request *message_of(struct fetch_spread *spread, uint32_t sh
 {
     struct fetch *fetch = spread->fetch;
     struct request *request = fetch->request;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < fetch->item_count; i++)
+        count += spread->owners[i] == shard;
     struct fetch_request *message = broker_array(request, 1, sizeof(*message));
-    struct fetch_request_fetch_topic *topics =
-        broker_array(request, fetch->item_count, sizeof(*topics));
-    struct fetch_request_fetch_partition *parts =
-        broker_array(request, fetch->item_count, sizeof(*parts));
+    struct fetch_request_fetch_topic *topics = broker_array(request, count, sizeof(*topics));
+    struct fetch_request_fetch_partition *parts = broker_array(request, count, sizeof(*parts));
     if (message == NULL || topics == NULL || parts == NULL) return NULL;
     *message = *(const struct fetch_request *)request->message;
     message->session_id = 0;

@@ -25,10 +25,5 @@ void fetches_free(struct node *node, struct fetches *fetches)
 
 bool fetches_due(const struct node *node)
 {
-    return !list_empty(&node->fetches_due);
-}
-
-void fetches_resume(struct node *node)
-{
-    fetch_turn_end(node);
+    return !list_empty(&node->fetches->due);
 }

@@ -1,14 +1,15 @@
-/* list_offsets.c - ListOffsets and OffsetForLeaderEpoch: offsets by place, by time, by epoch.
+/* list_offsets.c - ListOffsets: offsets by position and by time.
  *
  * Special timestamps are answered from the log's ends; times are looked up in the background by a
  * query for each partition, and the request is answered when the last one is back.
  */
 #include "broker/broker.h"
+#include "broker/replica/replica_request.h"
 #include "core/names.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
-#include "gen/offset_for_leader_epoch_request.h"
-#include "gen/offset_for_leader_epoch_response.h"
+
+#define LIST_OFFSETS_WAIT_MS 30000 /* Kafka's default request.timeout.ms. */
 
 enum offset_place {
     OFFSET_LATEST = -1,
@@ -19,56 +20,20 @@ enum offset_place {
     OFFSET_EARLIEST_PENDING = -6
 };
 
-struct listing;
-
 struct listed {
-    struct replica_wait wait;
+    struct replica_item base;
     struct log_query query;
-    struct listing *listing;
-    struct replica *replica;
+    bool queried;
     int64_t timestamp;
     int32_t old_max; /* Version 0: how many offsets are wanted. */
     struct list_offsets_response_list_offsets_partition_response *out;
 };
 
-struct listing {
-    struct request *request;
-    struct list_offsets_response *response;
-    struct listed *items;
-    uint32_t item_count;
-    uint32_t pending;
-    const struct names *seen; /* Partitions of the topic that is being begun. */
-    bool gone;                /* The connection went: the request ends with the last query. */
-};
-
-static void listed_fail(struct listed *item, int16_t error)
-{
-    item->out->error_code = error;
-    item->out->offset = -1;
-    item->out->timestamp = -1;
-    item->out->leader_epoch = -1;
-    request_error(item->listing->request, error);
-}
-
-static void listing_finish(struct listing *listing)
-{
-    struct request *request = listing->request;
-    if (listing->gone)
-        request_finish(request);
-    else
-        request_reply(request, listing->response);
-}
-
-static void listed_done(struct listed *item)
-{
-    if (--item->listing->pending == 0) listing_finish(item->listing);
-}
-
 /* A broker reads to the end. Kafka believes whatever id is not -1; here it must be a broker's, and
  * the client be one that may act as a broker. */
 static bool listed_for_broker(const struct listed *item)
 {
-    const struct request *request = item->listing->request;
+    const struct request *request = item->base.request;
     const struct list_offsets_request *in = request->message;
     return in->replica_id >= 0 && auth_is_broker(request);
 }
@@ -76,8 +41,8 @@ static bool listed_for_broker(const struct listed *item)
 /* What this reader may see. */
 static int64_t listed_end(const struct listed *item)
 {
-    const struct list_offsets_request *in = item->listing->request->message;
-    const struct log *log = item->replica->log;
+    const struct list_offsets_request *in = item->base.request->message;
+    const struct log *log = item->base.wait.replica->log;
     if (listed_for_broker(item)) return log_end_assigned(log);
     return in->isolation_level == 1 ? log_last_stable(log) : log_high_watermark(log);
 }
@@ -92,18 +57,31 @@ static int16_t listed_supported(int16_t version, int64_t timestamp)
 
 static void listed_query_done(struct log_query *query)
 {
-    struct listed *item = container_of(query, struct listed, query);
-    item->out->offset = -1;
-    item->out->timestamp = -1;
-    item->out->leader_epoch = -1;
-    if (query->result == LOG_OK && item->replica != NULL && query->offset < listed_end(item)) {
-        item->out->offset = query->offset;
-        item->out->timestamp = query->found_timestamp_ms;
-        item->out->leader_epoch = query->leader_epoch;
-    } else if (query->result != LOG_OK && query->result != LOG_NOT_FOUND) {
-        listed_fail(item, replica_error(query->result));
+    replica_item_resume(&container_of(query, struct listed, query)->base);
+}
+
+static enum replica_step listed_by_time(struct listed *item)
+{
+    struct log_query *query = &item->query;
+    if (!item->queried) {
+        item->queried = true;
+        query->log = item->base.wait.replica->log;
+        query->timestamp_ms =
+            item->timestamp == OFFSET_MAX_TIMESTAMP ? LOG_MAX_TIMESTAMP : item->timestamp;
+        query->done = listed_query_done;
+        log_query_start(query);
+        return REPLICA_STEP_JOB;
     }
-    listed_done(item);
+    if (query->result == LOG_NOT_FOUND) return REPLICA_STEP_DONE;
+    if (query->result != LOG_OK)
+        return replica_item_fail(&item->base, replica_error(query->result));
+    /* The largest timestamp is often in a record that arrived after this request. */
+    if (replica_sync_pending(item->base.wait.replica, query->offset + 1)) return REPLICA_STEP_WAIT;
+    if (query->offset >= listed_end(item)) return REPLICA_STEP_DONE;
+    item->out->offset = query->offset;
+    item->out->timestamp = query->found_timestamp_ms;
+    item->out->leader_epoch = query->leader_epoch;
+    return REPLICA_STEP_DONE;
 }
 
 /* Version 0 knows no times of records: it lists where segments begin, and the end, each with the
@@ -116,7 +94,7 @@ struct old_place {
 /* The place number `at`, from the oldest. False: there are no more. */
 static bool old_place_at(const struct listed *item, uint32_t at, struct old_place *out)
 {
-    const struct log *log = item->replica->log;
+    const struct log *log = item->base.wait.replica->log;
     int64_t base, modified_ms;
     if (log_segment_age(log, at, &base, &modified_ms)) {
         *out = (struct old_place){MAX(base, log_start(log)), modified_ms};
@@ -124,7 +102,7 @@ static bool old_place_at(const struct listed *item, uint32_t at, struct old_plac
     }
     /* Behind the last segment, if it is not empty: the end. */
     if (at == 0 || !log_segment_age(log, at - 1, &base, &modified_ms)) return false;
-    *out = (struct old_place){log_end_assigned(log), io_wall_ms(item->replica->node->io)};
+    *out = (struct old_place){log_end_assigned(log), io_wall_ms(item->base.wait.replica->node->io)};
     return out->offset > base;
 }
 
@@ -143,10 +121,10 @@ static uint32_t old_places(const struct listed *item)
 
 static void listed_old(struct listed *item)
 {
-    int64_t high_watermark = log_high_watermark(item->replica->log);
+    int64_t high_watermark = log_high_watermark(item->base.wait.replica->log);
     uint32_t left = old_places(item);
     uint32_t room = MIN(left, (uint32_t)MAX(item->old_max, 0));
-    int64_t *offsets = broker_array(item->listing->request, room, sizeof(*offsets));
+    int64_t *offsets = broker_array(item->base.request, room, sizeof(*offsets));
     item->out->old_style_offsets.items = offsets;
     int32_t count = 0;
     for (; offsets != NULL && (uint32_t)count < room && left > 0; left--) {
@@ -159,63 +137,35 @@ static void listed_old(struct listed *item)
     item->out->old_style_offsets.count = count;
 }
 
-/* Answer from the ends, or start a query. True: the item is done. */
-static bool listed_look(struct listed *item)
+static enum replica_step listed_step(struct replica_item *base)
 {
-    struct log *log = item->replica->log;
-    int32_t epoch = partition_leader_epoch(item->replica->state);
-    if (item->listing->request->version == 0) {
+    struct listed *item = container_of(base, struct listed, base);
+    struct log *log = item->base.wait.replica->log;
+    int32_t epoch = partition_leader_epoch(item->base.wait.replica->state);
+    if (item->base.request->version == 0) {
         listed_old(item);
-        return true;
+        return REPLICA_STEP_DONE;
     }
     switch (item->timestamp) {
     case OFFSET_LATEST:
         item->out->offset = listed_end(item);
         item->out->leader_epoch = epoch;
-        return true;
+        return REPLICA_STEP_DONE;
     case OFFSET_EARLIEST:
     case OFFSET_EARLIEST_LOCAL:
         item->out->offset = log_start(log);
         item->out->leader_epoch = log_epoch_at(log, log_start(log));
-        return true;
+        return REPLICA_STEP_DONE;
     case OFFSET_LATEST_TIERED:
-    case OFFSET_EARLIEST_PENDING: return true; /* Nothing is tiered here. */
-    default:
-        item->query.log = log;
-        item->query.timestamp_ms =
-            item->timestamp == OFFSET_MAX_TIMESTAMP ? LOG_MAX_TIMESTAMP : item->timestamp;
-        item->query.done = listed_query_done;
-        log_query_start(&item->query);
-        return false;
+    case OFFSET_EARLIEST_PENDING: return REPLICA_STEP_DONE; /* Nothing is tiered here. */
+    default: return listed_by_time(item);
     }
 }
 
-/* True: done. */
-static bool listed_try(struct listed *item)
+static void listed_fail(struct replica_item *base, int16_t error)
 {
-    int result = replica_open(item->replica);
-    if (result == LOG_LATER) {
-        replica_wait_on(item->replica, &item->wait);
-        return false;
-    }
-    if (result != LOG_OK) {
-        listed_fail(item, replica_error(result));
-        return true;
-    }
-    if (partition_role(item->replica->state) != PARTITION_LEADER) {
-        listed_fail(item, KAFKA_NOT_LEADER_OR_FOLLOWER);
-        return true;
-    }
-    return listed_look(item);
-}
-
-static void listed_wake(struct replica_wait *wait, struct replica *replica, int events)
-{
-    struct listed *item = container_of(wait, struct listed, wait);
-    (void)replica;
-    if (!(events & (LOG_EVENT_READY | LOG_EVENT_FAILED))) return;
-    replica_wait_end(wait);
-    if (listed_try(item)) listed_done(item);
+    struct listed *item = container_of(base, struct listed, base);
+    item->out->error_code = error;
 }
 
 static struct view partition_key(const struct list_offsets_request_list_offsets_topic *topic,
@@ -224,186 +174,76 @@ static struct view partition_key(const struct list_offsets_request_list_offsets_
     return view_of(&topic->partitions.items[at].partition_index, sizeof(int32_t));
 }
 
-static void listed_begin(struct listed *item,
-                         const struct list_offsets_request_list_offsets_topic *topic,
-                         int32_t at)
+/* The topic whose partitions are being started. */
+struct current_topic {
+    const struct list_offsets_request_list_offsets_topic *in;
+    struct list_offsets_response_list_offsets_topic_response *out;
+    struct names seen; /* Its partitions, with how often the request names each. */
+};
+
+static int32_t start_topic(struct request *request, void *response, void *state, int32_t t)
 {
-    struct request *request = item->listing->request;
+    const struct list_offsets_request *in = request->message;
+    struct list_offsets_response *out = response;
+    struct current_topic *topic = state;
+    out->topics.items = replica_request_grow(request, out->topics.items, t, sizeof(*topic->out));
+    if (out->topics.items == NULL) return 0;
+    topic->in = &in->topics.items[t];
+    topic->out = &out->topics.items[out->topics.count++];
+    int32_t count = MAX(topic->in->partitions.count, 0);
+    wire_struct_defaults(&wire_list_offsets_response_list_offsets_topic_response_shape, topic->out);
+    topic->out->name = topic->in->name;
+    topic->out->partitions.items =
+        broker_array(request, (size_t)count, sizeof(*topic->out->partitions.items));
+    uint64_t seed = io_random(request->shard->io, IO_RANDOM_HASH);
+    if (!names_init(&topic->seen, &request->arena, (uint32_t)count, seed)) return 0;
+    for (int32_t p = 0; p < count; p++)
+        (void)names_see(&topic->seen, partition_key(topic->in, p));
+    return count;
+}
+
+static int16_t listed_locate(struct replica_item *base,
+                             void *state,
+                             int32_t p,
+                             struct replica **out)
+{
+    struct listed *item = container_of(base, struct listed, base);
+    struct current_topic *topic = state;
+    struct request *request = base->request;
     struct node *node = node_of(request->shard);
-    const struct list_offsets_request_list_offsets_partition *in = &topic->partitions.items[at];
-    const struct image_topic *known = image_topic(node->image, topic->name);
+    const struct list_offsets_request_list_offsets_partition *in = &topic->in->partitions.items[p];
+    struct view key = partition_key(topic->in, p);
+    bool duplicate = request->version > 0 && names_seen(&topic->seen, key) > 1;
+    if (duplicate && names_place(&topic->seen, key) < (uint32_t)topic->out->partitions.count)
+        return KAFKA_NONE; /* Its error is in the response already. */
+    item->out = &topic->out->partitions.items[topic->out->partitions.count++];
     wire_struct_defaults(&wire_list_offsets_response_list_offsets_partition_response_shape,
                          item->out);
-    list_init(&item->wait.link);
-    item->wait.wake = listed_wake;
     item->out->partition_index = in->partition_index;
     item->timestamp = in->timestamp;
     item->old_max = in->max_num_offsets;
-    int16_t error = KAFKA_NONE;
-    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->name))
-        error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    else if (request->version > 0 && names_seen(item->listing->seen, partition_key(topic, at)) > 1)
-        error = KAFKA_INVALID_REQUEST;
-    else
-        error = listed_supported(request->version, in->timestamp);
-    if (error == KAFKA_NONE)
-        error = known == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
-                              : replica_leader(node, known, in->partition_index,
-                                               in->current_leader_epoch, &item->replica);
-    item->listing->pending++;
-    if (error != KAFKA_NONE) listed_fail(item, error);
-    if (error != KAFKA_NONE || listed_try(item)) item->listing->pending--;
-}
-
-static void listing_gone(struct request *request)
-{
-    /* Who waits for a log to open is not waited for: a stop would come before it. Queries cannot be
-     * called back: the request stays until the last of them has come. */
-    struct listing *listing = request->parked;
-    listing->gone = true;
-    for (uint32_t i = 0; i < listing->item_count; i++) {
-        struct listed *item = &listing->items[i];
-        if (list_empty(&item->wait.link)) continue;
-        replica_wait_end(&item->wait);
-        listing->pending--;
-    }
-    if (listing->pending == 0) listing_finish(listing);
-}
-
-/* For each topic, how often each partition is in the request; with `told`, sets of that size with
- * nothing in them. NULL: no memory (or no topic). */
-static struct names *listing_seen(struct request *request,
-                                  const struct list_offsets_request *in,
-                                  bool told)
-{
-    struct names *seen = broker_array(request, (size_t)MAX(in->topics.count, 0), sizeof(*seen));
-    for (int32_t t = 0; seen != NULL && t < in->topics.count; t++) {
-        int32_t count = MAX(in->topics.items[t].partitions.count, 0);
-        uint64_t seed = io_random(request->shard->io, IO_RANDOM_HASH);
-        if (!names_init(&seen[t], &request->arena, (uint32_t)count, seed)) return NULL;
-        for (int32_t p = 0; !told && p < count; p++)
-            (void)names_see(&seen[t], partition_key(&in->topics.items[t], p));
-    }
-    return seen;
-}
-
-static bool listing_begin(struct listing *listing, const struct list_offsets_request *in)
-{
-    struct request *request = listing->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < in->topics.count; t++)
-        count += (size_t)MAX(in->topics.items[t].partitions.count, 0);
-    struct list_offsets_response_list_offsets_partition_response *parts =
-        broker_array(request, count, sizeof(*parts));
-    listing->items = broker_array(request, count, sizeof(*listing->items));
-    listing->response = request_response(request);
-    if (listing->response == NULL || (count > 0 && (parts == NULL || listing->items == NULL)))
-        return false;
-    listing->response->topics.items =
-        broker_array(request, (size_t)in->topics.count, sizeof(*listing->response->topics.items));
-    if (in->topics.count > 0 && listing->response->topics.items == NULL) return false;
-    /* The last memory: what has begun cannot be called back. */
-    struct names *seen = listing_seen(request, in, false), *told = listing_seen(request, in, true);
-    if (in->topics.count > 0 && (seen == NULL || told == NULL)) return false;
-    listing->response->topics.count = in->topics.count;
-    listing->pending = 1; /* Held until all are begun. */
-    for (int32_t t = 0; t < in->topics.count; t++) {
-        struct list_offsets_response_list_offsets_topic_response *out =
-            &listing->response->topics.items[t];
-        wire_struct_defaults(&wire_list_offsets_response_list_offsets_topic_response_shape, out);
-        out->name = in->topics.items[t].name;
-        out->partitions.items = parts;
-        listing->seen = &seen[t];
-        for (int32_t p = 0; p < in->topics.items[t].partitions.count; p++) {
-            /* What is refused for being there twice is told once. */
-            if (names_see(&told[t], partition_key(&in->topics.items[t], p)) > 1 &&
-                request->version > 0)
-                continue;
-            struct listed *item = &listing->items[listing->item_count++];
-            item->listing = listing;
-            item->out = &out->partitions.items[out->partitions.count++];
-            listed_begin(item, &in->topics.items[t], p);
-        }
-        parts += out->partitions.count;
-    }
-    return true;
+    base->needs_sync = in->timestamp >= OFFSET_LATEST || in->timestamp == OFFSET_MAX_TIMESTAMP;
+    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->in->name))
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (duplicate) return KAFKA_INVALID_REQUEST;
+    int16_t error = listed_supported(request->version, in->timestamp);
+    if (error != KAFKA_NONE) return error;
+    const struct image_topic *known = image_topic(node->image, topic->in->name);
+    if (known == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    return replica_leader(node, known, in->partition_index, in->current_leader_epoch, out);
 }
 
 void handle_list_offsets(struct shard *shard, struct request *request)
 {
-    struct listing *listing = broker_array(request, 1, sizeof(*listing));
-    (void)shard;
-    if (listing != NULL) listing->request = request;
-    if (listing == NULL || !listing_begin(listing, request->message)) {
-        request_close(request, "no memory for a list offsets answer");
-        return;
-    }
-    request->parked = listing;
-    request->gone = listing_gone;
-    if (--listing->pending == 0) listing_finish(listing);
-}
-
-/* ---- OffsetForLeaderEpoch -------------------------------------------------------------------- */
-
-static void epoch_end(struct request *request,
-                      struct view topic,
-                      const struct offset_for_leader_epoch_request_offset_for_leader_partition *in,
-                      struct offset_for_leader_epoch_response_epoch_end_offset *out)
-{
-    struct node *node = node_of(request->shard);
-    const struct image_topic *known = image_topic(node->image, topic);
-    struct replica *replica = NULL;
-    wire_struct_defaults(&wire_offset_for_leader_epoch_response_epoch_end_offset_shape, out);
-    out->partition = in->partition;
-    if (!auth_is_broker(request) && !auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic))
-        out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    else
-        out->error_code = known == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
-                                        : replica_leader(node, known, in->partition,
-                                                         in->current_leader_epoch, &replica);
-    if (out->error_code == KAFKA_NONE && in->current_leader_epoch < -1) /* Only -1 is none, here. */
-        out->error_code = KAFKA_FENCED_LEADER_EPOCH;
-    int result = out->error_code == KAFKA_NONE ? replica_open(replica) : LOG_OK;
-    /* A log that is being opened: a retriable answer, the client asks again at once. */
-    if (result == LOG_LATER)
-        out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    else if (result != LOG_OK)
-        out->error_code = replica_error(result);
-    if (out->error_code != KAFKA_NONE) {
-        request_error(request, out->error_code);
-        return;
-    }
-    struct log_epoch_end end = log_epoch_end(replica->log, in->leader_epoch);
-    out->leader_epoch = end.epoch;
-    out->end_offset = end.end;
-}
-
-void handle_offset_for_leader_epoch(struct shard *shard, struct request *request)
-{
-    const struct offset_for_leader_epoch_request *in = request->message;
-    struct offset_for_leader_epoch_response *out = request_response(request);
-    (void)shard;
-    if (out != NULL)
-        out->topics.items =
-            broker_array(request, (size_t)MAX(in->topics.count, 1), sizeof(*out->topics.items));
-    if (out == NULL || out->topics.items == NULL) {
-        request_close(request, "no memory for an answer");
-        return;
-    }
-    out->topics.count = in->topics.count;
-    for (int32_t t = 0; t < in->topics.count; t++) {
-        struct offset_for_leader_epoch_response_offset_for_leader_topic_result *topic =
-            &out->topics.items[t];
-        wire_struct_defaults(
-            &wire_offset_for_leader_epoch_response_offset_for_leader_topic_result_shape, topic);
-        topic->topic = in->topics.items[t].topic;
-        int32_t count = MAX(in->topics.items[t].partitions.count, 0);
-        topic->partitions.items =
-            broker_array(request, (size_t)count, sizeof(*topic->partitions.items));
-        topic->partitions.count = topic->partitions.items != NULL ? count : 0;
-        for (int32_t p = 0; p < topic->partitions.count; p++)
-            epoch_end(request, topic->topic, &in->topics.items[t].partitions.items[p],
-                      &topic->partitions.items[p]);
-    }
-    request_reply(request, out);
+    static const struct replica_request_type type = {
+        .item_bytes = sizeof(struct listed),
+        .state_bytes = sizeof(struct current_topic),
+        .timeout_error = KAFKA_LEADER_NOT_AVAILABLE,
+        .topic = start_topic,
+        .locate = listed_locate,
+        .step = listed_step,
+        .fail = listed_fail,
+    };
+    const struct list_offsets_request *in = request->message;
+    replica_request_start(request, &type, in->topics.count, LIST_OFFSETS_WAIT_MS);
 }

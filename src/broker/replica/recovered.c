@@ -133,11 +133,6 @@ bool replicas_report_due(const struct node *node)
            !node->peers[0]->closing;
 }
 
-void recovered_turn(struct node *node)
-{
-    replicas_report_recovered(node);
-}
-
 void replicas_report_recovered(struct node *node)
 {
     if (!replicas_report_due(node)) return;

@@ -2,7 +2,6 @@
 #include "broker/replica/replica.h"
 
 #include "broker/broker.h"
-#include "broker/coordinator/coordinator.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/placed.h"
 #include "broker/shard/shards.h"
@@ -370,10 +369,6 @@ static void replica_try(struct node *node, const struct image_change *change)
 {
     if (replica_find(node, change->topic->id, change->partition) == NULL)
         replicas_follow(node, change);
-    if (node->replicas.retry != NULL)
-        node->replicas.retry(node, change);
-    else if (node->coordinator != NULL && view_is(change->topic->name, COORDINATOR_TOPIC))
-        coordinator_follow(node, change);
 }
 
 void replica_unmade(struct node *node, const char *what)

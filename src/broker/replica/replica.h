@@ -14,8 +14,9 @@
 #include "core/replication/partition.h"
 #include "log/log_manager.h"
 
-/* How long a read waits for replica_sync_pending() before it uses the current high watermark. */
-#define REPLICA_SYNC_TIMEOUT_MS 5000
+/* How long a request waits for this node's own disk, to open a log or to finish a sync, even if the
+ * client's timeout is shorter: Kafka has no such waits. */
+#define REPLICA_WAIT_MS 5000
 
 struct node;
 struct replica;
@@ -52,7 +53,7 @@ struct replica {
     struct partition *state;
     struct log_watch watch;
     struct list waits;
-    struct list opening;      /* Requests that wait for the log to open, in order (produce.c). */
+    struct list opening;      /* Requests that wait for the log to open, in order (produce/). */
     struct list link;         /* In the order of their making. */
     struct list recovered;    /* In replicas.recovered: the control part is to be told. */
     struct list placed;       /* In node->placed: the control part is to be told where it lies. */
@@ -62,7 +63,7 @@ struct replica {
     int32_t min_insync;       /* min.insync.replicas, looked up when the node's */
     uint32_t min_insync_seen; /* config_changes was this. */
     uint32_t config_epoch;    /* replicas.config_epoch when the log was last configured. */
-    int64_t acked_end;        /* End offset of the records acknowledged with acks=0 or acks=1. */
+    int64_t acked_end;        /* End offset of acknowledged records, including acks=0. */
 };
 
 struct replicas {
@@ -70,8 +71,6 @@ struct replicas {
     struct list all;
     bool following;             /* Since replicas_loaded(). */
     struct follow_again unmade; /* There was no memory for one of the image's. */
-    /* Called for every partition on a retry after replica_unmade(). May be NULL. */
-    void (*retry)(struct node *node, const struct image_change *change);
     struct list recovered; /* Replicas whose recovery is still to be reported to the controller. */
     uint32_t config_epoch; /* Counts calls of replicas_configure_all(). */
     struct list *configure_next; /* Its position in `all`; `&all` when it has finished. */
@@ -94,8 +93,8 @@ struct replica *replica_find(const struct node *node, struct uuid topic_id, int3
  * made again under its name, and the folder is the later one's. */
 void replicas_loaded(struct node *node);
 
-/* In each turn: make what there was no memory for (also partitions of the coordinator:
- * replica_unmade). When to be called next. */
+/* In each turn: make what there was no memory for, and continue replicas_configure_all(). When to
+ * be called next. */
 int64_t replicas_turn(struct node *node);
 void replica_unmade(struct node *node, const char *what);
 

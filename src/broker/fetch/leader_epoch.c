@@ -1,0 +1,86 @@
+/* leader_epoch.c - OffsetForLeaderEpoch. It uses the log end offset, so it does not wait for a
+ * sync. */
+#include "broker/broker.h"
+#include "broker/replica/replica_request.h"
+#include "gen/offset_for_leader_epoch_request.h"
+#include "gen/offset_for_leader_epoch_response.h"
+
+struct epoch {
+    struct replica_item base;
+    const struct offset_for_leader_epoch_request_offset_for_leader_partition *in;
+    struct offset_for_leader_epoch_response_epoch_end_offset *out;
+};
+
+/* The topic whose partitions are being started. */
+struct current_topic {
+    const struct offset_for_leader_epoch_request_offset_for_leader_topic *in;
+    struct offset_for_leader_epoch_response_offset_for_leader_topic_result *out;
+};
+
+static int32_t start_topic(struct request *request, void *response, void *state, int32_t t)
+{
+    const struct offset_for_leader_epoch_request *in = request->message;
+    struct offset_for_leader_epoch_response *out = response;
+    struct current_topic *topic = state;
+    out->topics.items = replica_request_grow(request, out->topics.items, t, sizeof(*topic->out));
+    if (out->topics.items == NULL) return 0;
+    topic->in = &in->topics.items[t];
+    topic->out = &out->topics.items[out->topics.count++];
+    int32_t count = MAX(topic->in->partitions.count, 0);
+    wire_struct_defaults(
+        &wire_offset_for_leader_epoch_response_offset_for_leader_topic_result_shape, topic->out);
+    topic->out->topic = topic->in->topic;
+    topic->out->partitions.items =
+        broker_array(request, (size_t)count, sizeof(*topic->out->partitions.items));
+    return count;
+}
+
+static int16_t epoch_locate(struct replica_item *base, void *state, int32_t p, struct replica **out)
+{
+    struct epoch *item = container_of(base, struct epoch, base);
+    struct current_topic *topic = state;
+    struct request *request = base->request;
+    struct node *node = node_of(request->shard);
+    item->in = &topic->in->partitions.items[p];
+    item->out = &topic->out->partitions.items[topic->out->partitions.count++];
+    wire_struct_defaults(&wire_offset_for_leader_epoch_response_epoch_end_offset_shape, item->out);
+    item->out->partition = item->in->partition;
+    if (!auth_is_broker(request) &&
+        !auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->in->topic))
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    const struct image_topic *known = image_topic(node->image, topic->in->topic);
+    if (known == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    int32_t current = item->in->current_leader_epoch; /* In this API only -1 means "none". */
+    int16_t error = replica_leader(node, known, item->in->partition, current, out);
+    return error == KAFKA_NONE && current < -1 ? KAFKA_FENCED_LEADER_EPOCH : error;
+}
+
+static enum replica_step epoch_step(struct replica_item *base)
+{
+    struct epoch *item = container_of(base, struct epoch, base);
+    struct log_epoch_end end = log_epoch_end(base->wait.replica->log, item->in->leader_epoch);
+    item->out->leader_epoch = end.epoch;
+    item->out->end_offset = end.end;
+    return REPLICA_STEP_DONE;
+}
+
+static void epoch_fail(struct replica_item *base, int16_t error)
+{
+    struct epoch *item = container_of(base, struct epoch, base);
+    item->out->error_code = error;
+}
+
+void handle_offset_for_leader_epoch(struct shard *shard, struct request *request)
+{
+    static const struct replica_request_type type = {
+        .item_bytes = sizeof(struct epoch),
+        .state_bytes = sizeof(struct current_topic),
+        .timeout_error = KAFKA_NOT_LEADER_OR_FOLLOWER,
+        .topic = start_topic,
+        .locate = epoch_locate,
+        .step = epoch_step,
+        .fail = epoch_fail,
+    };
+    const struct offset_for_leader_epoch_request *in = request->message;
+    replica_request_start(request, &type, in->topics.count, REPLICA_WAIT_MS);
+}

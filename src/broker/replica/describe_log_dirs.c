@@ -1,0 +1,160 @@
+/* describe_log_dirs.c - DescribeLogDirs for this shard's replicas, in slices. */
+#include "broker/broker.h"
+#include "broker/replica/replica_request.h"
+#include "core/names.h"
+#include "gen/describe_log_dirs_request.h"
+#include "gen/describe_log_dirs_response.h"
+
+struct dir_list {
+    struct request *request;
+    struct describe_log_dirs_response *out;
+    struct replica_wait next; /* For all topics: holds the next replica of replicas.all. */
+    int32_t topic, partition; /* For named topics: the next position in the request, */
+    struct names listed;      /* and the keys of the replicas in the response. */
+};
+
+/* Each log gets a topic entry of its own; clients merge them. */
+static void add_log(struct dir_list *list, const struct log *log)
+{
+    struct describe_log_dirs_response_describe_log_dirs_result *dir =
+        &list->out->results.items[log_directory(log)];
+    struct describe_log_dirs_response_describe_log_dirs_topic *topics =
+        replica_request_grow(list->request, dir->topics.items, dir->topics.count, sizeof(*topics));
+    struct describe_log_dirs_response_describe_log_dirs_partition *part =
+        broker_array(list->request, 1, sizeof(*part));
+    if (topics == NULL || part == NULL) return;
+    dir->topics.items = topics;
+    struct describe_log_dirs_response_describe_log_dirs_topic *topic = &topics[dir->topics.count++];
+    wire_struct_defaults(&wire_describe_log_dirs_response_describe_log_dirs_topic_shape, topic);
+    wire_struct_defaults(&wire_describe_log_dirs_response_describe_log_dirs_partition_shape, part);
+    topic->name = arena_copy(&list->request->arena, log_topic(log));
+    topic->partitions.items = part;
+    topic->partitions.count = 1;
+    part->partition_index = log_partition(log);
+    part->partition_size = (int64_t)log_size_bytes(log);
+    part->is_future_key = log_is_future(log);
+    if (part->is_future_key) part->offset_lag = log_future_lag(log);
+}
+
+static void add_replica(struct dir_list *list, const struct replica *replica)
+{
+    if (replica->log == NULL) return;
+    add_log(list, replica->log);
+    const struct log *future =
+        logs_find_future(replica->node->logs, log_topic(replica->log), replica->partition);
+    if (future != NULL) add_log(list, future);
+}
+
+static void hold_next(struct dir_list *list, const struct list *link)
+{
+    replica_wait_end(&list->next);
+    if (link->next != &node_of(list->request->shard)->replicas.all)
+        replica_wait_on(container_of(link->next, struct replica, link), &list->next);
+}
+
+static void next_changed(struct replica_wait *wait, struct replica *replica, int events)
+{
+    if (wait->replica == NULL) hold_next(container_of(wait, struct dir_list, next), &replica->link);
+}
+
+/* False: there are no more replicas. */
+static bool step_all(struct dir_list *list)
+{
+    if (list->next.replica == NULL) return false;
+    add_replica(list, list->next.replica);
+    hold_next(list, &list->next.replica->link);
+    return true;
+}
+
+/* False: the request names no more partitions. */
+static bool step_named(struct dir_list *list)
+{
+    const struct describe_log_dirs_request *in = list->request->message;
+    const struct node *node = node_of(list->request->shard);
+    if (list->topic == in->topics.count) return false;
+    const struct image_topic *topic = image_topic(node->image, in->topics.items[list->topic].topic);
+    if (topic == NULL || list->partition >= in->topics.items[list->topic].partitions.count) {
+        list->topic++;
+        list->partition = 0;
+        return true;
+    }
+    int32_t partition = in->topics.items[list->topic].partitions.items[list->partition++];
+    const struct replica *replica = replica_find(node, topic->id, partition);
+    if (replica == NULL) return true;
+    struct view key = arena_copy(&list->request->arena, replica->by_id.key);
+    if (!key.null && names_see(&list->listed, key) == 1) add_replica(list, replica);
+    return true;
+}
+
+static void list_some(struct request *request)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    struct dir_list *list = request->parked;
+    while (!request->arena.failed && (in->topics.count < 0 ? step_all(list) : step_named(list))) {
+        slice_spend(request->shard, 1);
+        if (request_yield_if_due(request, list_some)) return;
+    }
+    replica_wait_end(&list->next);
+    if (request->arena.failed)
+        request_close(request, "no memory for a response");
+    else
+        request_reply_owned(request, list->out);
+}
+
+static void list_gone(struct request *request)
+{
+    struct dir_list *list = request->parked;
+    replica_wait_end(&list->next);
+    request_finish(request);
+}
+
+static void dir_describe(struct node *node,
+                         uint32_t index,
+                         struct describe_log_dirs_response_describe_log_dirs_result *out)
+{
+    struct log_dir_info info;
+    wire_struct_defaults(&wire_describe_log_dirs_response_describe_log_dirs_result_shape, out);
+    logs_dir_info(node->logs, index, &info);
+    out->error_code = info.error == 0 ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
+    out->log_dir = view_of_string(info.path);
+    out->is_cordoned = info.cordoned;
+    struct io_space space;
+    if (io_disk_space(node->io, info.path, &space) != 0) return; /* Unknown: -1, as Kafka says. */
+    out->total_bytes = (int64_t)space.total_bytes;
+    out->usable_bytes = (int64_t)space.free_bytes;
+}
+
+void handle_describe_log_dirs(struct shard *shard, struct request *request)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    struct node *node = node_of(shard);
+    struct describe_log_dirs_response *out = broker_response(request);
+    if (out == NULL) return;
+    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster"))) {
+        out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        request_error(request, out->error_code);
+        request_reply(request, out);
+        return;
+    }
+    uint32_t count = logs_dir_count(node->logs), named = 0;
+    for (int32_t t = 0; t < in->topics.count; t++)
+        named += (uint32_t)MAX(in->topics.items[t].partitions.count, 0);
+    struct dir_list *list = broker_array(request, 1, sizeof(*list));
+    out->results.items = broker_array(request, count, sizeof(*out->results.items));
+    if (list == NULL || out->results.items == NULL ||
+        !names_init(&list->listed, &request->arena, named, io_random(node->io, IO_RANDOM_HASH))) {
+        request_close(request, "no memory for a response");
+        return;
+    }
+    out->results.count = (int32_t)count;
+    for (uint32_t i = 0; i < count; i++)
+        dir_describe(node, i, &out->results.items[i]);
+    list->request = request;
+    list->out = out;
+    list->next.wake = next_changed;
+    list_init(&list->next.link);
+    if (in->topics.count < 0) hold_next(list, &node->replicas.all);
+    request->parked = list;
+    request->gone = list_gone;
+    list_some(request);
+}
