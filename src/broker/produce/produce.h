@@ -22,6 +22,8 @@ struct produces {
     struct list busy;    /* Appends that wait for room in a log directory, oldest first. */
     struct list orphans; /* Unfinished requests whose connection has closed. */
     struct compress_work compress; /* For validation on the event loop. */
+    uint64_t inline_units;         /* Budget units that it has spent in the iteration */
+    int64_t inline_at_ms;          /* that started at this time. */
     struct producer_ids ids;
     struct say_limit transactions_log;
     bool stopped;

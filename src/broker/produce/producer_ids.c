@@ -5,6 +5,7 @@
  * so. */
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/produce/produce.h"
 #include "broker/produce/transactions.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"
@@ -28,7 +29,7 @@ struct id_wait {
 
 static void id_give(struct node *node, struct id_wait *wait)
 {
-    wait->response->producer_id = node->producer_id_next++;
+    wait->response->producer_id = node->produces->ids.next++;
     wait->response->producer_epoch = 0;
     request_reply(wait->request, wait->response);
 }
@@ -36,7 +37,7 @@ static void id_give(struct node *node, struct id_wait *wait)
 static void ids_refuse(struct node *node, int16_t error)
 {
     struct list *link;
-    while ((link = list_pop(&node->producer_id_waits)) != NULL) {
+    while ((link = list_pop(&node->produces->ids.waits)) != NULL) {
         struct id_wait *wait = container_of(link, struct id_wait, link);
         wait->response->error_code = error;
         request_error(wait->request, error);
@@ -44,15 +45,17 @@ static void ids_refuse(struct node *node, int16_t error)
     }
 }
 
+static bool block_ask(struct node *node);
+
 static void block_done(struct controller_call *call, int16_t error)
 {
     struct block_call *block = container_of(call, struct block_call, call);
     struct node *node = block->node;
     if (error == KAFKA_NONE) error = block->out.error_code;
-    node->producer_ids_asked = false;
+    node->produces->ids.requested = false;
     if (error == KAFKA_NONE) {
-        node->producer_id_next = block->out.producer_id_start;
-        node->producer_id_end = block->out.producer_id_start + block->out.producer_id_len;
+        node->produces->ids.next = block->out.producer_id_start;
+        node->produces->ids.end = block->out.producer_id_start + block->out.producer_id_len;
     }
     arena_free(&block->arena);
     mem_put(node->mem, block, sizeof(*block));
@@ -62,14 +65,16 @@ static void block_done(struct controller_call *call, int16_t error)
         return;
     }
     struct list *link;
-    while (node->producer_id_next < node->producer_id_end &&
-           (link = list_pop(&node->producer_id_waits)) != NULL)
+    while (node->produces->ids.next < node->produces->ids.end &&
+           (link = list_pop(&node->produces->ids.waits)) != NULL)
         id_give(node, container_of(link, struct id_wait, link));
+    if (!list_empty(&node->produces->ids.waits) && !block_ask(node))
+        ids_refuse(node, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
 }
 
 static bool block_ask(struct node *node)
 {
-    if (node->producer_ids_asked) return true;
+    if (node->produces->ids.requested) return true;
     struct block_call *block = mem_get(node->mem, sizeof(*block));
     if (block == NULL) return false;
     block->node = node;
@@ -86,7 +91,7 @@ static bool block_ask(struct node *node)
         .arrived_ms = io_now_ms(node->io),
         .done = block_done,
     };
-    node->producer_ids_asked = true;
+    node->produces->ids.requested = true;
     controller_submit(node, &block->call);
     return true;
 }
@@ -125,12 +130,12 @@ void handle_init_producer_id(struct shard *shard, struct request *request)
         request_reply(request, out);
         return;
     }
-    if (node->producer_id_next < node->producer_id_end) {
+    if (node->produces->ids.next < node->produces->ids.end) {
         id_give(node, wait);
         return;
     }
     request->parked = wait;
     request->gone = id_gone;
-    list_append(&node->producer_id_waits, &wait->link);
+    list_append(&node->produces->ids.waits, &wait->link);
     if (!block_ask(node)) ids_refuse(node, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
 }

@@ -1,0 +1,183 @@
+/* produce_append.c - append validated batches and wait until they can be acknowledged.
+ *
+ * acks=1 waits for the write. acks=all waits for the high watermark, which counts this node by its
+ * flushed offset. */
+#include "broker/produce/produce_internal.h"
+
+static void produce_become(struct produce_part *part, enum produce_state state)
+{
+    assert(part->state != PRODUCE_DONE);
+    if (state != PRODUCE_QUEUED)
+        list_remove(&part->opening);
+    else if (part->state != PRODUCE_QUEUED)
+        list_append(&part->wait.replica->opening, &part->opening);
+    struct replica *replica = part->wait.replica;
+    if (part->state == PRODUCE_QUEUED && state == PRODUCE_DONE && replica != NULL &&
+        !list_empty(&replica->opening))
+        log_nudge(replica->log); /* No write may follow that would wake the next part. */
+    part->state = state;
+    if (state == PRODUCE_QUEUED) return;
+    batch_prepared_free(part->produce->node->mem, &part->prepared);
+    if (state != PRODUCE_DONE) return;
+    list_remove(&part->busy);
+    replica_wait_end(&part->wait);
+    assert(part->produce->pending > 0);
+    part->produce->pending--;
+}
+
+/* Does an earlier one wait for the log to open? It may be open, and they are about to be told. */
+static bool produce_overtakes(const struct produce_part *part)
+{
+    const struct list *opening = &part->wait.replica->opening;
+    return !list_empty(opening) && opening->next != &part->opening;
+}
+
+void produce_fail(struct produce_part *part, int16_t error)
+{
+    produce_become(part, PRODUCE_DONE);
+    part->out->error_code = error;
+    part->out->base_offset = -1;
+    part->out->log_append_time_ms = -1;
+    request_error(part->produce->request, error);
+}
+
+static void produce_record_errors(struct produce_part *part, const struct log_appended *appended)
+{
+    struct request *request = part->produce->request;
+    if (request->version < 8 || appended->error_count == 0) return;
+    part->out->record_errors.items = broker_array(request, (size_t)appended->error_count,
+                                                  sizeof(*part->out->record_errors.items));
+    if (part->out->record_errors.items == NULL) return;
+    part->out->record_errors.count = appended->error_count;
+    for (int32_t i = 0; i < appended->error_count; i++) {
+        struct produce_response_batch_index_and_error_message *item =
+            &part->out->record_errors.items[i];
+        item->batch_index = appended->errors[i].index;
+        item->batch_index_error_message =
+            view_of_string(record_fault_text(appended->errors[i].fault));
+    }
+    part->out->error_message =
+        broker_text(request, "%d of the batch's records do not satisfy the topic's rules: %s",
+                    appended->error_total, record_fault_text(appended->fault));
+}
+
+static void produce_refused(struct produce_part *part,
+                            int result,
+                            const struct log_appended *appended)
+{
+    int16_t error =
+        result == LOG_E_INVALID ? record_fault_error(appended->fault) : replica_error(result);
+    switch (error) {
+    case KAFKA_CORRUPT_MESSAGE:
+    case KAFKA_MESSAGE_TOO_LARGE:
+    case KAFKA_RECORD_LIST_TOO_LARGE:
+    case KAFKA_UNSUPPORTED_COMPRESSION_TYPE: /* Of the request's version: the log is not asked. */
+    case KAFKA_NOT_LEADER_OR_FOLLOWER:
+    case KAFKA_KAFKA_STORAGE_ERROR: break;
+    case KAFKA_INVALID_RECORD: /* That it is not one whole batch is seen before the log is asked. */
+        if (appended->fault == RECORD_NO_BATCH || appended->fault == RECORD_SECOND_BATCH) break;
+        __attribute__((fallthrough));
+    default: part->out->log_start_offset = log_start(part->wait.replica->log);
+    }
+    if (result == LOG_E_INVALID) produce_record_errors(part, appended);
+    produce_fail(part, error);
+}
+
+static bool produce_reached(const struct produce_part *part)
+{
+    const struct log *log = part->wait.replica->log;
+    if (part->produce->acks == -1) return log_high_watermark(log) >= part->offset_end;
+    return log_end_written(log) >= part->offset_end;
+}
+
+static void produce_acknowledge(struct produce_part *part)
+{
+    struct replica *replica = part->wait.replica;
+    replica->acked_end = MAX(replica->acked_end, part->offset_end);
+    produce_become(part, PRODUCE_DONE);
+}
+
+static void produce_appended(struct produce_part *part, const struct log_appended *appended)
+{
+    part->out->error_code = KAFKA_NONE;
+    bool nothing = appended->offset_first == appended->offset_end; /* No whole message was there. */
+    part->out->base_offset = nothing ? -1 : appended->offset_first;
+    part->out->log_append_time_ms = appended->append_time_ms;
+    part->out->log_start_offset = log_start(part->wait.replica->log);
+    part->offset_end = appended->offset_end;
+    if (part->produce->acks == 0 || produce_reached(part))
+        produce_acknowledge(part);
+    else
+        produce_become(part, PRODUCE_WAITING);
+}
+
+void produce_append(struct produce_part *part)
+{
+    struct request *request = part->produce->request;
+    struct node *node = part->wait.replica->node;
+    int result = replica_open(part->wait.replica);
+    if (result == LOG_OK && partition_role(part->wait.replica->state) != PARTITION_LEADER) {
+        produce_fail(part, KAFKA_NOT_LEADER_OR_FOLLOWER);
+        return;
+    }
+    struct log_appended appended = {0};
+    list_remove(&part->busy);
+    /* Nobody overtakes who waits: a smaller append might fit where an earlier one did not. */
+    if (result == LOG_OK && !list_empty(&node->produces->busy)) result = LOG_E_BUSY;
+    if (result == LOG_OK && produce_overtakes(part)) result = LOG_LATER;
+    if (result == LOG_OK) {
+        struct log_append in = {
+            .buf = request->buf,
+            .at_bytes = (uint32_t)(part->records.data - request->buf->data),
+            .size_bytes = part->records.size,
+            .leader_epoch = partition_leader_epoch(part->wait.replica->state),
+            .wall_ms = io_wall_ms(node->io),
+            .origin = LOG_CLIENT,
+            .produce_version = request->version,
+            .prepared = &part->prepared,
+        };
+        result = log_append(part->wait.replica->log, &in, &appended);
+    }
+    if (result == LOG_E_BUSY) list_append(&node->produces->busy, &part->busy);
+    if (result == LOG_OK || result == LOG_DUPLICATE)
+        produce_appended(part, &appended);
+    else if (result == LOG_LATER || result == LOG_E_BUSY)
+        produce_become(part, PRODUCE_QUEUED);
+    else
+        produce_refused(part, result, &appended);
+}
+
+void produce_wake(struct replica_wait *wait, struct replica *replica, int events)
+{
+    struct produce_part *part = container_of(wait, struct produce_part, wait);
+    if (part->state == PRODUCE_VALIDATING) return;
+    if (events & LOG_EVENT_FAILED) {
+        produce_fail(part, wait->replica == NULL ? wait->deleted_error : KAFKA_KAFKA_STORAGE_ERROR);
+    } else if (part->state == PRODUCE_QUEUED) {
+        produce_append(part);
+    } else if (partition_role(replica->state) != PARTITION_LEADER) {
+        produce_fail(part, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    } else if (produce_reached(part)) {
+        produce_acknowledge(part);
+    }
+    produce_part_changed(part);
+}
+
+bool produces_blocked(const struct node *node)
+{
+    return !list_empty(&node->produces->busy);
+}
+
+void produces_retry(struct node *node)
+{
+    struct list again;
+    list_init(&again);
+    struct list *link;
+    while ((link = list_pop(&node->produces->busy)) != NULL)
+        list_append(&again, link);
+    while ((link = list_pop(&again)) != NULL) {
+        struct produce_part *part = container_of(link, struct produce_part, busy);
+        produce_append(part);
+        produce_part_changed(part);
+    }
+}

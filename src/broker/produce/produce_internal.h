@@ -1,0 +1,90 @@
+/* produce_internal.h - a Produce request in progress.
+ *
+ * Each partition of the request is a part with these states:
+ *
+ *   NEW -> VALIDATING -> QUEUED -> WAITING -> DONE      (any state may be skipped)
+ *
+ * produce.c starts the parts of a connection one at a time, in order of arrival. produce_validate.c
+ * validates their batches, on a worker if that is expensive. produce_append.c appends them in the
+ * order in which they reach a partition. Together this keeps idempotent sequences in order, while
+ * one connection's slow batch does not delay another connection's append to the same partition.
+ *
+ * Memory: the request's arena. Thread: the shard's, except for `struct produce_job`. */
+#pragma once
+
+#include "broker/broker.h"
+#include "broker/produce/produce.h"
+#include "gen/produce_request.h"
+#include "gen/produce_response.h"
+#include "record/batch_prepare.h"
+
+enum produce_state {
+    PRODUCE_NEW,
+    PRODUCE_VALIDATING, /* A worker has its batch. */
+    PRODUCE_QUEUED,     /* Validated; its log is not open yet or has no room. */
+    PRODUCE_WAITING,    /* Appended; not yet acknowledgeable. */
+    PRODUCE_DONE,
+};
+
+struct produce_part {
+    struct replica_wait wait;
+    struct list opening; /* In replica->opening while QUEUED. */
+    struct list busy;    /* In produces->busy. */
+    struct produce *produce;
+    struct view records;
+    struct batch_prepared prepared;
+    int64_t offset_end; /* Of its records, once appended. */
+    enum produce_state state;
+    struct produce_response_partition_produce_response *out;
+};
+
+struct produce_job;
+
+struct produce {
+    struct request *request;
+    struct node *node;
+    struct produce_response *response;
+    struct produce_part *parts;
+    uint32_t part_count;
+    uint32_t started;         /* Parts below this index are initialized. */
+    uint32_t pending;         /* Started parts that are not DONE. */
+    int32_t topic, partition; /* Position of the next part in the request. */
+    int16_t acks;
+    int16_t abort_error; /* Not NONE: the error for all parts that have not started. */
+    bool starting;       /* Some parts have not been handed to their partition yet. */
+    bool leading;        /* It is in produces->queues. */
+    struct map_node by_connection;
+    struct list queue;            /* Ring of the connection's requests that are starting. */
+    struct list orphan;           /* In produces->orphans. */
+    struct produce_part *blocker; /* The next part starts when this one is no longer QUEUED. */
+    struct produce_job *job;      /* While a part is VALIDATING. */
+    struct shard_timer timeout;
+};
+
+/* ---- produce.c: both may end the request ----------------------------------------------------- */
+
+/* The worker has finished with the part. */
+void produce_validated(struct produce_part *part);
+
+/* A QUEUED or WAITING part may have changed its state. */
+void produce_part_changed(struct produce_part *part);
+
+/* ---- produce_validate.c ---------------------------------------------------------------------- */
+
+/* Check a NEW part. It becomes DONE (an error), VALIDATING (produce_validated() follows later), or
+ * stays NEW and is ready for produce_append(). `topic` is NULL if it does not exist. */
+void produce_validate(struct produce_part *part, const struct image_topic *topic, struct view name);
+
+/* Skip the job's work unless it has started. produce_validated() is still called. */
+void produce_job_cancel(struct produce_job *job);
+
+/* ---- produce_append.c ------------------------------------------------------------------------ */
+
+/* Try to append a validated part. It is QUEUED, WAITING or DONE afterwards. */
+void produce_append(struct produce_part *part);
+
+/* Make the part DONE with an error. */
+void produce_fail(struct produce_part *part, int16_t error);
+
+/* The callback of a part's replica_wait. */
+void produce_wake(struct replica_wait *wait, struct replica *replica, int events);
