@@ -123,6 +123,10 @@ class Node:
             shutil.rmtree(self.directory, ignore_errors=True)
 
 
+class Skip(Exception):
+    """Raised by a test that cannot run here, with the reason. Suite reports it as a named skip."""
+
+
 class Suite:
     """Runs named functions, counts them, and prints the line that the runner reads."""
 
@@ -137,6 +141,8 @@ class Suite:
                 test()
                 self.passed += 1
                 print(f"ok   {test.__name__}  {time.monotonic() - start:.1f} s", flush=True)
+            except Skip as reason:
+                self.skip(test.__name__, reason)
             except Exception as reason:  # A test may fail in any way; the rest still runs.
                 self.failed += 1
                 print(f"FAIL {test.__name__}: {type(reason).__name__}: {reason}", flush=True)
