@@ -33,7 +33,7 @@ static void submit(struct shard *shard,
     job->shard = shard;
     job->op.done = done;
     shard->state->job_count++;
-    io_compute(shard->io, &job->op, IO_COMPUTE_SHORT, run, job);
+    io_compute(shard->io, &job->op, IO_COMPUTE_MESSAGE, run, job);
 }
 
 static void job_free(struct io_op *op)
