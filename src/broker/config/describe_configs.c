@@ -143,7 +143,9 @@ static void add_synonyms(struct describing *d,
     const struct image *image = d->context.image;
     if (!d->topic.null) {
         struct view own = image_config(image_configs(image, IMAGE_RESOURCE_TOPIC, d->topic), name);
-        if (!own.null) add_synonym(out, name, config_shown(def, own), CLUSTER_SOURCE_TOPIC);
+        if (!own.null)
+            add_synonym(out, name, config_format(def, own, &d->request->arena),
+                        CLUSTER_SOURCE_TOPIC);
     }
     const char *single[2];
     const char *const *synonyms = synonyms_of(d, def, single);
@@ -178,7 +180,8 @@ static void describe_one(struct describing *d,
     out->name = view_of_string(def->name);
     out->value = out->is_sensitive
                      ? VIEW_NULL
-                     : config_shown(def, cluster_config_text(&value, &d->request->arena));
+                     : config_format(def, cluster_config_text(&value, &d->request->arena),
+                                     &d->request->arena);
     out->config_source = (int8_t)value.source;
     out->read_only = d->scope == CONFIG_BROKER && def->dynamic == CONFIG_READ_ONLY;
     out->config_type = (int8_t)def->type;
@@ -201,7 +204,7 @@ static void describe_group_one(
     wire_struct_defaults(&wire_describe_configs_response_describe_configs_resource_result_shape,
                          out);
     out->name = name;
-    out->value = config_shown(def, own.null ? standard : own);
+    out->value = config_format(def, own.null ? standard : own, arena);
     out->config_source = own.null ? CLUSTER_SOURCE_DEFAULT : CLUSTER_SOURCE_GROUP;
     out->config_type = (int8_t)def->type;
     if (in->include_documentation) out->documentation = view_of_string(def->meaning);
@@ -222,7 +225,7 @@ static bool describe_all(struct describing *d)
     d->out->configs.items = broker_array(d->request, room, sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
-        if (!defs[i].internal && wanted(d, view_of_string(defs[i].name)))
+        if (!defs[i].internal && wanted(d, config_name(&defs[i])))
             (d->scope == CONFIG_GROUP ? describe_group_one : describe_one)(
                 d, &defs[i], &d->out->configs.items[d->out->configs.count++]);
     return true;
@@ -357,7 +360,7 @@ static bool describe_broker(struct describing *d)
                                          sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
-        if (!defs[i].internal && wanted(d, view_of_string(defs[i].name)))
+        if (!defs[i].internal && wanted(d, config_name(&defs[i])))
             describe_one(d, &defs[i], &d->out->configs.items[d->out->configs.count++]);
     for (uint32_t i = 0; i < set_count(own); i++)
         if (!tabled(own->items[i].name) && wanted(d, own->items[i].name))
