@@ -324,7 +324,6 @@ static void image_edit_back(void *machine, struct undo_entry *entry)
 {
     struct image *image = machine;
     struct image_edit *edit = image_edit_of(entry);
-    assert(image->freeze == NULL || image->undo.off); /* What comes back was there before it. */
     image_put(image, edit, edit->now, edit->before);
     image_tell(image, edit, edit->now, edit->before);
     image_value_free(image, edit->kind, edit->now);

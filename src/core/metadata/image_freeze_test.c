@@ -92,23 +92,28 @@ static void test_changes_between_slices(void **state)
 {
     struct rig *rig = *state;
     struct image_writer writer = {write_record, rig};
-    for (uint64_t seed = 1; seed <= 400; seed++) {
+    for (uint64_t seed = 1; seed <= 600; seed++) {
         struct step dice;
         struct arena unused;
         arena_init(&unused, &rig->heap.mem, 0);
         step_begin(&dice, &unused, 0, 0);
         dice.random[0] = seed;
         rig->image = new_image(rig, seed, 33);
+        bool undoes = seed > 400; /* As after a batch that ran out of memory. */
+        if (undoes) image_keep_undo(rig->image);
         random_changes(rig, &dice, 20 + roll(&dice, 200));
 
         for (uint32_t round = 0; round < 3; round++) { /* One freeze after the other. */
+            image_commit(rig->image, rig->offset);
             struct image *before = copy_of(rig, rig->image);
             rig->copy = new_image(rig, 5, 0);
             struct image_freeze *freeze = image_freeze_begin(rig->image, writer);
             assert_non_null(freeze);
             enum image_freeze_result result = IMAGE_FREEZE_MORE;
             while (result == IMAGE_FREEZE_MORE) {
+                int64_t batch = rig->offset;
                 random_changes(rig, &dice, roll(&dice, 4));
+                if (undoes && roll(&dice, 2) == 0) image_undo(rig->image, batch);
                 result = image_freeze_slice(freeze, 1 + roll(&dice, 3));
             }
             assert_int_equal(result, IMAGE_FREEZE_DONE);
