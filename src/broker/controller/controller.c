@@ -129,6 +129,9 @@ void controller_submit(struct node *node, struct controller_call *call)
         /* It counts from when it came, however long it waits here. */
         const struct broker_heartbeat_request *beat = call->in;
         cluster_contact(c->cluster, beat->broker_id, beat->broker_epoch, call->arrived_ms);
+        if (call->client != NULL)
+            cluster_contact_connection(c->cluster, beat->broker_id, beat->broker_epoch,
+                                       call->client->connection_id);
     }
     list_append(&c->queue, &call->link);
     io_wake(node->io);

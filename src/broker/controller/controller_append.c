@@ -18,6 +18,7 @@
 #include "gen/delete_acls_response.h"
 #include "gen/delete_topics_response.h"
 #include "gen/incremental_alter_configs_response.h"
+#include "net/watermark.h"
 
 #define RECORD_BYTES 1024u /* Of memory that a record takes: a replica and its log, */
 #define IMAGE_BYTES  512u  /* and its place in the image of a shard. */
@@ -31,6 +32,8 @@ void controller_step_start(struct controller *c, struct step *step, struct arena
 {
     step_begin(step, arena, io_now_ms(c->node->io), io_wall_ms(c->node->io));
     step->horizon_ms = shard_horizon_all_ms(c->node->shard);
+    step->watermark = watermark_callback;
+    step->watermark_context = c->node->shard;
     step->random[0] = io_random(c->node->io, IO_RANDOM_IDS) | 1;
     step->random[1] = io_random(c->node->io, IO_RANDOM_IDS);
     step->offset_next = controller_log_end(c);

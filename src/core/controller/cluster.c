@@ -301,15 +301,24 @@ void cluster_contact(struct cluster *cluster, int32_t broker, int64_t epoch, int
         mem_put(cluster->mem, contact, sizeof(*contact));
 }
 
+void cluster_contact_connection(struct cluster *cluster,
+                                int32_t broker,
+                                int64_t epoch,
+                                uint64_t connection_id)
+{
+    struct cluster_contact *contact = cluster_contact_find(cluster, broker, epoch);
+    if (contact != NULL) contact->connection_id = connection_id;
+}
+
 bool cluster_session_valid(const struct cluster *cluster,
                            const struct image_node *broker,
-                           int64_t horizon_ms)
+                           const struct step *step)
 {
     if (broker->id == cluster->options.own_broker_id) return false;
     const struct cluster_contact *contact =
         cluster_contact_find(cluster, broker->id, broker->epoch);
-    return contact != NULL &&
-           contact->contact_ms + cluster->options.session_timeout_ms >= horizon_ms;
+    return contact != NULL && contact->contact_ms + cluster->options.session_timeout_ms >=
+                                  step_watermark_ms(step, contact->connection_id);
 }
 
 static void cluster_view_beats(const struct cluster_soft *soft, struct cluster_broker_view *out)

@@ -150,6 +150,13 @@ int64_t cluster_deadline(const struct cluster *cluster);
  * authorization. Called before the step, so that a heartbeat that waits in a queue counts. */
 void cluster_contact(struct cluster *cluster, int32_t broker, int64_t epoch, int64_t arrived_ms);
 
+/* After cluster_contact(): the connection of that heartbeat. The session does not expire while
+ * input that arrived there in time is unread (step_watermark_ms). */
+void cluster_contact_connection(struct cluster *cluster,
+                                int32_t broker,
+                                int64_t epoch,
+                                uint64_t connection_id);
+
 enum cluster_liveness {
     CLUSTER_UNREGISTERED,
     CLUSTER_FENCED,

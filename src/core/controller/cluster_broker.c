@@ -166,7 +166,7 @@ static int16_t register_check(const struct cluster *cluster,
     if (!view_equal(in->cluster_id, cluster->options.cluster_id))
         return KAFKA_INCONSISTENT_CLUSTER_ID;
     if (known != NULL && !uuid_equal(known->incarnation, in->incarnation_id) &&
-        cluster_session_valid(cluster, known, step->horizon_ms))
+        cluster_session_valid(cluster, known, step))
         return KAFKA_DUPLICATE_BROKER_REGISTRATION;
     if (in->is_migrating_zk_broker) return KAFKA_BROKER_ID_NOT_REGISTERED;
     int16_t error = register_check_directories(cluster, in);
@@ -558,6 +558,11 @@ enum step_result cluster_fence_expired(struct cluster *cluster, struct step *ste
     const struct image_node *broker = image_broker(cluster->image, id);
     if (broker != NULL && broker->epoch == expired->key.epoch &&
         id != cluster->options.own_broker_id) {
+        if (cluster_session_valid(cluster, broker, step)) { /* Its connection has unread input. */
+            wheel_cancel(&cluster->sessions, entry);
+            wheel_defer(&cluster->sessions, entry, step->now_ms + STEP_WATERMARK_RETRY_MS);
+            return STEP_DONE;
+        }
         enum step_result result = broker_leave(cluster, step, id);
         if (result != STEP_DONE) return result;
         struct cluster_soft *soft = cluster_soft_get(cluster, id);

@@ -28,6 +28,7 @@ struct cluster_contact {
         int64_t id;
     } key;
     int64_t contact_ms;
+    uint64_t connection_id;     /* Of the last heartbeat; 0: unknown. */
     struct wheel_entry session; /* Ends after contact_ms + session timeout. */
 };
 
@@ -74,7 +75,7 @@ void cluster_session_set(struct cluster *cluster, struct cluster_contact *contac
  * broker part. */
 bool cluster_session_valid(const struct cluster *cluster,
                            const struct image_node *broker,
-                           int64_t horizon_ms);
+                           const struct step *step);
 
 struct cluster_config_context cluster_configs(const struct cluster *cluster);
 bool cluster_elr_on(const struct cluster *cluster);
