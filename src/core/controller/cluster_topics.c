@@ -36,37 +36,6 @@ struct view cluster_topic_name_fault(struct view name)
     return VIEW_NULL;
 }
 
-static bool topics_collide(struct view a, struct view b)
-{
-    if (a.size != b.size) return false;
-    for (uint32_t i = 0; i < a.size; i++) {
-        uint8_t left = a.data[i] == '.' ? '_' : a.data[i];
-        uint8_t right = b.data[i] == '.' ? '_' : b.data[i];
-        if (left != right) return false;
-    }
-    return true;
-}
-
-static bool topics_may_collide(struct view name)
-{
-    for (uint32_t i = 0; i < name.size; i++)
-        if (name.data[i] == '.' || name.data[i] == '_') return true;
-    return false;
-}
-
-/* A topic that differs from the name only in dots and underscores, or NULL. O(topics), and only for
- * names that have one. */
-static const struct image_topic *topics_collision(const struct image *image, struct view name)
-{
-    if (!topics_may_collide(name)) return NULL;
-    const struct image_object *object = NULL;
-    while ((object = image_next(image, IMAGE_TOPIC, object)) != NULL) {
-        const struct image_topic *topic = (const struct image_topic *)object;
-        if (topics_collide(topic->name, name)) return topic;
-    }
-    return NULL;
-}
-
 /* ---- CreateTopics ---------------------------------------------------------------------------- */
 
 /* One topic of the request, and its verdict. */
@@ -78,6 +47,7 @@ struct creation {
     struct cluster_override *configs;
     uint32_t config_count;
     int32_t timeout_ms;
+    struct creation *listed; /* The last topic of this request whose result lists its configs. */
 };
 
 static bool creation_fail(struct creation *creation, int16_t error, struct view message)
@@ -97,7 +67,7 @@ static bool creation_check_name(struct creation *creation)
                              JOIN(arena, VIEW("topic \""), name, VIEW("\" exists")));
     struct view fault = cluster_topic_name_fault(name);
     if (!fault.null) return creation_fail(creation, KAFKA_INVALID_TOPIC_EXCEPTION, fault);
-    const struct image_topic *other = topics_collision(image, name);
+    const struct image_topic *other = image_topic_colliding(image, name);
     if (other == NULL) return true;
     return creation_fail(
         creation, KAFKA_INVALID_TOPIC_EXCEPTION,
@@ -181,6 +151,14 @@ static bool creation_placed(struct creation *creation, struct cluster_assigned *
     return fault.null || creation_fail(creation, KAFKA_INVALID_REPLICATION_FACTOR, fault);
 }
 
+static bool creation_clears_elr(const struct creation *creation)
+{
+    for (uint32_t i = 0; i < creation->config_count; i++)
+        if (view_is(creation->configs[i].name, "min.insync.replicas"))
+            return cluster_elr_on(creation->cluster);
+    return false;
+}
+
 static bool creation_add_records(struct creation *creation,
                                  const struct cluster_assigned *partitions,
                                  struct uuid id)
@@ -190,17 +168,24 @@ static bool creation_add_records(struct creation *creation,
     if (topic == NULL) return false;
     topic->name = creation->in->name;
     topic->topic_id = id;
-    bool clear = false;
     for (uint32_t i = 0; i < creation->config_count; i++) {
-        clear = clear || view_is(creation->configs[i].name, "min.insync.replicas");
         if (!cluster_add_config(step, IMAGE_RESOURCE_TOPIC, creation->in->name,
                                 &creation->configs[i]))
             return false;
     }
-    if (clear && cluster_elr_on(creation->cluster) &&
-        !cluster_add_clear_elr(step, creation->in->name))
+    if (creation_clears_elr(creation) && !cluster_add_clear_elr(step, creation->in->name))
         return false;
     return cluster_assign_add(creation->cluster, step, id, 0, partitions);
+}
+
+static bool creation_same_configs(const struct creation *a, const struct creation *b)
+{
+    if (b->out == NULL || a->config_count != b->config_count) return false;
+    for (uint32_t i = 0; i < a->config_count; i++)
+        if (!view_equal(a->configs[i].name, b->configs[i].name) ||
+            !view_equal(a->configs[i].value, b->configs[i].value))
+            return false;
+    return true;
 }
 
 /* The settings that the topic will have, for answers of version 5 and above. */
@@ -215,6 +200,11 @@ static void creation_answer_configs(struct creation *creation)
         out->configs.count = -1;
         return;
     }
+    if (creation_same_configs(creation, creation->listed)) {
+        out->configs = creation->listed->out->configs;
+        return;
+    }
+    *creation->listed = *creation;
     uint32_t count;
     const struct config_def *defs = config_all(CONFIG_TOPIC, &count);
     out->configs.items = step_get(step, count * sizeof(out->configs.items[0]));
@@ -246,7 +236,8 @@ static bool creation_run(struct creation *creation, bool validate_only)
               (creation->in->assignments.count > 0 ? creation_assigned(creation, &partitions)
                                                    : creation_placed(creation, &partitions));
     if (!ok || creation->step->arena->failed) return false;
-    uint32_t records = 2 + creation->config_count + partitions.count;
+    uint32_t records =
+        1 + creation->config_count + creation_clears_elr(creation) + partitions.count;
     if (records > step_room(creation->step))
         return creation_fail(creation, KAFKA_POLICY_VIOLATION,
                              VIEW("the request makes more than 10000 records"));
@@ -318,6 +309,7 @@ enum step_result cluster_create_topics(struct cluster *cluster,
 
     struct names answered;
     if (!names_init(&answered, step->arena, count, names.seed)) return STEP_E_MEMORY;
+    struct creation listed = {0};
     int64_t partitions = creation_partitions(cluster, in);
     for (uint32_t i = 0; i < count; i++) {
         struct view name = in->topics.items[i].name;
@@ -328,6 +320,7 @@ enum step_result cluster_create_topics(struct cluster *cluster,
             .in = &in->topics.items[i],
             .out = &out->topics.items[out->topics.count++],
             .timeout_ms = in->timeout_ms,
+            .listed = &listed,
         };
         wire_struct_defaults(&wire_create_topics_response_creatable_topic_result_shape,
                              creation.out);

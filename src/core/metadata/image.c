@@ -136,10 +136,12 @@ static void image_put_topic(struct image *image,
 {
     if (before != NULL) {
         map_remove(&image->topics_by_id, &before->by_id);
+        map_remove(&image->topics_by_collision, &before->by_collision);
         image_count_topic(image, before, -1);
     }
     if (now != NULL) {
-        bool inserted = map_insert(&image->topics_by_id, &now->by_id);
+        bool inserted = map_insert(&image->topics_by_id, &now->by_id) &&
+                        map_insert_duplicate(&image->topics_by_collision, &now->by_collision);
         assert(inserted);
         image_count_topic(image, now, 1);
     }
@@ -366,6 +368,7 @@ struct image *image_new(struct mem *mem, uint64_t seed)
         list_init(&image->lists[i]);
     ok = image_map_init(&image->topics_by_id, mem, seed + IMAGE_KINDS) && ok;
     ok = image_map_init(&image->loads, mem, seed + IMAGE_KINDS + 1) && ok;
+    ok = image_map_init(&image->topics_by_collision, mem, seed + IMAGE_KINDS + 2) && ok;
     return ok ? image : image_free(image);
 }
 
@@ -390,6 +393,7 @@ struct image *image_free(struct image *image)
     for (uint32_t i = 0; i < IMAGE_KINDS; i++)
         image_map_free(image, &image->maps[i]);
     map_free(&image->topics_by_id);
+    map_free(&image->topics_by_collision);
     struct map_node *node = map_next(&image->loads, NULL);
     while (node != NULL) {
         struct map_node *next = map_next(&image->loads, node);

@@ -156,12 +156,16 @@ struct image_topic {
     struct image_object object;
     struct image_slot slot; /* By name. */
     struct map_node by_id;
+    struct map_node by_collision; /* The name with each dot replaced by an underscore. */
     struct view name;
     struct uuid id;
     const struct image_partition **partitions; /* By index; NULL where the log has none yet. */
     int32_t partition_count;
     uint32_t partition_capacity;
 };
+
+/* A topic whose name equals `name` if dots and underscores are not told apart, or NULL. O(1). */
+const struct image_topic *image_topic_colliding(const struct image *image, struct view name);
 
 struct image_config {
     struct view name;

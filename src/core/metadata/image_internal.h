@@ -93,6 +93,7 @@ struct image {
     struct map maps[IMAGE_KINDS];   /* That of partitions is unused, */
     struct list lists[IMAGE_KINDS]; /* and so is their list. */
     struct map topics_by_id;
+    struct map topics_by_collision;
     struct map loads;
     uint32_t partition_count;
     uint32_t leaderless_count;

@@ -195,13 +195,30 @@ struct image_node *image_broker_changed(struct image *image,
 
 /* ---- topics and partitions ------------------------------------------------------------------- */
 
+static struct view collision_key(struct view name, uint8_t *out)
+{
+    for (uint32_t i = 0; i < name.size; i++)
+        out[i] = name.data[i] == '.' ? '_' : name.data[i];
+    return view_of(out, name.size);
+}
+
+const struct image_topic *image_topic_colliding(const struct image *image, struct view name)
+{
+    uint8_t key[TOPIC_NAME_MAX];
+    if (name.size > sizeof(key)) return NULL;
+    struct map_node *node = map_find(&image->topics_by_collision, collision_key(name, key));
+    return node == NULL ? NULL : container_of(node, struct image_topic, by_collision);
+}
+
 struct image_topic *image_topic_new(struct image *image, struct view name, struct uuid id)
 {
-    struct image_topic *topic = image_object_new(image, IMAGE_TOPIC, sizeof(*topic), name.size);
+    struct image_topic *topic =
+        image_object_new(image, IMAGE_TOPIC, sizeof(*topic), 2 * (size_t)name.size);
     if (topic == NULL) return NULL;
     struct image_cursor cursor = image_behind(topic, sizeof(*topic));
     topic->name = image_take_view(&cursor, name);
     topic->id = id;
+    topic->by_collision.key = collision_key(name, (uint8_t *)(topic + 1) + name.size);
     topic->slot.node.key = topic->name;
     topic->by_id.key = view_of(topic->id.bytes, sizeof(topic->id.bytes));
     return topic;
