@@ -47,7 +47,7 @@ enum cluster_scram { CLUSTER_SCRAM_SHA_256 = 1, CLUSTER_SCRAM_SHA_512 = 2 };
 struct cluster_scram_keys {
     uint8_t stored[64];
     uint8_t server[64];
-    uint32_t size_bytes; /* Of each: 32 or 64. */
+    uint32_t size_bytes; /* Of each: 32 or 64; 0 if they could not be derived. */
 };
 
 struct cluster_options {

@@ -117,6 +117,7 @@ static enum step_result scram_upsert(
         step_add(s->step, &wire_user_scram_credential_record, 0);
     if (keys == NULL || record == NULL) return STEP_E_MEMORY;
     s->cluster->options.scram_keys(in->mechanism, in->salted_password, keys);
+    if (keys->size_bytes == 0) return STEP_E_MEMORY;
     record->name = in->name;
     record->mechanism = in->mechanism;
     record->salt = in->salt;
