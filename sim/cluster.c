@@ -75,7 +75,7 @@ static void cluster_listener(const struct cluster *cluster,
     listener->inter_broker = !controller;
 }
 
-static int cluster_open(struct cluster *cluster)
+static struct node_options cluster_node_options(struct cluster *cluster)
 {
     static const char *const dirs[] = {"/data"};
     struct node_options options = {
@@ -98,7 +98,7 @@ static int cluster_open(struct cluster *cluster)
     };
     if (!cluster->shape.alone) cluster_listener(cluster, &options, false);
     if (cluster->shape.controller) cluster_listener(cluster, &options, true);
-    return node_open(&options, &cluster->node);
+    return options;
 }
 
 /* Crashed on the way, or there was no end of it. */
@@ -126,7 +126,7 @@ void cluster_waits(struct cluster *cluster)
     longjmp(cluster->dead, 1);
 }
 
-bool cluster_start(struct cluster *cluster)
+static void cluster_exec(struct cluster *cluster)
 {
     assert(cluster->io == NULL);
     cluster->starts++;
@@ -138,8 +138,22 @@ bool cluster_start(struct cluster *cluster)
     }
     cluster->io = cluster->ios[0];
     cluster->refused = false;
+}
+
+void cluster_launch(struct cluster *cluster)
+{
+    cluster_exec(cluster);
+    struct node_options options = cluster_node_options(cluster);
+    cluster->node = node_start(&options);
+    assert(cluster->node != NULL);
+}
+
+bool cluster_start(struct cluster *cluster)
+{
+    cluster_exec(cluster);
+    struct node_options options = cluster_node_options(cluster);
     cluster_wait(cluster, true);
-    int result = setjmp(cluster->dead) == 0 ? cluster_open(cluster) : -1;
+    int result = setjmp(cluster->dead) == 0 ? node_open(&options, &cluster->node) : -1;
     cluster_wait(cluster, false);
     if (cluster_ended(cluster)) return false;
     cluster->refused = result != 0;

@@ -70,6 +70,9 @@ void cluster_init(struct cluster *cluster, struct sim_world *world, struct histo
  * (`refused`): to be settled by cluster_crash(). */
 bool cluster_start(struct cluster *cluster);
 
+/* Start the process without waiting: it starts up in cluster_turn(), while other machines run. */
+void cluster_launch(struct cluster *cluster);
+
 const char *cluster_last_words(const struct cluster *cluster);
 
 /* One turn of the shard that has this handle. */

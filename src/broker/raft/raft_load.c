@@ -7,6 +7,9 @@
 #define OTHER_VOTERS                                                                               \
     "it belongs to a quorum with other voters, and Dohle supports only a single controller; run this node with Apache Kafka, or remove the other voters first"
 
+#define NO_METADATA                                                                                \
+    "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs"
+
 struct loading {
     struct raft *raft;
     struct arena arena;
@@ -110,6 +113,7 @@ static int open_log(struct raft *raft)
 {
     struct node *node = raft->node;
     int result = log_open(raft->log);
+    if (result == -ENOENT) raft_fail(raft, NO_METADATA);
     if (result == LOG_OK) result = open_quorum(raft);
     if (result == LOG_OK) result = load_snapshots(raft);
     if (result != LOG_OK) return result;
@@ -161,9 +165,7 @@ static void finish_scan(struct raft *raft)
     if (!quorum_sole_voter(raft->quorum)) {
         raft_fail(raft, OTHER_VOTERS);
     } else if (raft->scan_offset == 0 && !cluster_bootstrap_ok(&bootstrap)) {
-        raft_fail(
-            raft,
-            "it has no records and no bootstrap checkpoint; the directory with the cluster's metadata must be the first of log.dirs");
+        raft_fail(raft, NO_METADATA);
     } else {
         raft->committed = raft->scan_offset; /* No other leader can truncate a sole voter's log. */
         raft->state = RAFT_REPLAYING;

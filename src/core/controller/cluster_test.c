@@ -311,6 +311,30 @@ static void test_stalled_controller(void **state)
     assert_string_equal(rig_tick(rig, 61200), "");
 }
 
+static int64_t connection_7_is_unread(void *context, uint64_t connection_id)
+{
+    return connection_id == 7 ? 5000 : INT64_MAX;
+}
+
+static void test_unread_input_keeps_only_its_own_broker(void **state)
+{
+    struct cluster_rig *rig = *state;
+    const struct image *image = cluster_image(rig->cluster);
+    rig_up(rig, 1);
+    rig_up(rig, 2);
+    cluster_contact_connection(rig->cluster, 1, image_broker(image, 1)->epoch, 7);
+    for (rig->now_ms = 60000; rig->now_ms < 60100; rig->now_ms++) {
+        struct step *step = rig_step(rig);
+        step->watermark = connection_7_is_unread;
+        assert_int_not_equal(cluster_tick(rig->cluster, step), STEP_E_MEMORY);
+        rig_append(rig);
+    }
+    assert_false(image_broker(image, 1)->fenced);
+    assert_true(image_broker(image, 2)->fenced);
+    (void)rig_tick(rig, 60200);
+    assert_true(image_broker(image, 1)->fenced);
+}
+
 /* What the log had no room for has not happened, and is done when there is some. */
 static void test_refused(void **state)
 {
@@ -701,6 +725,7 @@ int main(void)
         TEST_22(test_session),
         TEST_22(test_refused),
         TEST_22(test_stalled_controller),
+        TEST_22(test_unread_input_keeps_only_its_own_broker),
         TEST_22(test_explained),
         TEST_22(test_two_expired),
         TEST_22(test_last_broker),

@@ -146,11 +146,12 @@ def script_acls(side):
     """No authorizer at either."""
     anything = {"ResourceTypeFilter": 1, "ResourceNameFilter": None, "PatternTypeFilter": 1, "PrincipalFilter": None, "HostFilter": None, "Operation": 1, "PermissionType": 1}
     one = {"ResourceType": 2, "ResourceName": "x", "ResourcePatternType": 3, "Principal": "User:a", "Host": "*", "Operation": 3, "PermissionType": 3}
-    for version in (1, 2, 3):
-        side.ask("DescribeAcls", version, anything, on="controller")
-        side.ask("CreateAcls", version, {"Creations": [one]}, on="controller")
-        side.ask("CreateAcls", version, {"Creations": []}, on="controller")
-        side.ask("DeleteAcls", version, {"Filters": [anything]}, on="controller")
+    for on in ("a", "controller"):
+        for version in (1, 2, 3):
+            side.ask("DescribeAcls", version, anything, on=on)
+            side.ask("CreateAcls", version, {"Creations": [one]}, on=on)
+            side.ask("CreateAcls", version, {"Creations": []}, on=on)
+            side.ask("DeleteAcls", version, {"Filters": [anything]}, on=on)
 
 
 def script_controller(side):
