@@ -17,6 +17,7 @@
 #include "log/log_mark.h"
 #include "log/state.h"
 #include "record/sink.h"
+#include "sys/properties.h"
 
 #define META_NAME      "meta.properties"
 #define META_BYTES_MAX (64u * 1024u)
@@ -67,29 +68,11 @@ static bool meta_is_space(uint8_t c)
     return c == ' ' || c == '\t' || c == '\f' || c == '\r';
 }
 
-/* Copy of `line` from `at` to an unescaped separator (if `to_separator`) or the end, with its
- * escapes resolved. Returns where it stopped; -1: it does not fit. */
-static int meta_unescape(struct view line, uint32_t at, bool to_separator, char out[128])
-{
-    uint32_t length = 0;
-    for (; at < line.size; at++) {
-        uint8_t c = line.data[at];
-        if (to_separator && (c == '=' || c == ':' || meta_is_space(c))) break;
-        if (c == '\\' && at + 1 < line.size) c = line.data[++at];
-        if (length == 127) return -1;
-        out[length++] = (char)c;
-    }
-    while (!to_separator && length > 0 && meta_is_space((uint8_t)out[length - 1]))
-        length--;
-    out[length] = '\0';
-    return (int)at;
-}
-
-static bool meta_integer(const char *text, int32_t *out)
+static bool meta_integer(struct view text, int32_t *out)
 {
     int64_t value = 0;
-    if (text[0] == '\0') return false;
-    for (const char *p = text; *p != '\0'; p++) {
+    if (text.size == 0) return false;
+    for (const uint8_t *p = text.data; p < text.data + text.size; p++) {
         if (*p < '0' || *p > '9') return false;
         value = value * 10 + (*p - '0');
         if (value > INT32_MAX) return false;
@@ -98,53 +81,36 @@ static bool meta_integer(const char *text, int32_t *out)
     return true;
 }
 
-static bool meta_set(struct log_meta *meta, struct view key, const char *value)
+static bool meta_set(struct log_meta *meta, struct view key, struct view value)
 {
+    while (value.size > 0 && meta_is_space(value.data[value.size - 1]))
+        value.size--;
     if (view_is(key, "version")) return meta_integer(value, &meta->version);
     if (view_is(key, "node.id") || view_is(key, "broker.id"))
         return meta_integer(value, &meta->node_id);
-    if (view_is(key, "directory.id"))
-        return log_uuid_parse(view_of_string(value), &meta->directory_id);
+    if (view_is(key, "directory.id")) return log_uuid_parse(value, &meta->directory_id);
     if (view_is(key, "cluster.id")) {
-        struct view text = view_of_string(value);
-        if (text.size == 0 || text.size >= sizeof(meta->cluster_id)) return false;
-        memcpy(meta->cluster_id, value, text.size + 1);
+        if (value.size == 0 || value.size >= sizeof(meta->cluster_id)) return false;
+        memcpy(meta->cluster_id, value.data, value.size);
+        meta->cluster_id[value.size] = '\0';
     }
     return true; /* What else stands there is not ours to judge. */
 }
 
-/* One line of the file into `meta`. False: a key of ours has a value that it cannot have. */
-static bool meta_line(struct log_meta *meta, struct view line)
-{
-    char key[128];
-    char value[128];
-    uint32_t at = 0;
-    while (at < line.size && meta_is_space(line.data[at]))
-        at++;
-    if (at == line.size || line.data[at] == '#' || line.data[at] == '!') return true;
-    int stop = meta_unescape(line, at, true, key);
-    if (stop < 0) return true;
-    at = (uint32_t)stop;
-    while (at < line.size && meta_is_space(line.data[at]))
-        at++;
-    if (at < line.size && (line.data[at] == '=' || line.data[at] == ':')) at++;
-    while (at < line.size && meta_is_space(line.data[at]))
-        at++;
-    if (meta_unescape(line, at, false, value) < 0) return false;
-    return meta_set(meta, view_of_string(key), value);
-}
-
-static int meta_parse(struct view text, struct log_meta *out)
+static int meta_parse(struct mem *mem, struct view text, struct log_meta *out)
 {
     *out = (struct log_meta){.node_id = -1, .version = -1};
-    bool good = true;
-    uint32_t at = 0;
-    while (at < text.size) {
-        const uint8_t *newline = memchr(text.data + at, '\n', text.size - at);
-        uint32_t end = newline == NULL ? text.size : (uint32_t)(newline - text.data);
-        good &= meta_line(out, view_of(text.data + at, end - at));
-        at = end + 1;
-    }
+    if (text.size == 0) return LOG_META_INVALID;
+    struct properties properties = {0};
+    struct arena arena;
+    uint32_t line;
+    arena_init(&arena, mem, 0);
+    enum properties_result result = properties_parse(&properties, text, &arena, &line);
+    bool good = result == PROPERTIES_OK;
+    for (uint32_t i = 0; i < properties.count; i++)
+        good &= meta_set(out, properties.items[i].name, properties.items[i].value);
+    arena_free(&arena);
+    if (result == PROPERTIES_E_NO_MEMORY) return -ENOMEM;
     bool version_0 = out->version == 0;
     bool version_1 = out->version == 1 && out->node_id >= 0 && out->cluster_id[0] != '\0';
     return good && (version_0 || version_1) ? LOG_META_OK : LOG_META_INVALID;
@@ -158,7 +124,7 @@ int log_meta_read(struct io *io, const char *path, struct log_meta *out)
     if (error == -ENOENT || error == -ENOTDIR) return LOG_META_MISSING;
     if (error == -EFBIG) return LOG_META_INVALID;
     if (error < 0) return error;
-    int result = meta_parse(view_of(bytes.data, bytes.size_bytes), out);
+    int result = meta_parse(mem, view_of(bytes.data, bytes.size_bytes), out);
     disk_free(mem, &bytes);
     return result;
 }
