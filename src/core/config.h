@@ -141,7 +141,6 @@ struct view config_trim(struct view text);
 /* A value as Kafka parses it: trimmed, a boolean in lower case, a positive integer without sign
  * or leading zeros. The result is constant or part of `value`. */
 struct view config_normalize(const struct config_def *def, struct view value);
-#define config_shown config_normalize
 
 /* A value as DescribeConfigs reports it: normalized, list items separated by a comma alone.
  * May be in the arena; out of memory sets arena->failed. */
