@@ -13,7 +13,7 @@ import time
 import urllib.error
 import urllib.request
 
-from dohle import DOHLE, Node, free_port
+from dohle import DOHLE, Node, Skip, free_port
 from wire import Raw, fetch, metadata
 
 
@@ -122,7 +122,7 @@ def test_full_disk_at_the_start():
     with tempfile.TemporaryDirectory() as folder:
         mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", folder], stderr=subprocess.DEVNULL)
         if mounted.returncode != 0:
-            return  # Not root, or no right to mount: nothing to see here.
+            raise Skip("needs root to mount a tmpfs")
         try:
             done = run("start", "--data", f"{folder}/data", "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
                        "dohle.http.listener=")
