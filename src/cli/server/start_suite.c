@@ -62,7 +62,8 @@ enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
     if (folder == NULL || folder[0] != '/' || strlen(folder) > 80) folder = "/tmp";
     (void)snprintf(test->directory, sizeof(test->directory), "%s/dohle-XXXXXX", folder);
     if (mkdtemp(test->directory) == NULL) {
-        cli_fail(cli, CLI_FAILED, "could not make a directory in %s: %s", folder, strerror(errno));
+        cli_fail(cli, CLI_FAILED, "could not create a directory in %s: %s", folder,
+                 strerror(errno));
         test->directory[0] = '\0';
         return CLI_FAILED;
     }
@@ -240,7 +241,7 @@ bool start_test_topics(const struct start_test *test, struct node *node, const s
     if (fd >= 0) close(fd);
     if (size < 5) {
         say(say_to, SAY_ERROR, SAY_IN_START, "the topics were not created: %s",
-            fd < 0 ? "no connection" : "no answer");
+            fd < 0 ? "no connection" : "no response");
         return false;
     }
     struct mem mem;

@@ -24,7 +24,8 @@ static void append(void *context, const struct stream_segment *segment)
     struct start_tap *all = context;
     if (all->fd < 0 || pcapng_append(all->fd, segment) == 0) return;
     /* A full disk ends the capture, not the server. */
-    (void)!write(STDERR_FILENO, "dohle: the tap's file cannot be written: it ends here\n", 53);
+    static const char message[] = "dohle: cannot write the --tap file; the capture has stopped\n";
+    (void)!write(STDERR_FILENO, message, sizeof(message) - 1);
     all->fd = -1;
 }
 
