@@ -4,6 +4,10 @@
 #include <new>
 
 #include "broker/group/regex.h"
+#include "broker/group/regex_syntax.h"
+
+#define REGEX_MEMORY_BYTES       (32 << 20)
+#define REGEX_MEASURED_BYTES_MAX 4096u /* A longer text counts as large without being parsed. */
 
 struct regex {
     RE2 compiled;
@@ -38,11 +42,31 @@ static const char *fault_text(RE2::ErrorCode code)
     }
 }
 
+static regex_translation translate(struct view text)
+{
+    regex_translation out;
+    regex_syntax_translate(std::string(text.data, text.data + text.size), &out);
+    return out;
+}
+
+uint64_t regex_size(struct view text)
+{
+    if (text.size > REGEX_MEASURED_BYTES_MAX) return UINT64_C(8) * text.size;
+    return text.size + translate(text).size;
+}
+
 struct regex *regex_new(struct arena *arena, struct view text, struct view *fault)
 {
+    regex_translation translated = translate(text);
+    if (translated.error != nullptr) {
+        *fault = view_of_string(translated.error);
+        return nullptr;
+    }
     RE2::Options options;
+    options.set_never_capture(true);
+    options.set_max_mem(REGEX_MEMORY_BYTES);
     options.set_log_errors(false);
-    struct regex *made = new (std::nothrow) regex(piece(text), options);
+    struct regex *made = new (std::nothrow) regex(translated.text, options);
     if (made == nullptr || made->compiled.ok()) return made;
     const char *known = fault_text(made->compiled.error_code());
     std::string why = known != nullptr ? known : made->compiled.error();

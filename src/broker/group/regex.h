@@ -1,9 +1,9 @@
 /* regex.h - regular expressions of subscriptions, over RE2: time linear in the text, whatever the
  * expression is.
  *
- * Kafka uses RE2/J, which has RE2's syntax: an expression means the same here. The shim is the one
- * C++ file of the program (RE2 has no C interface). Its memory is the process's, bounded by RE2 to
- * 8 MiB for one expression; it lives for one call. */
+ * The syntax is that of RE2/J, as in Kafka (regex_syntax.h). Written in C++ because RE2 has no C
+ * interface. Memory is the process's, at most 32 MiB for one expression. Thread: any, one at a time
+ * for each expression. */
 #pragma once
 
 #ifdef __cplusplus
@@ -16,6 +16,10 @@ struct regex; /* A compiled expression. */
 
 /* Compile it: NULL if it is not an expression; then `*fault` says why, in the arena. Free it. */
 struct regex *regex_new(struct arena *arena, struct view text, struct view *fault);
+
+/* Roughly the instructions that it compiles to: about a microsecond each to compile. Cheap for any
+ * text, valid or not. */
+uint64_t regex_size(struct view text);
 
 /* Does the whole of `name` match? O(name). */
 bool regex_matches(const struct regex *regex, struct view name);
