@@ -97,12 +97,10 @@ def reader(library):
 
 
 def node_clients(suite):
-    lacks = clients.missing_toolchain("node")
+    lacks = clients.install(["node"])["node"]
     if lacks:
         suite.skip("kafkajs_and_platformatic_read_in_groups", lacks)
         return
-    (clients.BUILD / "node").mkdir(parents=True, exist_ok=True)
-    clients.make_node()
     suite.run(reader("kafkajs"), reader("platformatic"))
 
 

@@ -74,8 +74,8 @@ assert [len(c.assignment()) for c in all] == [3, 3], [c.assignment() for c in al
 for c in all: c.close()
 """
     python = clients.BUILD / "venv/bin/python"
-    if not python.exists():
-        clients.make_python()
+    missing = clients.install(["python"])["python"]
+    assert missing is None, missing
     for how in ("names", "regex"):
         with Node(QUICK) as node:
             done = subprocess.run([str(python), "-c", script, node.address, how], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
