@@ -1,36 +1,24 @@
-/* coordinator.h - the partitions of __consumer_offsets that this node leads, each with its machine
- * of core/group/group.h: loading, appending what a step decided, holding answers until it is
- * committed.
+/* coordinator.h - the coordinator runtime: one state machine for each partition of an internal
+ * topic that this shard leads. It loads the log into the machine, appends the records of each step
+ * (core/step.h), defers responses until they are committed, and unloads when leadership ends. A
+ * `struct coordinator_type` supplies the topic and the machine. README.md has the states.
  *
- * A partition is LOADING from the moment it is led until its log has been read, then ACTIVE; it is
- * FAILED when the log cannot be read or holds what nobody can (until it is led anew).
- *
- * Answers. Every answer waits until the high watermark has passed all that was appended before it,
- * reads too: so no client sees a state that a crash could take back. After
- * offsets.commit.timeout.ms it is COORDINATOR_NOT_AVAILABLE instead.
+ * A shard may have several coordinators; functions that take only the node act on all of them.
  *
  * Thread: the shard's. */
 #pragma once
 
-#include "core/group/group.h"
+#include "core/step.h"
+#include "gen/errors.h"
 #include "net/request.h"
+#include "sys/say.h"
 
 struct node;
 struct image_change;
 struct coordinator;
-struct coordinator_part;
+struct coordinator_part; /* One partition. The pointer is valid until coordinator_close(). */
 
-#define COORDINATOR_TOPIC "__consumer_offsets"
-
-/* Partitions that the image names are led and loaded from now on. 0 or -ENOMEM. */
-MUST_USE int coordinator_open(struct node *node);
-
-/* Everything that waits is answered with NOT_COORDINATOR; later requests are told that there is no
- * coordinator. The node still turns. */
-void coordinator_stop(struct node *node);
-
-/* After coordinator_stop(): true once no read or job is in flight. True if none was opened. */
-bool coordinator_idle(const struct node *node);
+/* ---- what a coordinator supplies ------------------------------------------------------------- */
 
 /* An internal topic, and the names of the broker settings it is created with. */
 struct coordinator_topic {
@@ -40,46 +28,129 @@ struct coordinator_topic {
     const char *segment_bytes_setting;
 };
 
+/* A record of the log. The views are valid during the call. */
+struct coordinator_record {
+    int64_t offset;
+    int64_t producer_id; /* Of a transactional batch, else -1. */
+    struct view key, value;
+};
+
+/* Operations that return an int return 0, -ENOMEM (the partition is reloaded) or, from `load`,
+ * -EBADMSG (it fails). Each call does a bounded amount of work. */
+struct coordinator_type {
+    struct coordinator_topic topic;
+    const char *commit_timeout_setting;
+    const char *load_buffer_setting;
+    enum say_area logger;
+    size_t shared_bytes; /* Of coordinator_shared(). */
+
+    /* An empty machine; NULL: out of memory. */
+    void *(*create)(struct node *node, struct coordinator_part *part);
+    /* Replay a record or a transaction marker, in log order. `scratch` lasts for the call. */
+    int (*load)(void *machine, struct arena *scratch, const struct coordinator_record *record);
+    int (*marker)(void *machine, int64_t producer_id, bool committed);
+    /* The step's records were appended from `offset` on. */
+    int (*apply)(void *machine, const struct step *step, int64_t offset);
+    /* When to call `tick`, by the input-time watermark; INT64_MAX: never. */
+    int64_t (*deadline_ms)(void *machine);
+    /* Handle one deadline; the step is then committed. False: none was due. */
+    bool (*tick)(void *machine, struct step *step);
+    /* End waiting requests and free the machine, which may be partly loaded. Called until it
+     * returns true, and nothing else is called in between. */
+    bool (*unload)(void *machine);
+
+    /* The rest may be NULL. */
+
+    /* The log was replayed. Called until it returns true; it adds no records. */
+    bool (*loaded)(void *machine, const struct step *step);
+    /* After every commit, with its result: on an error, undo what the step changed. */
+    void (*step_ended)(void *machine, const struct step *step, enum kafka_error error);
+    /* One step of background work, see coordinator_maintain(). */
+    enum step_result (*maintain)(void *machine, struct step *step);
+    /* The metadata image changed; also while loading. It must not commit. */
+    void (*metadata_changed)(void *machine, const struct image_change *change);
+    /* Whether the shared state has nothing in flight, see coordinator_idle(). */
+    bool (*idle)(const void *shared);
+};
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+/* Add a coordinator to an open shard. `type` is borrowed until the close. 0 or -ENOMEM. */
+MUST_USE int coordinator_open(struct node *node, const struct coordinator_type *type);
+
+/* Unload everything. Deferred responses get NOT_COORDINATOR, later requests
+ * COORDINATOR_NOT_AVAILABLE. Run the event loop until coordinator_idle(). */
+void coordinator_stop(struct node *node);
+
+/* After coordinator_stop(): true once no read or job is in flight. True if none was opened. */
+bool coordinator_idle(const struct node *node);
+
+/* Free the stopped, idle coordinators. */
+void coordinator_close(struct node *node);
+
+/* The metadata image changed. */
+void coordinator_follow(struct node *node, const struct image_change *change);
+
+/* Call at the end of each iteration: loading starts when the broker is registered. */
+void coordinator_turn(struct node *node);
+
+/* ---- lookup ---------------------------------------------------------------------------------- */
+
 /* The description of a topic that a coordinator stores its state in (static); else NULL. */
 const struct coordinator_topic *coordinator_topic_find(const struct node *node, struct view name);
 
-/* Free it. Nothing of it is in flight afterwards. */
-void coordinator_close(struct node *node);
+/* The shard's coordinator of this type, or NULL. */
+struct coordinator *coordinator_of(const struct node *node, const struct coordinator_type *type);
 
-/* The image has changed: lead, resign, or forget the offsets of a topic. */
-void coordinator_follow(struct node *node, const struct image_change *change);
+/* State that the type keeps for the whole shard: zeroed at the open, freed at the close. */
+void *coordinator_shared(struct coordinator *coordinator);
 
-/* At each turn's end: loading begins when the node is registered. */
-void coordinator_turn(struct node *node);
-
-/* The partition of a group, or of any key of such a topic: Java's hash of the text, its absolute
- * value, modulo the number of partitions. */
+/* The partition of a key: the absolute value of Java's string hash, modulo `partitions`. */
 uint32_t coordinator_partition(struct view key, uint32_t partitions);
 
-/* The active partition of a group. NONE, or COORDINATOR_NOT_AVAILABLE (stopping), NOT_COORDINATOR,
- * COORDINATOR_LOAD_IN_PROGRESS. */
-MUST_USE enum kafka_error coordinator_find(struct node *node,
-                                           struct view group,
+/* The partition of a key, and its coordinator_status(). `coordinator` may be NULL. */
+MUST_USE enum kafka_error coordinator_find(struct coordinator *coordinator,
+                                           struct view key,
                                            struct coordinator_part **out);
 
-/* The n-th partition with its error as above; NULL: there are no more. For reads of all groups. */
-struct coordinator_part *coordinator_at(struct node *node, uint32_t n, enum kafka_error *error);
+/* A partition by index, in any state; NULL past the last one. */
+struct coordinator_part *coordinator_at(struct coordinator *coordinator, uint32_t index);
+uint32_t coordinator_index(const struct coordinator_part *part);
 
-struct groups *coordinator_groups(struct coordinator_part *part);
+/* NONE if it is active; else COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR or, when the node is
+ * stopping, COORDINATOR_NOT_AVAILABLE. */
+MUST_USE enum kafka_error coordinator_status(const struct coordinator_part *part);
 
-/* Begin a step for a request: its arena, the time of its arrival, its version. */
+/* Changes whenever the partition stops being active. Work that spans iterations saves it, and may
+ * use the machine only while it is the same. */
+uint64_t coordinator_generation(const struct coordinator_part *part);
+
+/* The machine of an active partition. */
+void *coordinator_machine(struct coordinator_part *part);
+
+/* ---- steps of an active partition ------------------------------------------------------------ */
+
+/* Begin a step in the request's arena. If `request` is NULL, the step's memory lasts until the next
+ * such step of this coordinator. */
 void coordinator_step(struct coordinator_part *part, struct step *step, struct request *request);
 
-/* Append and apply the step's records, send or hold the answers that it made. NONE, or what the
- * client is to be told instead of the step's own answer. */
+/* Append the step's records as one batch and apply them. NONE, or the error for the client:
+ * COORDINATOR_NOT_AVAILABLE (too few in-sync replicas, a shortage), NOT_COORDINATOR or
+ * UNKNOWN_SERVER_ERROR (the batch is too large). After an error the partition may be inactive. */
 MUST_USE enum kafka_error coordinator_commit(struct coordinator_part *part,
                                              const struct step *step);
 
-/* A deadline has been set outside of a step. */
-void coordinator_beaten(struct coordinator_part *part);
+/* The machine set a deadline outside a step. */
+void coordinator_deadline_changed(struct coordinator_part *part);
 
-/* An answer that waits. The caller's; `done` is called once, perhaps from inside coordinator_hold:
- * NONE, or COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR. */
+/* Run `maintain` in slices until it returns STEP_DONE, retrying failures with a backoff. On a
+ * loading partition it starts after the load. */
+void coordinator_maintain(struct coordinator_part *part);
+
+/* A response that waits until the high watermark has passed everything appended so far, so that no
+ * client sees state that a crash could undo. The caller owns it. `done` is called once, possibly
+ * inside coordinator_hold(): NONE, COORDINATOR_NOT_AVAILABLE (commit timeout) or NOT_COORDINATOR.
+ */
 struct coordinator_hold {
     struct list link;
     int64_t offset;
@@ -87,10 +158,3 @@ struct coordinator_hold {
     void (*done)(struct coordinator_hold *hold, enum kafka_error error);
 };
 void coordinator_hold(struct coordinator_part *part, struct coordinator_hold *hold);
-
-/* A Join or Sync on its way. Its answer is held like any other. */
-struct coordinator_wait {
-    struct group_wait wait;
-    struct coordinator_hold hold;
-    struct request *request;
-};

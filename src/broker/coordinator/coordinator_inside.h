@@ -1,63 +1,81 @@
-/* coordinator_inside.h - a partition of the coordinator, for coordinator.c, coordinator_load.c
- * and group_regex.c. */
+/* coordinator_inside.h - the runtime's state, private to this folder. */
 #pragma once
-
-#include <sys/uio.h>
 
 #include "broker/broker.h"
 #include "broker/coordinator/coordinator.h"
-#include "broker/group/group_regex.h"
 #include "broker/replica/replica.h"
 #include "log/log.h"
 #include "net/shard.h"
 #include "record/sink.h"
 
-enum part_state { PART_INITIAL, PART_LOADING, PART_ACTIVE, PART_FAILED };
+#define COORDINATOR_BATCH_BYTES_MAX (8u * 1024u * 1024u)
+/* Caps the load buffer setting: all partitions may copy a read in the same iteration. */
+#define COORDINATOR_READ_BYTES_MAX (128 * 1024)
+#define COORDINATOR_BACKOFF_MIN_MS 10
+#define COORDINATOR_BACKOFF_MAX_MS 1000
 
-/* Reading the log, one range after the other. */
-struct coordinator_loading {
-    struct log_read read;
-    struct log_range range;
-    struct io_op op;
-    struct iovec iov;
-    bool began;
-    bool again; /* A new load waits for the read of one that was given up. */
-};
+enum part_state { PART_UNLOADED, PART_LOADING, PART_ACTIVE, PART_UNLOADING };
 
 struct coordinator_part {
+    struct coordinator *coordinator;
     struct node *node;
     uint32_t index;
     enum part_state state;
-    struct replica *replica;  /* While it is led. */
-    struct replica_wait wait; /* On the replica, as long. */
-    struct groups *groups;    /* While LOADING or ACTIVE. */
-    struct arena arena;       /* Of steps that no request asked for, and of loading. */
-    struct list holds;        /* Answers, in the order of their offsets. */
-    struct shard_timer hold_timer;
-    struct shard_timer session_timer; /* Judged by the input horizon. */
-    struct shard_timer expiry_timer;
-    struct coordinator_loading load;
+    uint64_t generation;
+    void *machine;                   /* NULL exactly while UNLOADED. */
+    struct replica_wait wait;        /* Holds the replica while LOADING or ACTIVE. */
+    struct coordinator_chunk *chunk; /* The bytes being read or replayed; or NULL. */
+    int64_t load_offset;             /* The next offset to read. */
+    bool failed;                     /* Not loaded again until the partition's metadata changes. */
+    bool tick_due, maintenance_due;
+    struct slice_task task;
+    struct list holds; /* Ordered by offset. */
+    struct shard_timer hold_timer, deadline_timer, retry_timer;
+    int64_t backoff_ms; /* Of the last retry; 0 after a success. */
 };
 
 struct coordinator {
+    struct coordinator *next; /* Of the same shard. */
+    const struct coordinator_type *type;
     struct node *node;
-    struct coordinator_part **parts; /* By partition. */
-    uint32_t part_count;
-    bool started; /* The node is registered: the image is not one of the past. */
+    struct coordinator_part **parts; /* By index. */
+    uint32_t part_count;             /* Never shrinks. */
+    uint32_t topic_partitions;       /* In the image; 0: there is no topic. */
+    bool stale;   /* The topic changed since these were compared with the image. */
+    bool started; /* The broker is registered, so the image is current. */
     bool stopped;
-    struct sink sink; /* One batch at a time is built here. */
+    struct shard_timer refresh_timer;
+    struct arena arena; /* For loading and for steps without a request. */
+    struct sink sink;   /* The batch being built. */
     struct setting_number commit_timeout_ms;
-    struct group_regexes regexes;
+    max_align_t shared[];
 };
 
-/* Begin a step that no request asks for, in the partition's arena, which is reset. */
-void coordinator_step_alone(struct coordinator_part *part, struct step *step);
+/* ---- coordinator_part.c */
+MUST_USE struct coordinator_part *coordinator_part_new(struct coordinator *c, uint32_t index);
+/* Start loading if the partition is unloaded and this shard leads it. */
+void coordinator_part_elect(struct coordinator_part *part);
+/* Continue its work in a new slice. */
+void coordinator_part_schedule(struct coordinator_part *part);
+/* Start unloading if it is loading or active. `reason` is logged unless it is NULL. */
+void coordinator_part_resign(struct coordinator_part *part, const char *reason);
+/* Continue after a backoff. `problem` is logged for the first of a series of retries. */
+void coordinator_part_retry(struct coordinator_part *part, const char *problem);
+void coordinator_part_fail(struct coordinator_part *part, const char *problem);
+void coordinator_part_stop(struct coordinator_part *part);
 
-/* Begin to load; goes on by itself. */
-void coordinator_load(struct coordinator_part *part);
-void coordinator_load_go(struct coordinator_part *part);
+/* ---- coordinator_load.c */
+/* One slice of loading. True: the whole log is replayed. Otherwise the partition is scheduled again
+ * when it can continue, or has resigned. */
+MUST_USE bool coordinator_load(struct coordinator_part *part);
+/* Drop `chunk`, at once or when its read completes. */
+void coordinator_load_cancel(struct coordinator_part *part);
 
-/* All is read. */
-void coordinator_loaded(struct coordinator_part *part);
-
-void coordinator_resign(struct coordinator_part *part, const char *why);
+/* ---- coordinator_commit.c */
+/* Whether a result of the log means a temporary lack of memory, descriptors or disk space. */
+bool coordinator_is_shortage(int result);
+/* Complete the holds up to `offset` with `error`. */
+void coordinator_holds_release(struct coordinator_part *part,
+                               int64_t offset,
+                               enum kafka_error error);
+void coordinator_holds_expired(struct shard *shard, struct shard_timer *timer);

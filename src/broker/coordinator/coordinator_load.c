@@ -1,151 +1,182 @@
-/* coordinator_load.c - reading a partition of __consumer_offsets into its machine.
+/* coordinator_load.c - replay a partition's log into its state machine.
  *
- * From the log's start to its end, in ranges of about offsets.load.buffer.size. Nothing is appended
- * meanwhile: the partition answers COORDINATOR_LOAD_IN_PROGRESS. What is not in the page cache is
- * read in the background. */
+ * The log is read in chunks of whole batches. Replay can pause after any record, because a single
+ * batch may hold thousands. Nothing is appended meanwhile. */
 #include <errno.h>
+#include <string.h>
+#include <sys/uio.h>
 
-#include "broker/broker.h"
 #include "broker/coordinator/coordinator_inside.h"
-#include "broker/raft/metadata_log.h"
+#include "record/batch_build.h"
 #include "record/control.h"
 
-static void load_fail(struct coordinator_part *part, const char *why)
-{
-    say(part->node->say, SAY_ERROR, SAY_IN_GROUP,
-        "partition %u of " COORDINATOR_TOPIC " cannot be loaded: %s; its groups are not served",
-        part->index, why);
-    coordinator_resign(part, NULL);
-    part->state = PART_FAILED;
-}
-
-/* It is loaded anew when there may be some. */
-static void load_no_memory(struct coordinator_part *part)
-{
-    load_fail(part, "no memory");
-    replica_unmade(part->node, "the groups of a partition of " COORDINATOR_TOPIC);
-}
-
-/* ---- one range ------------------------------------------------------------------------------- */
-
-struct load_reader {
+struct coordinator_chunk {
     struct coordinator_part *part;
-    enum groups_result result;
+    struct log_range range;
+    struct io_op op;
+    struct iovec iov;
+    bool cancelled;
+    bool in_batch; /* `header` and `records` are in use. */
+    struct batch_scan batches;
+    struct batch_header header;
+    struct record_iter records;
+    struct compress_work work;
 };
 
-static bool load_record(void *context,
-                        const struct batch_header *batch,
-                        int64_t offset,
-                        bool control,
-                        struct view key,
-                        struct view value)
+static void chunk_free(struct coordinator_part *part)
 {
-    struct load_reader *reader = context;
-    struct coordinator_part *part = reader->part;
-    struct groups_place place = {
-        .offset = offset,
-        .producer_id = (batch->attributes & BATCH_TRANSACTIONAL) ? batch->producer_id : -1,
-    };
-    struct control_marker marker;
-    arena_reset(&part->arena);
-    if (!control)
-        reader->result = groups_load(part->groups, &part->arena, key, value, place);
-    else if (control_marker_parse(key, value, &marker))
-        reader->result = groups_load_marker(part->groups, batch->producer_id, marker.commit);
-    if (reader->result == GROUPS_SKIPPED) reader->result = GROUPS_OK;
-    return reader->result == GROUPS_OK;
+    struct coordinator_chunk *chunk = part->chunk;
+    if (chunk->in_batch) (void)!record_iter_end(&chunk->records);
+    compress_work_free(&chunk->work);
+    log_range_release(&chunk->range);
+    part->chunk = mem_put(part->node->mem, chunk, sizeof(*chunk) + chunk->iov.iov_len);
 }
 
-static void range_drop(struct coordinator_part *part)
+void coordinator_load_cancel(struct coordinator_part *part)
 {
-    struct coordinator_loading *load = &part->load;
-    mem_put(part->node->mem, load->iov.iov_base, load->iov.iov_len);
-    load->iov.iov_base = NULL;
-    log_range_release(&load->range);
+    if (part->chunk == NULL) return;
+    part->chunk->cancelled = true;
+    if (!part->chunk->op.in_flight) chunk_free(part);
 }
 
-static void range_take(struct coordinator_part *part)
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* The machine is intact, so after a shortage the load continues where it is. */
+static void read_failed(struct coordinator_part *part, int result)
 {
-    struct coordinator_loading *load = &part->load;
-    struct load_reader reader = {.part = part};
-    struct metadata_reader each = {load_record, &reader};
-    struct view bytes = view_of(load->iov.iov_base, load->range.size_bytes);
-    bool whole = load->op.result == (int64_t)load->range.size_bytes;
-    int result = whole ? metadata_batches_read(part->node->mem, bytes, &each) : -1;
-    load->read.offset = load->range.offset_next;
-    range_drop(part);
-    if (!whole)
-        load_fail(part, "its log cannot be read");
-    else if (reader.result == GROUPS_E_MEMORY || result == -ENOMEM)
-        load_no_memory(part);
-    else if (result != 0)
-        load_fail(part, "it holds a record or a batch that cannot be understood");
+    const char *problem = result < 0 ? strerror(-result) : "the log cannot be read";
+    if (result == LOG_E_MEMORY) problem = "out of memory (dohle.memory.max)";
+    if (result == LOG_E_FULL) problem = "the log directory is full";
+    if (coordinator_is_shortage(result))
+        coordinator_part_retry(part, problem);
     else
-        coordinator_load_go(part);
+        coordinator_part_fail(part, problem);
 }
 
-static void range_read(struct io_op *op)
+static void read_done(struct io_op *op)
 {
-    struct coordinator_part *part = container_of(op, struct coordinator_part, load.op);
-    if (part->state == PART_LOADING && !part->load.again) {
-        range_take(part);
-        return;
+    struct coordinator_chunk *chunk = container_of(op, struct coordinator_chunk, op);
+    struct coordinator_part *part = chunk->part;
+    int64_t result = op->result;
+    if (chunk->cancelled) {
+        chunk_free(part);
+    } else if (result != (int64_t)chunk->iov.iov_len) {
+        chunk_free(part);
+        read_failed(part, result < 0 ? (int)result : -EIO);
+    } else {
+        part->load_offset = chunk->range.offset_next;
+        log_range_release(&chunk->range);
     }
-    range_drop(part); /* It was given up meanwhile. */
-    part->load.again = false;
-    if (part->state == PART_LOADING) coordinator_load_go(part);
+    coordinator_part_schedule(part);
 }
 
-/* ---- the whole ------------------------------------------------------------------------------- */
-
-static bool range_ask(struct coordinator_part *part)
+/* LOG_OK: nothing is left to read. LOG_LATER: the read or the log will wake the partition. */
+static int read_next(struct coordinator_part *part)
 {
-    struct coordinator_loading *load = &part->load;
-    load->iov.iov_base = mem_get(part->node->mem, load->range.size_bytes);
-    load->iov.iov_len = load->range.size_bytes;
-    if (load->iov.iov_base == NULL) {
-        log_range_release(&load->range);
-        return false;
+    struct node *node = part->node;
+    struct replica *replica = part->wait.replica;
+    int result = replica_open(replica);
+    if (result != LOG_OK) return result;
+    if (!replica->began) return LOG_E_BUSY; /* The leader epoch could not be recorded. */
+    int64_t end = log_end_assigned(replica->log);
+    part->load_offset = MAX(part->load_offset, log_start(replica->log));
+    if (part->load_offset >= end) return LOG_OK;
+    int64_t buffer_bytes =
+        broker_setting_number(node, part->coordinator->type->load_buffer_setting);
+    struct log_read read = {
+        .offset = part->load_offset,
+        .offset_end = INT64_MAX,
+        .max_bytes = (uint32_t)MIN(buffer_bytes, COORDINATOR_READ_BYTES_MAX),
+        .min_one = true,
+    };
+    struct log_range range;
+    result = log_read(replica->log, &read, &range);
+    if (result != LOG_OK) return result;
+    /* The rest is not written yet, or compaction has removed it. */
+    if (range.size_bytes == 0) return log_end_written(replica->log) < end ? LOG_LATER : LOG_OK;
+    struct coordinator_chunk *chunk = mem_take(node->mem, sizeof(*chunk) + range.size_bytes);
+    if (chunk == NULL) {
+        log_range_release(&range);
+        return LOG_E_MEMORY;
     }
-    load->op = (struct io_op){.done = range_read};
-    list_init(&load->op.link);
-    io_read(part->node->io, &load->op, load->range.file, &load->iov, 1, load->range.at_bytes);
-    return true;
+    *chunk = (struct coordinator_chunk){.part = part, .range = range, .op.done = read_done};
+    chunk->iov = (struct iovec){chunk + 1, range.size_bytes};
+    chunk->batches = batch_scan_of(view_of(chunk + 1, range.size_bytes));
+    compress_work_init(&chunk->work, node->mem);
+    list_init(&chunk->op.link);
+    part->chunk = chunk;
+    io_read(node->io, &chunk->op, range.file, &chunk->iov, 1, range.at_bytes);
+    return LOG_LATER;
 }
 
-/* On from where the load stands; called again when the log says that it may. */
-void coordinator_load_go(struct coordinator_part *part)
+/* ---- replaying ------------------------------------------------------------------------------- */
+
+static int replay_record(struct coordinator_part *part,
+                         const struct batch_header *batch,
+                         const struct record *record)
 {
-    struct coordinator_loading *load = &part->load;
-    if (load->op.in_flight) return;
-    int result = replica_open(part->replica);
-    /* An opened log wakes those who wait on it, and this went on in there. */
-    if (load->op.in_flight || part->state != PART_LOADING) return;
-    if (result == LOG_OK && !part->replica->began) return; /* Not led in its log yet. */
-    struct log *log = part->replica->log;
-    if (result == LOG_OK && !load->began) {
-        load->began = true;
-        load->read = (struct log_read){
-            .offset = log_start(log),
-            .offset_end = INT64_MAX,
-            .max_bytes = (uint32_t)broker_setting_number(part->node, "offsets.load.buffer.size"),
-            .min_one = true,
-        };
+    struct coordinator *c = part->coordinator;
+    slice_spend(part->node->shard, 2 + record->value.size / 64);
+    if (batch->attributes & BATCH_CONTROL) {
+        struct control_marker marker;
+        if (!control_marker_parse(record->key, record->value, &marker)) return 0;
+        return c->type->marker(part->machine, batch->producer_id, marker.commit);
     }
-    if (result == LOG_OK && load->read.offset >= log_end_assigned(log)) {
-        coordinator_loaded(part);
-        return;
+    struct coordinator_record loaded = {
+        .offset = record->offset,
+        .producer_id = (batch->attributes & BATCH_TRANSACTIONAL) ? batch->producer_id : -1,
+        .key = record->key,
+        .value = record->value,
+    };
+    arena_reset(&c->arena);
+    return c->type->load(part->machine, &c->arena, &loaded);
+}
+
+/* 0: the chunk is replayed. -EAGAIN: the slice ended first. -ENOMEM, -EBADMSG. */
+static int replay_chunk(struct coordinator_part *part, struct coordinator_chunk *chunk)
+{
+    while (!slice_exhausted(part->node->shard)) {
+        struct record record;
+        struct view batch;
+        if (!chunk->in_batch) {
+            if (!batch_next(&chunk->batches, &chunk->header, &batch))
+                return chunk->batches.fault == RECORD_OK ? 0 : -EBADMSG;
+            if (chunk->header.magic != 2 || !batch_crc_valid(&chunk->header, batch))
+                return -EBADMSG;
+            record_iter_begin(&chunk->records, &chunk->work, &chunk->header, batch);
+            chunk->in_batch = true;
+        } else if (record_next(&chunk->records, &record)) {
+            int result = replay_record(part, &chunk->header, &record);
+            if (result != 0) return result;
+        } else {
+            enum record_fault fault = record_iter_end(&chunk->records);
+            chunk->in_batch = false;
+            if (fault != RECORD_OK) return fault == RECORD_MEMORY ? -ENOMEM : -EBADMSG;
+        }
     }
-    if (result == LOG_OK) result = log_read(log, &load->read, &load->range);
-    if (result == LOG_LATER) return;
-    if (result == LOG_E_MEMORY) {
-        load_no_memory(part);
-    } else if (result != LOG_OK) {
-        load_fail(part, "its log is not usable");
-    } else if (load->range.size_bytes == 0) {
-        /* The rest is assigned and not written yet. The log tells when it is. */
-        log_range_release(&load->range);
-    } else if (!range_ask(part)) {
-        load_no_memory(part);
+    return -EAGAIN;
+}
+
+bool coordinator_load(struct coordinator_part *part)
+{
+    assert(part->state == PART_LOADING);
+    if (part->chunk != NULL) {
+        if (part->chunk->op.in_flight) return false;
+        switch (replay_chunk(part, part->chunk)) {
+        case 0: chunk_free(part); break;
+        case -EAGAIN: coordinator_part_schedule(part); return false;
+        case -ENOMEM: /* The record may be half applied: start over. */
+            coordinator_part_resign(part, NULL);
+            coordinator_part_retry(part, "out of memory (dohle.memory.max)");
+            return false;
+        default:
+            coordinator_part_fail(
+                part,
+                "the log has a corrupt or unsupported record; inspect it with `dohle log dump`");
+            return false;
+        }
     }
+    int result = read_next(part);
+    if (result != LOG_OK && result != LOG_LATER) read_failed(part, result);
+    return result == LOG_OK;
 }

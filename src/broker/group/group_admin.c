@@ -1,10 +1,10 @@
 /* group_admin.c - looking at groups and deleting them: DescribeGroups, ConsumerGroupDescribe,
  * ListGroups, DeleteGroups.
  *
- * Each may touch many partitions of the coordinator: every part of the answer is made at once and
- * held by its partition; the last one that is let go sends the whole. */
+ * Each may touch many coordinator partitions. The response is built in slices, every part of it is
+ * deferred by its partition, and the last part to be released sends it. */
 #include "broker/broker.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/group/group_coordinator.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/names.h"
 #include "gen/consumer_group_describe_request.h"
@@ -22,7 +22,11 @@ struct gather {
     void *response;
     uint32_t pending; /* Parts that are held, and one for who is still adding. */
     struct gather_part *parts;
-    void *items; /* Of the answer, one for each part; NULL without gather_begin. */
+    void *items; /* One for each part. */
+    /* Work on part `at`, of `count`. False: call it again for the same part. */
+    bool (*fill)(struct gather *gather, size_t at);
+    size_t next, count;
+    struct names seen; /* DeleteGroups: to skip duplicates. */
 };
 
 struct gather_part {
@@ -35,7 +39,26 @@ struct gather_part {
 
 static void gather_less(struct gather *gather)
 {
-    if (--gather->pending == 0) request_reply(gather->request, gather->response);
+    if (--gather->pending == 0) request_reply_owned(gather->request, gather->response);
+}
+
+static void gather_some(struct request *request)
+{
+    struct gather *gather = request->parked;
+    while (gather->next < gather->count) {
+        if (request_yield_if_due(request, gather_some)) return;
+        size_t bytes_before = request->arena.used_bytes;
+        if (gather->fill(gather, gather->next)) gather->next++;
+        slice_spend(request->shard, 1 + (request->arena.used_bytes - bytes_before) / 256);
+    }
+    gather_less(gather);
+}
+
+static void gather_run(struct gather *gather, bool (*fill)(struct gather *gather, size_t at))
+{
+    gather->fill = fill;
+    gather->request->parked = gather;
+    gather_some(gather->request);
 }
 
 static void gather_done(struct coordinator_hold *hold, enum kafka_error error)
@@ -78,7 +101,7 @@ static struct gather *gather_new(struct request *request)
 
 static void gather_no_memory(struct request *request)
 {
-    request_close(request, "no memory for an answer about groups");
+    request_close(request, "out of memory for the response");
 }
 
 /* An answer with an item of `item_bytes` for each of `count` things that are asked for. NULL: the
@@ -87,8 +110,10 @@ static struct gather *gather_begin(struct request *request, size_t count, size_t
 {
     struct gather *gather = gather_new(request);
     if (gather != NULL) {
-        gather->items = broker_array(request, count, item_bytes);
-        gather->parts = broker_array(request, count, sizeof(gather->parts[0]));
+        /* Not zeroed: the pages of a large response are first touched slice by slice. */
+        gather->count = count;
+        gather->items = arena_take(&request->arena, count * item_bytes);
+        gather->parts = arena_take(&request->arena, count * sizeof(gather->parts[0]));
         if (count == 0 || (gather->items != NULL && gather->parts != NULL)) return gather;
     }
     gather_no_memory(request);
@@ -111,11 +136,11 @@ static void describe_one(struct request *request, struct gather_part *item)
     const struct describe_groups_request *in = request->message;
     struct describe_groups_response_described_group *out = item->out;
     struct coordinator_part *part;
-    enum kafka_error error = coordinator_find(node_of(request->shard), out->group_id, &part);
+    enum kafka_error error = group_coordinator_find(node_of(request->shard), out->group_id, &part);
     if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, out->group_id))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (error == KAFKA_NONE &&
-        !group_describe(coordinator_groups(part), &request->arena, request->version, out))
+        !group_describe(group_coordinator_groups(part), &request->arena, request->version, out))
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (error == KAFKA_NONE) {
         if (out->error_code != KAFKA_NONE)
@@ -127,6 +152,16 @@ static void describe_one(struct request *request, struct gather_part *item)
     }
     request_error(request, (int16_t)error);
     describe_fail(item, error);
+}
+
+static bool describe_fill(struct gather *gather, size_t at)
+{
+    const struct describe_groups_request *in = gather->request->message;
+    struct describe_groups_response_described_group *items = gather->items;
+    wire_struct_defaults(&wire_describe_groups_response_described_group_shape, &items[at]);
+    items[at].group_id = in->groups.items[at];
+    describe_one(gather->request, gather_part(gather, at, describe_fail, &items[at]));
+    return true;
 }
 
 void handle_describe_groups(struct shard *shard, struct request *request)
@@ -141,12 +176,7 @@ void handle_describe_groups(struct shard *shard, struct request *request)
     struct describe_groups_response *out = gather->response;
     out->groups.items = items;
     out->groups.count = (int32_t)count;
-    for (size_t i = 0; i < count; i++) {
-        wire_struct_defaults(&wire_describe_groups_response_described_group_shape, &items[i]);
-        items[i].group_id = in->groups.items[i];
-        describe_one(request, gather_part(gather, i, describe_fail, &items[i]));
-    }
-    gather_less(gather);
+    gather_run(gather, describe_fill);
 }
 
 /* ---- ConsumerGroupDescribe ------------------------------------------------------------------- */
@@ -195,18 +225,41 @@ static enum kafka_error consumer_one(struct request *request,
     const struct consumer_group_describe_request *in = request->message;
     struct consumer_group_describe_response_described_group *out = item->out;
     struct node *node = node_of(request->shard);
-    if (!broker_consumer_groups(node)) return KAFKA_UNSUPPORTED_VERSION;
+    if (!group_consumer_protocol_enabled(node)) return KAFKA_UNSUPPORTED_VERSION;
     if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, out->group_id))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (out->group_id.null || out->group_id.size == 0) return KAFKA_INVALID_GROUP_ID;
-    enum kafka_error error = coordinator_find(node, out->group_id, part);
+    enum kafka_error error = group_coordinator_find(node, out->group_id, part);
     if (error != KAFKA_NONE) return error;
-    if (!consumer_group_describe(coordinator_groups(*part), &request->arena, out))
+    if (!consumer_group_describe(group_coordinator_groups(*part), &request->arena, out))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (!consumer_allowed(request, out)) return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (in->include_authorized_operations && out->error_code == KAFKA_NONE)
         out->authorized_operations = AUTH_GROUP_OPERATIONS;
     return KAFKA_NONE;
+}
+
+static bool consumer_fill(struct gather *gather, size_t at)
+{
+    struct request *request = gather->request;
+    const struct consumer_group_describe_request *in = request->message;
+    struct consumer_group_describe_response_described_group *items = gather->items;
+    struct coordinator_part *part;
+    wire_struct_defaults(&wire_consumer_group_describe_response_described_group_shape, &items[at]);
+    items[at].group_id = in->group_ids.items[at];
+    struct gather_part *item = gather_part(gather, at, consumer_fail, &items[at]);
+    enum kafka_error error = consumer_one(request, item, &part);
+    if (error != KAFKA_NONE) {
+        request_error(request, (int16_t)error);
+        consumer_fail(item, error);
+        if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+            items[at].error_message = VIEW("The group has described topic(s) that the client is "
+                                           "not authorized to describe.");
+        return true;
+    }
+    if (items[at].error_code != KAFKA_NONE) request_error(request, items[at].error_code);
+    gather_hold(item, part);
+    return true;
 }
 
 void handle_consumer_group_describe(struct shard *shard, struct request *request)
@@ -221,34 +274,17 @@ void handle_consumer_group_describe(struct shard *shard, struct request *request
     struct consumer_group_describe_response *out = gather->response;
     out->groups.items = items;
     out->groups.count = (int32_t)count;
-    for (size_t i = 0; i < count; i++) {
-        struct coordinator_part *part;
-        wire_struct_defaults(&wire_consumer_group_describe_response_described_group_shape,
-                             &items[i]);
-        items[i].group_id = in->group_ids.items[i];
-        struct gather_part *item = gather_part(gather, i, consumer_fail, &items[i]);
-        enum kafka_error error = consumer_one(request, item, &part);
-        if (error != KAFKA_NONE) {
-            request_error(request, (int16_t)error);
-            consumer_fail(item, error);
-            if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED)
-                items[i].error_message = VIEW("The group has described topic(s) that the client is "
-                                              "not authorized to describe.");
-            continue;
-        }
-        if (items[i].error_code != KAFKA_NONE) request_error(request, items[i].error_code);
-        gather_hold(item, part);
-    }
-    gather_less(gather);
+    gather_run(gather, consumer_fill);
 }
 
 /* ---- ListGroups ------------------------------------------------------------------------------ */
 
-struct listing_groups {
-    struct request *request;
-    struct list_groups_response *out;
-    int32_t capacity;
-    bool failed;
+/* All cursors are opened when the request arrives, so the groups counted then are the most that
+ * can be listed. */
+struct listed_partition {
+    struct coordinator_part *part; /* NULL: not led by this shard. */
+    uint64_t generation;
+    struct groups_cursor cursor;
 };
 
 static uint8_t lower(uint8_t c)
@@ -277,37 +313,36 @@ static bool filter_passes(const struct view *items, int32_t count, struct view w
     return count <= 0;
 }
 
-static bool list_one(void *context, const struct group_listed *listed)
+static void list_one(struct gather *gather, const struct group_listed *listed)
 {
-    struct listing_groups *listing = context;
-    const struct list_groups_request *in = listing->request->message;
-    struct list_groups_response *out = listing->out;
-    struct arena *arena = &listing->request->arena;
+    const struct list_groups_request *in = gather->request->message;
+    struct list_groups_response *out = gather->response;
+    struct arena *arena = &gather->request->arena;
+    slice_spend(gather->request->shard, ((uint64_t)MAX(in->states_filter.count, 0) +
+                                         (uint64_t)MAX(in->types_filter.count, 0)) /
+                                            64);
     if (!filter_passes(in->states_filter.items, in->states_filter.count, listed->state) ||
         !filter_passes(in->types_filter.items, in->types_filter.count, listed->type))
-        return true;
-    if (!auth_allows(listing->request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster")) &&
-        !auth_allows(listing->request, AUTH_DESCRIBE, AUTH_GROUP, listed->id))
-        return true;
-    assert(out->groups.count < listing->capacity);
+        return;
+    if (!auth_allows(gather->request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster")) &&
+        !auth_allows(gather->request, AUTH_DESCRIBE, AUTH_GROUP, listed->id))
+        return;
     struct list_groups_response_listed_group *item = &out->groups.items[out->groups.count++];
     wire_struct_defaults(&wire_list_groups_response_listed_group_shape, item);
     item->group_id = arena_copy(arena, listed->id);
     item->protocol_type = arena_copy(arena, listed->protocol_type);
     item->group_state = listed->state;
     item->group_type = listed->type;
-    listing->failed = arena->failed;
-    return !listing->failed;
 }
 
 /* How many places the answer needs, and whether it can be given. */
-static enum kafka_error list_count(struct node *node, uint32_t *parts, size_t *groups)
+static enum kafka_error list_count(struct coordinator *coordinator, uint32_t *parts, size_t *groups)
 {
     struct coordinator_part *part;
-    enum kafka_error error;
-    if (node->coordinator == NULL) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    for (*parts = 0; (part = coordinator_at(node, *parts, &error)) != NULL; (*parts)++) {
-        if (error == KAFKA_NONE) *groups += groups_count(coordinator_groups(part));
+    if (coordinator == NULL) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    for (*parts = 0; (part = coordinator_at(coordinator, *parts)) != NULL; (*parts)++) {
+        enum kafka_error error = coordinator_status(part);
+        if (error == KAFKA_NONE) *groups += groups_count(group_coordinator_groups(part));
         if (error != KAFKA_NONE && error != KAFKA_NOT_COORDINATOR) return error;
     }
     return KAFKA_NONE;
@@ -321,39 +356,59 @@ static void list_fail(struct gather_part *part, enum kafka_error error)
     out->groups.count = 0;
 }
 
+/* One group of partition `at`. */
+static bool list_fill(struct gather *gather, size_t at)
+{
+    struct listed_partition *from = (struct listed_partition *)gather->items + at;
+    struct list_groups_response *out = gather->response;
+    struct group_listed listed;
+    if (from->part == NULL) return true;
+    if (out->error_code == KAFKA_NONE && coordinator_generation(from->part) != from->generation) {
+        /* The list would silently lack groups: have the client retry. */
+        out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        out->groups.count = 0;
+        request_error(gather->request, out->error_code);
+    }
+    if (out->error_code == KAFKA_NONE && groups_list(&from->cursor, &listed)) {
+        list_one(gather, &listed);
+        slice_spend(gather->request->shard,
+                    groups_work_take(group_coordinator_groups(from->part)) / 16);
+        return false;
+    }
+    groups_cursor_close(&from->cursor);
+    if (out->error_code == KAFKA_NONE)
+        gather_hold(gather_part(gather, at, list_fail, out), from->part);
+    return true;
+}
+
 void handle_list_groups(struct shard *shard, struct request *request)
 {
-    struct node *node = node_of(shard);
-    struct gather *gather = gather_new(request);
+    struct coordinator *coordinator = group_coordinator(node_of(shard));
     uint32_t part_count = 0;
     size_t group_count = 0;
-    enum kafka_error error = list_count(node, &part_count, &group_count);
-    struct gather_part *parts = broker_array(request, part_count, sizeof(*parts));
-    struct list_groups_response_listed_group *items =
-        broker_array(request, group_count, sizeof(*items));
-    if (gather == NULL || (part_count > 0 && parts == NULL) || (group_count > 0 && items == NULL)) {
+    enum kafka_error error = list_count(coordinator, &part_count, &group_count);
+    if (error != KAFKA_NONE) {
+        request_error(request, (int16_t)error);
+        group_count = part_count = 0;
+    }
+    struct gather *gather = gather_begin(request, part_count, sizeof(struct listed_partition));
+    if (gather == NULL) return;
+    struct listed_partition *partitions = gather->items;
+    struct list_groups_response *out = gather->response;
+    out->error_code = (int16_t)error;
+    out->groups.items = arena_take(&request->arena, group_count * sizeof(*out->groups.items));
+    if (request->arena.failed) {
         gather_no_memory(request);
         return;
     }
-    struct list_groups_response *out = gather->response;
-    struct listing_groups listing = {
-        .request = request, .out = out, .capacity = (int32_t)group_count};
-    gather->parts = parts;
-    out->error_code = (int16_t)error;
-    out->groups.items = items;
-    for (uint32_t i = 0; error == KAFKA_NONE && i < part_count; i++) {
-        enum kafka_error state;
-        struct coordinator_part *part = coordinator_at(node, i, &state);
-        if (state != KAFKA_NONE) continue;
-        groups_list(coordinator_groups(part), list_one, &listing);
-        gather_hold(gather_part(gather, i, list_fail, out), part);
+    for (uint32_t i = 0; i < part_count; i++) {
+        struct coordinator_part *part = coordinator_at(coordinator, i);
+        partitions[i].part = coordinator_status(part) == KAFKA_NONE ? part : NULL;
+        if (partitions[i].part == NULL) continue;
+        partitions[i].generation = coordinator_generation(part);
+        groups_cursor_open(group_coordinator_groups(part), &partitions[i].cursor);
     }
-    if (listing.failed) {
-        out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
-        out->groups.count = 0;
-    }
-    if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);
-    gather_less(gather);
+    gather_run(gather, list_fill);
 }
 
 /* ---- DeleteGroups ---------------------------------------------------------------------------- */
@@ -364,54 +419,55 @@ static void delete_fail(struct gather_part *part, enum kafka_error error)
     out->error_code = (int16_t)error;
 }
 
-/* Every step of it until the group is gone. */
-static enum kafka_error delete_steps(struct request *request,
-                                     struct coordinator_part *part,
-                                     struct view id)
-{
-    enum step_result result = STEP_MORE;
-    enum kafka_error error = KAFKA_NONE;
-    while (result == STEP_MORE && error == KAFKA_NONE) {
-        struct step step;
-        coordinator_step(part, &step, request);
-        result = group_delete(coordinator_groups(part), &step, id, &error);
-        if (result == STEP_E_MEMORY) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-        enum kafka_error failed = coordinator_commit(part, &step);
-        if (failed != KAFKA_NONE) return failed;
-    }
-    return error;
-}
-
-static void delete_one(struct request *request, struct gather_part *item)
+/* One batch of tombstones. False: the group has more offsets than a batch holds. */
+static bool delete_step(struct request *request, struct gather_part *item)
 {
     struct delete_groups_response_deletable_group_result *out = item->out;
     struct coordinator_part *part;
-    enum kafka_error error = coordinator_find(node_of(request->shard), out->group_id, &part);
+    enum kafka_error error = group_coordinator_find(node_of(request->shard), out->group_id, &part);
     if (!auth_allows(request, AUTH_DELETE, AUTH_GROUP, out->group_id))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
-    if (error == KAFKA_NONE) error = delete_steps(request, part, out->group_id);
+    if (error == KAFKA_NONE) {
+        struct step step;
+        coordinator_step(part, &step, NULL);
+        enum step_result result =
+            group_delete(group_coordinator_groups(part), &step, out->group_id, &error);
+        if (result == STEP_E_MEMORY) error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        if (error == KAFKA_NONE) error = coordinator_commit(part, &step);
+        if (error == KAFKA_NONE && result == STEP_MORE) return false;
+    }
     out->error_code = (int16_t)error;
     if (error == KAFKA_NONE)
         gather_hold(item, part);
     else
         request_error(request, (int16_t)error);
+    return true;
 }
 
-#define DELETE_GROUPS_MAX 10000 /* Of one request: each is deleted within the turn. */
+static bool delete_fill(struct gather *gather, size_t at)
+{
+    const struct delete_groups_request *in = gather->request->message;
+    struct delete_groups_response *out = gather->response;
+    struct delete_groups_response_deletable_group_result *item =
+        &out->results.items[out->results.count];
+    struct view id = in->groups_names.items[at];
+    if (names_place(&gather->seen, id) != NAMES_NONE) return true;
+    wire_struct_defaults(&wire_delete_groups_response_deletable_group_result_shape, item);
+    item->group_id = id;
+    if (!delete_step(gather->request, gather_part(gather, at, delete_fail, item))) return false;
+    (void)names_see(&gather->seen, id);
+    out->results.count++;
+    return true;
+}
 
 void handle_delete_groups(struct shard *shard, struct request *request)
 {
     const struct delete_groups_request *in = request->message;
     size_t count = (size_t)MAX(in->groups_names.count, 0);
-    struct names seen;
-    if (count > DELETE_GROUPS_MAX) {
-        request_close(request, "too many groups to delete");
-        return;
-    }
     struct gather *gather =
         gather_begin(request, count, sizeof(struct delete_groups_response_deletable_group_result));
     if (gather == NULL) return;
-    if (!names_init(&seen, &request->arena, (uint32_t)count,
+    if (!names_init(&gather->seen, &request->arena, (uint32_t)count,
                     io_random(node_of(shard)->io, IO_RANDOM_HASH))) {
         gather_no_memory(request);
         return;
@@ -419,12 +475,5 @@ void handle_delete_groups(struct shard *shard, struct request *request)
     struct delete_groups_response_deletable_group_result *items = gather->items;
     struct delete_groups_response *out = gather->response;
     out->results.items = items;
-    for (size_t i = 0; i < count; i++) {
-        if (names_see(&seen, in->groups_names.items[i]) > 1) continue;
-        struct delete_groups_response_deletable_group_result *item = &items[out->results.count++];
-        wire_struct_defaults(&wire_delete_groups_response_deletable_group_result_shape, item);
-        item->group_id = in->groups_names.items[i];
-        delete_one(request, gather_part(gather, i, delete_fail, item));
-    }
-    gather_less(gather);
+    gather_run(gather, delete_fill);
 }

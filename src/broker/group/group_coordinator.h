@@ -5,8 +5,35 @@
 #pragma once
 
 #include "broker/coordinator/coordinator.h"
+#include "core/group/group.h"
 
 #define GROUP_OFFSETS_TOPIC "__consumer_offsets"
 
 /* Add the group coordinator to a shard; coordinator_close() frees it. 0 or -ENOMEM. */
 MUST_USE int group_coordinator_open(struct node *node);
+
+/* The shard's group coordinator; NULL before the open and after the close. */
+struct coordinator *group_coordinator(const struct node *node);
+
+/* coordinator_find() for a group id. */
+MUST_USE enum kafka_error group_coordinator_find(struct node *node,
+                                                 struct view group,
+                                                 struct coordinator_part **out);
+
+/* The groups of an active partition. */
+struct groups *group_coordinator_groups(struct coordinator_part *part);
+
+/* The shard's queue of regular expression jobs (group_regex.h). */
+struct group_regexes *group_coordinator_regexes(const struct node *node);
+
+/* Whether the cluster's features and this broker's settings enable the consumer protocol (KIP-848).
+ */
+bool group_consumer_protocol_enabled(const struct node *node);
+
+/* A parked JoinGroup or SyncGroup, in its request's arena. When the machine completes `wait`,
+ * `hold` is passed to coordinator_hold(). */
+struct group_call {
+    struct group_wait wait;
+    struct coordinator_hold hold;
+    struct request *request;
+};

@@ -3,7 +3,7 @@
  * Partitions are looked up in the image first; what is left goes to the group. Versions that name
  * topics by id are answered by id, the others by name; the machine knows both. */
 #include "broker/broker.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/group/group_coordinator.h"
 #include "core/group/offsets.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
@@ -16,7 +16,7 @@
 
 static void no_memory(struct request *request)
 {
-    request_close(request, "no memory for an answer about offsets");
+    request_close(request, "out of memory for the response");
 }
 
 /* ---- OffsetCommit ---------------------------------------------------------------------------- */
@@ -130,7 +130,7 @@ static enum kafka_error commit_puts(struct commit *commit,
                 .topic_id = topic->id,
                 .in = &in->topics.items[t].partitions.items[p],
             };
-            *error = (int16_t)offsets_commit_put(coordinator_groups(part), step, by, &put);
+            *error = (int16_t)offsets_commit_put(group_coordinator_groups(part), step, by, &put);
             if (*error != KAFKA_NONE && *error != KAFKA_OFFSET_METADATA_TOO_LARGE)
                 return (enum kafka_error) * error; /* One that is not the member's fails all. */
         }
@@ -144,7 +144,7 @@ static void commit_begin(struct commit *commit)
     const struct offset_commit_request *in = request->message;
     struct coordinator_part *part;
     struct step step;
-    enum kafka_error error = coordinator_find(node_of(request->shard), in->group_id, &part);
+    enum kafka_error error = group_coordinator_find(node_of(request->shard), in->group_id, &part);
     if (error == KAFKA_NONE) {
         struct offsets_commit by = {
             .group_id = in->group_id,
@@ -155,7 +155,7 @@ static void commit_begin(struct commit *commit)
             .arrived_ms = request->arrived_ms,
         };
         coordinator_step(part, &step, request);
-        error = offsets_commit_check(coordinator_groups(part), &step, &by);
+        error = offsets_commit_check(group_coordinator_groups(part), &step, &by);
         if (error == KAFKA_NONE) error = commit_puts(commit, part, &step, &by);
     }
     if (error == KAFKA_NONE) error = coordinator_commit(part, &step);
@@ -209,7 +209,18 @@ struct fetching {
     struct request *request;
     struct offset_fetch_response *response;
     uint32_t pending;
+    struct fetching_group *groups;
+    const struct offset_fetch_request_offset_fetch_request_group *requested;
+    size_t next, count;
+    /* The position in groups[next], once `in_group` is set. */
+    bool in_group;
+    uint64_t generation;
+    const struct view *all_topics; /* If the request names none. */
+    int32_t topic_next, topic_count;
+    struct offset_fetch_request_offset_fetch_request_topics topic; /* Its remaining partitions. */
 };
+
+#define FETCH_PARTITIONS_AT_ONCE 256
 
 static void fetched_fill(struct request *request,
                          const struct offsets_found *found,
@@ -229,10 +240,12 @@ static void fetched_fill(struct request *request,
     out->metadata = arena_copy(&request->arena, found->metadata);
 }
 
-static bool fetched_topic(struct fetching_group *group,
-                          const struct offset_fetch_request_offset_fetch_request_topics *in,
-                          struct offset_fetch_response_offset_fetch_response_topics *out)
+/* The next partitions of the current topic. */
+static void fetched_partitions(struct fetching_group *group)
 {
+    struct offset_fetch_request_offset_fetch_request_topics *in = &group->fetching->topic;
+    struct offset_fetch_response_offset_fetch_response_topics *out =
+        &group->out->topics.items[group->out->topics.count - 1];
     struct request *request = group->fetching->request;
     const struct image *image = node_of(request->shard)->image;
     bool by_id = request->version >= OFFSETS_BY_ID_FROM;
@@ -240,87 +253,60 @@ static bool fetched_topic(struct fetching_group *group,
         by_id ? image_topic_by_id(image, in->topic_id) : image_topic(image, in->name);
     struct view name = by_id && topic != NULL ? topic->name : in->name;
     struct uuid id = topic == NULL ? (struct uuid){{0}} : topic->id;
-    size_t count = (size_t)MAX(in->partition_indexes.count, 0);
-    wire_struct_defaults(&wire_offset_fetch_response_offset_fetch_response_topics_shape, out);
-    out->name = in->name;
-    out->topic_id = in->topic_id;
-    out->partitions.items = broker_array(request, count, sizeof(*out->partitions.items));
-    if (count > 0 && out->partitions.items == NULL) return false;
-    out->partitions.count = (int32_t)count;
+    size_t count = (size_t)MIN(in->partition_indexes.count, FETCH_PARTITIONS_AT_ONCE);
     bool unknown = by_id && topic == NULL;
     bool allowed = unknown || auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name);
     for (size_t i = 0; i < count; i++) {
         struct offsets_found found = {.offset = -1, .leader_epoch = -1, .metadata = VIEW_EMPTY};
         struct offset_fetch_response_offset_fetch_response_partitions *item =
-            &out->partitions.items[i];
+            &out->partitions.items[out->partitions.count++];
         int32_t index = in->partition_indexes.items[i];
         if (!unknown && allowed)
-            found =
-                offsets_find(coordinator_groups(group->part), group->in->group_id, name, index, id);
+            found = offsets_find(group_coordinator_groups(group->part), group->in->group_id, name,
+                                 index, id);
+        slice_spend(request->shard, 1 + found.metadata.size / 1024);
         fetched_fill(request, &found, item);
         item->partition_index = index;
         if (unknown) item->error_code = KAFKA_UNKNOWN_TOPIC_ID;
         if (!allowed) item->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
         if (item->error_code != KAFKA_NONE) request_error(request, item->error_code);
     }
-    return true;
+    in->partition_indexes.items += count;
+    in->partition_indexes.count -= (int32_t)count;
 }
 
-static bool fetched_all_topic(struct fetching_group *group,
-                              struct view name,
-                              uint32_t count,
-                              struct offset_fetch_response_offset_fetch_response_topics *out)
+/* Make a topic that the group has offsets for the current one. False: it is left out. */
+static bool fetched_committed_topic(struct fetching_group *group, struct view name)
 {
     struct request *request = group->fetching->request;
+    struct offset_fetch_request_offset_fetch_request_topics *in = &group->fetching->topic;
     const struct image_topic *topic = image_topic(node_of(request->shard)->image, name);
-    int32_t *indexes = broker_array(request, count, sizeof(*indexes));
-    struct view copy = arena_copy(&request->arena, name);
-    if (indexes == NULL || copy.null) return false;
-    offsets_partitions(coordinator_groups(group->part), group->in->group_id, name, indexes);
-    struct offset_fetch_request_offset_fetch_request_topics in = {
-        .name = copy,
-        .topic_id = topic == NULL ? (struct uuid){{0}                     }
-               : topic->id,
-        .partition_indexes = { .items = indexes, .count = (int32_t)count},
-    };
-    return fetched_topic(group, &in, out);
+    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) return false;
+    if (request->version >= OFFSETS_BY_ID_FROM && topic == NULL) return false; /* It has no id. */
+    in->name = name;
+    in->topic_id = topic == NULL ? (struct uuid){{0}} : topic->id;
+    in->partition_indexes.items =
+        offsets_partitions(group_coordinator_groups(group->part), group->in->group_id, name,
+                           &request->arena, &in->partition_indexes.count);
+    return in->partition_indexes.count > 0;
 }
 
-/* All topics that the group has offsets of. By id those that are gone cannot be named. */
-static bool fetched_all(struct fetching_group *group)
+static void fetched_next_topic(struct fetching_group *group)
 {
-    struct request *request = group->fetching->request;
-    const struct groups *groups = coordinator_groups(group->part);
-    const struct image *image = node_of(request->shard)->image;
-    struct view name = VIEW_NULL;
-    uint32_t count, topics = 0;
-    while (!(name = offsets_topic_next(groups, group->in->group_id, name, &count)).null)
-        topics++;
-    group->out->topics.items = broker_array(request, topics, sizeof(*group->out->topics.items));
-    if (topics > 0 && group->out->topics.items == NULL) return false;
-    while (!(name = offsets_topic_next(groups, group->in->group_id, name, &count)).null) {
-        if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) continue;
-        if (request->version >= OFFSETS_BY_ID_FROM && image_topic(image, name) == NULL) continue;
-        if (!fetched_all_topic(group, name, count,
-                               &group->out->topics.items[group->out->topics.count++]))
-            return false;
-    }
-    return true;
-}
-
-static bool fetched_group(struct fetching_group *group)
-{
-    struct request *request = group->fetching->request;
-    int32_t count = group->in->topics.count;
-    if (count < 0) return fetched_all(group);
-    group->out->topics.items =
-        broker_array(request, (size_t)count, sizeof(*group->out->topics.items));
-    if (count > 0 && group->out->topics.items == NULL) return false;
-    group->out->topics.count = count;
-    for (int32_t i = 0; i < count; i++)
-        if (!fetched_topic(group, &group->in->topics.items[i], &group->out->topics.items[i]))
-            return false;
-    return !request->arena.failed;
+    struct fetching *fetching = group->fetching;
+    int32_t at = fetching->topic_next++;
+    if (group->in->topics.count >= 0)
+        fetching->topic = group->in->topics.items[at];
+    else if (!fetched_committed_topic(group, fetching->all_topics[at]))
+        return;
+    struct offset_fetch_response_offset_fetch_response_topics *out =
+        &group->out->topics.items[group->out->topics.count++];
+    size_t count = (size_t)MAX(fetching->topic.partition_indexes.count, 0);
+    wire_struct_defaults(&wire_offset_fetch_response_offset_fetch_response_topics_shape, out);
+    out->name = fetching->topic.name;
+    out->topic_id = fetching->topic.topic_id;
+    out->partitions.items =
+        arena_take(&fetching->request->arena, count * sizeof(*out->partitions.items));
 }
 
 /* A topic of a version below 8 with room for `count` partitions, at their defaults. False: no
@@ -365,26 +351,22 @@ static bool single_failed(struct fetching *fetching, int16_t error)
     return true;
 }
 
-/* Back into the form of versions below 8. */
-static bool single_answer(struct fetching *fetching)
+/* Convert the topics to the layout of versions below 8, and respond. */
+static void single_some(struct request *request)
 {
-    const struct offset_fetch_request *asked = fetching->request->message;
+    struct fetching *fetching = request->parked;
     struct offset_fetch_response *out = fetching->response;
-    const struct offset_fetch_response_offset_fetch_response_group *group = &out->groups.items[0];
-    int32_t topics = group->error_code == KAFKA_NONE   ? group->topics.count
-                     : fetching->request->version <= 1 ? MAX(asked->topics.count, 0)
-                                                       : 0;
-    out->topics.items = broker_array(fetching->request, (size_t)topics, sizeof(*out->topics.items));
-    if (topics > 0 && out->topics.items == NULL) return false;
-    out->topics.count = topics;
-    out->groups.count = 0;
-    if (group->error_code != KAFKA_NONE) return single_failed(fetching, group->error_code);
-    for (int32_t t = 0; t < topics; t++) {
+    for (; fetching->topic_next < out->topics.count; fetching->topic_next++) {
+        if (request_yield_if_due(request, single_some)) return;
         const struct offset_fetch_response_offset_fetch_response_topics *from =
-            &group->topics.items[t];
-        struct offset_fetch_response_offset_fetch_response_topic *topic = &out->topics.items[t];
+            &out->groups.items[0].topics.items[fetching->topic_next];
+        struct offset_fetch_response_offset_fetch_response_topic *topic =
+            &out->topics.items[fetching->topic_next];
         int32_t count = from->partitions.count;
-        if (!single_topic(fetching->request, from->name, count, topic)) return false;
+        if (!single_topic(request, from->name, count, topic)) {
+            no_memory(request);
+            return;
+        }
         for (int32_t p = 0; p < count; p++) {
             struct offset_fetch_response_offset_fetch_response_partition *item =
                 &topic->partitions.items[p];
@@ -394,17 +376,39 @@ static bool single_answer(struct fetching *fetching)
             item->metadata = from->partitions.items[p].metadata;
             item->error_code = from->partitions.items[p].error_code;
         }
+        slice_spend(request->shard, 1 + (uint32_t)count / 4);
     }
-    return true;
+    request_reply_owned(request, out);
+}
+
+static void single_answer(struct fetching *fetching)
+{
+    struct request *request = fetching->request;
+    const struct offset_fetch_request *asked = request->message;
+    struct offset_fetch_response *out = fetching->response;
+    const struct offset_fetch_response_offset_fetch_response_group *group = &out->groups.items[0];
+    int32_t topics = group->error_code == KAFKA_NONE ? group->topics.count
+                     : request->version <= 1         ? MAX(asked->topics.count, 0)
+                                                     : 0;
+    out->topics.items = broker_array(request, (size_t)topics, sizeof(*out->topics.items));
+    out->topics.count = topics;
+    out->groups.count = 0;
+    fetching->topic_next = 0;
+    if (topics > 0 && out->topics.items == NULL)
+        no_memory(request);
+    else if (group->error_code == KAFKA_NONE)
+        single_some(request);
+    else
+        broker_answer(request, out, single_failed(fetching, group->error_code));
 }
 
 static void fetching_less(struct fetching *fetching)
 {
     if (--fetching->pending > 0) return;
-    if (fetching->request->version < 8 && !single_answer(fetching))
-        no_memory(fetching->request);
+    if (fetching->request->version < 8)
+        single_answer(fetching);
     else
-        request_reply(fetching->request, fetching->response);
+        request_reply_owned(fetching->request, fetching->response);
 }
 
 static void fetched_done(struct coordinator_hold *hold, enum kafka_error error)
@@ -418,22 +422,63 @@ static void fetched_done(struct coordinator_hold *hold, enum kafka_error error)
     fetching_less(group->fetching);
 }
 
-static void fetched_begin(struct fetching_group *group)
+static enum kafka_error fetched_begin(struct fetching *fetching, struct fetching_group *group)
 {
-    struct request *request = group->fetching->request;
+    struct request *request = fetching->request;
+    *group = (struct fetching_group){
+        .hold.done = fetched_done,
+        .fetching = fetching,
+        .in = &fetching->requested[fetching->next],
+        .out = &fetching->response->groups.items[fetching->next],
+    };
     struct view id = group->in->group_id;
-    enum kafka_error error = coordinator_find(node_of(request->shard), id, &group->part);
-    group->hold.done = fetched_done;
+    wire_struct_defaults(&wire_offset_fetch_response_offset_fetch_response_group_shape, group->out);
+    group->out->group_id = id;
+    if (request->version == 0) return KAFKA_UNSUPPORTED_VERSION; /* It meant ZooKeeper. */
     if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, id))
-        error = KAFKA_GROUP_AUTHORIZATION_FAILED;
-    if (error == KAFKA_NONE)
-        error = offsets_fetch_check(coordinator_groups(group->part), id, group->in->member_id,
-                                    group->in->member_epoch);
-    if (error == KAFKA_NONE && !fetched_group(group)) error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (error != KAFKA_NONE)
-        fetched_done(&group->hold, error);
-    else
-        coordinator_hold(group->part, &group->hold);
+        return KAFKA_GROUP_AUTHORIZATION_FAILED;
+    enum kafka_error error = group_coordinator_find(node_of(request->shard), id, &group->part);
+    if (error != KAFKA_NONE) return error;
+    const struct groups *groups = group_coordinator_groups(group->part);
+    error = offsets_fetch_check(groups, id, group->in->member_id, group->in->member_epoch);
+    if (error != KAFKA_NONE) return error;
+    fetching->generation = coordinator_generation(group->part);
+    fetching->topic_next = fetching->topic.partition_indexes.count = 0;
+    fetching->topic_count = group->in->topics.count;
+    if (fetching->topic_count < 0)
+        fetching->all_topics = offsets_topics(groups, id, &request->arena, &fetching->topic_count);
+    group->out->topics.items = arena_take(&request->arena, (size_t)fetching->topic_count *
+                                                               sizeof(*group->out->topics.items));
+    return KAFKA_NONE;
+}
+
+static void fetching_some(struct request *request)
+{
+    struct fetching *fetching = request->parked;
+    while (fetching->next < fetching->count) {
+        if (request_yield_if_due(request, fetching_some)) return;
+        slice_spend(request->shard, 1);
+        struct fetching_group *group = &fetching->groups[fetching->next];
+        enum kafka_error error = KAFKA_NONE;
+        if (!fetching->in_group)
+            error = fetched_begin(fetching, group);
+        else if (coordinator_generation(group->part) != fetching->generation)
+            error = KAFKA_NOT_COORDINATOR;
+        else if (fetching->topic.partition_indexes.count > 0)
+            fetched_partitions(group);
+        else
+            fetched_next_topic(group);
+        if (request->arena.failed) error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        fetching->in_group = error == KAFKA_NONE && (fetching->topic_next < fetching->topic_count ||
+                                                     fetching->topic.partition_indexes.count > 0);
+        if (fetching->in_group) continue;
+        fetching->next++;
+        if (error != KAFKA_NONE)
+            fetched_done(&group->hold, error);
+        else
+            coordinator_hold(group->part, &group->hold);
+    }
+    fetching_less(fetching);
 }
 
 /* The one group of a version below 8 in the form of the others. */
@@ -485,22 +530,11 @@ void handle_offset_fetch(struct shard *shard, struct request *request)
     out->groups.count = (int32_t)count;
     fetching->request = request;
     fetching->pending = (uint32_t)count + 1;
-    for (size_t i = 0; i < count; i++) {
-        wire_struct_defaults(&wire_offset_fetch_response_offset_fetch_response_group_shape,
-                             &out->groups.items[i]);
-        out->groups.items[i].group_id = asked[i].group_id;
-        groups[i].fetching = fetching;
-        groups[i].in = &asked[i];
-        groups[i].out = &out->groups.items[i];
-        if (request->version > 0) {
-            fetched_begin(&groups[i]);
-            continue;
-        }
-        groups[i].out->error_code = KAFKA_UNSUPPORTED_VERSION; /* It meant ZooKeeper. */
-        request_error(request, KAFKA_UNSUPPORTED_VERSION);
-        fetching->pending--;
-    }
-    fetching_less(fetching);
+    fetching->groups = groups;
+    fetching->requested = asked;
+    fetching->count = count;
+    request->parked = fetching;
+    fetching_some(request);
 }
 
 /* ---- OffsetDelete ---------------------------------------------------------------------------- */
@@ -540,6 +574,10 @@ static enum kafka_error deleting_topic(struct deleting *deleting,
     if (count > 0 && out->partitions.items == NULL) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     out->partitions.count = (int32_t)count;
     bool allowed = auth_allows(request, AUTH_READ, AUTH_TOPIC, from->name);
+    enum kafka_error refusal = KAFKA_NONE;
+    if (allowed && topic != NULL)
+        refusal =
+            offsets_delete_check_topic(group_coordinator_groups(part), in->group_id, from->name);
     for (size_t i = 0; i < count; i++) {
         struct offset_delete_response_offset_delete_response_partition *item =
             &out->partitions.items[i];
@@ -549,9 +587,11 @@ static enum kafka_error deleting_topic(struct deleting *deleting,
         enum kafka_error error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
         if (allowed && (topic == NULL || image_partition(topic, item->partition_index) == NULL))
             error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        else if (refusal != KAFKA_NONE)
+            error = refusal;
         else if (allowed)
-            error = offsets_delete_put(coordinator_groups(part), step, in->group_id, from->name,
-                                       item->partition_index);
+            error = offsets_delete_put(group_coordinator_groups(part), step, in->group_id,
+                                       from->name, item->partition_index);
         if (error == KAFKA_UNKNOWN_SERVER_ERROR) return error;
         item->error_code = (int16_t)error;
         if (error != KAFKA_NONE) request_error(request, item->error_code);
@@ -576,14 +616,15 @@ void handle_offset_delete(struct shard *shard, struct request *request)
     deleting->response->topics.items =
         broker_array(request, count, sizeof(*deleting->response->topics.items));
     deleting->response->topics.count = (int32_t)count;
-    enum kafka_error error = coordinator_find(node_of(shard), in->group_id, &part);
+    enum kafka_error error = group_coordinator_find(node_of(shard), in->group_id, &part);
     if (count > 0 && deleting->response->topics.items == NULL)
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (!auth_allows(request, AUTH_DELETE, AUTH_GROUP, in->group_id))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
     else if (in->group_id.size == 0)
         error = KAFKA_INVALID_GROUP_ID;
-    if (error == KAFKA_NONE) error = offsets_delete_check(coordinator_groups(part), in->group_id);
+    if (error == KAFKA_NONE)
+        error = offsets_delete_check(group_coordinator_groups(part), in->group_id);
     if (error == KAFKA_NONE) coordinator_step(part, &step, request);
     for (int32_t t = 0; error == KAFKA_NONE && t < (int32_t)count; t++)
         error = deleting_topic(deleting, part, &step, t);

@@ -1,37 +1,37 @@
-/* group_regex.h - subscriptions of consumer groups by regular expression: is it one, and which
- * topics does it match?
+/* group_regex.h - subscriptions by regular expression: validation, and matching with topics.
  *
- * When a heartbeat finds it due, the topics that its sender may see are noted, and the group's
- * expressions are matched with them: at once if that is little work, else in slices, one a turn of
- * the shard, so that no number of topics and expressions holds up anybody's heartbeat. The result
- * is a step of its own, and members get it with their next heartbeat. A group is matched not more
- * often than every ten seconds, groups that are due wait for one another. */
+ * When a heartbeat finds the group due (at most every ten seconds), the names of the topics that
+ * its sender may describe are copied and matched. The result is a step of its own; members see it
+ * at their next heartbeat. Cheap work runs at once, everything else on a compute thread.
+ *
+ * Thread: the shard's. */
 #pragma once
 
 #include "broker/coordinator/coordinator.h"
-#include "net/shard.h"
 
-/* The work of a shard. */
+/* The work of one shard. */
 struct group_regexes {
     struct node *node;
-    struct list jobs; /* The first one is worked on. */
-    uint32_t count;
-    struct shard_timer timer;
+    struct list jobs;     /* Resolutions in progress. */
+    uint32_t validations; /* In flight. */
+    int64_t offloaded_ms; /* When the last job for a compute thread started. */
 };
 
 void group_regexes_init(struct group_regexes *regexes, struct node *node);
 
-/* Null, or why the request's expression is none; one that the group has already is not looked at.
- * `*fresh`: it is new to the group. */
-struct view group_regex_fault(struct request *request, struct coordinator_part *part, bool *fresh);
+/* Whether nothing is in flight. */
+bool group_regexes_idle(const struct group_regexes *regexes);
 
-/* The request has been handled and its step committed: match the group's expressions if it is time.
- * If there is no memory for it, what was known stands. Cost: O(topics), and a slice of the
- * matching; O(1) for a group without expressions. */
+/* Validate the expression of a ConsumerGroupHeartbeat. `done` is called once, possibly inside this
+ * call, with the error message (in the request's arena) or the null view. If memory runs out, the
+ * request is closed instead. */
+void group_regex_validate(struct request *request,
+                          void (*done)(struct request *request, struct view error));
+
+/* The request's step is committed: match the group's expressions if they are due. `fresh`: the
+ * request brought a new one. If that cannot be done now, a later heartbeat does it. O(topics) when
+ * due, else O(1). */
 void group_regex_resolve(struct request *request,
                          struct coordinator_part *part,
                          struct step *step,
                          bool fresh);
-
-/* The partition is not led any more: what is being matched for its groups is of no use. */
-void group_regex_forget(struct group_regexes *regexes, const struct coordinator_part *part);

@@ -5,9 +5,9 @@
  * partition's state. */
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/group/group_coordinator.h"
 #include "broker/group/group_regex.h"
-#include "core/config.h"
+#include "broker/produce/transactions.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/join.h"
 #include "gen/consumer_group_heartbeat_request.h"
@@ -31,7 +31,7 @@ static enum kafka_error member_gate(struct request *request,
                                     struct view group,
                                     struct coordinator_part **part)
 {
-    enum kafka_error error = coordinator_find(node_of(request->shard), group, part);
+    enum kafka_error error = group_coordinator_find(node_of(request->shard), group, part);
     if (!auth_allows(request, AUTH_READ, AUTH_GROUP, group))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (error == KAFKA_COORDINATOR_NOT_AVAILABLE) return error;
@@ -40,7 +40,7 @@ static enum kafka_error member_gate(struct request *request,
 
 /* ---- JoinGroup, SyncGroup -------------------------------------------------------------------- */
 
-static void join_refused(struct coordinator_wait *call, enum kafka_error error, struct view id)
+static void join_refused(struct group_call *call, enum kafka_error error, struct view id)
 {
     struct join_group_response *out = call->wait.join;
     wire_defaults(&wire_join_group_response, out);
@@ -53,7 +53,7 @@ static void join_refused(struct coordinator_wait *call, enum kafka_error error, 
 
 static void join_done(struct coordinator_hold *hold, enum kafka_error error)
 {
-    struct coordinator_wait *call = container_of(hold, struct coordinator_wait, hold);
+    struct group_call *call = container_of(hold, struct group_call, hold);
     struct request *request = call->request;
     const struct join_group_request *in = request->message;
     if (error != KAFKA_NONE) join_refused(call, error, in->member_id);
@@ -62,7 +62,7 @@ static void join_done(struct coordinator_hold *hold, enum kafka_error error)
     request_reply(request, call->wait.join);
 }
 
-static void sync_refused(struct coordinator_wait *call, enum kafka_error error)
+static void sync_refused(struct group_call *call, enum kafka_error error)
 {
     wire_defaults(&wire_sync_group_response, call->wait.sync);
     call->wait.sync->error_code = (int16_t)error;
@@ -71,7 +71,7 @@ static void sync_refused(struct coordinator_wait *call, enum kafka_error error)
 
 static void sync_done(struct coordinator_hold *hold, enum kafka_error error)
 {
-    struct coordinator_wait *call = container_of(hold, struct coordinator_wait, hold);
+    struct group_call *call = container_of(hold, struct group_call, hold);
     struct request *request = call->request;
     if (error != KAFKA_NONE) sync_refused(call, error);
     if (call->wait.sync->error_code != KAFKA_NONE)
@@ -79,12 +79,12 @@ static void sync_done(struct coordinator_hold *hold, enum kafka_error error)
     request_reply(request, call->wait.sync);
 }
 
-static struct coordinator_wait *wait_new(struct request *request)
+static struct group_call *wait_new(struct request *request)
 {
-    struct coordinator_wait *call = broker_array(request, 1, sizeof(*call));
+    struct group_call *call = broker_array(request, 1, sizeof(*call));
     void *response = request_response(request);
     if (call == NULL || response == NULL) {
-        request_close(request, "no memory for an answer to a group's member");
+        request_close(request, "out of memory for the response");
         return NULL;
     }
     bool joins = request->api->key == wire_join_group_request.api_key;
@@ -98,7 +98,7 @@ static struct coordinator_wait *wait_new(struct request *request)
 }
 
 /* The answer is there; nothing is before it. */
-static void wait_end(struct coordinator_wait *call)
+static void wait_end(struct group_call *call)
 {
     call->hold.done(&call->hold, KAFKA_NONE);
 }
@@ -113,7 +113,7 @@ void handle_join_group(struct shard *shard, struct request *request)
 {
     const struct join_group_request *in = request->message;
     struct coordinator_part *part;
-    struct coordinator_wait *call = wait_new(request);
+    struct group_call *call = wait_new(request);
     (void)shard;
     if (call == NULL) return;
     enum kafka_error error = member_gate(request, in->group_id, &part);
@@ -132,7 +132,7 @@ void handle_join_group(struct shard *shard, struct request *request)
     enum step_result result = STEP_MORE;
     while (result == STEP_MORE && error == KAFKA_NONE) {
         coordinator_step(part, &step, request);
-        result = group_join(coordinator_groups(part), &step, &join, &call->wait);
+        result = group_join(group_coordinator_groups(part), &step, &join, &call->wait);
         if (result == STEP_E_MEMORY) break;
         error = coordinator_commit(part, &step);
         if (result == STEP_DONE) return; /* A failure is in the answer. */
@@ -146,7 +146,7 @@ void handle_sync_group(struct shard *shard, struct request *request)
 {
     const struct sync_group_request *in = request->message;
     struct coordinator_part *part;
-    struct coordinator_wait *call = wait_new(request);
+    struct group_call *call = wait_new(request);
     (void)shard;
     if (call == NULL) return;
     bool named = !in->protocol_type.null && !in->protocol_name.null;
@@ -160,7 +160,7 @@ void handle_sync_group(struct shard *shard, struct request *request)
     }
     struct step step;
     coordinator_step(part, &step, request);
-    if (group_sync(coordinator_groups(part), &step, in, &call->wait) == STEP_DONE) {
+    if (group_sync(group_coordinator_groups(part), &step, in, &call->wait) == STEP_DONE) {
         (void)!coordinator_commit(part, &step);
         return;
     }
@@ -193,7 +193,7 @@ static struct simple_call *simple_new(struct request *request)
     struct simple_call *call = broker_array(request, 1, sizeof(*call));
     if (call != NULL) call->response = request_response(request);
     if (call == NULL || call->response == NULL) {
-        request_close(request, "no memory for an answer to a group's member");
+        request_close(request, "out of memory for the response");
         return NULL;
     }
     call->request = request;
@@ -223,10 +223,11 @@ void handle_heartbeat(struct shard *shard, struct request *request)
         .member_id = in->member_id,
         .instance_id = request->version >= 3 ? in->group_instance_id : VIEW_NULL,
         .generation = in->generation_id,
+        .connection_id = request->connection_id,
         .arrived_ms = request->arrived_ms,
     };
-    out->error_code = (int16_t)group_heartbeat(coordinator_groups(part), &beat);
-    coordinator_beaten(part);
+    out->error_code = (int16_t)group_heartbeat(group_coordinator_groups(part), &beat);
+    coordinator_deadline_changed(part);
     coordinator_hold(part, &call->hold);
 }
 
@@ -243,9 +244,9 @@ void handle_leave_group(struct shard *shard, struct request *request)
     struct step step;
     bool consumer = false;
     if (error == KAFKA_NONE) {
-        consumer = group_is_consumer(coordinator_groups(part), in->group_id);
+        consumer = group_is_consumer(group_coordinator_groups(part), in->group_id);
         coordinator_step(part, &step, request);
-        if (group_leave(coordinator_groups(part), &step, in, out) != STEP_DONE)
+        if (group_leave(group_coordinator_groups(part), &step, in, out) != STEP_DONE)
             error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     if (error != KAFKA_NONE) {
@@ -263,66 +264,78 @@ void handle_leave_group(struct shard *shard, struct request *request)
 
 /* ---- ConsumerGroupHeartbeat ------------------------------------------------------------------ */
 
-bool broker_consumer_groups(struct node *node)
-{
-    if (node->consumer_groups_seen != node->config_changes) {
-        struct view protocols = broker_setting(node, VIEW("group.coordinator.rebalance.protocols"));
-        node->consumer_groups_allowed = config_list_has(protocols, VIEW("consumer"));
-        node->consumer_groups_seen = node->config_changes;
-    }
-    return node->consumer_groups_allowed &&
-           image_feature_level(node->image, VIEW("group.version")) >= 1;
-}
-
 static enum kafka_error consumer_gate(struct request *request, struct coordinator_part **part)
 {
     const struct consumer_group_heartbeat_request *in = request->message;
     struct node *node = node_of(request->shard);
-    if (!broker_consumer_groups(node)) return KAFKA_UNSUPPORTED_VERSION;
+    if (!group_consumer_protocol_enabled(node)) return KAFKA_UNSUPPORTED_VERSION;
     if (!auth_allows(request, AUTH_READ, AUTH_GROUP, in->group_id))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
     for (int32_t i = 0; i < in->subscribed_topic_names.count; i++)
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, in->subscribed_topic_names.items[i]))
             return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    return coordinator_find(node, in->group_id, part);
+    return group_coordinator_find(node, in->group_id, part);
 }
 
-static enum kafka_error consumer_step(struct request *request,
-                                      struct coordinator_part *part,
-                                      struct consumer_group_heartbeat_response *out)
+/* `fresh`: the request has an expression that is new to the group. */
+static void consumer_step(struct simple_call *call,
+                          struct coordinator_part *part,
+                          bool fresh,
+                          struct view regex_error)
 {
+    struct request *request = call->request;
     struct step step;
     struct consumer_group_beat beat = {
         .request = request->message,
         .client_id = request->client_id,
         .client_host = client_host(request),
         .arrived_ms = request->arrived_ms,
+        .regex_fault = regex_error,
     };
-    bool fresh;
-    beat.regex_fault = group_regex_fault(request, part, &fresh);
+    enum kafka_error error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (fresh) beat.arrived_ms = io_now_ms(request->shard->io); /* Validation may have been slow. */
     coordinator_step(part, &step, request);
-    if (consumer_group_heartbeat(coordinator_groups(part), &step, &beat, out) != STEP_DONE)
-        return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    enum kafka_error error = coordinator_commit(part, &step);
-    if (error == KAFKA_NONE && out->error_code == KAFKA_NONE)
-        group_regex_resolve(request, part, &step, fresh);
-    return error;
+    if (consumer_group_heartbeat(group_coordinator_groups(part), &step, &beat, call->response) ==
+        STEP_DONE)
+        error = coordinator_commit(part, &step);
+    if (error != KAFKA_NONE) {
+        simple_done(&call->hold, error);
+        return;
+    }
+    if (*call->error_code == KAFKA_NONE) group_regex_resolve(request, part, &step, fresh);
+    coordinator_hold(part, &call->hold);
+}
+
+static void consumer_regex_validated(struct request *request, struct view regex_error)
+{
+    struct simple_call *call = request->parked;
+    struct coordinator_part *part;
+    enum kafka_error error = consumer_gate(request, &part);
+    if (error != KAFKA_NONE)
+        simple_done(&call->hold, error);
+    else
+        consumer_step(call, part, true, regex_error);
 }
 
 void handle_consumer_group_heartbeat(struct shard *shard, struct request *request)
 {
+    const struct consumer_group_heartbeat_request *in = request->message;
+    struct view regex = in->subscribed_topic_regex;
     struct coordinator_part *part;
     struct simple_call *call = simple_new(request);
     (void)shard;
     if (call == NULL) return;
     struct consumer_group_heartbeat_response *out = call->response;
     call->error_code = &out->error_code;
+    request->parked = call;
     enum kafka_error error = consumer_gate(request, &part);
-    if (error == KAFKA_NONE) error = consumer_step(request, part, out);
     if (error != KAFKA_NONE)
         simple_done(&call->hold, error);
+    else if (regex.null || regex.size == 0 ||
+             consumer_group_regex_known(group_coordinator_groups(part), in->group_id, regex))
+        consumer_step(call, part, false, VIEW_NULL);
     else
-        coordinator_hold(part, &call->hold);
+        group_regex_validate(request, consumer_regex_validated);
 }
 
 /* ---- FindCoordinator ------------------------------------------------------------------------- */
@@ -334,9 +347,9 @@ static enum kafka_error find_group(struct request *request,
                                    struct find_coordinator_response_coordinator *out)
 {
     struct node *node = node_of(request->shard);
-    const struct image_topic *topic = image_topic(node->image, VIEW(COORDINATOR_TOPIC));
+    const struct image_topic *topic = image_topic(node->image, VIEW(GROUP_OFFSETS_TOPIC));
     if (topic == NULL) {
-        controller_auto_create(node, VIEW(COORDINATOR_TOPIC), NULL);
+        controller_auto_create(node, VIEW(GROUP_OFFSETS_TOPIC), NULL);
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     const struct image_partition *state = image_partition(
@@ -365,8 +378,9 @@ static enum kafka_error find_one(struct request *request,
     case KEY_TRANSACTION:
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TRANSACTIONAL_ID, key))
             return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-        return KAFKA_COORDINATOR_NOT_AVAILABLE; /* This build has none. */
-    default: return KAFKA_INVALID_REQUEST;      /* Nor one of share groups. */
+        out->error_message = VIEW(TRANSACTIONS_UNSUPPORTED);
+        return transactions_reject(request, key);
+    default: return KAFKA_INVALID_REQUEST; /* Share groups are not implemented. */
     }
 }
 
@@ -388,8 +402,24 @@ static void find_fill(struct request *request,
     out->port = -1;
     out->error_code = (int16_t)find_one(request, key, out);
     if (out->error_code == KAFKA_NONE) return;
-    out->error_message = error_text(out->error_code);
+    if (out->error_message.size == 0) out->error_message = error_text(out->error_code);
     request_error(request, out->error_code);
+}
+
+/* Versions from 4 on have a list of keys. */
+static void find_some(struct request *request)
+{
+    const struct find_coordinator_request *in = request->message;
+    struct find_coordinator_response *out = request->parked;
+    while (out->coordinators.count < in->coordinator_keys.count) {
+        if (request_yield_if_due(request, find_some)) return;
+        int32_t i = out->coordinators.count++;
+        struct find_coordinator_response_coordinator *item = &out->coordinators.items[i];
+        find_fill(request, in->coordinator_keys.items[i], item);
+        item->host = arena_copy(&request->arena, item->host);
+        slice_spend(request->shard, 1);
+    }
+    request_reply_owned(request, out);
 }
 
 void handle_find_coordinator(struct shard *shard, struct request *request)
@@ -401,21 +431,21 @@ void handle_find_coordinator(struct shard *shard, struct request *request)
         broker_array(request, (size_t)count, sizeof(*items));
     (void)shard;
     if (out == NULL || (count > 0 && items == NULL)) {
-        request_close(request, "no memory for a coordinator's place");
+        request_close(request, "out of memory for the response");
         return;
     }
-    for (int32_t i = 0; i < count; i++)
-        find_fill(request, request->version >= 4 ? in->coordinator_keys.items[i] : in->key,
-                  &items[i]);
     if (request->version >= 4) {
         out->coordinators.items = items;
-        out->coordinators.count = count;
-    } else {
-        out->error_code = items[0].error_code;
-        out->error_message = error_text(items[0].error_code);
-        out->node_id = items[0].node_id;
-        out->host = items[0].host;
-        out->port = items[0].port;
+        request->parked = out;
+        find_some(request);
+        return;
     }
+    find_fill(request, in->key, items);
+    out->error_code = items[0].error_code;
+    out->error_message =
+        items[0].error_code == KAFKA_NONE ? error_text(KAFKA_NONE) : items[0].error_message;
+    out->node_id = items[0].node_id;
+    out->host = items[0].host;
+    out->port = items[0].port;
     request_reply(request, out);
 }

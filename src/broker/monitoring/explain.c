@@ -6,7 +6,8 @@
 #include <time.h>
 
 #include "broker/broker.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/group/group_coordinator.h"
+#include "broker/group/group_events.h"
 #include "core/group/group_story.h"
 #include "core/group/offsets.h"
 
@@ -70,13 +71,13 @@ static int explain(struct shard *shard, struct view rest, struct out *out, struc
         out_text(out, "the path is /explain/member/GROUP/MEMBER, each percent-encoded\n");
         return 400;
     }
-    enum kafka_error error = coordinator_find(node, e->asked.group, &part);
+    enum kafka_error error = group_coordinator_find(node, e->asked.group, &part);
     if (error != KAFKA_NONE) {
         out_format(out, "the group's partition is not served here: %s\n",
                    kafka_error_name((int16_t)error));
         return error == KAFKA_NOT_COORDINATOR ? EXPLAIN_ELSEWHERE : 503;
     }
-    e->groups = coordinator_groups(part);
+    e->groups = group_coordinator_groups(part);
     e->wall_ms = io_wall_ms(node->io);
     group_explain(e->groups, e->asked.group, e->asked.member,
                   (struct group_now){io_now_ms(node->io), e->wall_ms}, &e->of);
@@ -104,42 +105,6 @@ void explain_put_time(struct out *out, int64_t wall_ms)
     gmtime_r(&seconds, &tm);
     (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &tm);
     out_format(out, "%s.%03dZ", text, (int)(wall_ms % 1000));
-}
-
-/* What happened, as half a sentence. */
-static void put_what(struct out *out, const struct group_event *event)
-{
-    int n = event->number;
-    switch ((enum group_event_kind)event->kind) {
-    case GROUP_EVENT_JOINED: out_format(out, "joins; session timeout %d ms", n); break;
-    case GROUP_EVENT_SILENT:
-        out_format(out, "is removed: it was silent for its session timeout of %d ms", n);
-        break;
-    case GROUP_EVENT_NOT_JOINED:
-        out_format(out, "is removed: it did not join again within the rebalance's %d ms", n);
-        break;
-    case GROUP_EVENT_NOT_SYNCED:
-        out_format(out, "is removed: it did not sync within %d ms after its join was answered", n);
-        break;
-    case GROUP_EVENT_HELD_ON:
-        out_format(out, "is removed: it did not give up its partitions within %d ms", n);
-        break;
-    case GROUP_EVENT_LEFT: out_text(out, "is removed: it left, or was made to leave"); break;
-    case GROUP_EVENT_TOO_MANY: out_text(out, "is removed: the group is at its size limit"); break;
-    case GROUP_EVENT_REPLACED:
-        out_text(out, "is fenced: another process joined under its instance id");
-        break;
-    case GROUP_EVENT_TAKES_OVER:
-        out_text(out, "takes the place of its instance's old process");
-        break;
-    case GROUP_EVENT_REBALANCE: out_format(out, "rebalance: all of %d are to join", n); break;
-    case GROUP_EVENT_GENERATION:
-        out_format(out, "generation %d begins with %d members", event->generation, n);
-        break;
-    case GROUP_EVENT_STABLE: out_format(out, "generation %d is stable", event->generation); break;
-    case GROUP_EVENT_EMPTY: out_text(out, "nobody is left"); break;
-    case GROUP_EVENT_EPOCH: out_format(out, "epoch %d, %d members", event->generation, n); break;
-    }
 }
 
 static bool removes(const struct group_event *event)
@@ -221,7 +186,7 @@ static void text_not_member(struct out *out, const struct explained *e)
                       "when memory began, or that it is older than what is remembered\n");
     } else {
         out_text(out, "  no member any more: it ");
-        put_what(out, event);
+        group_events_describe(out, event);
         out_text(out, ", ");
         explain_put_time(out, event->wall_ms);
         out_char(out, '\n');
@@ -249,7 +214,7 @@ static void text_events(struct out *out, const struct explained *e)
             out_literal(out, view_of(event->member, event->member_size));
             out_char(out, ' ');
         }
-        put_what(out, event);
+        group_events_describe(out, event);
         out_char(out, '\n');
     }
 }
@@ -341,7 +306,7 @@ static void json_event(struct out *out, const struct group_event *event)
     if (removes(event)) explain_json_time(out, "lastContact", event->contact_wall_ms);
     out_format(out, ",\"generation\":%d,\"number\":%d,\"what\":\"", event->generation,
                event->number);
-    put_what(out, event); /* Plain words. */
+    group_events_describe(out, event); /* Plain words. */
     out_text(out, "\"}");
 }
 
@@ -371,23 +336,4 @@ int explain_member_json(struct shard *shard, struct view rest, struct out *out)
     }
     out_text(out, "]}\n");
     return status;
-}
-
-/* ---- as a line ------------------------------------------------------------------------------- */
-
-void explain_say_event(const struct shard *shard,
-                       struct view group,
-                       const struct group_event *event)
-{
-    struct out what;
-    char group_text[300], member_text[200];
-    out_init(&what, shard->mem);
-    put_what(&what, event);
-    struct view words = out_so_far(&what);
-    struct view member = view_of(event->member, event->member_size);
-    say_bytes(member, member_text, sizeof(member_text));
-    say(shard->say, SAY_DEBUG, SAY_IN_GROUP, "group %s: %s%s%.*s",
-        say_bytes(group, group_text, sizeof(group_text)), member_text,
-        event->member_size > 0 ? " " : "", (int)words.size, (const char *)words.data);
-    out_free(&what);
 }

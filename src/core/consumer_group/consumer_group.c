@@ -53,7 +53,8 @@ bool consumer_group_become(struct group *group)
 static void held_free(struct consumer_group *group)
 {
     struct mem *mem = group->group->groups->mem;
-    for (struct map_node *node; (node = map_next(&group->held, NULL)) != NULL;) {
+    for (struct map_node *node = map_next(&group->held, NULL), *next; node != NULL; node = next) {
+        next = map_next(&group->held, node);
         struct consumer_held *held = container_of(node, struct consumer_held, by_topic);
         map_remove(&group->held, node);
         if (held->room > 0) mem_put(mem, held->epochs, held->room * sizeof(*held->epochs));
@@ -68,9 +69,12 @@ void consumer_group_free(struct group *group)
     if (consumer == NULL) return;
     list_foreach (link, &consumer->member_list)
         consumer_member_drop(container_of(link, struct consumer_member, link));
-    for (struct map_node *node; (node = map_next(&consumer->targets, NULL)) != NULL;)
+    for (struct map_node *node = map_next(&consumer->targets, NULL), *next; node != NULL;
+         node = next) {
+        next = map_next(&consumer->targets, node);
         consumer_target_drop(consumer,
                              container_of(node, struct consumer_target, by_member)->member);
+    }
     list_foreach (link, &consumer->regex_list)
         consumer_regex_drop(consumer, container_of(link, struct consumer_regex, link)->text);
     held_free(consumer);
@@ -161,8 +165,8 @@ int64_t consumer_group_session_ms(const struct consumer_member *member)
 
 void consumer_group_contact(struct consumer_member *member, int64_t at_ms)
 {
-    wheel_defer(&member->group->groups->wheel, &member->session.entry,
-                at_ms + consumer_group_session_ms(member));
+    member_connections_add(&member->connections, member->group->groups->connection_id);
+    group_timer_defer(member->group, &member->session, at_ms + consumer_group_session_ms(member));
 }
 
 void consumer_group_loaded(struct group *group)

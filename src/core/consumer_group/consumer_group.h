@@ -95,6 +95,9 @@ const struct view *consumer_group_regex_due(struct groups *groups,
                                             bool fresh,
                                             uint32_t *count);
 
+/* What was just returned as due cannot be matched now: it is due at the next heartbeat. */
+void consumer_group_regex_postpone(struct groups *groups, struct view id);
+
 /* What an expression matches. */
 struct consumer_group_matched {
     struct view regex;

@@ -55,6 +55,7 @@ struct consumer_member {
     bool owns_instance;
     struct consumer_current now;
     struct group_timer session;
+    struct member_connections connections;
     struct group_timer rebalance;
     struct group_timer join; /* Of classic members: asked to join / to sync. */
     struct group_timer sync;
@@ -265,6 +266,8 @@ MUST_USE bool consumer_group_roster(const struct consumer_group *group,
  */
 bool consumer_group_topics_stay(const struct consumer_group *group,
                                 const struct consumer_edit *edit);
+/* A member shortly before `at` with the same subscription; `at` if there is none. */
+uint32_t consumer_roster_same_subscription(const struct consumer_roster *roster, uint32_t at);
 /* Topics that are there and wanted, sorted by name. */
 struct image_topic;
 struct consumer_topics {

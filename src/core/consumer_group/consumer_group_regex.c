@@ -60,6 +60,13 @@ const struct view *consumer_group_regex_due(struct groups *groups,
     return expressions(group, step->arena, count);
 }
 
+void consumer_group_regex_postpone(struct groups *groups, struct view id)
+{
+    struct consumer_group *group = find(groups, id);
+    assert(group != NULL);
+    group->regex_ms = INT64_MIN;
+}
+
 static bool matched_before(const struct consumer_group *group,
                            const struct consumer_group_matched *matched)
 {

@@ -154,7 +154,7 @@ static inline int crig_setup(void **state)
 static inline int crig_teardown(void **state)
 {
     struct crig *rig = *state;
-    groups_unload(rig->groups, KAFKA_NOT_COORDINATOR);
+    assert_true(groups_unload(rig->groups, KAFKA_NOT_COORDINATOR));
     while (groups_answer(rig->groups) != NULL)
         ;
     groups_free(rig->groups);
@@ -308,7 +308,7 @@ static inline void crig_commit(struct crig *rig, const struct step *step)
     rig->heap.fail_in = -1;
     rig->offset += step->record_count;
     assert_true(rig->apply_fails || !rig->unloaded);
-    if (rig->unloaded) groups_unload(rig->groups, KAFKA_NOT_COORDINATOR);
+    if (rig->unloaded) assert_true(groups_unload(rig->groups, KAFKA_NOT_COORDINATOR));
 }
 
 /* "foo 0 1, bar 2" */
@@ -465,7 +465,7 @@ static inline const char *crig_state(struct crig *rig)
 static inline void crig_reload(struct crig *rig)
 {
     struct step step;
-    groups_unload(rig->groups, KAFKA_NOT_COORDINATOR);
+    assert_true(groups_unload(rig->groups, KAFKA_NOT_COORDINATOR));
     while (groups_answer(rig->groups) != NULL)
         ;
     groups_free(rig->groups);
@@ -478,5 +478,5 @@ static inline void crig_reload(struct crig *rig)
                          GROUPS_OK);
     }
     crig_begin(rig, &step, 0);
-    groups_loaded(rig->groups, &step);
+    assert_true(groups_loaded(rig->groups, &step));
 }

@@ -573,8 +573,9 @@ static void commits(void **state)
     assert_int_equal(group_delete(rig->groups, &step, g, &error), STEP_DONE);
     assert_int_equal(error, KAFKA_NON_EMPTY_GROUP);
     assert_int_equal(offsets_delete_check(rig->groups, g), KAFKA_NONE);
-    assert_int_equal(offsets_delete_put(rig->groups, &step, g, VIEW("foo"), 0),
+    assert_int_equal(offsets_delete_check_topic(rig->groups, g, VIEW("foo")),
                      KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
+    assert_int_equal(offsets_delete_check_topic(rig->groups, g, VIEW("bar")), KAFKA_NONE);
     assert_int_equal(offsets_delete_put(rig->groups, &step, g, VIEW("bar"), 0), KAFKA_NONE);
     /* Nobody left: anybody may commit. */
     crig_beat(rig, "m1", (struct crig_beat){.epoch = -1});

@@ -17,6 +17,9 @@
 /* Members among whom one is looked for who wants the same as who comes, goes or changes. */
 #define CONSUMER_BESIDES_MAX 4u
 
+/* Earlier members that are searched for an equal subscription. */
+#define CONSUMER_LOOKBACK_MAX 16u
+
 /* ---- members --------------------------------------------------------------------------------- */
 
 static bool has_left(const struct consumer_edit *edit, struct view id)
@@ -34,6 +37,7 @@ bool consumer_group_roster(const struct consumer_group *group,
                            struct consumer_roster *out)
 {
     size_t room = (size_t)group->members.count + 1;
+    group->groups->work += room / 8;
     out->members = arena_take(arena, room * sizeof(*out->members));
     out->count = 0;
     if (out->members == NULL) return false;
@@ -127,7 +131,10 @@ static void names_to_topics(const struct image *image,
                             uint32_t count,
                             struct consumer_topics *out)
 {
-    view_sort(names, count);
+    uint32_t sorted = 1; /* A single subscription is in order already. */
+    while (sorted < count && view_compare(names[sorted - 1], names[sorted]) <= 0)
+        sorted++;
+    if (sorted < count) view_sort(names, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct image_topic *topic;
         if (i > 0 && view_equal(names[i - 1], names[i])) continue;
@@ -166,6 +173,7 @@ bool consumer_group_topics_of(const struct consumer_group *group,
     if (!topics_room(arena, (size_t)said->topic_count + matched.count, &names, out)) return false;
     count = names_add(names, count, (struct wished){said->topics, said->topic_count});
     count = names_add(names, count, matched);
+    group->groups->work += count;
     names_to_topics(image_of(group), names, count, out);
     return true;
 }
@@ -178,10 +186,18 @@ static bool wishes_equal(const struct consumer_said *a, const struct consumer_sa
     return true;
 }
 
-/* Most members of a group want what the one before wants: it adds no names. */
+uint32_t consumer_roster_same_subscription(const struct consumer_roster *roster, uint32_t at)
+{
+    for (uint32_t back = 1; back <= MIN(at, CONSUMER_LOOKBACK_MAX); back++)
+        if (wishes_equal(roster->members[at - back].said, roster->members[at].said))
+            return at - back;
+    return at;
+}
+
+/* Most members subscribe to the same as an earlier one, and add no names. */
 static bool wants_the_same(const struct consumer_roster *roster, uint32_t i)
 {
-    return i > 0 && wishes_equal(roster->members[i - 1].said, roster->members[i].said);
+    return consumer_roster_same_subscription(roster, i) != i;
 }
 
 /* Does one of the first members, who stays as it is, want the same? */
@@ -241,6 +257,7 @@ bool consumer_group_topics(const struct consumer_group *group,
         count = names_add(names, count, (struct wished){said->topics, said->topic_count});
         count = names_add(names, count, wished_by_regex(group, edit, said));
     }
+    group->groups->work += count;
     names_to_topics(image_of(group), names, count, out);
     return true;
 }

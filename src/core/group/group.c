@@ -28,6 +28,7 @@ void group_move(struct group *group, enum group_state state)
     group->previous = group->state;
     group->state = state;
     group->state_wall_ms = group->groups->wall_ms;
+    group_count_work(group); /* Every transition visits all members. */
     group_tell_state(group);
     if (state != GROUP_DEAD) group_check(group);
 }
@@ -49,6 +50,9 @@ struct groups *groups_new(struct mem *mem,
     groups->loaded_wall_ms = -1;
     map_init(&groups->by_id, mem, seed);
     list_init(&groups->all);
+    list_init(&groups->cursors);
+    map_init(&groups->topic_index, mem, seed);
+    list_init(&groups->deleted_topics);
     list_init(&groups->answers);
     list_init(&groups->pending_offsets);
     map_init(&groups->pending_by_partition, mem, seed);
@@ -70,14 +74,30 @@ void group_waits_end(struct group *group, enum kafka_error error)
     }
 }
 
-void groups_unload(struct groups *groups, enum kafka_error error)
+bool groups_unload(struct groups *groups, enum kafka_error error)
 {
-    list_foreach (link, &groups->all) {
-        struct group *group = container_of(link, struct group, link);
+    uint64_t work_end = groups->work + GROUPS_SLICE_WORK;
+    for (struct group *group; (group = groups_cursor_resume(groups, &groups->unloading)) != NULL;) {
+        if (groups->work >= work_end) return false;
+        groups_cursor_advance(&groups->unloading);
         group_waits_end(group, error);
         if (group->consumer != NULL) consumer_group_unload(group);
         group_move(group, GROUP_DEAD);
     }
+    return true;
+}
+
+bool groups_release(struct groups *groups)
+{
+    uint64_t work_end = groups->work + GROUPS_SLICE_WORK;
+    while (!list_empty(&groups->all) && groups->work < work_end) {
+        struct group *group = container_of(groups->all.next, struct group, link);
+        assert(group->state == GROUP_DEAD);
+        group_count_work(group);
+        offsets_free(group, GROUPS_SLICE_WORK);
+        if (group->offsets.count == 0) group_free(group);
+    }
+    return list_empty(&groups->all);
 }
 
 struct groups *groups_free(struct groups *groups)
@@ -87,6 +107,10 @@ struct groups *groups_free(struct groups *groups)
     list_foreach (link, &groups->all)
         group_free(container_of(link, struct group, link));
     offsets_pending_free(groups);
+    list_foreach (link, &groups->cursors)
+        groups_cursor_close(container_of(link, struct groups_cursor, link));
+    assert(groups->topic_index.count == 0);
+    map_free(&groups->topic_index);
     map_free(&groups->by_id);
     return mem_put(groups->mem, groups, sizeof(*groups));
 }
@@ -101,6 +125,7 @@ void groups_begin(struct groups *groups, const struct step *step)
 {
     groups->now_ms = step->now_ms;
     groups->wall_ms = step->wall_ms;
+    groups->connection_id = step->caller.connection_id;
     groups->decision = (struct group_decision){.kind = DECISION_NONE};
     groups->settle.set = false;
 }
@@ -108,6 +133,53 @@ void groups_begin(struct groups *groups, const struct step *step)
 uint32_t groups_count(const struct groups *groups)
 {
     return groups->by_id.count;
+}
+
+/* ---- slices ---------------------------------------------------------------------------------- */
+
+uint64_t groups_work_take(struct groups *groups)
+{
+    uint64_t work = groups->work;
+    groups->work = 0;
+    return work;
+}
+
+void group_count_work(const struct group *group)
+{
+    const struct map *members =
+        group->consumer != NULL ? &group->consumer->members : &group->members;
+    group->groups->work += 1 + members->count;
+}
+
+static void cursor_set(const struct groups *groups, struct groups_cursor *cursor, struct list *link)
+{
+    cursor->next = link == &groups->all ? NULL : container_of(link, struct group, link);
+    if (cursor->next != NULL && cursor->next->serial >= cursor->serial_end) cursor->next = NULL;
+}
+
+void groups_cursor_open(struct groups *groups, struct groups_cursor *cursor)
+{
+    cursor->serial_end = groups->serial_next;
+    cursor_set(groups, cursor, groups->all.next);
+    list_append(&groups->cursors, &cursor->link);
+}
+
+void groups_cursor_close(struct groups_cursor *cursor)
+{
+    if (cursor->link.next != NULL) list_remove(&cursor->link);
+    *cursor = (struct groups_cursor){.next = NULL};
+}
+
+void groups_cursor_advance(struct groups_cursor *cursor)
+{
+    cursor_set(cursor->next->groups, cursor, cursor->next->link.next);
+}
+
+struct group *groups_cursor_resume(struct groups *groups, struct groups_cursor *cursor)
+{
+    if (cursor->link.next == NULL) groups_cursor_open(groups, cursor);
+    if (cursor->next == NULL) groups_cursor_close(cursor);
+    return cursor->next;
 }
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -151,6 +223,7 @@ struct group *group_new(struct groups *groups, struct view id)
     if (id.size > 0) memcpy((uint8_t *)group + sizeof(*group), id.data, id.size);
     group_shell(group, groups, view_of((uint8_t *)group + sizeof(*group), id.size));
     group->size_bytes = size;
+    group->serial = groups->serial_next++;
     group->by_id.key = group->id;
     if (!map_insert(&groups->by_id, &group->by_id)) return mem_put(groups->mem, group, size);
     list_append(&groups->all, &group->link);
@@ -169,8 +242,11 @@ static void group_clear(struct group *group)
         group_take(group, member);
         member_free(member);
     }
-    for (struct map_node *node; (node = map_next(&group->pending, NULL)) != NULL;)
+    for (struct map_node *node = map_next(&group->pending, NULL), *next; node != NULL;
+         node = next) {
+        next = map_next(&group->pending, node);
         group_pending_drop(group, container_of(node, struct pending_member, by_id));
+    }
     group_timer_cancel(group, &group->join_timer);
     group_timer_cancel(group, &group->sync_timer);
     group_text_free(groups->mem, &group->protocol_type);
@@ -180,7 +256,7 @@ static void group_clear(struct group *group)
 void group_shell_free(struct group *group)
 {
     group_clear(group);
-    offsets_free(group);
+    offsets_free(group, UINT32_MAX);
     group_story_free(group);
     map_free(&group->members);
     map_free(&group->instances);
@@ -192,6 +268,10 @@ void group_shell_free(struct group *group)
 void group_free(struct group *group)
 {
     struct groups *groups = group->groups;
+    list_foreach (link, &groups->cursors) {
+        struct groups_cursor *cursor = container_of(link, struct groups_cursor, link);
+        if (cursor->next == group) groups_cursor_advance(cursor);
+    }
     group_shell_free(group);
     map_remove(&groups->by_id, &group->by_id);
     list_remove(&group->link);
@@ -253,6 +333,7 @@ enum kafka_error group_validate(const struct group *group,
         instance.null ? group_member_by_id(group, member) : group_static_member(group, instance);
     if (found == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
     if (!instance.null && !view_equal(found->id, member)) return KAFKA_FENCED_INSTANCE_ID;
+    member_connections_add(&found->connections, group->groups->connection_id);
     *out = found;
     return KAFKA_NONE;
 }
@@ -290,7 +371,7 @@ bool group_is_consumer(const struct groups *groups, struct view id)
 /* The session runs from this contact on. Lazy: usually only the deadline moves. */
 static void member_contact(struct member *member, int64_t at_ms)
 {
-    wheel_defer(&member->group->groups->wheel, &member->session.entry, at_ms + member->session_ms);
+    group_timer_defer(member->group, &member->session, at_ms + member->session_ms);
 }
 
 void group_touch(struct member *member)
@@ -303,6 +384,7 @@ enum kafka_error group_heartbeat(struct groups *groups, const struct group_beat 
     struct group *group = groups_find(groups, beat->group_id);
     if (group == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
     if (group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    groups->connection_id = beat->connection_id;
     if (group->consumer != NULL) return consumer_group_classic_beat(group, beat);
     group_check(group);
     struct member *member;
@@ -317,6 +399,7 @@ enum kafka_error group_heartbeat(struct groups *groups, const struct group_beat 
 
 void group_timer_set(struct group *group, struct group_timer *timer, int64_t at_ms)
 {
+    timer->postponed_ms = 0;
     wheel_set(&group->groups->wheel, &timer->entry, at_ms);
 }
 
@@ -330,12 +413,65 @@ int64_t groups_deadline(struct groups *groups)
     return wheel_next_ms(&groups->wheel);
 }
 
+static struct consumer_member *timer_consumer(struct group_timer *timer)
+{
+    switch (timer->kind) {
+    case TIMER_CONSUMER_SESSION: return container_of(timer, struct consumer_member, session);
+    case TIMER_CONSUMER_REBALANCE: return container_of(timer, struct consumer_member, rebalance);
+    case TIMER_CONSUMER_JOIN: return container_of(timer, struct consumer_member, join);
+    default:
+        assert(timer->kind == TIMER_CONSUMER_SYNC);
+        return container_of(timer, struct consumer_member, sync);
+    }
+}
+
+static int64_t member_watermark_ms(const struct member_connections *connections,
+                                   const struct step *step)
+{
+    return sooner_ms(step_watermark_ms(step, connections->ids[0]),
+                     step_watermark_ms(step, connections->ids[1]));
+}
+
+/* Of the members whose JoinGroup or SyncGroup the group is waiting for. */
+static int64_t group_watermark_ms(const struct group *group, const struct step *step)
+{
+    int64_t watermark_ms = step->horizon_ms;
+    group_count_work(group);
+    list_foreach (link, &group->member_list) {
+        const struct member *member = container_of(link, struct member, link);
+        if (group->state == GROUP_PREPARING ? member->join == NULL : member->sync_pending)
+            watermark_ms = sooner_ms(watermark_ms, member_watermark_ms(&member->connections, step));
+    }
+    return watermark_ms;
+}
+
+/* Up to when the input of the members that this timer would remove has been handled. */
+static int64_t timer_watermark_ms(struct group_timer *timer, const struct step *step)
+{
+    switch (timer->kind) {
+    case TIMER_SESSION:
+        return member_watermark_ms(&container_of(timer, struct member, session)->connections, step);
+    case TIMER_PENDING:
+        return step_watermark_ms(step,
+                                 container_of(timer, struct pending_member, timer)->connection_id);
+    case TIMER_JOIN: return group_watermark_ms(container_of(timer, struct group, join_timer), step);
+    case TIMER_SYNC: return group_watermark_ms(container_of(timer, struct group, sync_timer), step);
+    default: return member_watermark_ms(&timer_consumer(timer)->connections, step);
+    }
+}
+
 bool groups_tick(struct groups *groups, struct step *step)
 {
     struct wheel_entry *entry = wheel_expired(&groups->wheel, step->horizon_ms);
     if (entry == NULL) return false;
     groups_begin(groups, step);
     struct group_timer *timer = container_of(entry, struct group_timer, entry);
+    int64_t deadline_ms = entry->deadline_ms - timer->postponed_ms;
+    if (timer_watermark_ms(timer, step) < deadline_ms) {
+        wheel_set(&groups->wheel, entry, step->horizon_ms + STEP_WATERMARK_RETRY_MS);
+        timer->postponed_ms = (int32_t)MIN(entry->deadline_ms - deadline_ms, INT32_MAX);
+        return true;
+    }
     switch ((enum group_timer_kind)timer->kind) {
     case TIMER_SESSION:
         group_session_timer(container_of(timer, struct member, session), step);
@@ -345,22 +481,7 @@ bool groups_tick(struct groups *groups, struct step *step)
         break;
     case TIMER_JOIN: group_join_timer(container_of(timer, struct group, join_timer), step); break;
     case TIMER_SYNC: group_sync_timer(container_of(timer, struct group, sync_timer), step); break;
-    case TIMER_CONSUMER_SESSION:
-        consumer_group_timer(container_of(timer, struct consumer_member, session),
-                             TIMER_CONSUMER_SESSION, step);
-        break;
-    case TIMER_CONSUMER_REBALANCE:
-        consumer_group_timer(container_of(timer, struct consumer_member, rebalance),
-                             TIMER_CONSUMER_REBALANCE, step);
-        break;
-    case TIMER_CONSUMER_JOIN:
-        consumer_group_timer(container_of(timer, struct consumer_member, join), TIMER_CONSUMER_JOIN,
-                             step);
-        break;
-    case TIMER_CONSUMER_SYNC:
-        consumer_group_timer(container_of(timer, struct consumer_member, sync), TIMER_CONSUMER_SYNC,
-                             step);
-        break;
+    default: consumer_group_timer(timer_consumer(timer), timer->kind, step); break;
     }
     return true;
 }
@@ -427,21 +548,20 @@ bool group_describe(const struct groups *groups,
     return !arena->failed;
 }
 
-void groups_list(const struct groups *groups,
-                 bool (*each)(void *context, const struct group_listed *listed),
-                 void *context)
+bool groups_list(struct groups_cursor *cursor, struct group_listed *out)
 {
-    list_foreach (link, &groups->all) {
-        const struct group *group = container_of(link, struct group, link);
-        struct group_listed listed = {
-            .id = group->id,
-            .protocol_type = or_empty(group->protocol_type),
-            .state = group_state_view(group),
-            .type = VIEW("classic"),
-        };
-        if (group->consumer != NULL) listed.type = listed.protocol_type = VIEW("consumer");
-        if (!each(context, &listed)) return;
-    }
+    const struct group *group = cursor->next;
+    if (group == NULL) return false;
+    groups_cursor_advance(cursor);
+    group_count_work(group);
+    *out = (struct group_listed){
+        .id = group->id,
+        .protocol_type = or_empty(group->protocol_type),
+        .state = group_state_view(group),
+        .type = VIEW("classic"),
+    };
+    if (group->consumer != NULL) out->type = out->protocol_type = VIEW("consumer");
+    return true;
 }
 
 enum step_result group_delete(struct groups *groups,

@@ -12,7 +12,8 @@
  *      that is appended by then. So no answer shows what a crash can take, and a failure that
  *      comes later ends the whole machine (groups_free, load anew): nothing has to be undone.
  *
- * What is soft and what is logged: README.md. Deadlines are judged by the step's horizon.
+ * What is soft and what is logged: README.md. A member times out only when the input of its
+ * own connections has been handled up to the deadline (step_watermark_ms).
  *
  * States of a group, and what leads from one to the other (group_move() holds it to that):
  *
@@ -31,6 +32,7 @@
 #include "core/step.h"
 #include "gen/errors.h"
 
+struct group;
 struct groups;
 struct group_event;
 
@@ -73,9 +75,20 @@ MUST_USE struct groups *groups_new(struct mem *mem,
                                    uint64_t seed,
                                    int64_t now_ms);
 
-/* Every parked Join and Sync is answered with `error` (take the answers), and all groups are dead:
- * only groups_answer() and groups_free() may follow. */
-void groups_unload(struct groups *groups, enum kafka_error error);
+/* Functions that visit all groups or offsets do so in slices: a call returns after about so many
+ * groups, members and offsets. */
+#define GROUPS_SLICE_WORK 128u
+
+/* The work done since the last call, in units of about a microsecond. */
+uint64_t groups_work_take(struct groups *groups);
+
+/* Every parked Join and Sync is answered with `error` (take the answers), and all groups are dead.
+ * One slice: call it until it returns true. Only groups_answer(), groups_release() and
+ * groups_free() may follow. */
+MUST_USE bool groups_unload(struct groups *groups, enum kafka_error error);
+
+/* Free one slice of the unloaded groups. True: none is left, so groups_free() is cheap. */
+MUST_USE bool groups_release(struct groups *groups);
 
 /* Nothing may be parked any more. Returns NULL; of NULL, nothing happens. */
 struct groups *groups_free(struct groups *groups);
@@ -110,8 +123,9 @@ MUST_USE enum groups_result groups_load_marker(struct groups *groups,
                                                int64_t producer_id,
                                                bool committed);
 
-/* All is loaded: sessions begin, groups above their size rebalance. `now_ms` as in a step. */
-void groups_loaded(struct groups *groups, const struct step *step);
+/* All is loaded: sessions begin, groups above their size rebalance. One slice: call it
+ * until it returns true. */
+MUST_USE bool groups_loaded(struct groups *groups, const struct step *step);
 
 /* The step's records are in the log from `offset` on. GROUPS_E_MEMORY: unload, and load anew. */
 MUST_USE enum groups_result groups_apply(struct groups *groups,
@@ -149,7 +163,8 @@ struct group_beat {
     struct view member_id;
     struct view instance_id; /* Null below version 3. */
     int32_t generation;
-    int64_t arrived_ms; /* When the frame was there: what counts as the contact. */
+    int64_t arrived_ms;     /* When the frame was there: what counts as the contact. */
+    uint64_t connection_id; /* As in struct step_caller. */
 };
 
 /* Heartbeat 0-4: a member says that it is alive. Fencing first, then member, then generation, then
@@ -200,10 +215,22 @@ struct group_listed {
     struct view type;          /* "classic", "consumer" */
 };
 
-/* Each group, until `each` returns false. */
-void groups_list(const struct groups *groups,
-                 bool (*each)(void *context, const struct group_listed *listed),
-                 void *context);
+/* A position among the groups that stays valid while groups are added and removed. It visits each
+ * group at most once, and none that was created after it was opened. The caller owns it and closes
+ * it before freeing it. */
+struct groups_cursor {
+    struct list link;
+    struct group *next; /* NULL: at the end. */
+    uint64_t serial_end;
+};
+
+void groups_cursor_open(struct groups *groups, struct groups_cursor *cursor);
+
+/* Harmless for a cursor that is zeroed or closed, or whose groups were freed. */
+void groups_cursor_close(struct groups_cursor *cursor);
+
+/* The cursor's next group. False: there is none. */
+MUST_USE bool groups_list(struct groups_cursor *cursor, struct group_listed *out);
 
 /* DeleteGroups for one group: tombstones for its offsets and itself. `*out`: NONE, or
  * GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP. STEP_MORE: append, apply, call again. */

@@ -23,8 +23,22 @@ enum group_timer_kind {
 
 struct group_timer {
     struct wheel_entry entry;
-    uint8_t kind; /* enum group_timer_kind: what it is embedded in. */
+    uint8_t kind;         /* enum group_timer_kind: what it is embedded in. */
+    int32_t postponed_ms; /* How far `entry` is past the real deadline, waiting for input. */
 };
+
+/* The last two connections that a member used, newest first; 0: none. Some clients send JoinGroup
+ * and SyncGroup on one and heartbeats on another. */
+struct member_connections {
+    uint64_t ids[2];
+};
+
+static inline void member_connections_add(struct member_connections *connections, uint64_t id)
+{
+    if (id == connections->ids[0] || id == 0) return;
+    connections->ids[1] = connections->ids[0];
+    connections->ids[0] = id;
+}
 
 /* A member's protocols, best first; one block, names without repetition. */
 struct member_protocol {
@@ -43,6 +57,7 @@ struct member {
     struct list link;            /* In the group, in the order of joining. */
     struct group *group;
     struct group_timer session;
+    struct member_connections connections;
     struct view id; /* The four lie behind the struct. */
     struct view instance;
     struct view client_id;
@@ -63,6 +78,7 @@ struct pending_member {
     struct map_node by_id;
     struct group *group;
     struct group_timer timer;
+    uint64_t connection_id;
     uint32_t size_bytes;
 };
 
@@ -78,7 +94,8 @@ struct group {
     struct map_node by_id;
     struct list link;
     struct groups *groups;
-    struct view id; /* Behind the struct. */
+    struct view id;  /* Behind the struct. */
+    uint64_t serial; /* Rises along groups->all. */
     uint32_t size_bytes;
     struct consumer_group *consumer; /* Not NULL: a consumer group; all that follows down to the
                                         offsets is then as in an empty classic one. */
@@ -104,8 +121,9 @@ struct group {
     int64_t initial_delay_ms; /* Of the join timer that runs; -1: an ordinary rebalance. */
     int64_t initial_left_ms;
     int32_t sync_generation;
-    struct map offsets; /* struct offset, by partition and topic. */
-    struct map topics;  /* struct offset_topic, by name. */
+    int32_t expired_timeout_ms; /* The rebalance timeout that members are being removed for. */
+    struct map offsets;         /* struct offset, by partition and topic. */
+    struct map topics;          /* struct offset_topic, by name. */
     struct list topic_list;
     struct group_story *story; /* NULL: nothing is remembered yet. */
 };
@@ -163,6 +181,14 @@ struct groups {
     uint64_t seed;
     struct map by_id;
     struct list all;
+    uint64_t serial_next;
+    struct list cursors; /* The open struct groups_cursor, these three included. */
+    struct groups_cursor starting, expiring, unloading;
+    struct offset *expiring_offset; /* Where expiry resumes in its group; NULL: at the first. */
+    struct map topic_index;         /* struct topic_entry, by name. */
+    struct list deleted_topics;     /* Those of them that wait for offsets_purge(). */
+    int64_t offset_end;             /* Past the newest offset commit record. */
+    uint64_t work;                  /* See groups_work_take(). */
     struct wheel wheel;
     struct list answers;
     struct group_decision decision;
@@ -172,11 +198,24 @@ struct groups {
     size_t story_bytes;     /* Of all groups' stories. */
     int64_t now_ms;         /* Of the step that runs. */
     int64_t wall_ms;
+    uint64_t connection_id; /* Of the request being handled; 0: none. */
 };
+
+/* Move a deadline; a later one costs only a store (wheel_defer). */
+static inline void group_timer_defer(struct group *group, struct group_timer *timer, int64_t at_ms)
+{
+    timer->postponed_ms = 0;
+    wheel_defer(&group->groups->wheel, &timer->entry, at_ms);
+}
 
 /* ---- group.c */
 void groups_begin(struct groups *groups, const struct step *step);
 struct group *groups_find(const struct groups *groups, struct view id);
+/* The group at the cursor, which is opened if it is closed. NULL: the end; it is closed again. */
+struct group *groups_cursor_resume(struct groups *groups, struct groups_cursor *cursor);
+void groups_cursor_advance(struct groups_cursor *cursor);
+/* Count a visit to the group and its members as work. */
+void group_count_work(const struct group *group);
 MUST_USE struct group *group_new(struct groups *groups, struct view id);
 void group_free(struct group *group);
 /* The group is no more, of whichever kind it was; offsets that it has stay, in a simple group. */
@@ -193,7 +232,8 @@ struct view group_state_view(const struct group *group);
 struct member *group_static_member(const struct group *group, struct view instance);
 struct pending_member *group_pending(const struct group *group, struct view id);
 /* Who is it that names this member, and this instance if it is not null? NONE: `*out`; else
- * FENCED_INSTANCE_ID or UNKNOWN_MEMBER_ID, and `*out` is as it was. One lookup. */
+ * FENCED_INSTANCE_ID or UNKNOWN_MEMBER_ID, and `*out` is as it was. One lookup. Records the
+ * request's connection as the member's. */
 MUST_USE enum kafka_error group_validate(const struct group *group,
                                          struct view member,
                                          struct view instance,
@@ -290,7 +330,8 @@ enum groups_result offsets_apply(struct groups *groups,
                                  const void *value,
                                  struct groups_place place);
 enum groups_result offsets_marker(struct groups *groups, int64_t producer_id, bool committed);
-void offsets_free(struct group *group);
+/* Free at most `count_max` offsets of the group. */
+void offsets_free(struct group *group, uint32_t count_max);
 void offsets_pending_free(struct groups *groups);
 /* Tombstones of a whole group; STEP_MORE if there was no room. */
 MUST_USE enum step_result offsets_tombstones(struct group *group, struct step *step);

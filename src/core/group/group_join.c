@@ -81,6 +81,7 @@ static enum step_result join_hand_out(const struct joining *j, struct view id)
     pending->size_bytes = size;
     pending->timer.kind = TIMER_PENDING;
     wheel_entry_init(&pending->timer.entry);
+    pending->connection_id = group->groups->connection_id;
     if (!map_insert(&group->pending, &pending->by_id)) {
         mem_put(j->groups->mem, pending, size);
         return STEP_E_MEMORY;

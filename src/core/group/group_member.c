@@ -174,6 +174,7 @@ struct member *member_new(struct group *group,
     (void)bytes_put(at, &member->client_host, names->client_host);
     member->size_bytes = (uint32_t)size;
     member->group = group;
+    member_connections_add(&member->connections, group->groups->connection_id);
     member->protocols = protocols;
     member->assignment = VIEW_NULL;
     list_init(&member->link);
@@ -260,6 +261,7 @@ void member_park_join(struct member *member, struct group_wait *wait)
     group->joins += (uint32_t)(wait != NULL);
     group->joins -= (uint32_t)(member->join != NULL);
     member->join = wait;
+    if (wait != NULL) member_connections_add(&member->connections, group->groups->connection_id);
 }
 
 void member_sync_came(struct member *member)
@@ -348,17 +350,16 @@ static enum subscription subscription_has(struct view metadata, struct view topi
 
 bool group_subscribed(const struct group *group, struct view topic)
 {
-    bool found = false;
+    group_count_work(group);
     if (group->consumer != NULL) return consumer_group_wants(group->consumer, topic);
     if (!view_is(group->protocol_type, "consumer")) return false;
     if (group->members.count == 0) return false;
     if (group->protocol.null) return true; /* Nobody knows: take it that it is. */
     list_foreach (link, &group->member_list) {
         const struct member *member = container_of(link, struct member, link);
-        enum subscription has =
-            subscription_has(group_protocols_metadata(member->protocols, group->protocol), topic);
-        if (has == SUBSCRIPTION_BAD) return true;
-        found = found || has == SUBSCRIPTION_YES;
+        struct view metadata = group_protocols_metadata(member->protocols, group->protocol);
+        group->groups->work += metadata.size / 1024;
+        if (subscription_has(metadata, topic) != SUBSCRIPTION_NO) return true;
     }
-    return found;
+    return false;
 }

@@ -221,6 +221,7 @@ void group_complete_join(struct group *group, struct step *step)
 {
     assert(group->state == GROUP_PREPARING);
     group_timer_cancel(group, &group->join_timer);
+    group->expired_timeout_ms = group_rebalance_ms(group);
     list_foreach (link, &group->member_list) {
         struct member *member = container_of(link, struct member, link);
         if (member->join == NULL && member->instance.null)
@@ -248,6 +249,7 @@ void group_sync_timer(struct group *group, struct step *step)
     bool awaited = group->state == GROUP_COMPLETING || group->state == GROUP_STABLE;
     if (!awaited || group->sync_generation != group->generation) return;
     if (group->syncs_pending == 0) return;
+    group->expired_timeout_ms = group_rebalance_ms(group);
     list_foreach (link, &group->member_list) {
         struct member *member = container_of(link, struct member, link);
         if (member->sync_pending) group_remove(group, member, GROUP_EVENT_NOT_SYNCED);

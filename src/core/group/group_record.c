@@ -258,12 +258,15 @@ enum groups_result groups_load_marker(struct groups *groups, int64_t producer_id
     return offsets_marker(groups, producer_id, committed);
 }
 
-void groups_loaded(struct groups *groups, const struct step *step)
+bool groups_loaded(struct groups *groups, const struct step *step)
 {
+    uint64_t work_end = groups->work + GROUPS_SLICE_WORK;
     groups_begin(groups, step);
     groups->loaded_wall_ms = step->wall_ms;
-    list_foreach (link, &groups->all) {
-        struct group *group = container_of(link, struct group, link);
+    for (struct group *group; (group = groups_cursor_resume(groups, &groups->starting)) != NULL;) {
+        if (groups->work >= work_end) return false;
+        groups_cursor_advance(&groups->starting);
+        group_count_work(group);
         if (group->consumer != NULL) consumer_group_loaded(group);
         list_foreach (at, &group->member_list)
             group_touch(container_of(at, struct member, link));
@@ -275,6 +278,7 @@ void groups_loaded(struct groups *groups, const struct step *step)
         group_prepare(group, &none);
         assert(none.record_count == step->record_count);
     }
+    return true;
 }
 
 /* ---- applying -------------------------------------------------------------------------------- */

@@ -109,16 +109,21 @@ void group_tell_state(struct group *group)
                       });
 }
 
+static int64_t timer_deadline_ms(const struct group_timer *timer)
+{
+    return timer->entry.deadline_ms - timer->postponed_ms;
+}
+
 static int64_t member_contact_ms(const struct member *member)
 {
     int64_t runs_ms = member->is_new ? GROUP_NEW_MEMBER_MS : member->session_ms;
-    return member->session.entry.deadline_ms - runs_ms;
+    return timer_deadline_ms(&member->session) - runs_ms;
 }
 
 void group_tell_member(struct member *member, enum group_event_kind kind)
 {
     int32_t number = kind == GROUP_EVENT_NOT_JOINED || kind == GROUP_EVENT_NOT_SYNCED
-                         ? group_rebalance_ms(member->group)
+                         ? member->group->expired_timeout_ms
                          : member->session_ms;
     group_tell(member->group, &(struct group_telling){
                                   .kind = kind,
@@ -135,7 +140,7 @@ void group_tell_consumer(struct consumer_member *member, enum group_event_kind k
                &(struct group_telling){
                    .kind = kind,
                    .member = member->id,
-                   .contact_ms = member->session.entry.deadline_ms - session_ms,
+                   .contact_ms = timer_deadline_ms(&member->session) - session_ms,
                    .number = (int32_t)(kind == GROUP_EVENT_HELD_ON ? member->said.rebalance_ms
                                                                    : session_ms),
                });
@@ -175,7 +180,7 @@ static void explain_classic(const struct group *group, struct view id, struct gr
     out->session_ms = member->session_ms;
     out->rebalance_ms = member->rebalance_ms;
     out->contact_wall_ms = member_contact_ms(member);
-    out->deadline_wall_ms = member->session.entry.deadline_ms;
+    out->deadline_wall_ms = timer_deadline_ms(&member->session);
 }
 
 static void explain_consumer(const struct group *group, struct view id, struct group_explained *out)
@@ -191,7 +196,7 @@ static void explain_consumer(const struct group *group, struct view id, struct g
     out->member_epoch = member->now.epoch;
     out->session_ms = (int32_t)consumer_group_session_ms(member);
     out->rebalance_ms = member->said.rebalance_ms;
-    out->deadline_wall_ms = member->session.entry.deadline_ms;
+    out->deadline_wall_ms = timer_deadline_ms(&member->session);
     out->contact_wall_ms = out->deadline_wall_ms - out->session_ms;
 }
 

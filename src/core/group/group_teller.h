@@ -400,7 +400,7 @@ static inline void resigns(struct teller *t)
 {
     tell_time(t);
     tell(t, "resigns\n");
-    groups_unload(t->groups, KAFKA_NOT_COORDINATOR);
+    assert_true(groups_unload(t->groups, KAFKA_NOT_COORDINATOR));
     teller_answers(t);
     t->groups = groups_free(t->groups);
 }
@@ -418,7 +418,7 @@ static inline void loads(struct teller *t)
                                      t->log[i].value.bytes, (struct groups_place){i, -1}),
                          GROUPS_OK);
     teller_begin(t, &step, 0);
-    groups_loaded(t->groups, &step);
+    assert_true(groups_loaded(t->groups, &step));
     teller_answers(t);
 }
 

@@ -33,6 +33,7 @@ struct rig {
     int call_count;
     int64_t now;
     int64_t offset;
+    int64_t blocked_ms[3];   /* By connection id: since when its input waits; 0: none does. */
     enum kafka_error append; /* What the next appends come to. */
     uint32_t records;        /* Appended so far. */
 };
@@ -70,7 +71,7 @@ static void rig_answers(struct rig *rig)
 static int rig_teardown(void **state)
 {
     struct rig *rig = *state;
-    groups_unload(rig->groups, KAFKA_NOT_COORDINATOR);
+    assert_true(groups_unload(rig->groups, KAFKA_NOT_COORDINATOR));
     rig_answers(rig);
     groups_free(rig->groups);
     arena_free(&rig->arena);
@@ -79,11 +80,20 @@ static int rig_teardown(void **state)
     return 0;
 }
 
+static int64_t rig_watermark(void *context, uint64_t connection_id)
+{
+    const struct rig *rig = context;
+    return rig->blocked_ms[connection_id] > 0 ? rig->blocked_ms[connection_id] : rig->now;
+}
+
 static void rig_step(struct rig *rig, struct step *step, int16_t version)
 {
     step_begin(step, &rig->arena, rig->now, 1000000 + rig->now);
     step->random[0] = (uint64_t)rig->now * 77 + (uint64_t)rig->call_count + 1;
     step->caller.version = version;
+    step->caller.connection_id = 1;
+    step->watermark = rig_watermark;
+    step->watermark_context = rig;
 }
 
 static void rig_commit(struct rig *rig, const struct step *step)
@@ -343,7 +353,7 @@ static void heartbeat_tables(void **state)
     assert_int_equal(group_of(rig)->state, GROUP_PREPARING);
     rows(rig, dynamic, owner, former, KAFKA_REBALANCE_IN_PROGRESS);
 
-    groups_unload(rig->groups, KAFKA_NOT_COORDINATOR);
+    assert_true(groups_unload(rig->groups, KAFKA_NOT_COORDINATOR));
     rig_answers(rig);
     assert_int_equal(beat(rig, 1, dynamic, NULL), KAFKA_COORDINATOR_NOT_AVAILABLE); /* Dead */
     assert_int_equal(beat(rig, 9, "x", "i1"), KAFKA_COORDINATOR_NOT_AVAILABLE);
@@ -547,6 +557,19 @@ static void commits(void **state)
 }
 
 /* T116: a simple group's offset and the group itself go after the retention, not before. */
+/* Both the session (8000) and the SyncGroup deadline (13000) pass meanwhile. */
+static void waits_only_for_own_connection(void **state)
+{
+    struct rig *rig = *state;
+    (void)join(rig, (struct wish){0});
+    rig->blocked_ms[1] = rig->blocked_ms[2] = 7999;
+    rig_until(rig, 15000);
+    assert_int_equal(group_of(rig)->members.count, 1);
+    rig->blocked_ms[1] = 8000;
+    rig_until(rig, 15200);
+    assert_int_equal(group_of(rig)->members.count, 0);
+}
+
 static void expiry(void **state)
 {
     struct rig *rig = *state;
@@ -593,7 +616,7 @@ static void join_without_memory(void **state)
             rig_commit(rig, &step);
             assert_int_equal(leave(rig, "", NULL), KAFKA_UNKNOWN_MEMBER_ID);
             assert_int_equal(group_of(rig)->members.count, 1);
-            groups_unload(rig->groups, KAFKA_NOT_COORDINATOR);
+            assert_true(groups_unload(rig->groups, KAFKA_NOT_COORDINATOR));
             rig_answers(rig); /* `call` ends here. */
             assert_true(call.answered);
             return;
@@ -625,7 +648,7 @@ static void load_nothing(struct rig *rig)
 {
     struct step step;
     rig_step(rig, &step, 0);
-    groups_loaded(rig->groups, &step);
+    assert_true(groups_loaded(rig->groups, &step));
     rig->now++; /* What comes later is no load. */
 }
 
@@ -760,6 +783,7 @@ int main(void)
         TEST(members_that_stay_away),
         TEST(commits),
         TEST(expiry),
+        TEST(waits_only_for_own_connection),
         TEST(join_without_memory),
         TEST(story_of_a_silent_member),
         TEST(story_is_bounded),

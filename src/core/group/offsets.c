@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "core/consumer_group/consumer_group_internal.h"
+#include "core/group/offsets_internal.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_value.h"
@@ -15,54 +16,6 @@
 #define OFFSET_RECORD_VERSION        4
 #define OFFSET_RECORD_VERSION_EXPIRY 1 /* The only one that carries an explicit expiry. */
 #define OFFSET_KEY_BYTES             (4u + INT16_MAX)
-
-struct offset_topic {
-    struct map_node by_name;
-    struct list link;    /* In the group. */
-    struct list offsets; /* Of struct offset. */
-    uint32_t count;
-    struct view name; /* Behind the struct. */
-};
-
-struct offset_value {
-    int64_t offset;
-    int64_t commit_ms;
-    int64_t expire_ms;     /* -1: by the setting. */
-    int64_t record_offset; /* Of the record that says so. */
-    int32_t leader_epoch;
-    struct uuid topic_id; /* Zero: unknown. */
-    struct view metadata; /* A block of its own. */
-};
-
-struct offset {
-    struct map_node node; /* Key: partition and topic, behind the struct. */
-    struct list link;     /* In its topic. */
-    struct offset_topic *topic;
-    int32_t partition;
-    struct offset_value value;
-};
-
-/* The offsets of one producer, or of the partitions that have one hash (most often one). */
-struct pending_set {
-    struct map_node node; /* Key: the bytes of `key`. */
-    uint64_t key;
-    struct map *map;
-    struct list offsets; /* In the order of their records. */
-};
-
-struct pending_place {
-    struct list link;
-    struct pending_set *set; /* NULL: in none. */
-};
-
-struct pending_offset {
-    struct list link; /* In groups->pending_offsets. */
-    struct pending_place of_partition, of_producer;
-    int64_t producer_id;
-    int32_t partition;
-    struct offset_value value;
-    struct view group, topic; /* Behind the struct. */
-};
 
 /* ---- where they are -------------------------------------------------------------------------- */
 
@@ -89,18 +42,45 @@ static struct offset_topic *topic_find(const struct group *group, struct view na
     return node == NULL ? NULL : container_of(node, struct offset_topic, by_name);
 }
 
+static struct topic_entry *entry_make(struct groups *groups, struct view name)
+{
+    struct map_node *node = map_find(&groups->topic_index, name);
+    if (node != NULL) return container_of(node, struct topic_entry, by_name);
+    struct topic_entry *entry = mem_get(groups->mem, sizeof(*entry) + name.size);
+    if (entry == NULL) return NULL;
+    if (name.size > 0) memcpy(entry + 1, name.data, name.size);
+    entry->by_name.key = view_of(entry + 1, name.size);
+    list_init(&entry->users);
+    list_init(&entry->unpurged);
+    list_init(&entry->deleted);
+    if (map_insert(&groups->topic_index, &entry->by_name)) return entry;
+    return mem_put(groups->mem, entry, sizeof(*entry) + name.size);
+}
+
+static void entry_drop_if_unused(struct groups *groups, struct topic_entry *entry)
+{
+    if (!list_empty(&entry->users) || !list_empty(&entry->unpurged)) return;
+    map_remove(&groups->topic_index, &entry->by_name);
+    list_remove(&entry->deleted);
+    mem_put(groups->mem, entry, sizeof(*entry) + entry->by_name.key.size);
+}
+
 static struct offset_topic *topic_make(struct group *group, struct view name)
 {
     struct offset_topic *topic = topic_find(group, name);
     if (topic != NULL) return topic;
-    topic = mem_get(group->groups->mem, sizeof(*topic) + name.size);
-    if (topic == NULL) return NULL;
-    if (name.size > 0) memcpy(topic + 1, name.data, name.size);
-    topic->name = view_of(topic + 1, name.size);
-    topic->by_name.key = topic->name;
+    struct topic_entry *entry = entry_make(group->groups, name);
+    if (entry == NULL) return NULL;
+    topic = mem_get(group->groups->mem, sizeof(*topic));
+    if (topic != NULL) topic->by_name.key = topic->name = entry->by_name.key;
+    if (topic == NULL || !map_insert(&group->topics, &topic->by_name)) {
+        entry_drop_if_unused(group->groups, entry);
+        return mem_put(group->groups->mem, topic, sizeof(*topic));
+    }
+    topic->group = group;
+    topic->entry = entry;
     list_init(&topic->offsets);
-    if (!map_insert(&group->topics, &topic->by_name))
-        return mem_put(group->groups->mem, topic, sizeof(*topic) + name.size);
+    list_append(&entry->users, &topic->in_entry);
     list_append(&group->topic_list, &topic->link);
     return topic;
 }
@@ -110,7 +90,20 @@ static void topic_drop_if_empty(struct group *group, struct offset_topic *topic)
     if (topic->count > 0) return;
     map_remove(&group->topics, &topic->by_name);
     list_remove(&topic->link);
-    mem_put(group->groups->mem, topic, sizeof(*topic) + topic->name.size);
+    list_remove(&topic->in_entry);
+    entry_drop_if_unused(group->groups, topic->entry);
+    mem_put(group->groups->mem, topic, sizeof(*topic));
+}
+
+struct offset *offsets_next(const struct group *group, const struct offset *offset)
+{
+    if (offset != NULL && offset->link.next != &offset->topic->offsets)
+        return container_of(offset->link.next, struct offset, link);
+    struct list *next = offset == NULL ? group->topic_list.next : offset->topic->link.next;
+    if (next == &group->topic_list) return NULL;
+    const struct offset_topic *topic = container_of(next, struct offset_topic, link);
+    assert(topic->count > 0);
+    return container_of(topic->offsets.next, struct offset, link);
 }
 
 static struct offset *offset_make(struct group *group, struct view name, int32_t partition)
@@ -141,6 +134,8 @@ static struct offset *offset_make(struct group *group, struct view name, int32_t
 static void offset_drop(struct group *group, struct offset *offset)
 {
     struct offset_topic *topic = offset->topic;
+    if (group->groups->expiring_offset == offset)
+        group->groups->expiring_offset = offsets_next(group, offset);
     map_remove(&group->offsets, &offset->node);
     list_remove(&offset->link);
     topic->count--;
@@ -149,10 +144,12 @@ static void offset_drop(struct group *group, struct offset *offset)
     topic_drop_if_empty(group, topic);
 }
 
-void offsets_free(struct group *group)
+void offsets_free(struct group *group, uint32_t count_max)
 {
-    for (struct map_node *node; (node = map_next(&group->offsets, NULL)) != NULL;)
-        offset_drop(group, container_of(node, struct offset, node));
+    uint32_t count = MIN(count_max, group->offsets.count);
+    group->groups->work += count;
+    while (count-- > 0)
+        offset_drop(group, offsets_next(group, NULL));
 }
 
 /* ---- open transactions ----------------------------------------------------------------------- */
@@ -250,6 +247,14 @@ static bool pending_any(const struct groups *groups, const struct offset_commit_
     return pending_find(groups, key) != NULL;
 }
 
+bool offsets_is_pending(const struct offset *offset)
+{
+    const struct group *group = offset->topic->group;
+    struct offset_commit_key key = {
+        .group = group->id, .topic = offset->topic->name, .partition = offset->partition};
+    return pending_any(group->groups, &key);
+}
+
 /* The oldest that this producer's open transaction holds, or NULL. */
 static struct pending_offset *pending_of_producer(const struct groups *groups, int64_t producer_id)
 {
@@ -340,10 +345,15 @@ enum groups_result offsets_apply(struct groups *groups,
         pending_forget(groups, key);
         return GROUPS_OK;
     }
+    groups->offset_end = MAX(groups->offset_end, place.offset + 1);
     bool fresh = group == NULL;
     if (fresh) group = group_new(groups, key->group); /* A simple group: nobody but its offsets. */
     if (group == NULL) return GROUPS_E_MEMORY;
     if (place.producer_id >= 0) return pending_put(groups, key, in, place);
+    /* This record supersedes them; their tombstone would delete the new offset. */
+    for (struct pending_offset *old;
+         (old = pending_find(groups, key)) != NULL && old->topic_deleted;)
+        pending_drop(groups, old);
     struct offset *offset = offset_make(group, key->topic, key->partition);
     if (offset != NULL && value_take(groups, &offset->value, in, place.offset)) return GROUPS_OK;
     return GROUPS_E_MEMORY; /* Whoever asks throws all of it away. */
@@ -357,7 +367,7 @@ enum groups_result offsets_marker(struct groups *groups, int64_t producer_id, bo
         struct group *group = groups_find(groups, pending->group);
         struct offset *offset = NULL;
         bool had = group != NULL && offset_find(group, pending->topic, pending->partition) != NULL;
-        if (committed && group != NULL) {
+        if (committed && group != NULL && !pending->topic_deleted) {
             offset = offset_make(group, pending->topic, pending->partition);
             if (offset == NULL) return GROUPS_E_MEMORY;
         }
@@ -398,10 +408,10 @@ static bool record_put(struct step *step,
     return step_add_keyed(step, k, v);
 }
 
-static bool tombstone_put(struct step *step,
-                          struct view group,
-                          struct view topic,
-                          int32_t partition)
+bool offsets_tombstone_put(struct step *step,
+                           struct view group,
+                           struct view topic,
+                           int32_t partition)
 {
     struct offset_commit_key key = {.group = group, .topic = topic, .partition = partition};
     return record_put(step, &key, NULL);
@@ -414,7 +424,7 @@ enum step_result offsets_tombstones(struct group *group, struct step *step)
         list_foreach (link, &topic->offsets) {
             const struct offset *offset = container_of(link, struct offset, link);
             if (step_room(step) == 0) return STEP_MORE;
-            if (!tombstone_put(step, group->id, topic->name, offset->partition))
+            if (!offsets_tombstone_put(step, group->id, topic->name, offset->partition))
                 return STEP_E_MEMORY;
         }
     }
@@ -422,7 +432,7 @@ enum step_result offsets_tombstones(struct group *group, struct step *step)
         const struct pending_offset *pending = container_of(link, struct pending_offset, link);
         if (!view_equal(pending->group, group->id)) continue;
         if (step_room(step) == 0) return STEP_MORE;
-        if (!tombstone_put(step, group->id, pending->topic, pending->partition))
+        if (!offsets_tombstone_put(step, group->id, pending->topic, pending->partition))
             return STEP_E_MEMORY;
     }
     return STEP_DONE;
@@ -448,7 +458,7 @@ static enum kafka_error commit_member_check(struct group *group, const struct of
     if (in->generation != group->generation) return KAFKA_ILLEGAL_GENERATION;
     if (group->state == GROUP_COMPLETING) return KAFKA_REBALANCE_IN_PROGRESS;
     /* A commit is a sign of life too. */
-    wheel_defer(&group->groups->wheel, &member->session.entry, in->arrived_ms + member->session_ms);
+    group_timer_defer(group, &member->session, in->arrived_ms + member->session_ms);
     return KAFKA_NONE;
 }
 
@@ -558,7 +568,7 @@ struct offsets_found offsets_find(const struct groups *groups,
     struct offset_commit_key key = {.group = group_id, .topic = topic, .partition = partition};
     const struct offset *offset = group == NULL ? NULL : offset_find(group, topic, partition);
     out.unstable = pending_any(groups, &key);
-    if (offset == NULL) return out;
+    if (offset == NULL || offsets_is_deleted(offset)) return out;
     bool other = !uuid_is_zero(topic_id) && !uuid_is_zero(offset->value.topic_id) &&
                  !uuid_equal(topic_id, offset->value.topic_id);
     if (other) return out; /* The topic was made anew. */
@@ -568,29 +578,37 @@ struct offsets_found offsets_find(const struct groups *groups,
     return out;
 }
 
-struct view offsets_topic_next(const struct groups *groups,
-                               struct view group_id,
-                               struct view topic,
-                               uint32_t *count)
+struct view *offsets_topics(const struct groups *groups,
+                            struct view group_id,
+                            struct arena *arena,
+                            int32_t *count)
 {
-    struct group *group = groups_find(groups, group_id);
-    if (group == NULL) return VIEW_NULL;
-    const struct offset_topic *at = topic.null ? NULL : topic_find(group, topic);
-    struct list *next = at == NULL ? group->topic_list.next : at->link.next;
-    if (next == &group->topic_list) return VIEW_NULL;
-    at = container_of(next, struct offset_topic, link);
-    *count = at->count;
-    return at->name;
+    const struct group *group = groups_find(groups, group_id);
+    *count = 0;
+    if (group == NULL || group->topics.count == 0) return NULL;
+    struct view *names = arena_take(arena, group->topics.count * sizeof(*names));
+    if (names == NULL) return NULL;
+    list_foreach (link, &group->topic_list)
+        names[(*count)++] = arena_copy(arena, container_of(link, struct offset_topic, link)->name);
+    return names;
 }
 
-void offsets_partitions(const struct groups *groups,
-                        struct view group_id,
-                        struct view topic,
-                        int32_t *out)
+int32_t *offsets_partitions(const struct groups *groups,
+                            struct view group_id,
+                            struct view topic,
+                            struct arena *arena,
+                            int32_t *count)
 {
-    const struct offset_topic *at = topic_find(groups_find(groups, group_id), topic);
-    list_foreach (link, &at->offsets)
-        *out++ = container_of(link, struct offset, link)->partition;
+    const struct group *group = groups_find(groups, group_id);
+    const struct offset_topic *found = group == NULL ? NULL : topic_find(group, topic);
+    int32_t *indexes = found == NULL ? NULL : arena_take(arena, found->count * sizeof(*indexes));
+    *count = 0;
+    if (indexes == NULL) return NULL;
+    list_foreach (link, &found->offsets) {
+        const struct offset *offset = container_of(link, struct offset, link);
+        if (!offsets_is_deleted(offset)) indexes[(*count)++] = offset->partition;
+    }
+    return indexes;
 }
 
 /* ---- deletion -------------------------------------------------------------------------------- */
@@ -604,6 +622,15 @@ enum kafka_error offsets_delete_check(const struct groups *groups, struct view g
     return KAFKA_NONE;
 }
 
+enum kafka_error offsets_delete_check_topic(const struct groups *groups,
+                                            struct view group_id,
+                                            struct view topic)
+{
+    const struct group *group = groups_find(groups, group_id);
+    assert(group != NULL);
+    return group_subscribed(group, topic) ? KAFKA_GROUP_SUBSCRIBED_TO_TOPIC : KAFKA_NONE;
+}
+
 enum kafka_error offsets_delete_put(const struct groups *groups,
                                     struct step *step,
                                     struct view group_id,
@@ -613,112 +640,8 @@ enum kafka_error offsets_delete_put(const struct groups *groups,
     const struct group *group = groups_find(groups, group_id);
     struct offset_commit_key key = {.group = group_id, .topic = topic, .partition = partition};
     assert(group != NULL); /* offsets_delete_check() has found it. */
-    if (group_subscribed(group, topic)) return KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
     if (offset_find(group, topic, partition) == NULL && !pending_any(groups, &key))
         return KAFKA_NONE;
     if (step_room(step) == 0) return KAFKA_UNKNOWN_SERVER_ERROR;
     return record_put(step, &key, NULL) ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
-}
-
-/* ---- expiry ---------------------------------------------------------------------------------- */
-
-/* From when an offset's retention counts; INT64_MAX: nothing of it expires. */
-static int64_t expiry_base_ms(const struct group *group, const struct offset *offset)
-{
-    if (group->protocol_type.null)
-        return group->state == GROUP_EMPTY ? offset->value.commit_ms : INT64_MAX;
-    if (group->state == GROUP_EMPTY)
-        return group->state_wall_ms >= 0 ? group->state_wall_ms : offset->value.commit_ms;
-    if (group->state == GROUP_STABLE && view_is(group->protocol_type, "consumer"))
-        return offset->value.commit_ms;
-    return INT64_MAX;
-}
-
-static bool offset_expired(const struct group *group, const struct offset *offset, int64_t wall_ms)
-{
-    int64_t base_ms = expiry_base_ms(group, offset);
-    struct offset_commit_key key = {
-        .group = group->id, .topic = offset->topic->name, .partition = offset->partition};
-    if (base_ms == INT64_MAX || pending_any(group->groups, &key)) return false;
-    if (offset->value.expire_ms >= 0) return wall_ms >= offset->value.expire_ms;
-    return wall_ms - base_ms >= group->groups->options.retention_ms;
-}
-
-/* Tombstones of one group. `*left`: an offset stays. */
-static enum step_result group_expire(struct group *group, struct step *step, bool *left)
-{
-    *left = false;
-    list_foreach (at, &group->topic_list) {
-        struct offset_topic *topic = container_of(at, struct offset_topic, link);
-        bool subscribed = group_subscribed(group, topic->name);
-        list_foreach (link, &topic->offsets) {
-            const struct offset *offset = container_of(link, struct offset, link);
-            if (subscribed || !offset_expired(group, offset, step->wall_ms)) {
-                *left = true;
-                continue;
-            }
-            if (step_room(step) == 0) return STEP_MORE;
-            if (!tombstone_put(step, group->id, topic->name, offset->partition))
-                return STEP_E_MEMORY;
-        }
-    }
-    return STEP_DONE;
-}
-
-enum step_result offsets_expire(struct groups *groups, struct step *step)
-{
-    groups_begin(groups, step);
-    list_foreach (at, &groups->all) {
-        struct group *group = container_of(at, struct group, link);
-        bool left;
-        enum step_result result = group_expire(group, step, &left);
-        if (result != STEP_DONE) return result;
-        if (left || group->state != GROUP_EMPTY || group->pending.count > 0) continue;
-        if (group->consumer != NULL && group->consumer->members.count > 0) continue;
-        if (offsets_open(groups, group->id).count > 0) continue;
-        result = group_end_put(group, step);
-        if (result != STEP_DONE) return result;
-    }
-    return STEP_DONE;
-}
-
-/* Of this very topic, or of one whose id its record does not tell. */
-static bool topic_is(const struct offset_value *value, struct uuid topic_id)
-{
-    return uuid_is_zero(value->topic_id) || uuid_equal(value->topic_id, topic_id);
-}
-
-/* What open transactions hold of it; a second tombstone for a partition does no harm. */
-static enum step_result pending_topic_deleted(const struct groups *groups,
-                                              struct step *step,
-                                              struct view topic,
-                                              struct uuid topic_id)
-{
-    list_foreach (link, &groups->pending_offsets) {
-        const struct pending_offset *pending = container_of(link, struct pending_offset, link);
-        if (!view_equal(pending->topic, topic) || !topic_is(&pending->value, topic_id)) continue;
-        if (step_room(step) == 0) return STEP_MORE;
-        if (!tombstone_put(step, pending->group, topic, pending->partition)) return STEP_E_MEMORY;
-    }
-    return STEP_DONE;
-}
-
-enum step_result offsets_topic_deleted(struct groups *groups,
-                                       struct step *step,
-                                       struct view topic,
-                                       struct uuid topic_id)
-{
-    groups_begin(groups, step);
-    list_foreach (at, &groups->all) {
-        const struct group *group = container_of(at, struct group, link);
-        struct offset_topic *found = topic_find(group, topic);
-        if (found == NULL) continue;
-        list_foreach (link, &found->offsets) {
-            const struct offset *offset = container_of(link, struct offset, link);
-            if (!topic_is(&offset->value, topic_id)) continue;
-            if (step_room(step) == 0) return STEP_MORE;
-            if (!tombstone_put(step, group->id, topic, offset->partition)) return STEP_E_MEMORY;
-        }
-    }
-    return pending_topic_deleted(groups, step, topic, topic_id);
 }

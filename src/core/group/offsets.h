@@ -74,23 +74,28 @@ struct offsets_open {
 /* Of a group's partitions; the null view: of all groups. O(what they hold). */
 struct offsets_open offsets_open(const struct groups *groups, struct view group_id);
 
-/* The topics that the group has offsets of: the next one after `topic`, the first for the null
- * view; null at the end. `count` says how many partitions. O(1). */
-struct view offsets_topic_next(const struct groups *groups,
-                               struct view group_id,
-                               struct view topic,
-                               uint32_t *count);
+/* The `*count` topics that the group has offsets for, copied to `arena` (check arena->failed). */
+struct view *offsets_topics(const struct groups *groups,
+                            struct view group_id,
+                            struct arena *arena,
+                            int32_t *count);
 
-/* The partitions of it, `count` of them. */
-void offsets_partitions(const struct groups *groups,
-                        struct view group_id,
-                        struct view topic,
-                        int32_t *out);
+/* The same for the partitions of one topic; none if the topic was deleted. */
+int32_t *offsets_partitions(const struct groups *groups,
+                            struct view group_id,
+                            struct view topic,
+                            struct arena *arena,
+                            int32_t *count);
 
 /* OffsetDelete: NONE, GROUP_ID_NOT_FOUND or NON_EMPTY_GROUP for the whole request. */
 MUST_USE enum kafka_error offsets_delete_check(const struct groups *groups, struct view group_id);
 
-/* One partition of it: a tombstone if there is an offset. NONE, GROUP_SUBSCRIBED_TO_TOPIC, or
+/* One topic of it: NONE or GROUP_SUBSCRIBED_TO_TOPIC. O(subscriptions of the group). */
+MUST_USE enum kafka_error offsets_delete_check_topic(const struct groups *groups,
+                                                     struct view group_id,
+                                                     struct view topic);
+
+/* One partition of a topic that passed: a tombstone if there is an offset. NONE, or
  * UNKNOWN_SERVER_ERROR: no memory or no room. */
 MUST_USE enum kafka_error offsets_delete_put(const struct groups *groups,
                                              struct step *step,
@@ -99,11 +104,14 @@ MUST_USE enum kafka_error offsets_delete_put(const struct groups *groups,
                                              int32_t partition);
 
 /* Tombstones for what has expired, and for groups that are left without anything.
- * STEP_MORE: append, apply, call again. */
+ * One slice of a pass over all groups. STEP_MORE: append, apply, call again; other steps may come
+ * in between. What a failed append leaves is found by the next pass. */
 MUST_USE enum step_result offsets_expire(struct groups *groups, struct step *step);
 
-/* The topic is gone: tombstones for its offsets. STEP_MORE as above. */
-MUST_USE enum step_result offsets_topic_deleted(struct groups *groups,
-                                                struct step *step,
-                                                struct view topic,
-                                                struct uuid topic_id);
+/* The topic was deleted: reads no longer see its offsets. True: there are some, call
+ * offsets_purge(). O(offsets of open transactions), no allocation. */
+MUST_USE bool offsets_topic_deleted(struct groups *groups, struct view topic, struct uuid topic_id);
+
+/* One slice of tombstones for the offsets of deleted topics. STEP_MORE as above; after a failed
+ * append it makes the same records again. STEP_DONE: none is left, the step has no records. */
+MUST_USE enum step_result offsets_purge(struct groups *groups, struct step *step);

@@ -66,7 +66,9 @@ static void deletes(struct teller *t, const char *topic)
     teller_begin(t, &step, 0);
     assert_int_equal(offsets_delete_check(t->groups, VIEW("g")), KAFKA_NONE);
     enum kafka_error error =
-        offsets_delete_put(t->groups, &step, VIEW("g"), view_of_string(topic), 0);
+        offsets_delete_check_topic(t->groups, VIEW("g"), view_of_string(topic));
+    if (error == KAFKA_NONE)
+        error = offsets_delete_put(t->groups, &step, VIEW("g"), view_of_string(topic), 0);
     tell_time(t);
     tell(t, "delete %s: %d\n", topic, error);
     if (error == KAFKA_NONE) teller_commit(t, &step);
@@ -79,10 +81,11 @@ static void loses(struct teller *t, const char *topic)
     teller_begin(t, &step, 0);
     tell_time(t);
     tell(t, "%s is gone\n", topic);
-    assert_int_equal(
-        offsets_topic_deleted(t->groups, &step, view_of_string(topic), (struct uuid){{0}}),
-        STEP_DONE);
-    teller_commit(t, &step);
+    if (!offsets_topic_deleted(t->groups, view_of_string(topic), (struct uuid){{0}})) return;
+    while (offsets_purge(t->groups, &step) == STEP_MORE) {
+        teller_commit(t, &step);
+        teller_begin(t, &step, 0);
+    }
 }
 
 /* A record of producer 5's transaction, as Apache Kafka writes it: foo-0. */

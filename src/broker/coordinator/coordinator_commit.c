@@ -1,0 +1,169 @@
+/* coordinator_commit.c - append the records of a step, and defer responses until they commit. */
+#include <errno.h>
+
+#include "broker/coordinator/coordinator_inside.h"
+#include "net/watermark.h"
+#include "record/batch_build.h"
+
+/* ---- deferred responses ---------------------------------------------------------------------- */
+
+static void holds_arm(struct coordinator_part *part)
+{
+    if (list_empty(&part->holds)) {
+        shard_timer_cancel(&part->hold_timer);
+        return;
+    }
+    const struct coordinator_hold *first =
+        container_of(part->holds.next, struct coordinator_hold, link);
+    shard_timer_set(part->node->shard, &part->hold_timer, first->until_ms);
+}
+
+void coordinator_hold(struct coordinator_part *part, struct coordinator_hold *hold)
+{
+    struct node *node = part->node;
+    list_init(&hold->link);
+    if (part->state != PART_ACTIVE) {
+        hold->done(hold, KAFKA_NOT_COORDINATOR);
+        return;
+    }
+    hold->offset = log_end_assigned(part->wait.replica->log);
+    if (log_high_watermark(part->wait.replica->log) >= hold->offset) {
+        hold->done(hold, KAFKA_NONE);
+        return;
+    }
+    bool first = list_empty(&part->holds);
+    hold->until_ms =
+        io_now_ms(node->io) + broker_setting_kept(node, &part->coordinator->commit_timeout_ms);
+    list_append(&part->holds, &hold->link);
+    if (first) holds_arm(part);
+}
+
+void coordinator_holds_release(struct coordinator_part *part,
+                               int64_t offset,
+                               enum kafka_error error)
+{
+    if (list_empty(&part->holds)) return;
+    while (!list_empty(&part->holds)) {
+        struct coordinator_hold *hold =
+            container_of(part->holds.next, struct coordinator_hold, link);
+        if (hold->offset > offset) break;
+        list_remove(&hold->link);
+        hold->done(hold, error);
+    }
+    holds_arm(part);
+}
+
+void coordinator_holds_expired(struct shard *shard, struct shard_timer *timer)
+{
+    struct coordinator_part *part = container_of(timer, struct coordinator_part, hold_timer);
+    int64_t now_ms = io_now_ms(shard->io);
+    while (!list_empty(&part->holds)) {
+        struct coordinator_hold *hold =
+            container_of(part->holds.next, struct coordinator_hold, link);
+        if (hold->until_ms > now_ms) break;
+        list_remove(&hold->link);
+        hold->done(hold, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    }
+    holds_arm(part);
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+void coordinator_step(struct coordinator_part *part, struct step *step, struct request *request)
+{
+    struct node *node = part->node;
+    struct arena *arena = request != NULL ? &request->arena : &part->coordinator->arena;
+    if (request == NULL) arena_reset(arena);
+    step_begin(step, arena, io_now_ms(node->io), io_wall_ms(node->io));
+    step->horizon_ms = shard_horizon_all_ms(node->shard);
+    step->random[0] = io_random(node->io, IO_RANDOM_IDS) | 1;
+    step->random[1] = io_random(node->io, IO_RANDOM_IDS);
+    step->offset_next = log_end_assigned(part->wait.replica->log);
+    step->atomic = true;
+    step->watermark = watermark_callback;
+    step->watermark_context = node->shard;
+    if (request == NULL) return;
+    step->caller.version = request->version;
+    step->caller.connection_id = request->connection_id;
+}
+
+bool coordinator_is_shortage(int result)
+{
+    return result == LOG_E_MEMORY || result == LOG_E_BUSY || result == LOG_E_FULL ||
+           result == -ENOSPC || result == -EDQUOT || io_is_shortage(result);
+}
+
+/* The client's error for a result of log_append(). */
+static enum kafka_error append_error(int result)
+{
+    if (result == LOG_OK) return KAFKA_NONE;
+    if (result == LOG_LATER || coordinator_is_shortage(result))
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (result < 0 || result == LOG_E_DAMAGED || result == LOG_E_DELETED)
+        return KAFKA_NOT_COORDINATOR;
+    return KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+static bool build_batch(struct sink *sink, const struct step *step, struct view *batch)
+{
+    struct batch_build build;
+    sink_reset(sink);
+    batch_build_begin(&build, NULL, sink, &batch_build_plain);
+    for (uint32_t i = 0; i < step->record_count; i++) {
+        struct record_input record = {.timestamp_ms = step->wall_ms};
+        record.key = step_encode(step->arena, &step->records[i].key);
+        record.value = step_encode(step->arena, &step->records[i].value);
+        batch_build_add(&build, &record);
+    }
+    return batch_build_finish(&build, -1, batch) == RECORD_OK && !step->arena->failed;
+}
+
+static enum kafka_error append(struct coordinator_part *part,
+                               const struct step *step,
+                               int64_t *base)
+{
+    struct replica *replica = part->wait.replica;
+    struct sink *sink = &part->coordinator->sink;
+    struct log_appended appended;
+    struct view bytes;
+    if (!partition_enough_in_sync(replica->state, replica_min_insync(replica)))
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (!build_batch(sink, step, &bytes))
+        return append_error(sink->fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY);
+    slice_spend(part->node->shard, step->record_count + bytes.size / 128);
+    struct buf *buf = buf_new(part->node->mem, bytes.size);
+    if (buf == NULL) return append_error(LOG_E_MEMORY);
+    memcpy(buf->data, bytes.data, bytes.size);
+    struct log_append in = {
+        .buf = buf,
+        .size_bytes = bytes.size,
+        .leader_epoch = partition_leader_epoch(replica->state),
+        .wall_ms = step->wall_ms,
+        .origin = LOG_COORDINATOR,
+        .produce_version = INT16_MAX,
+    };
+    int result = log_append(replica->log, &in, &appended);
+    if (result == LOG_OK) *base = appended.offset_first;
+    buf_release(buf); /* The log has its own reference. */
+    return append_error(result);
+}
+
+enum kafka_error coordinator_commit(struct coordinator_part *part, const struct step *step)
+{
+    const struct coordinator_type *type = part->coordinator->type;
+    enum kafka_error error = KAFKA_NONE;
+    assert(part->state == PART_ACTIVE);
+    if (step->record_count > 0) {
+        int64_t base = -1;
+        error = append(part, step, &base);
+        if (error == KAFKA_NONE && type->apply(part->machine, step, base) != 0) {
+            /* The log is now ahead of the machine: reload it. */
+            coordinator_part_resign(part, NULL);
+            coordinator_part_retry(part, "out of memory (dohle.memory.max)");
+            error = KAFKA_NOT_COORDINATOR;
+        }
+    }
+    if (type->step_ended != NULL) type->step_ended(part->machine, step, error);
+    if (part->state == PART_ACTIVE) coordinator_deadline_changed(part);
+    return error;
+}
