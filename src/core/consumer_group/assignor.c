@@ -178,7 +178,7 @@ static bool same_topics(const struct assignor_input *in)
     for (uint32_t m = 1; m < in->member_count; m++) {
         const struct assignor_member *a = &in->members[0], *b = &in->members[m];
         if (a->topic_count != b->topic_count) return false;
-        for (uint32_t i = 0; i < a->topic_count; i++)
+        for (uint32_t i = 0; a->topics != b->topics && i < a->topic_count; i++)
             if (a->topics[i] != b->topics[i]) return false;
     }
     return true;

@@ -13,6 +13,9 @@ struct mixed {
     uint32_t *first;       /* By topic: where its list begins; one more at the end. */
     uint32_t *order;       /* Topics in the order in which they are given out. */
     uint32_t *heap;        /* Subscribers of the topic at hand, least loaded first. */
+    /* Each member's partitions of that topic, as a stack. */
+    uint32_t *lowest, *highest; /* By member; `highest` is ASSIGNOR_NOBODY if it has none. */
+    uint32_t *below;            /* By partition number. */
 };
 
 static bool mixed_init(struct mixed *x, struct arena *arena)
@@ -29,7 +32,11 @@ static bool mixed_init(struct mixed *x, struct arena *arena)
     if (x->load == NULL || x->heap == NULL || x->subscribers == NULL || x->first == NULL ||
         x->order == NULL)
         return false;
-    return assignor_number(&x->numbers, arena, in);
+    if (!assignor_number(&x->numbers, arena, in)) return false;
+    x->lowest = arena_get(arena, in->member_count * sizeof(*x->lowest));
+    x->highest = arena_get(arena, in->member_count * sizeof(*x->highest));
+    x->below = arena_get(arena, ((size_t)x->numbers.total + 1) * sizeof(*x->below));
+    return x->lowest != NULL && x->highest != NULL && x->below != NULL;
 }
 
 static void mixed_subscribers(struct mixed *x)
@@ -73,8 +80,7 @@ static void mixed_order(struct mixed *x)
             else
                 low = middle + 1;
         }
-        for (uint32_t i = t; i > low; i--)
-            x->order[i] = x->order[i - 1];
+        memmove(x->order + low + 1, x->order + low, (t - low) * sizeof(*x->order));
         x->order[low] = t;
     }
 }
@@ -110,22 +116,38 @@ static void mixed_give(struct mixed *x, uint32_t topic)
     }
 }
 
-/* The last partition of the topic that the most loaded owner has goes to the least loaded
- * subscriber. False: they are level. */
-static bool mixed_move(struct mixed *x, uint32_t topic)
+static void mixed_stack(struct mixed *x, uint32_t topic)
 {
-    uint32_t most = ASSIGNOR_NOBODY, least = x->subscribers[x->first[topic]], last = 0;
     for (uint32_t i = x->first[topic]; i < x->first[topic + 1]; i++)
-        if (less_loaded(x, x->subscribers[i], least)) least = x->subscribers[i];
+        x->highest[x->subscribers[i]] = ASSIGNOR_NOBODY;
     for (uint32_t n = x->numbers.base[topic]; n < x->numbers.base[topic + 1]; n++) {
         uint32_t owner = x->numbers.owner[n];
-        if (most == ASSIGNOR_NOBODY || x->load[owner] > x->load[most] || owner == most) {
-            most = owner;
-            last = n;
-        }
+        if (x->highest[owner] == ASSIGNOR_NOBODY) x->lowest[owner] = n;
+        x->below[n] = x->highest[owner];
+        x->highest[owner] = n;
+    }
+}
+
+static bool gives_first(const struct mixed *x, uint32_t a, uint32_t b)
+{
+    return x->load[a] != x->load[b] ? x->load[a] > x->load[b] : x->lowest[a] < x->lowest[b];
+}
+
+/* The last partition of the topic that the most loaded owner has goes to the least loaded
+ * subscriber. False: they are level. A receiver stays within one of the least load and so never
+ * gives in the same pass: its stack needs no update. */
+static bool mixed_move(struct mixed *x, uint32_t topic)
+{
+    uint32_t most = ASSIGNOR_NOBODY, least = x->subscribers[x->first[topic]];
+    for (uint32_t i = x->first[topic]; i < x->first[topic + 1]; i++) {
+        uint32_t member = x->subscribers[i];
+        if (less_loaded(x, member, least)) least = member;
+        if (x->highest[member] == ASSIGNOR_NOBODY) continue;
+        if (most == ASSIGNOR_NOBODY || gives_first(x, member, most)) most = member;
     }
     if (most == ASSIGNOR_NOBODY || x->load[most] <= x->load[least] + 1) return false;
-    x->numbers.owner[last] = least;
+    x->numbers.owner[x->highest[most]] = least;
+    x->highest[most] = x->below[x->highest[most]];
     x->load[most]--;
     x->load[least]++;
     return true;
@@ -151,6 +173,7 @@ bool assignor_mixed(struct arena *arena, struct assignor_input *in)
         moved = false;
         for (uint32_t i = 0; i < in->topic_count; i++) {
             if (mixed_count(&x, x.order[i]) < 2) continue;
+            mixed_stack(&x, x.order[i]);
             while (mixed_move(&x, x.order[i]))
                 moved = true;
         }

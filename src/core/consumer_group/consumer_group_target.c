@@ -10,6 +10,7 @@ struct retargeting {
     struct consumer_topics topics; /* By name. */
     struct assignor_input input;
     struct assignor_topic *by_id;
+    uint64_t *marks; /* A bit for each topic; all clear between uses. */
 };
 
 /* Topics in the order of their ids, as assignors want them. Heap sort. */
@@ -30,7 +31,8 @@ static bool topics_by_id(struct retargeting *r)
 {
     uint32_t count = r->topics.count;
     r->by_id = step_get(r->step, ((size_t)count + 1) * sizeof(*r->by_id));
-    if (r->by_id == NULL) return false;
+    r->marks = step_get(r->step, ((size_t)count / 64 + 1) * sizeof(*r->marks));
+    if (r->by_id == NULL || r->marks == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
         r->by_id[i] = (struct assignor_topic){
             .id = r->topics.items[i]->id,
@@ -63,29 +65,35 @@ static uint32_t topic_index(const struct retargeting *r, struct uuid id)
     return low;
 }
 
-static void indexes_sort(uint32_t *indexes, uint32_t count)
+/* The indexes are distinct. O(count + topics / 64). */
+static void indexes_sort(struct retargeting *r, uint32_t *indexes, uint32_t count)
 {
-    for (uint32_t i = 1; i < count; i++)
-        for (uint32_t j = i; j > 0 && indexes[j - 1] > indexes[j]; j--) {
-            uint32_t other = indexes[j];
-            indexes[j] = indexes[j - 1];
-            indexes[j - 1] = other;
-        }
+    for (uint32_t i = 0; i < count; i++)
+        r->marks[indexes[i] / 64] |= UINT64_C(1) << indexes[i] % 64;
+    for (uint32_t word = 0, sorted = 0; sorted < count; word++)
+        for (; r->marks[word] != 0; r->marks[word] &= r->marks[word] - 1)
+            indexes[sorted++] = 64 * word + (uint32_t)__builtin_ctzll(r->marks[word]);
 }
 
-/* What a member wants, as indexes. Members that say the same as the one before share its list. */
+/* What a member wants, as indexes. Members with the same subscription share one list. */
 static bool member_topics(struct retargeting *r, uint32_t at)
 {
     const struct consumer_seen *seen = &r->in->roster->members[at];
     struct assignor_member *member = &r->input.members[at];
     struct consumer_topics topics;
+    uint32_t other = consumer_roster_same_subscription(r->in->roster, at);
+    if (other != at) {
+        member->topics = r->input.members[other].topics;
+        member->topic_count = r->input.members[other].topic_count;
+        return true;
+    }
     if (!consumer_group_topics_of(r->in->group, r->step->arena, r->in->edit, seen->said, &topics))
         return false;
     uint32_t *indexes = arena_take(r->step->arena, ((size_t)topics.count + 1) * sizeof(*indexes));
     if (indexes == NULL) return false;
     for (uint32_t i = 0; i < topics.count; i++)
         indexes[i] = topic_index(r, topics.items[i]->id);
-    indexes_sort(indexes, topics.count);
+    indexes_sort(r, indexes, topics.count);
     member->topics = indexes;
     member->topic_count = topics.count;
     return true;
