@@ -31,8 +31,7 @@ static void creation_done(struct controller_call *call, int16_t error)
         char name[2 * TOPIC_NAME_MAX];
         bool told = code == KAFKA_KAFKA_STORAGE_ERROR || code == KAFKA_REQUEST_TIMED_OUT;
         if (code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS && !told)
-            say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
-                "topic %s could not be created on its first use: %s",
+            say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "could not auto-create topic %s: %s",
                 say_bytes(creation->topic.name, name, sizeof(name)), kafka_error_name(code));
     }
     list_remove(&creation->link);

@@ -211,7 +211,7 @@ const char *controller_not_ready(const struct node *node)
     const struct controller *c = controller_of(node);
     if (!controller_active(node)) return "the controller is not active yet";
     if (c->unapplied != NULL)
-        return "the controller has not enough memory to apply metadata; retrying";
+        return "the controller does not have enough memory to apply metadata; retrying";
     return controller_self_waits(c) ? "the controller is not registered yet" : NULL;
 }
 

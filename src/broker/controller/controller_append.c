@@ -52,7 +52,8 @@ static void apply_later(struct controller *c)
 {
     if (follow_again_set(&c->behind, io_now_ms(c->node->io)))
         say(c->node->say, SAY_WARN, SAY_IN_CONTROLLER,
-            "the controller has not enough memory to apply metadata; retrying (see dohle.memory.max)");
+            "the controller does not have enough memory to apply metadata; retrying (see "
+            "dohle.memory.max)");
 }
 
 void controller_retry_unapplied(struct controller *c)
@@ -94,13 +95,13 @@ static void refused_say(struct controller *c, int result)
     c->refused_said_ms = now_ms;
     if (result == LOG_E_FULL)
         say(c->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-            "changes of the metadata are refused with KAFKA_STORAGE_ERROR (%u so far): log "
-            "directory \"%s\" is full; free space there, or delete topics: it goes on by itself",
+            "metadata changes are rejected with KAFKA_STORAGE_ERROR (%u so far): log directory "
+            "\"%s\" is full; free disk space or delete topics (no restart is needed)",
             c->refused, log_dir_path(c));
     else
         say(c->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-            "changes of the metadata are refused with REQUEST_TIMED_OUT (%u so far): the memory "
-            "is used up; raise dohle.memory.max, or delete topics: it goes on by itself",
+            "metadata changes are rejected with REQUEST_TIMED_OUT (%u so far): out of memory; "
+            "raise dohle.memory.max, or delete topics to recover without a restart",
             c->refused);
 }
 
@@ -109,7 +110,7 @@ static void refused_end(struct controller *c)
 {
     if (c->refused == 0) return;
     say(c->node->say, SAY_INFO, SAY_IN_CONTROLLER,
-        "the metadata log takes changes again; %u were refused meanwhile", c->refused);
+        "the metadata log accepts changes again; %u were rejected", c->refused);
     c->refused = 0;
 }
 
@@ -179,9 +180,13 @@ static struct view refused_words(int16_t error)
 {
     switch (error) {
     case KAFKA_KAFKA_STORAGE_ERROR:
-        return VIEW("the log directory of the metadata is full; nothing was changed");
-    case KAFKA_REQUEST_TIMED_OUT: return VIEW("the node's memory is used up; nothing was changed");
-    default: return VIEW("the records are more than one batch holds; nothing was changed");
+        return VIEW(
+            "the metadata log directory is full; nothing was changed; free disk space and retry");
+    case KAFKA_REQUEST_TIMED_OUT:
+        return VIEW("the controller is out of memory; nothing was changed; raise dohle.memory.max");
+    default:
+        return VIEW(
+            "too many metadata records for one batch; nothing was changed; split the request");
     }
 }
 

@@ -87,12 +87,12 @@ static enum step_result step_heartbeat(struct controller *c,
     enum step_result result = cluster_heartbeat(c->cluster, step, in, out);
     if (result == STEP_DONE && say_on(to, SAY_DEBUG, SAY_IN_CONTROLLER))
         say(to, SAY_DEBUG, SAY_IN_CONTROLLER,
-            "heartbeat of broker %d, epoch %lld, which has read offset %lld%s%s: %s, %s, %s%s",
+            "heartbeat from broker %d, epoch %lld, metadata offset %lld%s%s: %s, %s, %s%s",
             in->broker_id, (long long)in->broker_epoch, (long long)in->current_metadata_offset,
-            in->want_fence ? ", wants to be fenced" : "",
-            in->want_shut_down ? ", wants to shut down" : "", kafka_error_name(out->error_code),
+            in->want_fence ? ", requests fencing" : "",
+            in->want_shut_down ? ", requests shutdown" : "", kafka_error_name(out->error_code),
             out->is_caught_up ? "caught up" : "behind", out->is_fenced ? "fenced" : "unfenced",
-            out->should_shut_down ? ", may stop" : "");
+            out->should_shut_down ? ", shutdown approved" : "");
     return result;
 }
 
@@ -282,7 +282,7 @@ static void forwarded_done(struct controller_call *call, int16_t error)
     if (error != KAFKA_NONE)
         if (!controller_step_refuse(controller_step_find(call->api_key), call->out, error)) {
             /* Clients ask for the metadata anew when a connection ends, and come back. */
-            request_close(request, "the control part is not serving");
+            request_close(request, "the controller is not active");
             return;
         }
     if (error != KAFKA_NONE) request_error(request, error);
@@ -296,7 +296,7 @@ void controller_forward(struct request *request,
     struct forwarded *forwarded = broker_array(request, 1, sizeof(*forwarded));
     void *out = request_response(request);
     if (forwarded == NULL || out == NULL) {
-        request_close(request, "no memory for a request to the control part");
+        request_close(request, "not enough memory for a controller request");
         return;
     }
     forwarded->request = request;

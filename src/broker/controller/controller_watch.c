@@ -5,12 +5,12 @@
 #include "broker/controller/controller_inside.h"
 
 static const char *const reason_words[] = {
-    [CLUSTER_REASON_NONE] = "for a reason of before this start",
+    [CLUSTER_REASON_NONE] = "unchanged since the controller started",
     [CLUSTER_REASON_REGISTERED] = "a new incarnation registered",
     [CLUSTER_REASON_CAUGHT_UP] = "it has caught up",
-    [CLUSTER_REASON_SESSION] = "nothing was heard of it for a session",
-    [CLUSTER_REASON_WANTED_FENCE] = "it asked for it",
-    [CLUSTER_REASON_SHUTDOWN] = "its shutdown was granted",
+    [CLUSTER_REASON_SESSION] = "its heartbeat session timed out",
+    [CLUSTER_REASON_WANTED_FENCE] = "it requested fencing",
+    [CLUSTER_REASON_SHUTDOWN] = "its controlled shutdown completed",
 };
 
 const struct image *controller_image(const struct node *node, int64_t *end)
@@ -49,7 +49,7 @@ static void say_fenced(struct controller *c,
     char silence[64];
     silence_words(c, view, silence, sizeof(silence));
     say(c->node->say, view->reason == CLUSTER_REASON_SESSION ? SAY_WARN : SAY_INFO,
-        SAY_IN_CONTROLLER, "broker %d is fenced: %s%s; %u partitions changed by it", now->id,
+        SAY_IN_CONTROLLER, "broker %d is fenced: %s%s; %u partitions changed", now->id,
         reason_words[view->reason], silence, view->moved);
 }
 
@@ -62,22 +62,23 @@ static void say_changed(struct controller *c,
     (void)cluster_broker(c->cluster, now->id, &view);
     if (before == NULL || before->epoch != now->epoch) {
         say(to, SAY_INFO, SAY_IN_CONTROLLER,
-            "broker %d registered with epoch %lld, fenced until it has read offset %lld", now->id,
-            (long long)now->epoch, (long long)now->register_offset);
+            "broker %d registered with epoch %lld, fenced until it reaches metadata offset %lld",
+            now->id, (long long)now->epoch, (long long)now->register_offset);
     } else if (before->fenced && !now->fenced) {
         say(to, SAY_INFO, SAY_IN_CONTROLLER,
-            "broker %d is unfenced: it has read offset %lld; %u partitions got a leader by it",
+            "broker %d is unfenced at metadata offset %lld; leaders elected for %u partitions",
             now->id, (long long)view.metadata_offset, view.moved);
     } else if (!before->fenced && now->fenced) {
         say_fenced(c, now, &view);
     } else if (!before->in_controlled_shutdown && now->in_controlled_shutdown) {
         say(to, SAY_INFO, SAY_IN_CONTROLLER,
-            "broker %d shuts down: %u partitions changed, it may stop when others have seen it",
+            "broker %d is in controlled shutdown: %u partitions changed; waiting for the other "
+            "brokers to apply the changes",
             now->id, view.moved);
     } else if (before->directory_count > now->directory_count) {
         say(to, SAY_WARN, SAY_IN_CONTROLLER,
-            "broker %d has lost a log directory: %u of %u are left", now->id, now->directory_count,
-            before->directory_count);
+            "broker %d has an offline log directory: %u of %u remain online", now->id,
+            now->directory_count, before->directory_count);
     }
 }
 

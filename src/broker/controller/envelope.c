@@ -114,7 +114,7 @@ void handle_envelope(struct shard *shard, struct request *request)
     struct envelope *envelope = broker_array(request, 1, sizeof(*envelope));
     struct envelope_response *response = request_response(request);
     if (envelope == NULL || response == NULL) {
-        request_close(request, "no memory for an envelope");
+        request_close(request, "not enough memory for an Envelope request");
         return;
     }
     *envelope = (struct envelope){.request = request, .response = response};

@@ -236,7 +236,7 @@ void handle_get_telemetry_subscriptions(struct shard *shard, struct request *req
         made = fill_wishes(request, telemetry_wanted(instance), out);
     }
     if (!made) {
-        request_close(request, "no memory for an answer");
+        request_close(request, "not enough memory for the response");
         return;
     }
     request_error(request, out->error_code);
@@ -364,8 +364,8 @@ void client_metrics_print(struct shard *shard, struct out *out, bool first)
     struct printing printing = {out, node};
     expire(node);
     if (first)
-        out_text(out, "# HELP dohle_client_metric The last values that clients pushed, by their "
-                      "own names (KIP-714).\n# TYPE dohle_client_metric untyped\n");
+        out_text(out, "# HELP dohle_client_metric Latest client telemetry values, by client "
+                      "metric name (KIP-714).\n# TYPE dohle_client_metric untyped\n");
     telemetry_each(node->client_metrics->telemetry, print_one, &printing);
 }
 

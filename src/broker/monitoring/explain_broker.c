@@ -38,7 +38,7 @@ static int look(struct shard *shard, struct view rest, struct out *out, struct t
     struct node *node = node_of(shard);
     *told = (struct told){0};
     if (!parse_id(rest, &told->id)) {
-        out_text(out, "the path is /explain/broker/ID\n");
+        out_text(out, "invalid broker id; use /explain/broker/ID\n");
         return 400;
     }
     told->now_ms = io_now_ms(node->io);
@@ -84,11 +84,12 @@ static void text_beat(struct out *out, const struct told *told, const struct clu
 {
     out_text(out, "  ");
     explain_put_time(out, wall_of(told, beat->at_ms));
-    out_format(out, "  at offset %lld%s%s; told %s%s%s\n", (long long)beat->metadata_offset,
-               beat->want_fence ? ", wants to be fenced" : "",
-               beat->want_shut_down ? ", wants to stop" : "",
+    out_format(out, "  at offset %lld%s%s; response: %s%s%s\n", (long long)beat->metadata_offset,
+               beat->want_fence ? ", requests fencing" : "",
+               beat->want_shut_down ? ", requests shutdown" : "",
                beat->caught_up ? "caught up, " : "not caught up, ",
-               beat->fenced ? "fenced" : "unfenced", beat->should_shut_down ? ", may stop" : "");
+               beat->fenced ? "fenced" : "unfenced",
+               beat->should_shut_down ? ", shutdown approved" : "");
 }
 
 static bool takes_no_replicas(const struct image_node *broker)
@@ -111,25 +112,27 @@ static void text_registration(struct out *out, const struct told *told)
     out_format(out, "  leads %u partitions, in sync for %u, eligible to lead %u more\n",
                told->load.leader, told->load.isr, told->load.elr);
     if (takes_no_replicas(broker))
-        out_text(out, told->own ? "  it takes no new replicas while other brokers are registered\n"
-                                : "  it takes no new replicas: its log directories are cordoned\n");
+        out_text(out, told->own
+                          ? "  excluded from replica placement while other brokers are registered\n"
+                          : "  excluded from replica placement: its log directories are "
+                            "cordoned\n");
 }
 
 static void text_session(struct out *out, const struct told *told)
 {
     const struct cluster_broker_view *view = &told->view;
-    out_format(out, "  read up to offset %lld", (long long)view->metadata_offset);
+    out_format(out, "  metadata offset %lld", (long long)view->metadata_offset);
     if (view->metadata_offset >= 0 && view->metadata_offset < told->broker->register_offset)
         out_format(out, ", %lld behind its registration",
                    (long long)(told->broker->register_offset - view->metadata_offset));
     if (view->session_end_ms < 0) {
-        out_text(out, told->own ? "; it holds no session: it lives in this process\n"
-                                : "; it holds no session\n");
+        out_text(out, told->own ? "; no heartbeat session: it runs in the controller's process\n"
+                                : "; no heartbeat session\n");
         return;
     }
-    out_text(out, "; last contact ");
+    out_text(out, "; last heartbeat ");
     explain_put_time(out, wall_of(told, view->contact_ms));
-    out_text(out, ", its session ends ");
+    out_text(out, ", session expires ");
     explain_put_time(out, wall_of(told, view->session_end_ms));
     out_char(out, '\n');
 }
@@ -149,19 +152,29 @@ int explain_broker_text(struct shard *shard, struct view rest, struct out *out)
         out_text(out, " since ");
         explain_put_time(out, wall_of(&told, told.view.since_ms));
     }
-    out_format(out, ": %s; %u partitions changed by it\n", controller_reason(&told.view),
+    out_format(out, ": %s; %u partitions changed\n", controller_reason(&told.view),
                told.view.moved);
     const char *missing = missing_of(&told);
     if (missing != NULL) out_format(out, "  missing: %s\n", missing);
     text_registration(out, &told);
     text_session(out, &told);
-    out_text(out, "last heartbeats, as remembered since this controller became active:\n");
+    out_text(out, "recent heartbeats since this controller became active:\n");
     for (uint32_t i = 0; i < told.view.beat_count; i++)
         text_beat(out, &told, &told.view.beats[i]);
     return status;
 }
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
+
+/* Scripts compare these values, so they do not follow the wording of controller_reason(). */
+static const char *const json_reasons[] = {
+    [CLUSTER_REASON_NONE] = "for a reason of before this start",
+    [CLUSTER_REASON_REGISTERED] = "a new incarnation registered",
+    [CLUSTER_REASON_CAUGHT_UP] = "it has caught up",
+    [CLUSTER_REASON_SESSION] = "nothing was heard of it for a session",
+    [CLUSTER_REASON_WANTED_FENCE] = "it asked for it",
+    [CLUSTER_REASON_SHUTDOWN] = "its shutdown was granted",
+};
 
 static const char *truth(bool value)
 {
@@ -208,7 +221,7 @@ int explain_broker_json(struct shard *shard, struct view rest, struct out *out)
     explain_json_text(out, "state", view_of_string(state_of(&told)));
     explain_json_time(out, "since",
                       wall_of(&told, told.view.since_ms > 0 ? told.view.since_ms : -1));
-    explain_json_text(out, "reason", view_of_string(controller_reason(&told.view)));
+    explain_json_text(out, "reason", view_of_string(json_reasons[told.view.reason]));
     explain_json_text(out, "missing", missing == NULL ? VIEW_NULL : view_of_string(missing));
     out_format(out, ",\"partitionsChanged\":%u,\"metadataOffset\":%lld", told.view.moved,
                (long long)told.view.metadata_offset);

@@ -87,8 +87,8 @@ static int directories_stranger(struct node *node, const char *path)
     /* What cannot be listed cannot be formatted, and that says why. */
     if (log_dir_stranger(node->io, path, name) != LOG_DIR_STRANGER) return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
-        "\"%s\" is no data directory and has other things in it (\"%s\"); name an empty or a new "
-        "one: --data DIR or log.dirs",
+        "\"%s\" is not a data directory and is not empty (it contains \"%s\"); set --data DIR or "
+        "log.dirs to an empty or new directory",
         path, name);
     return -ENOTEMPTY;
 }
@@ -106,8 +106,8 @@ static int directories_cluster(struct node *node)
         memcpy(id, text, sizeof(text));
     } else if (asked != NULL && strcmp(id, asked) != 0) {
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "the data directories belong to cluster %s, not to %s; leave the cluster's id out, or "
-            "name other directories",
+            "cluster id mismatch: the data directories belong to cluster %s, not to %s; omit the "
+            "cluster id or use other directories",
             id, asked);
         return -EINVAL;
     }
@@ -147,7 +147,8 @@ int directories_open(struct node *node)
         result = directories_format(node, i);
         if (result != 0)
             say(node->say, SAY_ERROR, SAY_IN_NODE,
-                "could not make \"%s\" a data directory: %s; --data DIR or log.dirs names another",
+                "could not format data directory \"%s\": %s; choose another with --data DIR or "
+                "log.dirs",
                 node->options.log_dirs[i], say_errno(result));
     }
     return result;

@@ -113,11 +113,11 @@ static void registered(struct controller_call *call, int16_t error)
     if (error == KAFKA_NONE) error = life->registered.error_code;
     if (error != KAFKA_NONE && life->node->broker_epoch >= 0) {
         say(life->node->say, SAY_ERROR, SAY_IN_BROKER,
-            "the control part refused the new listeners: %s", kafka_error_name(error));
+            "the controller rejected the new listeners: %s", kafka_error_name(error));
         return;
     }
     if (error != KAFKA_NONE) {
-        life->failed = "the control part refused the registration of the broker part";
+        life->failed = "the controller rejected the broker registration";
         say(life->node->say, SAY_ERROR, SAY_IN_BROKER, "%s: %s", life->failed,
             kafka_error_name(error));
         return;
@@ -125,7 +125,7 @@ static void registered(struct controller_call *call, int16_t error)
     life->node->broker_epoch = life->registered.broker_epoch;
     say(life->node->say, SAY_DEBUG, SAY_IN_BROKER, "registered with epoch %lld and %d listeners",
         (long long)life->registered.broker_epoch, life->registration.listeners.count);
-    if (!shards_registered(life->node)) life->failed = "no memory to tell the shards";
+    if (!shards_registered(life->node)) life->failed = "not enough memory to notify the shards";
     lifecycle_beat(life);
 }
 
@@ -136,11 +136,11 @@ static void beaten(struct controller_call *call, int16_t error)
     if (error == KAFKA_NONE) error = life->beaten.error_code;
     if (error == KAFKA_NONE) life->unfenced = !life->beaten.is_fenced;
     say(life->node->say, SAY_DEBUG, SAY_IN_BROKER,
-        "the control part answers a heartbeat: %s, it %s, it is %s", kafka_error_name(error),
-        life->beaten.is_caught_up ? "has read enough" : "is behind",
+        "heartbeat response from the controller: %s, the broker %s and %s", kafka_error_name(error),
+        life->beaten.is_caught_up ? "is caught up" : "is behind",
         life->beaten.is_fenced ? "fenced" : "unfenced");
     if (error != KAFKA_NONE)
-        say(life->node->say, SAY_WARN, SAY_IN_BROKER, "a heartbeat to the control part failed: %s",
+        say(life->node->say, SAY_WARN, SAY_IN_BROKER, "a heartbeat to the controller failed: %s",
             kafka_error_name(error));
     if (error == KAFKA_NONE) lifecycle_image_moved(life->node);
 }
@@ -170,7 +170,8 @@ static void lifecycle_beat(struct lifecycle *life)
     life->beat.current_metadata_offset = node->image_offset - 1;
     beat_cordons(life);
     say(node->say, SAY_DEBUG, SAY_IN_BROKER,
-        "a heartbeat with epoch %lld: offset %lld is read, %d directories are cordoned",
+        "sending a heartbeat: broker epoch %lld, metadata offset %lld, %d cordoned log "
+        "directories",
         (long long)node->broker_epoch, (long long)life->beat.current_metadata_offset,
         life->beat.cordoned_log_dirs.count);
     submit(life, &wire_broker_heartbeat_request, &life->beat, &life->beaten, beaten);
@@ -186,7 +187,8 @@ static void look_around(struct lifecycle *life)
     life->news = life->news || life->beside_others != before;
     if (life->beside_others && !before)
         say(node->say, SAY_INFO, SAY_IN_BROKER,
-            "other brokers are registered: this one keeps what it has and takes no new replicas");
+            "other brokers are registered: this broker keeps its replicas and is excluded from "
+            "replica placement");
 }
 
 static void lifecycle_register(struct lifecycle *life)
@@ -253,7 +255,7 @@ void lifecycle_follow(struct node *node, const struct image_change *change)
     look_around(life);
     if (before && !life->beside_others)
         say(node->say, SAY_INFO, SAY_IN_BROKER,
-            "no other broker is registered any more: this one takes new replicas again");
+            "no other broker is registered: this broker is available for replica placement again");
 }
 
 const char *lifecycle_failure(const struct node *node)
@@ -264,11 +266,11 @@ const char *lifecycle_failure(const struct node *node)
 const char *lifecycle_not_ready(const struct node *node)
 {
     const struct lifecycle *life = lifecycle_of(node);
-    if (life == NULL) return "the broker part is not registered";
+    if (life == NULL) return "the broker is not registered";
     if (life->failed != NULL) return life->failed;
     const struct image_node *self = image_broker(node->image, node->options.node_id);
-    if (node->broker_epoch < 0 || self == NULL) return "the broker part is not registered";
-    return self->fenced ? "the broker part is fenced" : NULL;
+    if (node->broker_epoch < 0 || self == NULL) return "the broker is not registered";
+    return self->fenced ? "the broker is fenced" : NULL;
 }
 
 void lifecycle_stop(struct node *node)

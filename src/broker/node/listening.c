@@ -77,8 +77,8 @@ static const char *wish_resolve(void *context,
         return NULL;
     }
     if (strcmp(host, "localhost") != 0)
-        return "is a name, which is looked up at the start only: give its address, or put it into "
-               "the file and start the node again";
+        return "is a host name, which is resolved only at startup; use an IP address, or set it "
+               "in the configuration file and restart";
     (void)snprintf(out, size, "127.0.0.1");
     return NULL;
 }
@@ -149,11 +149,12 @@ static void say_failed(const struct node *node,
 {
     const char *hint = "";
     if (error == -EADDRINUSE)
-        hint = "; stop the server that has the port, or set `listeners` to another (0: a free one)";
+        hint = "; stop the process that uses the port, or set another port in `listeners` (0 "
+               "picks a free one)";
     else if (error == -EADDRNOTAVAIL)
         hint = "; no interface of this machine has that address, see `listeners`";
     else if (error == -EACCES)
-        hint = "; a port below 1024 needs a privilege (CAP_NET_BIND_SERVICE)";
+        hint = "; a port below 1024 requires CAP_NET_BIND_SERVICE";
     bool six = strchr(host, ':') != NULL;
     say(node->say, SAY_ERROR, SAY_IN_NODE, "could not listen on %s%s%s:%u for %s: %s%s",
         six ? "[" : "", host, six ? "]" : "", in->port, in->name, say_errno(error), hint);
@@ -202,7 +203,8 @@ static int open_one(struct node *first, uint32_t place)
 /* ---- what may not change --------------------------------------------------------------------- */
 
 static const char between_why[] =
-    "the listener between brokers cannot become another while the node runs";
+    "the inter-broker listener cannot be changed dynamically; change the configuration file and "
+    "restart";
 
 /* Is the listener between brokers the same as now? */
 static bool between_stays(const struct node *node, const struct listeners_set *set)
@@ -233,7 +235,7 @@ static void shut(struct node *node, uint32_t place)
     if (open == NULL) return;
     node->listeners[place] = NULL;
     node->listener_changes++;
-    say(node->say, SAY_INFO, SAY_IN_NODE, "listener %s on %s:%u is shut", open->name,
+    say(node->say, SAY_INFO, SAY_IN_NODE, "listener %s on %s:%u is closed", open->name,
         open->bound[0].host, open->bound[0].port);
     shard_listener_end(node->shard, open);
 }
@@ -278,7 +280,8 @@ void listening_follow(struct node *node)
     if (fine && !between_stays(node, &set)) wish_fault(&wish, "listeners", between_why);
     if (wish.why[0] != '\0') {
         if (node->index == 0)
-            say(node->say, SAY_ERROR, SAY_IN_NODE, "the listeners stay as they are: %s", wish.why);
+            say(node->say, SAY_ERROR, SAY_IN_NODE, "could not reconfigure the listeners: %s",
+                wish.why);
         return;
     }
     bool changed = take(node, &set);
@@ -304,14 +307,15 @@ static bool take_back(struct node *first)
     struct listeners_set set;
     if (!wish_read(&wish, &set)) {
         say(first->say, SAY_ERROR, SAY_IN_NODE,
-            "the listeners are the file's: those that were set at run time do not go with it: %s",
+            "using the static listener configuration because the dynamic one conflicts with it: "
+            "%s",
             wish.why);
         return false;
     }
     keep_controllers(first, &set);
     if (take(first, &set))
         say(first->say, SAY_INFO, SAY_IN_NODE,
-            "the listeners are those that were set at run time, not the file's");
+            "the dynamic listener configuration overrides the configuration file");
     for (uint32_t i = 1; i < first->count; i++) {
         struct node_options *options = &first->peers[i]->options;
         memcpy(options->listeners, first->options.listeners, sizeof(options->listeners));
@@ -395,8 +399,8 @@ static void judge_one(struct wish *wish,
     if (place >= 0 && stays(node, (uint32_t)place, want, loopback)) return;
     if (want->controller) {
         (void)snprintf(text, sizeof(text),
-                       "%s is a controller's, which others know by its address: it stays while the "
-                       "node runs",
+                       "%s is a controller listener and cannot be changed dynamically; change "
+                       "the configuration file and restart",
                        want->name);
         wish_fault(wish, "listeners", text);
         return;
@@ -423,7 +427,8 @@ struct view listening_judge(struct request *request,
     bool fine = wish_read(&wish, &set);
     if (fine && !between_stays(node, &set)) wish_fault(&wish, "listeners", between_why);
     if (node->listener_changes >= NODE_LISTENER_CHANGES_MAX)
-        wish_fault(&wish, "listeners", "they have changed too often: start the node again first");
+        wish_fault(&wish, "listeners",
+                   "too many dynamic listener changes; restart the node and retry");
     for (uint32_t i = 0; wish.why[0] == '\0' && i < set.count; i++)
         judge_one(&wish, node, &set.listeners[i], set.loopback);
     return wish.why[0] == '\0' ? VIEW_NULL : broker_text(request, "%s", wish.why);

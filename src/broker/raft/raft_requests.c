@@ -30,7 +30,7 @@
 static void *raft_response(struct request *request, int16_t *error)
 {
     void *response = request_response(request);
-    if (response == NULL) request_close(request, "no memory for an answer of the quorum");
+    if (response == NULL) request_close(request, "not enough memory for a quorum response");
     *error = auth_is_broker(request) ? KAFKA_NONE : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     return response;
 }
@@ -78,7 +78,7 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
     struct log_range range = {0};
     struct fetch_response *response = request_response(request);
     if (response == NULL) {
-        request_close(request, "no memory for a fetch of the metadata log");
+        request_close(request, "not enough memory for a Fetch of the metadata log");
         return true;
     }
     enum quorum_answer answer = quorum_fetch(raft->quorum, request_event(raft, &moment, request),
@@ -88,7 +88,7 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
     fetch->looking = result == LOG_LATER;
     if (answer == QUORUM_READ && empty && (read.wait || fetch->looking) && !last) return false;
     if (answer == QUORUM_E_MEMORY) {
-        request_close(request, "no memory for a fetch of the metadata log");
+        request_close(request, "not enough memory for a Fetch of the metadata log");
         return true;
     }
     if (!empty)
@@ -224,7 +224,7 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
     uint32_t room = answer == QUORUM_READ ? MIN(wanted.max_bytes, RAFT_SNAPSHOT_PIECE_BYTES) : 0;
     uint8_t *bytes = broker_array(request, MAX(room, 1u), 1);
     if (answer == QUORUM_E_MEMORY || read == NULL || bytes == NULL) {
-        request_close(request, "no memory for a piece of a snapshot");
+        request_close(request, "not enough memory for a FetchSnapshot response");
         return;
     }
     *read = (struct snapshot_read){
@@ -252,7 +252,7 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
         response->error_code = error;                                                              \
         if (error == KAFKA_NONE && answer(raft->quorum, request_event(raft, &moment, request),     \
                                           request->message, response) != QUORUM_ANSWERED) {        \
-            request_close(request, "no memory for an answer of the quorum");                       \
+            request_close(request, "not enough memory for a quorum response");                     \
             return;                                                                                \
         }                                                                                          \
         if (response->error_code != KAFKA_NONE) request_error(request, response->error_code);      \

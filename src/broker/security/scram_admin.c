@@ -74,7 +74,7 @@ static bool describe_user(struct describing *d, struct view name, uint32_t times
         end++;
     if (times > 1 || end == at) {
         out->error_code = times > 1 ? KAFKA_DUPLICATE_RESOURCE : KAFKA_RESOURCE_NOT_FOUND;
-        out->error_message = times > 1 ? VIEW("the user is named twice in the request")
+        out->error_message = times > 1 ? VIEW("duplicate user in the request; list each user once")
                                        : VIEW("the user has no SCRAM credential");
         request_error(d->request, out->error_code);
         return true;
