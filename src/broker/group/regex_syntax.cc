@@ -7,15 +7,17 @@
 
 static const size_t NONE = std::string::npos;
 static const long COUNT_MAX = 1000;
-/* Limits of a pattern whose nested counts have to be written out. */
-static const uint64_t UNROLLED_SIZE_MAX = 1000000, UNROLLED_BYTES_MAX = 1u << 20;
+/* Limits with all counts multiplied out. Compiling can take quadratic time and cannot be cancelled.
+ */
+static const uint64_t COPIES_MAX = 100000, UNROLLED_BYTES_MAX = 1u << 20;
 static const uint64_t CLASS_SIZE = 8, UNICODE_CLASS_SIZE = 1500;
 
 /* An operand or an open group, as a range of the output. */
 struct regex_term {
     size_t begin = NONE, end = NONE;
     uint64_t size = 0;
-    long product = 1; /* The largest product of nested counts in it. */
+    long product = 1;   /* The largest product of nested counts in it. */
+    uint64_t atoms = 1; /* Its characters and classes, with counts multiplied out. */
 };
 
 struct regex_translator {
@@ -25,6 +27,7 @@ struct regex_translator {
     std::vector<regex_term> groups{1}; /* The whole pattern, then each open group. */
     regex_term last;                   /* What a repetition would apply to. */
     std::set<std::string> names;
+    uint64_t copies = 0; /* Atoms added by counts. */
     explicit regex_translator(const std::string &pattern) : in(pattern)
     {
     }
@@ -63,6 +66,7 @@ static void copy_character(regex_translator &t)
 static void end_operand(regex_translator &t)
 {
     t.groups.back().size += t.last.size;
+    if (t.last.begin != NONE) t.groups.back().atoms += t.last.atoms;
     t.groups.back().product = std::max(t.groups.back().product, t.last.product);
     t.last = regex_term();
 }
@@ -200,6 +204,9 @@ static std::string unroll(const std::string &operand, long min, long max)
 static void repeat(regex_translator &t, size_t last, long min, long max)
 {
     long count = std::max({min, max, 1L});
+    t.copies += t.last.atoms * static_cast<uint64_t>(count - 1);
+    t.last.atoms *= static_cast<uint64_t>(count);
+    if (t.copies > COPIES_MAX) t.out.error = "pattern too large";
     if (count > COUNT_MAX || (max >= 0 && min > max)) t.out.error = "invalid repeat count";
     t.last.size *= static_cast<uint64_t>(count);
     if (t.out.error != nullptr || t.last.product * count <= COUNT_MAX || t.last.begin == NONE) {
@@ -217,8 +224,7 @@ static void repeat(regex_translator &t, size_t last, long min, long max)
         return;
     }
     size_t bytes = t.last.end - t.last.begin;
-    if (t.last.size > UNROLLED_SIZE_MAX ||
-        t.out.text.size() + bytes * static_cast<size_t>(count) > UNROLLED_BYTES_MAX) {
+    if (t.out.text.size() + bytes * static_cast<size_t>(count) > UNROLLED_BYTES_MAX) {
         t.out.error = "pattern too large";
         return;
     }

@@ -26,7 +26,7 @@ static const struct {
     {"a{1001}",                   NULL,       NULL,       "invalid repeat count"              },
     {"(a{600}){2}*",              NULL,       NULL,       "invalid nested repetition operator"},
     {"(a",                        NULL,       NULL,       "missing closing )"                 },
-    {"((a{999}){999}){999}",      NULL,       NULL,       "pattern too large"                 }, /* RE2/J has no limit. */
+    {"(a{0,1000}){0,990}",        NULL,       NULL,       "pattern too large"                 }, /* RE2/J has no limit. */
 };
 
 static void dialect(void **state)
