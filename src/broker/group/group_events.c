@@ -5,34 +5,38 @@ void group_events_describe(struct out *out, const struct group_event *event)
 {
     int n = event->number;
     switch ((enum group_event_kind)event->kind) {
-    case GROUP_EVENT_JOINED: out_format(out, "joins; session timeout %d ms", n); break;
+    case GROUP_EVENT_JOINED: out_format(out, "joined; session timeout %d ms", n); break;
     case GROUP_EVENT_SILENT:
-        out_format(out, "is removed: it was silent for its session timeout of %d ms", n);
+        out_format(out, "was removed: no heartbeat within the session timeout of %d ms", n);
         break;
     case GROUP_EVENT_NOT_JOINED:
-        out_format(out, "is removed: it did not join again within the rebalance's %d ms", n);
+        out_format(out, "was removed: no JoinGroup within the rebalance timeout of %d ms", n);
         break;
     case GROUP_EVENT_NOT_SYNCED:
-        out_format(out, "is removed: it did not sync within %d ms after its join was answered", n);
+        out_format(out, "was removed: no SyncGroup within %d ms of the JoinGroup response", n);
         break;
     case GROUP_EVENT_HELD_ON:
-        out_format(out, "is removed: it did not give up its partitions within %d ms", n);
+        out_format(out, "was removed: it did not revoke its partitions within %d ms", n);
         break;
-    case GROUP_EVENT_LEFT: out_text(out, "is removed: it left, or was made to leave"); break;
-    case GROUP_EVENT_TOO_MANY: out_text(out, "is removed: the group is at its size limit"); break;
+    case GROUP_EVENT_LEFT: out_text(out, "left the group or was removed by an admin"); break;
+    case GROUP_EVENT_TOO_MANY:
+        out_text(out, "was removed: the group reached group.max.size");
+        break;
     case GROUP_EVENT_REPLACED:
-        out_text(out, "is fenced: another process joined under its instance id");
+        out_text(out, "was fenced: another member joined with its group.instance.id");
         break;
     case GROUP_EVENT_TAKES_OVER:
-        out_text(out, "takes the place of its instance's old process");
+        out_text(out, "replaced the static member with the same group.instance.id");
         break;
-    case GROUP_EVENT_REBALANCE: out_format(out, "rebalance: all of %d are to join", n); break;
+    case GROUP_EVENT_REBALANCE: out_format(out, "preparing to rebalance with %d members", n); break;
     case GROUP_EVENT_GENERATION:
         out_format(out, "generation %d begins with %d members", event->generation, n);
         break;
     case GROUP_EVENT_STABLE: out_format(out, "generation %d is stable", event->generation); break;
-    case GROUP_EVENT_EMPTY: out_text(out, "nobody is left"); break;
-    case GROUP_EVENT_EPOCH: out_format(out, "epoch %d, %d members", event->generation, n); break;
+    case GROUP_EVENT_EMPTY: out_text(out, "the group is empty"); break;
+    case GROUP_EVENT_EPOCH:
+        out_format(out, "group epoch %d, %d members", event->generation, n);
+        break;
     }
 }
 

@@ -73,7 +73,7 @@ static int explain(struct shard *shard, struct view rest, struct out *out, struc
     }
     enum kafka_error error = group_coordinator_find(node, e->asked.group, &part);
     if (error != KAFKA_NONE) {
-        out_format(out, "the group's partition is not served here: %s\n",
+        out_format(out, "the group coordinator is not available on this broker: %s\n",
                    kafka_error_name((int16_t)error));
         return error == KAFKA_NOT_COORDINATOR ? EXPLAIN_ELSEWHERE : 503;
     }
@@ -144,8 +144,8 @@ static void text_open(struct out *out, const struct explained *e)
     out_format(out,
                "  open transactions hold %u of its offsets, the oldest of producer %lld at offset "
                "%lld of __consumer_offsets\n"
-               "  only Apache Kafka can end them; until then who asks for stable offsets of these "
-               "partitions is told to wait\n",
+               "  only Apache Kafka can end them; until then OffsetFetch with RequireStable "
+               "returns UNSTABLE_OFFSET_COMMIT for these partitions\n",
                open.count, (long long)open.producer_id, (long long)open.record_offset);
 }
 
@@ -155,22 +155,22 @@ static void text_member(struct out *out, const struct explained *e)
     out_text(out, "  it is a member");
     if (of->leads) out_text(out, ", the leader");
     if (!of->instance.null) {
-        out_text(out, ", static as ");
+        out_text(out, ", group.instance.id ");
         out_literal(out, of->instance);
     }
     out_text(out, "; client ");
     out_literal(out, of->client_id);
     out_text(out, " at ");
     out_literal(out, of->client_host);
-    if (of->joining) out_text(out, "; its join waits for the rebalance");
-    if (of->syncing) out_text(out, "; its sync waits for the leader");
-    if (of->member_epoch >= 0) out_format(out, "; at epoch %d", of->member_epoch);
+    if (of->joining) out_text(out, "; its JoinGroup is waiting for the rebalance");
+    if (of->syncing) out_text(out, "; its SyncGroup is waiting for the leader's assignment");
+    if (of->member_epoch >= 0) out_format(out, "; member epoch %d", of->member_epoch);
     out_text(out, "\n  last contact ");
     if (of->contact_wall_ms < 0)
-        out_text(out, "none that this node remembers");
+        out_text(out, "none since the coordinator loaded the group");
     else
         explain_put_time(out, of->contact_wall_ms);
-    out_format(out, "; its session of %d ms ends ", of->session_ms);
+    out_format(out, "; session timeout %d ms, expires ", of->session_ms);
     explain_put_time(out, of->deadline_wall_ms);
     out_format(out, "; rebalance timeout %d ms\n", of->rebalance_ms);
 }
@@ -179,13 +179,13 @@ static void text_not_member(struct out *out, const struct explained *e)
 {
     const struct group_event *event = newest(e);
     if (e->of.standing == GROUP_PENDING_MEMBER) {
-        out_text(out, "  it was given its id and has not joined with it yet\n");
+        out_text(out,
+                 "  pending member: it received MEMBER_ID_REQUIRED and has not rejoined yet\n");
     } else if (event == NULL) {
-        out_text(out, "  it is no member, and nothing is remembered of it\n"
-                      "  __consumer_offsets proves that it was not in the group's newest record "
-                      "when memory began, or that it is older than what is remembered\n");
+        out_text(out, "  not a member, and not in the event history\n"
+                      "  it never joined, or it left before the history begins\n");
     } else {
-        out_text(out, "  no member any more: it ");
+        out_text(out, "  no longer a member: it ");
         group_events_describe(out, event);
         out_text(out, ", ");
         explain_put_time(out, event->wall_ms);
@@ -200,9 +200,9 @@ static void text_not_member(struct out *out, const struct explained *e)
 
 static void text_events(struct out *out, const struct explained *e)
 {
-    out_text(out, "what happened, as remembered since ");
+    out_text(out, "event history since the coordinator loaded the group at ");
     explain_put_time(out, e->of.loaded_wall_ms);
-    out_text(out, " (before, only what __consumer_offsets proves)\n");
+    out_text(out, "\n");
     for (uint32_t i = 0; i < e->of.event_count; i++) {
         const struct group_event *event = group_event_at(e->groups, e->asked.group, i);
         bool own = group_event_of(event, e->asked.member);
@@ -229,7 +229,7 @@ int explain_member_text(struct shard *shard, struct view rest, struct out *out)
     out_text(out, " of group ");
     out_literal(out, e.asked.group);
     if (status == 404) {
-        out_text(out, ": there is no such group: no record of it is in __consumer_offsets\n");
+        out_text(out, ": group not found in __consumer_offsets\n");
         return status;
     }
     out_text(out, "\n  the group is ");
