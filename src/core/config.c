@@ -137,9 +137,31 @@ struct view config_normalize(const struct config_def *def, struct view value)
     return value;
 }
 
+/* Like Java for plain decimals: ".50d" is "0.5", "1" is "1.0". Exponents are kept as given. */
+static struct view config_format_double(struct view text, struct arena *arena)
+{
+    if (text.data[text.size - 1] > '9') text.size--; /* The suffix d or f. */
+    uint32_t point = text.size, first = 0, end = text.size;
+    for (uint32_t i = 0; i < text.size; i++) {
+        if (config_lower(text.data[i]) == 'e' || text.data[i] == '-') return text;
+        if (text.data[i] == '.') point = i;
+    }
+    while (first < point && (text.data[first] == '+' || text.data[first] == '0'))
+        first++;
+    while (end > point && text.data[end - 1] == '0')
+        end--;
+    struct view plain =
+        JOIN(arena, first < point ? view_of(text.data + first, point - first) : VIEW("0"),
+             end > point + 1 ? view_of(text.data + point, end - point) : VIEW(".0"));
+    return plain.null ? text : plain;
+}
+
 struct view config_format(const struct config_def *def, struct view value, struct arena *arena)
 {
     value = config_normalize(def, value);
+    double number;
+    if (def->type == CONFIG_DOUBLE && config_parse_double(value, &number))
+        return config_format_double(value, arena);
     bool spaced = false;
     for (uint32_t i = 0; def->type == CONFIG_LIST && i < value.size; i++)
         spaced = spaced || value.data[i] <= ' ';

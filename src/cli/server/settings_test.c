@@ -365,19 +365,21 @@ static void values_are_normalized(void **state)
     (void)state;
     struct rig rig;
     rig_open(&rig);
-    assert_true(load(
-        &rig, "\xef\xbb\xbf"
-              "compression.type=gzip \r\nlog.cleaner.enable=False\t\r\n"
-              "num.io.threads=+08\r\nlog.cleanup.policy=compact , delete\r\n"
-              "listeners=A://127.0.0.1:1 \r\ninter.broker.listener.name=a \r\n"
-              "listener.security.protocol.map=A : PLAINTEXT\r\n"
-              "log.dirs=/a \r\nmetadata.log.dir=/a/ \r\nlog.cleaner.min.cleanable.ratio=0.5d"));
+    assert_true(
+        load(&rig, "\xef\xbb\xbf"
+                   "compression.type=gzip \r\nlog.cleaner.enable=False\t\r\n"
+                   "num.io.threads=+08\r\nlog.cleanup.policy=compact , delete\r\n"
+                   "listeners=A://127.0.0.1:1 \r\ninter.broker.listener.name=a \r\n"
+                   "listener.security.protocol.map=A : PLAINTEXT\r\n"
+                   "log.dirs=/a \r\nmetadata.log.dir=/a/ \r\nlog.cleaner.min.cleanable.ratio=.50d\n"
+                   "log.cleaner.io.buffer.load.factor=+00.900"));
     assert_string_equal(rig.said, "");
     static const char *const values[][2] = {
-        {"compression.type",   "gzip"          },
-        {"log.cleaner.enable", "false"         },
-        {"num.io.threads",     "8"             },
-        {"log.cleanup.policy", "compact,delete"}
+        {"compression.type",                "gzip"          },
+        {"log.cleaner.enable",              "false"         },
+        {"log.cleaner.min.cleanable.ratio", "0.5"           },
+        {"num.io.threads",                  "8"             },
+        {"log.cleanup.policy",              "compact,delete"}
     };
     for (size_t i = 0; i < ARRAY_SIZE(values); i++)
         assert_string_equal((const char *)settings_value(&rig.settings, values[i][0]).data,
