@@ -104,9 +104,9 @@ def test_directory_with_other_things():
     """Nothing is written into what is no data directory; what is missing above a new one is made."""
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/photos")
-        assert 'has other things in it ("photos")' in refused(folder)
+        assert 'is not empty (it contains "photos")' in refused(folder)
         assert os.listdir(folder) == ["photos"]
-        assert "could not make" in refused("/proc/nothing")
+        assert "could not format data directory" in refused("/proc/nothing")
         pathlib.Path(f"{folder}/file").touch()
         assert "Not a directory" in refused(f"{folder}/file")
         assert "--cluster-id takes" in refused(f"{folder}/new", "--cluster-id", "a b")
