@@ -53,6 +53,8 @@ NOT_LINKED = src/record/crc_plain.c
 endif
 ifdef SAN
 SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer -DDOHLE_SLOW_ASSERTS
+# Most test files take longer to optimize than to run. The log's crash and damage matrices are the exception.
+$(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
 endif
 ifdef TSAN
 SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
