@@ -30,7 +30,7 @@ WARN     = -Wall -Wextra -Wno-unused-parameter -Wshadow -Wstrict-prototypes -Wmi
 ifdef STRICT
 WARN    += -Werror
 endif
-# -fno-plt and no PIC: one static-style program. -g costs nothing at run time; `strip` removes it.
+# -g costs nothing at run time; `strip` removes it.
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 -g)
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
@@ -138,6 +138,11 @@ $(B)/src/text/page_assets.o: web/wire.css web/wire.js
 $(B)/libdohle.a: $(SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o)
 	@rm -f $@
 	$(AR) rcs $@ $^
+
+# The wire library can be linked into a shared object. Without interposition, calls stay direct and are inlined.
+PIC = $(if $(SANFLAGS),,-fPIC -fno-semantic-interposition)
+$(B)/src/sys/memory.o: private CFLAGS += $(PIC)
+$(B)/src/base/%.o $(B)/src/wire/%.o $(B)/src/record/%.o $(B)/src/text/%.o $(B)/gen/%.o: private CFLAGS += $(PIC)
 
 $(B)/libdohle-wire.a: $(B)/src/sys/memory.o $(filter $(B)/src/base/% $(B)/src/wire/% $(B)/src/record/% $(B)/src/text/%,$(SOURCES:%.c=$(B)/%.o)) $(B)/libgen.a
 	@rm -f $@
