@@ -66,7 +66,7 @@ def test_port_that_is_taken():
                    "dohle.http.listener=")
         shutil.rmtree(other)
         assert done.returncode == 1 and f"could not listen on {node.address}" in done.stderr, done
-        assert "Address already in use; stop the server" in done.stderr, done
+        assert "Address already in use; stop the process" in done.stderr, done
 
 
 def refused(directory, *arguments):
