@@ -107,7 +107,8 @@ static enum cli_exit collect_set(struct start *start)
 static enum cli_exit load_settings(struct start *start)
 {
     struct cli *cli = start->cli;
-    struct settings_source source = {.file = cli_value(cli, "config"),
+    struct settings_source source = {.file = cli->word_count > 0 ? cli->words[0]
+                                                                 : cli_value(cli, "config"),
                                      .data = cli_value(cli, "data"),
                                      .set = start->set,
                                      .set_count = start->set_count};
@@ -162,8 +163,8 @@ static int16_t choose_metadata_version(const struct start *start)
     if (release == NULL) return 0;
     int16_t level = feature_metadata_level(view_of_string(release));
     if (level > 0) return level;
-    (void)cli_fail(start->cli, CLI_USAGE, "--release-version %s is no release from 3.3 to 4.4",
-                   release);
+    (void)cli_fail(start->cli, CLI_USAGE,
+                   "--release-version %s is not a Kafka release from 3.3 to 4.4", release);
     return -1;
 }
 
@@ -334,7 +335,7 @@ static enum cli_exit run_shards(struct start *start)
     for (uint32_t i = 1; i < started; i++)
         pthread_join(threads[i].thread, NULL);
     if (error == 0) return CLI_OK;
-    return (enum cli_exit)cli_fail(start->cli, CLI_FAILED, "no thread for a shard: %s",
+    return (enum cli_exit)cli_fail(start->cli, CLI_FAILED, "could not create a shard thread: %s",
                                    strerror(error));
 }
 
@@ -346,7 +347,9 @@ static enum cli_exit serve(struct start *start)
     if (start->test.on) {
         if (!start_test_topics(&start->test, start->node, &start->say)) return CLI_FAILED;
         if (!start_test_watch(&start->test, start->node))
-            return (enum cli_exit)cli_fail(start->cli, CLI_FAILED, "no thread to watch the parent");
+            return (enum cli_exit)cli_fail(
+                start->cli, CLI_FAILED,
+                "could not create the thread that watches the parent process");
         put_ready_json(start);
     } else {
         put_ready(start);
@@ -360,7 +363,7 @@ static enum cli_exit serve(struct start *start)
     if (code != CLI_OK) return code;
     if (node_error(start->node) != 0) return CLI_FAILED;
     say(&start->say, SAY_INFO, SAY_IN_START, "stopping: %s",
-        "requests are answered, logs are synced");
+        "completing requests and syncing logs");
     return CLI_OK;
 }
 
@@ -387,8 +390,8 @@ static enum cli_exit run_node(struct start *start)
     for (uint32_t i = 0; i < start->shard_count && code == CLI_OK; i++) {
         start->ios[i] = posix_new(&start->mem);
         if (start->ios[i] == NULL)
-            code = (enum cli_exit)cli_fail(start->cli, CLI_FAILED, "no event loop: %s",
-                                           strerror(errno));
+            code = (enum cli_exit)cli_fail(start->cli, CLI_FAILED,
+                                           "could not create the event loop: %s", strerror(errno));
         else
             start_tap_add(&start->tap, start->ios[i]);
         if (code == CLI_OK) posix_set_log(start->ios[i], &start->say);
@@ -411,6 +414,8 @@ static enum cli_exit run_node(struct start *start)
 
 static int run(struct cli *cli)
 {
+    if (cli->word_count > 0 && cli_has(cli, "config"))
+        return cli_fail(cli, CLI_USAGE, "two configuration files: give FILE or --config FILE");
     struct start start = {.cli = cli, .exec_us = find_exec_us()};
     const char *format = cli_value(cli, "log"), *level = cli_value(cli, "log-level");
     start.say = (struct say){.fd = STDERR_FILENO, .levels = &start.levels};
@@ -439,19 +444,19 @@ static const struct cli_option options[] = {
     {"config",          'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"  },
     {"data",            'd', "DIR",             NULL,
      "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                   },
-    {"set",             's', "NAME=VALUE",      NULL,                    "one setting, stronger than the file; may be repeated"   },
+    {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"      },
     {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (a new one is made otherwise)"},
     {"release-version", 0,   "RELEASE",         NULL,
      "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                        },
-    {"log",             0,   "FORMAT",          "text|json",             "form of the log lines on standard error"                },
-    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "the least that is said"                                 },
+    {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"              },
+    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                   },
     {"test",            't', NULL,              NULL,
      "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
      "ready line as JSON; ends with standard input or the parent"                                                                 },
     {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"        },
-    {"ready-line",      0,   "TEXT",            NULL,                    "print this line too when it serves; may be repeated"    },
+    {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"       },
     {"tap",             0,   "FILE",            NULL,
-     "write all that clients and server say into a capture (pcapng), for `wire decode --pcap`, tshark and Wireshark"              },
+     "capture all requests and responses (pcapng), for `wire decode --pcap`, tshark and Wireshark"                                },
     {NULL,              0,   NULL,              NULL,                    NULL                                                     },
 };
 
@@ -460,7 +465,9 @@ const struct cli_command command_start = {
     .name = "start",
     .group = CLI_RUN,
     .summary = "start a server: no configuration needed, ready in milliseconds",
-    .arguments = "[--config FILE] [--data DIR] [--set NAME=VALUE]... [--test [--topic NAME:N]...]",
+    .words_max = 1,
+    .arguments =
+        "[[--config] FILE] [--data DIR] [--set NAME=VALUE]... [--test [--topic NAME:N]...]",
     .about =
         "Without `listeners` it listens on port 9092 of 127.0.0.1 and ::1. One line on standard "
         "output says when it is ready; log lines go to standard error. SIGTERM and SIGINT stop "
