@@ -95,7 +95,7 @@ static int listen_tcp(struct console *console)
     bool soft = options->address_is_default && fd == -EADDRINUSE;
     say(options->say, soft ? SAY_WARN : SAY_ERROR, SAY_IN_CONSOLE,
         "could not listen on dohle.http.listener = %s: %s%s", options->address, strerror(-fd),
-        fd == -EADDRINUSE ? "; set it to another port, or to nothing for none" : "");
+        fd == -EADDRINUSE ? "; set it to another port, or leave it empty to disable it" : "");
     return soft ? 0 : fd;
 }
 
@@ -107,7 +107,8 @@ static void listen_unix(struct console *console)
     if (options->socket_path == NULL) return;
     if (strlen(options->socket_path) >= sizeof(address.sun_path)) {
         say(options->say, SAY_WARN, SAY_IN_CONSOLE,
-            "no socket in the data directory: its path is too long");
+            "could not create the HTTP socket in the data directory: the path is too long; use a "
+            "shorter one or dohle.http.listener");
         return;
     }
     memcpy(address.sun_path, options->socket_path, strlen(options->socket_path) + 1);
@@ -122,8 +123,8 @@ static void listen_unix(struct console *console)
         return;
     }
     console->socket_path[0] = '\0';
-    say(options->say, SAY_WARN, SAY_IN_CONSOLE, "no socket at %s: %s", options->socket_path,
-        strerror(-fd));
+    say(options->say, SAY_WARN, SAY_IN_CONSOLE, "could not create the HTTP socket %s: %s",
+        options->socket_path, strerror(-fd));
 }
 
 /* ---- the thread ------------------------------------------------------------------------------ */
@@ -176,7 +177,8 @@ static void *wait_main(void *argument)
             console->http = http_start(console);
             if (console->http == NULL)
                 say(console->options.say, SAY_WARN, SAY_IN_CONSOLE,
-                    "nothing is served by HTTP: libmicrohttpd cannot be loaded");
+                    "the HTTP endpoints are unavailable: libmicrohttpd cannot be loaded; install "
+                    "it and restart");
         }
         for (int i = 0; i < 2; i++) {
             if (console->http != NULL)

@@ -74,7 +74,7 @@ static enum MHD_Result asked(void *context,
         out_init(&reply.body, &mem);
         reply.status = 405;
         reply.type = "text/plain; charset=utf-8";
-        out_text(&reply.body, "only GET and HEAD are served\n");
+        out_text(&reply.body, "method not allowed; use GET or HEAD\n");
     }
     enum MHD_Result result = answer(http, connection, &reply);
     out_free(&reply.body);

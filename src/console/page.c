@@ -27,14 +27,14 @@ static struct stats *ask_stats(struct console *console, struct console_reply *re
 {
     struct stats *stats = calloc(1, sizeof(*stats));
     if (stats == NULL) {
-        text_reply(reply, 500, "no memory");
+        text_reply(reply, 500, "out of memory");
         return NULL;
     }
     switch (ask_shard(console, 0, fill_stats, stats, free)) {
     case ASK_DONE: return stats;
     case ASK_NONE: text_reply(reply, 503, "not ready: the node is starting or stopping"); break;
     case ASK_SILENT:
-        text_reply(reply, 503, "not ready: the first shard does not answer");
+        text_reply(reply, 503, "not ready: shard 0 is not responding");
         return NULL; /* The question has it. */
     }
     free(stats);
@@ -119,8 +119,8 @@ static void put_values(struct out *out, const struct metrics *metrics)
 static void put_requests(struct out *out, const struct metrics *metrics)
 {
     put_head(out, "requests_total", "counter",
-             "Requests that were answered, by API, version and error; one that carries several "
-             "errors counts for each.");
+             "Completed requests by API, version and error code; a response with several errors "
+             "counts once for each.");
     map_foreach (node, &metrics->requests) {
         const struct metrics_request *entry = container_of(node, struct metrics_request, node);
         out_format(out, "dohle_requests_total{api=\"%s\",version=\"%d\",error=\"%s\"} %llu\n",
@@ -153,7 +153,7 @@ static void metrics_page(struct console *console, struct console_reply *reply)
 {
     struct metrics_question *question = calloc(1, sizeof(*question));
     if (question == NULL) {
-        text_reply(reply, 500, "no memory");
+        text_reply(reply, 500, "out of memory");
         return;
     }
     memory_init(&question->mem, 0);
@@ -167,7 +167,7 @@ static void metrics_page(struct console *console, struct console_reply *reply)
     if (next == ASK_SILENT) result = next;
     if (result != ASK_DONE) {
         if (result == ASK_NONE) drop_metrics(question);
-        text_reply(reply, 503, "the node is starting or stopping, or its shard does not answer");
+        text_reply(reply, 503, "the node is starting or stopping, or a shard is not responding");
         return;
     }
     reply->status = 200;
@@ -213,7 +213,7 @@ static void other_page(struct console *console,
 {
     struct page_question *question = calloc(1, sizeof(*question));
     if (question == NULL) {
-        text_reply(reply, 500, "no memory");
+        text_reply(reply, 500, "out of memory");
         return;
     }
     memory_init(&question->mem, 0);
@@ -228,7 +228,7 @@ static void other_page(struct console *console,
     }
     if (result != ASK_DONE) {
         if (result == ASK_NONE) drop_page(question);
-        text_reply(reply, 503, "the node is starting or stopping, or its shard does not answer");
+        text_reply(reply, 503, "the node is starting or stopping, or a shard is not responding");
         return;
     }
     reply->status = question->status;
@@ -265,5 +265,5 @@ void page_make(struct console *console,
         other_page(console, page, path, reply);
         return;
     }
-    text_reply(reply, 404, "there are /healthz, /readyz and /metrics");
+    text_reply(reply, 404, "not found; use /healthz, /readyz or /metrics");
 }

@@ -49,7 +49,7 @@ static int16_t acl_check(const struct cluster *cluster, const struct step *step,
 static struct view acl_check_words(int16_t error)
 {
     return error == KAFKA_SECURITY_DISABLED
-               ? VIEW("no authorizer.class.name is set on the controller")
+               ? VIEW("ACLs are disabled: authorizer.class.name is not set on the controller")
                : VIEW_NULL;
 }
 
@@ -105,16 +105,16 @@ static bool acl_range_valid(struct view host, uint32_t slash)
 static int16_t acl_check_host(const struct cluster *cluster, struct view host, struct view *words)
 {
     uint32_t slash = 0;
-    *words = VIEW("a host must be given");
+    *words = VIEW("the ACL host is empty; use an IP address or *");
     if (host.null || host.size == 0) return KAFKA_INVALID_REQUEST;
     while (slash < host.size && host.data[slash] != '/')
         slash++;
     *words = VIEW_NULL;
     if (slash == host.size) return KAFKA_NONE;
-    *words = VIEW("ranges of hosts need metadata.version 4.4-IV1");
+    *words = VIEW("CIDR hosts in ACLs require metadata.version 4.4-IV1 or later");
     if (image_metadata_version(cluster->image) < FEATURE_METADATA_CIDR)
         return KAFKA_UNSUPPORTED_VERSION;
-    *words = VIEW("the range of hosts is not ADDRESS/BITS");
+    *words = VIEW("invalid CIDR host in the ACL; use ADDRESS/BITS");
     return acl_range_valid(host, slash) ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
@@ -137,20 +137,20 @@ static int16_t acl_check_new(const struct cluster *cluster,
     *words = VIEW_NULL;
     if (in->resource_type == ACL_TYPE_CLUSTER &&
         !view_equal(in->resource_name, CLUSTER_ON_CLUSTER_NAME))
-        *words = VIEW("the cluster's only name is kafka-cluster");
+        *words = VIEW("the CLUSTER resource must be named kafka-cluster");
     else if (in->resource_name.size == 0)
-        *words = VIEW("the name of a resource is empty");
+        *words = VIEW("the ACL resource name must not be empty");
     else if (!acl_known(in->resource_type, ACL_TYPE_MAX))
-        *words = VIEW("the type of the resource is unknown");
+        *words = VIEW("invalid ACL resource type");
     else if (in->resource_pattern_type != ACL_PATTERN_LITERAL &&
              in->resource_pattern_type != ACL_PATTERN_PREFIXED)
-        *words = VIEW("the pattern must be LITERAL or PREFIXED");
+        *words = VIEW("the ACL pattern type must be LITERAL or PREFIXED");
     else if (!acl_known(in->operation, ACL_OPERATION_MAX))
-        *words = VIEW("the operation is unknown");
+        *words = VIEW("invalid ACL operation");
     else if (!acl_known(in->permission_type, ACL_PERMISSION_MAX))
-        *words = VIEW("the permission must be ALLOW or DENY");
+        *words = VIEW("the ACL permission type must be ALLOW or DENY");
     else if (!acl_has_colon(in->principal))
-        *words = VIEW("a principal is TYPE:NAME, and this one has no colon");
+        *words = VIEW("invalid ACL principal; use TYPE:NAME, such as User:alice");
     return words->null ? acl_check_host(cluster, in->host, words) : KAFKA_INVALID_REQUEST;
 }
 
@@ -266,8 +266,8 @@ static struct view filter_unknown(const struct delete_acls_request_delete_acls_f
         filter->pattern_type_filter < ACL_ANY || filter->pattern_type_filter > ACL_PATTERN_PREFIXED;
     bool entry = filter->operation < ACL_ANY || filter->operation > ACL_OPERATION_MAX ||
                  filter->permission_type < ACL_ANY || filter->permission_type > ACL_PERMISSION_MAX;
-    if (pattern) return VIEW("the filter's resource is unknown");
-    return entry ? VIEW("the filter's operation or permission is unknown") : VIEW_NULL;
+    if (pattern) return VIEW("unknown resource type or pattern type in the ACL filter");
+    return entry ? VIEW("unknown operation or permission type in the ACL filter") : VIEW_NULL;
 }
 
 /* ---- DeleteAcls ------------------------------------------------------------------------------ */
@@ -340,7 +340,7 @@ static enum step_result deleting_run(struct deleting *deleting,
     }
     if (deleting->removed > step_room(deleting->step) || deleting->listed > ACL_LISTED_MAX) {
         deleting_refuse(out, KAFKA_INVALID_REQUEST,
-                        VIEW("one request can remove at most 10000 entries"));
+                        VIEW("one request can delete at most 10000 ACLs; use a narrower filter"));
         return STEP_DONE;
     }
     for (uint32_t i = 0; i < deleting->count; i++) {

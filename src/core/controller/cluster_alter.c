@@ -86,26 +86,31 @@ static bool alter_names_one(struct alter *alter)
     switch (alter->type) {
     case IMAGE_RESOURCE_TOPIC:
         if (alter->name.size == 0)
-            return alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("a topic without a name"));
+            return alter_fail(alter, KAFKA_INVALID_REQUEST,
+                              VIEW("the topic name must not be empty"));
         return cluster_topic_name_fault(alter->name).null ||
-               alter_fail(alter, KAFKA_INVALID_TOPIC_EXCEPTION,
-                          VIEW("no topic can have this name"));
+               alter_fail(alter, KAFKA_INVALID_TOPIC_EXCEPTION, VIEW("invalid topic name"));
     case IMAGE_RESOURCE_BROKER:
         if (alter->name.size == 0) return true; /* The default of all brokers. */
         if (config_spaced(alter->name) || !config_parse_int64(alter->name, &id) || id < 0)
-            return alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("a broker's name is its number"));
+            return alter_fail(
+                alter, KAFKA_INVALID_REQUEST,
+                VIEW("the name of a broker resource must be a broker id, or empty for the "
+                     "cluster default"));
         if (!alter_judge(alter, VIEW_NULL, VIEW_NULL)) return false;
         if (!alter_known_broker(alter->cluster, id))
-            return alter_fail(alter, KAFKA_BROKER_ID_NOT_REGISTERED,
-                              JOIN(arena, VIEW("no broker "), alter->name, VIEW(" is registered")));
+            return alter_fail(
+                alter, KAFKA_BROKER_ID_NOT_REGISTERED,
+                JOIN(arena, VIEW("broker "), alter->name, VIEW(" is not registered")));
         return true;
     case IMAGE_RESOURCE_CLIENT_METRICS:
     case IMAGE_RESOURCE_GROUP:
         if (alter->name.size > 0) return true;
-        return alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("a resource without a name"));
+        return alter_fail(alter, KAFKA_INVALID_REQUEST,
+                          VIEW("the resource name must not be empty"));
     default:
         return alter_fail(alter, KAFKA_INVALID_REQUEST,
-                          VIEW("settings of this type cannot be set"));
+                          VIEW("configs of this resource type cannot be altered"));
     }
 }
 
@@ -117,11 +122,14 @@ static bool alter_check_broker_value(struct alter *alter, const struct cluster_o
     if (def == NULL) return true; /* Of a plugin: stored, and told as sensitive. */
     struct arena *arena = alter->step->arena;
     if (def->dynamic == CONFIG_READ_ONLY)
-        return alter_fail(alter, KAFKA_INVALID_REQUEST,
-                          JOIN(arena, override->name, VIEW(" cannot be changed at run time")));
+        return alter_fail(
+            alter, KAFKA_INVALID_REQUEST,
+            JOIN(arena, override->name,
+                 VIEW(" is read-only; set it in the configuration file and restart")));
     if (def->dynamic == CONFIG_PER_BROKER && alter->name.size == 0)
-        return alter_fail(alter, KAFKA_INVALID_REQUEST,
-                          JOIN(arena, override->name, VIEW(" can only be set on single brokers")));
+        return alter_fail(
+            alter, KAFKA_INVALID_REQUEST,
+            JOIN(arena, override->name, VIEW(" is a per-broker config; specify a broker id")));
     if (override->value.null) return true;
     struct view fault = cluster_config_fault(alter->step, def, override->value);
     if (!fault.null) return alter_fail(alter, KAFKA_INVALID_REQUEST, fault);
@@ -133,7 +141,7 @@ static bool alter_check_cordons(struct alter *alter, const struct cluster_overri
 {
     if (image_metadata_version(alter->cluster->image) < FEATURE_METADATA_CORDON)
         return alter_fail(alter, KAFKA_INVALID_CONFIG,
-                          VIEW("cordoned.log.dirs needs metadata.version 4.3-IV0"));
+                          VIEW("cordoned.log.dirs requires metadata.version 4.3-IV0 or later"));
     if (alter->step->caller.forwarded) return true;
     struct view before = image_config(
         image_configs(alter->cluster->image, IMAGE_RESOURCE_BROKER, alter->name), ALTER_CORDONED);
@@ -142,7 +150,8 @@ static bool alter_check_cordons(struct alter *alter, const struct cluster_overri
     while (config_list_next(&rest, &item))
         if (!config_list_has(before, item))
             return alter_fail(alter, KAFKA_INVALID_CONFIG,
-                              VIEW("sent to a controller, cordoned.log.dirs can only get shorter"));
+                              VIEW("a controller can only remove entries from cordoned.log.dirs; "
+                                   "send additions to the broker"));
     return true;
 }
 
@@ -155,12 +164,13 @@ static bool alter_check_broker(struct alter *alter)
         if (view_equal(override->name, CLUSTER_MIN_INSYNC) && cluster_elr_on(alter->cluster)) {
             if (alter->name.size > 0)
                 return alter_fail(alter, KAFKA_INVALID_CONFIG,
-                                  VIEW("min.insync.replicas cannot differ between brokers while "
-                                       "eligible leader replicas are on"));
+                                  VIEW("min.insync.replicas cannot be set per broker while "
+                                       "eligible leader replicas (ELR) are enabled; set the "
+                                       "cluster default or a topic config"));
             if (override->value.null)
                 return alter_fail(alter, KAFKA_INVALID_CONFIG,
-                                  VIEW("min.insync.replicas of the cluster cannot be removed while "
-                                       "eligible leader replicas are on"));
+                                  VIEW("the cluster default of min.insync.replicas cannot be "
+                                       "deleted while eligible leader replicas (ELR) are enabled"));
         }
         if (view_equal(override->name, ALTER_CORDONED) && !alter_check_cordons(alter, override))
             return false;
@@ -196,7 +206,8 @@ static bool alter_check_match(struct alter *alter, struct view value)
         }
         return alter_fail(alter, KAFKA_INVALID_CONFIG,
                           JOIN(alter->step->arena, VIEW("\""), item,
-                               VIEW("\" is not an attribute of clients, = and a pattern")));
+                               VIEW("\" is not a valid client match; use SELECTOR=REGEX, such as "
+                                    "client_id=app.*")));
     }
     return true;
 }
@@ -252,7 +263,7 @@ static bool alter_exists(struct alter *alter)
 {
     return alter->type != IMAGE_RESOURCE_TOPIC ||
            image_topic(alter->cluster->image, alter->name) != NULL ||
-           alter_fail(alter, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, VIEW("there is no such topic"));
+           alter_fail(alter, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, VIEW("the topic does not exist"));
 }
 
 /* A broker's settings are written even if they stay the same: it reads its files again then. */
@@ -272,7 +283,8 @@ static enum step_result alter_resource(struct alter *alter)
         return cluster_done(alter->step);
     if (alter->validate_only) return cluster_done(alter->step);
     if (step_room(alter->step) < 2 * alter->count + 1) {
-        (void)alter_fail(alter, KAFKA_POLICY_VIOLATION, VIEW("too many changes in one request"));
+        (void)alter_fail(alter, KAFKA_POLICY_VIOLATION,
+                         VIEW("too many config changes; split the request"));
         return STEP_DONE;
     }
     bool clear = false;
@@ -324,7 +336,7 @@ static enum step_result alter_one(struct alter *alter,
     if (!alter->cluster->active)
         (void)alter_fail(alter, KAFKA_NOT_CONTROLLER, VIEW_NULL);
     else if (!once)
-        (void)alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("a resource is named twice"));
+        (void)alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("duplicate resource in the request"));
     else if (read(alter, resource))
         return alter_resource(alter);
     else if (alter->error == KAFKA_NONE) /* Not refused: it could not be read. */
@@ -415,10 +427,11 @@ static bool alter_merge_list(struct alter *alter,
     if (!typed || def == NULL || def->type != CONFIG_LIST)
         return alter_fail(alter, KAFKA_INVALID_CONFIG,
                           JOIN(alter->step->arena, VIEW("\""), in->name,
-                               VIEW("\" is not a list: nothing can be added or taken away")));
+                               VIEW("\" is not a list; use SET instead of APPEND or SUBTRACT")));
     if (in->config_operation == ALTER_APPEND && in->value.size == 0)
-        return alter_fail(alter, KAFKA_INVALID_CONFIG,
-                          JOIN(alter->step->arena, in->name, VIEW(": an empty item")));
+        return alter_fail(
+            alter, KAFKA_INVALID_CONFIG,
+            JOIN(alter->step->arena, in->name, VIEW(": cannot append an empty item")));
     struct view base =
         image_config(image_configs(alter->cluster->image, alter->type, alter->name), in->name);
     if (base.null) base = view_of_string(def->default_text);
@@ -434,14 +447,15 @@ static bool alter_read_op(struct alter *alter,
     out->name = in->name;
     out->value = in->value;
     if (in->config_operation < ALTER_SET || in->config_operation > ALTER_SUBTRACT)
-        return alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("an operation that is not known"));
+        return alter_fail(alter, KAFKA_INVALID_REQUEST,
+                          VIEW("unknown config operation; use SET, DELETE, APPEND or SUBTRACT"));
     if (in->config_operation == ALTER_DELETE) {
         out->value = VIEW_NULL;
         return true;
     }
     if (in->value.null)
         return alter_fail(alter, KAFKA_INVALID_REQUEST,
-                          JOIN(alter->step->arena, VIEW("no value for "), in->name));
+                          JOIN(alter->step->arena, VIEW("missing value for config "), in->name));
     return in->config_operation == ALTER_SET || alter_merge_list(alter, in, out);
 }
 
@@ -456,7 +470,8 @@ static bool alter_read_ops(struct alter *alter, const void *resource)
         return false;
     for (uint32_t i = 0; i < alter->count; i++) {
         if (names_see(&names, in->configs.items[i].name) > 1)
-            return alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("a setting is named twice"));
+            return alter_fail(alter, KAFKA_INVALID_REQUEST,
+                              VIEW("duplicate config name in the request"));
         if (!alter_read_op(alter, &in->configs.items[i], &alter->overrides[i])) return false;
     }
     return true;
@@ -482,10 +497,12 @@ static bool alter_read_set(struct alter *alter, const void *resource)
     for (uint32_t i = 0; i < named; i++) {
         const struct alter_configs_request_alterable_config *config = &in->configs.items[i];
         if (names_see(&names, config->name) > 1)
-            return alter_fail(alter, KAFKA_INVALID_REQUEST, VIEW("a setting is named twice"));
-        if (config->value.null)
             return alter_fail(alter, KAFKA_INVALID_REQUEST,
-                              JOIN(alter->step->arena, VIEW("no value for "), config->name));
+                              VIEW("duplicate config name in the request"));
+        if (config->value.null)
+            return alter_fail(
+                alter, KAFKA_INVALID_REQUEST,
+                JOIN(alter->step->arena, VIEW("missing value for config "), config->name));
         alter->overrides[alter->count++] = (struct cluster_override){config->name, config->value};
     }
     for (uint32_t i = 0; before != NULL && i < before->count; i++) {

@@ -29,14 +29,15 @@ struct view cluster_assign_replicas_fault(const struct cluster *cluster,
                                           struct image_ids replicas)
 {
     struct arena *arena = step->arena;
-    if (replicas.count == 0) return VIEW("a partition has no replicas");
+    if (replicas.count == 0) return VIEW("the replica assignment of a partition is empty");
     for (uint32_t i = 0; i < replicas.count; i++) {
         int32_t id = replicas.items[i];
         const struct image_node *broker = image_broker(cluster->image, id);
         struct view name = join_number(arena, id);
         if (image_ids_have((struct image_ids){replicas.items, i}, id))
-            return JOIN(arena, VIEW("broker "), name, VIEW(" is named twice for one partition"));
-        if (broker == NULL) return JOIN(arena, VIEW("no broker "), name, VIEW(" is registered"));
+            return JOIN(arena, VIEW("broker "), name,
+                        VIEW(" appears twice in the replica assignment of a partition"));
+        if (broker == NULL) return JOIN(arena, VIEW("broker "), name, VIEW(" is not registered"));
         if (assign_cordoned(cluster, broker))
             return JOIN(arena, VIEW("all log directories of broker "), name, VIEW(" are cordoned"));
     }
@@ -97,11 +98,12 @@ static struct view assign_fault(struct step *step,
     struct arena *arena = step->arena;
     switch (fault) {
     case PLACEMENT_OK: return VIEW_NULL;
-    case PLACEMENT_E_FACTOR: return VIEW("the replication factor must be above 0");
+    case PLACEMENT_E_FACTOR: return VIEW("the replication factor must be at least 1");
     case PLACEMENT_E_FENCED: return VIEW("all brokers are fenced");
     case PLACEMENT_E_FEW:
-        return JOIN(arena, join_number(arena, factor), VIEW(" replicas need as many brokers, and "),
-                    join_number(arena, usable), VIEW(" can take new ones"));
+        return JOIN(arena, VIEW("replication factor "), join_number(arena, factor),
+                    VIEW(" is larger than the number of available brokers ("),
+                    join_number(arena, usable), VIEW(")"));
     default: return VIEW_NULL; /* No memory: the arena says so. */
     }
 }

@@ -70,11 +70,13 @@ enum step_result cluster_elect_unclean(struct cluster *cluster, struct step *ste
 static struct view elect_message(int16_t error)
 {
     switch (error) {
-    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION: return VIEW("no such topic or partition");
-    case KAFKA_ELECTION_NOT_NEEDED: return VIEW("the partition has the leader it should have");
-    case KAFKA_PREFERRED_LEADER_NOT_AVAILABLE: return VIEW("the preferred replica cannot lead now");
-    case KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE: return VIEW("no replica can lead now");
-    case KAFKA_POLICY_VIOLATION: return VIEW("more than 10000 elections in one request");
+    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION: return VIEW("the topic or partition does not exist");
+    case KAFKA_ELECTION_NOT_NEEDED: return VIEW("the partition needs no leader election");
+    case KAFKA_PREFERRED_LEADER_NOT_AVAILABLE:
+        return VIEW("the preferred replica is offline or not in the ISR");
+    case KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE:
+        return VIEW("no replica is available to become the leader");
+    case KAFKA_POLICY_VIOLATION: return VIEW("more than 10000 leader elections; split the request");
     default: return VIEW_NULL;
     }
 }
@@ -152,8 +154,9 @@ static enum step_result elect_refuse(struct step *step,
             item->partition_result.items[i] = (struct elect_leaders_response_partition_result){
                 .partition_id = topic->partitions.items[i],
                 .error_code = error,
-                .error_message =
-                    unknown_type ? VIEW("an election type that is not known") : VIEW_NULL,
+                .error_message = unknown_type
+                                     ? VIEW("unknown election type; use PREFERRED or UNCLEAN")
+                                     : VIEW_NULL,
             };
     }
     if (in->topic_partitions.count != 0 || !unknown_type) out->error_code = error;

@@ -55,8 +55,8 @@ static struct view update_nodes_fault(const struct update *update,
         const struct image_node *node = (const struct image_node *)object;
         if (update_node_can(node, name, level)) continue;
         return JOIN(arena, kind == IMAGE_BROKER ? VIEW("broker ") : VIEW("controller "),
-                    join_number(arena, node->id), VIEW(" cannot run "), name, VIEW(" at level "),
-                    join_number(arena, level));
+                    join_number(arena, node->id), VIEW(" does not support "), name,
+                    VIEW(" at level "), join_number(arena, level));
     }
     return VIEW_NULL;
 }
@@ -78,7 +78,8 @@ static struct view update_support_fault(const struct update *update,
 {
     const struct feature *feature = feature_find(name);
     if (feature == NULL || level < feature->min || level > feature->max)
-        return JOIN(update->step->arena, VIEW("this controller cannot run that level of "), name);
+        return JOIN(update->step->arena,
+                    VIEW("this controller does not support the requested level of "), name);
     struct view fault = update_nodes_fault(update, IMAGE_BROKER, name, level);
     if (!fault.null ||
         image_metadata_version(update->cluster->image) < FEATURE_METADATA_CONTROLLERS)
@@ -102,10 +103,10 @@ static struct view update_depends_fault(const struct update *update,
                                         int16_t level)
 {
     const struct feature *feature = feature_find(name);
-    if (feature == NULL) return VIEW("there is no such feature");
+    if (feature == NULL) return VIEW("unknown feature");
     int16_t needs = feature_needs(feature, level);
     if (update_result(update, VIEW(FEATURE_METADATA)) >= needs) return VIEW_NULL;
-    return JOIN(update->step->arena, name, VIEW(" needs metadata.version "),
+    return JOIN(update->step->arena, name, VIEW(" requires metadata.version level "),
                 join_number(update->step->arena, needs));
 }
 
@@ -117,21 +118,19 @@ static struct view update_fault(const struct update *update,
     int16_t level = in->max_version_level;
     int16_t current = update_current(update->cluster, in->feature);
     if (type < UPDATE_UPGRADE || type > UPDATE_UNSAFE_DOWNGRADE)
-        return VIEW("an upgrade type that is not known");
-    if (level < 0) return VIEW("a level must not be negative");
+        return VIEW("unknown upgrade type");
+    if (level < 0) return VIEW("a feature level must not be negative");
     struct view fault = update_support_fault(update, in->feature, level);
     if (!fault.null) return fault;
     if (level < current && type == UPDATE_UPGRADE)
-        return VIEW(
-            "the level is lower than the one that holds, and a downgrade was not asked for");
+        return VIEW("the level is lower than the finalized level; request a downgrade");
     if (level > current && type != UPDATE_UPGRADE)
-        return VIEW("the level is higher than the one that holds, and a downgrade was asked for");
+        return VIEW("the level is higher than the finalized level; request an upgrade");
     if (view_is(in->feature, FEATURE_KRAFT))
-        return level == current ? VIEW_NULL : VIEW("kraft.version cannot be changed here");
+        return level == current ? VIEW_NULL : VIEW("changing kraft.version is not supported");
     if (view_is(in->feature, FEATURE_METADATA))
         return level < current && feature_metadata_changes(level, current)
-                   ? VIEW(
-                         "the metadata has changed its form since that level: there is no way back")
+                   ? VIEW("cannot downgrade: the metadata format has changed since that level")
                    : VIEW_NULL;
     return update_depends_fault(update, in->feature, level);
 }
@@ -216,8 +215,8 @@ enum step_result cluster_update_features(struct cluster *cluster,
         struct view fault = update_fault(&update, item);
         if (fault.null) continue;
         out->error_code = KAFKA_INVALID_UPDATE_VERSION;
-        out->error_message = JOIN(step->arena, VIEW("nothing was updated, because "), item->feature,
-                                  VIEW(" cannot be: "), fault);
+        out->error_message = JOIN(step->arena, VIEW("no features were updated: invalid update of "),
+                                  item->feature, VIEW(": "), fault);
         return cluster_done(step);
     }
     step->atomic = true;
@@ -271,7 +270,8 @@ enum step_result cluster_register_controller(struct cluster *cluster,
         out->error_code = KAFKA_NOT_CONTROLLER;
     } else if (image_metadata_version(cluster->image) < FEATURE_METADATA_CONTROLLERS) {
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
-        out->error_message = VIEW("controllers register from metadata.version 3.7-IV0 on");
+        out->error_message =
+            VIEW("controller registration requires metadata.version 3.7-IV0 or later");
     } else if (in->listeners.count > (int32_t)IMAGE_ENDPOINTS_MAX ||
                in->features.count > (int32_t)IMAGE_FEATURES_MAX) {
         out->error_code = KAFKA_INVALID_REQUEST;
@@ -292,10 +292,11 @@ enum step_result cluster_unregister_controller(struct cluster *cluster,
         out->error_code = KAFKA_NOT_CONTROLLER;
     } else if (in->controller_id == cluster->options.node_id) {
         out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message = VIEW("this is the active controller");
+        out->error_message = VIEW("the active controller cannot be unregistered");
     } else if (image_metadata_version(cluster->image) < FEATURE_METADATA_UNREGISTER_CONTROLLER) {
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
-        out->error_message = VIEW("this needs metadata.version 4.4-IV2");
+        out->error_message =
+            VIEW("unregistering a controller requires metadata.version 4.4-IV2 or later");
     } else if (image_controller(cluster->image, in->controller_id) == NULL) {
         out->error_code = KAFKA_CONTROLLER_ID_NOT_REGISTERED;
         out->error_message =

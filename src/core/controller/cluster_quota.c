@@ -98,7 +98,8 @@ static bool limiting_entity(struct limiting *limiting)
     struct arena *arena = limiting->step->arena;
     uint32_t users = 0, clients = 0, addresses = 0;
     if (limiting->in->entity.count <= 0)
-        return limiting_fail(limiting, VIEW("an entity needs a user, a client id or an address"));
+        return limiting_fail(limiting,
+                             VIEW("the quota entity is empty; specify user, client-id or ip"));
     for (int32_t i = 0; i < limiting->in->entity.count; i++) {
         const struct alter_client_quotas_request_entity_data *part = &limiting->in->entity.items[i];
         bool ip = view_is(part->entity_type, "ip");
@@ -109,20 +110,23 @@ static bool limiting_entity(struct limiting *limiting)
         else if (view_is(part->entity_type, "client-id"))
             clients++;
         else
-            return limiting_fail(limiting, JOIN(arena, VIEW("an entity cannot have a \""),
-                                                part->entity_type, VIEW("\"")));
+            return limiting_fail(
+                limiting,
+                JOIN(arena, VIEW("the quota entity type must be user, client-id or ip, not \""),
+                     part->entity_type, VIEW("\"")));
         if (!part->entity_name.null && part->entity_name.size == 0)
-            return limiting_fail(limiting,
-                                 JOIN(arena, VIEW("the empty name is no "), part->entity_type));
+            return limiting_fail(limiting, JOIN(arena, VIEW("empty name for quota entity type "),
+                                                part->entity_type));
         if (ip && !part->entity_name.null && cluster_address_bits(part->entity_name) == 0)
             return limiting_fail(limiting, JOIN(arena, VIEW("\""), part->entity_name,
                                                 VIEW("\" is not an IP address")));
     }
     limiting->ip = addresses > 0;
     if (users > 1 || clients > 1 || addresses > 1)
-        return limiting_fail(limiting, VIEW("an entity has two parts of one type"));
+        return limiting_fail(limiting, VIEW("duplicate entity type in the quota entity"));
     if (limiting->ip && users + clients > 0)
-        return limiting_fail(limiting, VIEW("an address stands alone in an entity"));
+        return limiting_fail(limiting,
+                             VIEW("an ip quota entity cannot be combined with user or client-id"));
     return true;
 }
 
@@ -140,7 +144,7 @@ static bool limiting_value(struct limiting *limiting, const struct quota_key *ke
     if (value >= 9007199254740992.0) return true; /* No fraction has a place any more. */
     double fraction = value - (double)(int64_t)(value + 0.5);
     if (fraction > 1e-6 || fraction < -1e-6)
-        return limiting_fail(limiting, JOIN(arena, name, VIEW(" must be a whole number")));
+        return limiting_fail(limiting, JOIN(arena, name, VIEW(" must be an integer")));
     return true;
 }
 
@@ -150,8 +154,9 @@ static bool limiting_op(struct limiting *limiting,
     if (op->remove) return true; /* What is not there can be removed under any name. */
     const struct quota_key *key = quota_key(op->key);
     if (key == NULL || key->ip != limiting->ip)
-        return limiting_fail(limiting, JOIN(limiting->step->arena, VIEW("\""), op->key,
-                                            VIEW("\" is no quota of such an entity")));
+        return limiting_fail(limiting,
+                             JOIN(limiting->step->arena, VIEW("\""), op->key,
+                                  VIEW("\" is not a valid quota key for this entity type")));
     return limiting_value(limiting, key, op->value);
 }
 
@@ -166,7 +171,7 @@ static bool limiting_check(struct limiting *limiting, bool *memory)
         const struct alter_client_quotas_request_op_data *op = &limiting->in->ops.items[i];
         if (names_see(&names, op->key) > 1)
             return limiting_fail(limiting, JOIN(limiting->step->arena, VIEW("\""), op->key,
-                                                VIEW("\" is named twice")));
+                                                VIEW("\" is a duplicate quota key")));
         if (!limiting_op(limiting, op)) return false;
     }
     return *memory;
@@ -257,13 +262,14 @@ static enum step_result limiting_run(struct limiting *limiting, uint32_t times, 
         return STEP_DONE;
     }
     if (times > 1) {
-        (void)limiting_fail(limiting, VIEW("the entity is named twice"));
+        (void)limiting_fail(limiting, VIEW("duplicate quota entity in the request"));
         return STEP_DONE;
     }
     if (!limiting_check(limiting, &memory)) return memory ? cluster_done(step) : STEP_E_MEMORY;
     if ((uint32_t)limiting->in->ops.count > step_room(step)) {
         limiting->out->error_code = KAFKA_POLICY_VIOLATION;
-        limiting->out->error_message = VIEW("the request makes more than 10000 records");
+        limiting->out->error_message =
+            VIEW("more than 10000 metadata records are needed; split the request");
         return STEP_DONE;
     }
     return validate_only ? STEP_DONE : limiting_add(limiting);

@@ -19,7 +19,7 @@ struct reassign {
     bool any_factor;
 };
 
-#define REASSIGN_REFUSED VIEW("not authorized for this on the cluster")
+#define REASSIGN_REFUSED VIEW("not authorized for this cluster operation; check the ACLs")
 
 static bool reassign_fail(struct reassign *reassign, int16_t error, struct view message)
 {
@@ -54,7 +54,7 @@ static bool reassign_end(struct reassign *reassign, struct change *change)
     change->directories = reassign_directories(change);
     if (step_room(reassign->step) == 0)
         return reassign_fail(reassign, KAFKA_POLICY_VIOLATION,
-                             VIEW("more than 10000 reassignments in one request"));
+                             VIEW("more than 10000 reassignments; split the request"));
     return change_end(change) != CHANGE_E_MEMORY;
 }
 
@@ -70,12 +70,12 @@ static bool reassign_cancel(struct reassign *reassign, struct change_place place
     change.isr = change_without(arena, change.isr, adding);
     if (change.replicas.count == 0)
         return reassign_fail(reassign, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                             VIEW("no replica would be left"));
+                             VIEW("cannot cancel the reassignment: no replica would remain"));
     if (change.isr.count == 0) { /* Only those that would go are in sync. */
         if (change.election != CHANGE_UNCLEAN)
             return reassign_fail(reassign, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                                 VIEW("none of the old replicas is in sync: taking the "
-                                      "reassignment back could lose data"));
+                                 VIEW("cancelling the reassignment could lose data: no original "
+                                      "replica is in the ISR"));
         change.isr = (struct image_ids){change.replicas.items, 1};
     }
     change.adding = (struct image_ids){NULL, 0};
@@ -109,7 +109,8 @@ static bool reassign_start(struct reassign *reassign,
     if (!fault.null) return reassign_fail(reassign, KAFKA_INVALID_REPLICA_ASSIGNMENT, fault);
     if (!reassign->any_factor && target.count != old.count - leaving.count)
         return reassign_fail(reassign, KAFKA_INVALID_REPLICATION_FACTOR,
-                             VIEW("the number of replicas would change"));
+                             VIEW("the reassignment changes the replication factor, which the "
+                                  "request disallows"));
     change.removing = change_without(step->arena, old, target);
     /* Also who was being added by a running reassignment, and is not there yet. */
     struct image_ids arrived =
@@ -127,7 +128,7 @@ static bool reassign_partition(
 {
     if (topic == NULL || image_partition(topic, in->partition_index) == NULL)
         return reassign_fail(reassign, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                             VIEW("there is no such partition"));
+                             VIEW("the topic or partition does not exist"));
     struct change_place place = {topic, in->partition_index};
     if (in->replicas.count < 0) return reassign_cancel(reassign, place);
     return reassign_start(reassign, place,

@@ -52,10 +52,13 @@ static int16_t scram_check(const struct scramming *s, struct view name, int8_t m
 static struct view scram_says(int16_t error)
 {
     switch (error) {
-    case KAFKA_UNSUPPORTED_VERSION: return VIEW("the metadata.version has no SCRAM credentials");
-    case KAFKA_UNACCEPTABLE_CREDENTIAL: return VIEW("a user has a name");
-    case KAFKA_UNSUPPORTED_SASL_MECHANISM: return VIEW("there is no such SCRAM mechanism");
-    case KAFKA_DUPLICATE_RESOURCE: return VIEW("the user is named twice in the request");
+    case KAFKA_UNSUPPORTED_VERSION:
+        return VIEW("SCRAM credentials require a newer metadata.version");
+    case KAFKA_UNACCEPTABLE_CREDENTIAL: return VIEW("the user name must not be empty");
+    case KAFKA_UNSUPPORTED_SASL_MECHANISM:
+        return VIEW("unknown SCRAM mechanism; use SCRAM-SHA-256 or SCRAM-SHA-512");
+    case KAFKA_DUPLICATE_RESOURCE:
+        return VIEW("duplicate user in the request; list each user once");
     case KAFKA_RESOURCE_NOT_FOUND: return VIEW("the user has no such SCRAM credential");
     default: return VIEW_NULL;
     }
@@ -95,8 +98,9 @@ static enum step_result scram_delete(
 
 static struct view scram_iterations(int32_t iterations)
 {
-    if (iterations < SCRAM_ITERATIONS_MIN) return VIEW("fewer than 4096 iterations");
-    return iterations > SCRAM_ITERATIONS_MAX ? VIEW("more than 16384 iterations") : VIEW_NULL;
+    if (iterations < SCRAM_ITERATIONS_MIN) return VIEW("SCRAM iterations must be at least 4096");
+    return iterations > SCRAM_ITERATIONS_MAX ? VIEW("SCRAM iterations must be at most 16384")
+                                             : VIEW_NULL;
 }
 
 static enum step_result scram_upsert(

@@ -27,12 +27,12 @@ static bool topics_legal_character(uint8_t c)
 
 struct view cluster_topic_name_fault(struct view name)
 {
-    if (name.size == 0) return VIEW("a topic's name must not be empty");
+    if (name.size == 0) return VIEW("the topic name must not be empty");
     if (view_is(name, ".") || view_is(name, "..")) return VIEW("a topic cannot be named . or ..");
-    if (name.size > TOPIC_NAME_MAX) return VIEW("a topic's name has at most 249 characters");
+    if (name.size > TOPIC_NAME_MAX) return VIEW("the topic name is longer than 249 characters");
     for (uint32_t i = 0; i < name.size; i++)
         if (!topics_legal_character(name.data[i]))
-            return VIEW("a topic's name consists of letters, digits, dots, underscores and dashes");
+            return VIEW("invalid topic name; use only ASCII letters, digits, '.', '_' and '-'");
     return VIEW_NULL;
 }
 
@@ -64,14 +64,15 @@ static bool creation_check_name(struct creation *creation)
     struct arena *arena = creation->step->arena;
     if (image_topic(image, name) != NULL)
         return creation_fail(creation, KAFKA_TOPIC_ALREADY_EXISTS,
-                             JOIN(arena, VIEW("topic \""), name, VIEW("\" exists")));
+                             JOIN(arena, VIEW("topic \""), name, VIEW("\" already exists")));
     struct view fault = cluster_topic_name_fault(name);
     if (!fault.null) return creation_fail(creation, KAFKA_INVALID_TOPIC_EXCEPTION, fault);
     const struct image_topic *other = image_topic_colliding(image, name);
     if (other == NULL) return true;
     return creation_fail(
         creation, KAFKA_INVALID_TOPIC_EXCEPTION,
-        JOIN(arena, VIEW("the name collides with that of topic \""), other->name, VIEW("\"")));
+        JOIN(arena, VIEW("'.' and '_' are equivalent, so the name collides with topic \""),
+             other->name, VIEW("\"")));
 }
 
 static bool creation_check_configs(struct creation *creation)
@@ -85,7 +86,7 @@ static bool creation_check_configs(struct creation *creation)
                                           creation->in->configs.items[i].value};
         if (config.value.null)
             return creation_fail(creation, KAFKA_INVALID_CONFIG,
-                                 JOIN(step->arena, VIEW("no value for "), config.name));
+                                 JOIN(step->arena, VIEW("missing value for config "), config.name));
         /* A setting that is named twice: the last one holds. */
         uint32_t at = 0;
         while (at < creation->config_count && !view_equal(creation->configs[at].name, config.name))
@@ -104,10 +105,11 @@ static bool creation_assigned(struct creation *creation, struct cluster_assigned
     const struct create_topics_request_creatable_topic *in = creation->in;
     if (in->replication_factor != -1)
         return creation_fail(creation, KAFKA_INVALID_REQUEST,
-                             VIEW("with assignments, replication_factor must be -1"));
+                             VIEW("with a replica assignment, the replication factor must be -1"));
     if (in->num_partitions != -1)
-        return creation_fail(creation, KAFKA_INVALID_REQUEST,
-                             VIEW("with assignments, num_partitions must be -1"));
+        return creation_fail(
+            creation, KAFKA_INVALID_REQUEST,
+            VIEW("with a replica assignment, the number of partitions must be -1"));
     int32_t count = in->assignments.count;
     out->items = step_get(creation->step, (size_t)(count + 1) * sizeof(out->items[0]));
     if (out->items == NULL) return false;
@@ -117,10 +119,11 @@ static bool creation_assigned(struct creation *creation, struct cluster_assigned
         int32_t index = assignment->partition_index;
         if (index < 0 || index >= count || out->items[index].items != NULL)
             return creation_fail(creation, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                                 VIEW("partitions must be numbered from 0, each once"));
+                                 VIEW("the replica assignment must number partitions "
+                                      "consecutively from 0"));
         if (assignment->broker_ids.count <= 0)
             return creation_fail(creation, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                                 VIEW("a partition has no replicas"));
+                                 VIEW("the replica assignment of a partition is empty"));
         out->items[index] = (struct image_ids){assignment->broker_ids.items,
                                                (uint32_t)assignment->broker_ids.count};
     }
@@ -137,10 +140,12 @@ static bool creation_placed(struct creation *creation, struct cluster_assigned *
     int32_t partitions = in->num_partitions;
     if (factor < -1 || factor == 0)
         return creation_fail(creation, KAFKA_INVALID_REPLICATION_FACTOR,
-                             VIEW("the replication factor must be above 0, or -1"));
+                             VIEW("the replication factor must be at least 1, or -1 for the "
+                                  "default"));
     if (partitions < -1 || partitions == 0)
         return creation_fail(creation, KAFKA_INVALID_PARTITIONS,
-                             VIEW("the number of partitions must be above 0, or -1"));
+                             VIEW("the number of partitions must be at least 1, or -1 for the "
+                                  "default"));
     if (factor == -1)
         factor =
             (int32_t)cluster_static_number(creation->cluster, VIEW("default.replication.factor"));
@@ -239,8 +244,9 @@ static bool creation_run(struct creation *creation, bool validate_only)
     uint32_t records =
         1 + creation->config_count + creation_clears_elr(creation) + partitions.count;
     if (records > step_room(creation->step))
-        return creation_fail(creation, KAFKA_POLICY_VIOLATION,
-                             VIEW("the request makes more than 10000 records"));
+        return creation_fail(
+            creation, KAFKA_POLICY_VIOLATION,
+            VIEW("more than 10000 metadata records are needed; split the request"));
     if (!cluster_charge(creation->step, partitions.count))
         return creation_fail(creation, KAFKA_THROTTLING_QUOTA_EXCEEDED, CLUSTER_QUOTA_USED_UP);
     struct uuid id = step_uuid(creation->step);
@@ -283,10 +289,11 @@ static bool creation_admit(struct creation *creation, int64_t partitions, uint32
         return creation_fail(creation, KAFKA_POLICY_VIOLATION,
                              VIEW("one request can create at most 10000 partitions"));
     if (times > 1)
-        return creation_fail(creation, KAFKA_INVALID_REQUEST, VIEW("the topic is named twice"));
+        return creation_fail(creation, KAFKA_INVALID_REQUEST,
+                             VIEW("duplicate topic in the request"));
     if (view_is(creation->in->name, "__cluster_metadata"))
         return creation_fail(creation, KAFKA_INVALID_REQUEST,
-                             VIEW("this topic is the cluster's own metadata"));
+                             VIEW("the topic name is reserved for the metadata log"));
     if (cluster_allows(step, CLUSTER_OP_CREATE, CLUSTER_ON_CLUSTER, CLUSTER_ON_CLUSTER_NAME) ||
         cluster_allows(step, CLUSTER_OP_CREATE, CLUSTER_ON_TOPIC, creation->in->name))
         return true;
@@ -366,7 +373,7 @@ static void deletion_run(struct deletion *deletion)
     bool seen =
         name.null || all || cluster_allows(step, CLUSTER_OP_DESCRIBE, CLUSTER_ON_TOPIC, name);
     if (topic == NULL && by_id) {
-        deletion_fail(deletion, KAFKA_UNKNOWN_TOPIC_ID, VIEW("no topic has this id"));
+        deletion_fail(deletion, KAFKA_UNKNOWN_TOPIC_ID, VIEW("unknown topic id"));
         return;
     }
     if (!seen) { /* Who may not see it is not told its name, nor whether it exists. */
@@ -374,7 +381,7 @@ static void deletion_run(struct deletion *deletion)
         return;
     }
     if (topic == NULL) {
-        deletion_fail(deletion, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, VIEW("there is no such topic"));
+        deletion_fail(deletion, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, VIEW("the topic does not exist"));
         return;
     }
     deletion->out->name = arena_copy(step->arena, topic->name); /* The topic goes first. */
@@ -383,7 +390,7 @@ static void deletion_run(struct deletion *deletion)
         return;
     }
     if (step_room(step) == 0) {
-        deletion_fail(deletion, KAFKA_POLICY_VIOLATION, VIEW("too many topics in one request"));
+        deletion_fail(deletion, KAFKA_POLICY_VIOLATION, VIEW("too many topics; split the request"));
         return;
     }
     if (!cluster_charge(step, (uint32_t)topic->partition_count)) {
@@ -435,10 +442,10 @@ static bool deletion_admit(struct deletion *deletion, int32_t timeout_ms, uint32
                                                     : KAFKA_INVALID_REQUEST;
     } else if (deletion->name.null != has_id) {
         error = KAFKA_INVALID_REQUEST;
-        message = VIEW("a topic is named by its name or by its id, not by both or none");
+        message = VIEW("specify exactly one of topic name and topic id");
     } else if (times > 1) {
         error = KAFKA_INVALID_REQUEST;
-        message = VIEW("the topic is named twice");
+        message = VIEW("duplicate topic in the request");
     } else if (timeout_ms <= 0) {
         error = KAFKA_REQUEST_TIMED_OUT;
     }
@@ -514,7 +521,7 @@ static bool growth_check(struct growth *growth, int32_t timeout_ms, uint32_t tim
     if (!growth->cluster->active) return growth_fail(growth, KAFKA_NOT_CONTROLLER, VIEW_NULL);
     if (timeout_ms <= 0) return growth_fail(growth, KAFKA_REQUEST_TIMED_OUT, VIEW_NULL);
     if (times > 1)
-        return growth_fail(growth, KAFKA_INVALID_REQUEST, VIEW("the topic is named twice"));
+        return growth_fail(growth, KAFKA_INVALID_REQUEST, VIEW("duplicate topic in the request"));
     if (!cluster_allows(growth->step, CLUSTER_OP_ALTER, CLUSTER_ON_TOPIC, growth->in->name))
         return growth_fail(growth, KAFKA_TOPIC_AUTHORIZATION_FAILED, VIEW_NULL);
     growth->topic = image_topic(growth->cluster->image, growth->in->name);
@@ -523,15 +530,15 @@ static bool growth_check(struct growth *growth, int32_t timeout_ms, uint32_t tim
     growth->added = growth->in->count - growth->topic->partition_count;
     if (growth->added <= 0)
         return growth_fail(growth, KAFKA_INVALID_PARTITIONS,
-                           JOIN(arena, VIEW("the topic has "),
+                           JOIN(arena, VIEW("the topic already has "),
                                 join_number(arena, growth->topic->partition_count),
-                                VIEW(" partitions; their number can only grow")));
+                                VIEW(" partitions; the new partition count must be larger")));
     if (growth->in->assignments.count >= 0 && growth->in->assignments.count != growth->added)
         return growth_fail(growth, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                           VIEW("there must be one assignment for each new partition"));
+                           VIEW("each new partition needs exactly one replica assignment"));
     if ((uint32_t)growth->added > step_room(growth->step))
         return growth_fail(growth, KAFKA_POLICY_VIOLATION,
-                           VIEW("the request makes more than 10000 records"));
+                           VIEW("more than 10000 metadata records are needed; split the request"));
     return true;
 }
 

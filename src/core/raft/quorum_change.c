@@ -34,9 +34,10 @@ static int16_t change_check(const struct quorum *q)
 static struct view change_says(int16_t error)
 {
     switch (error) {
-    case KAFKA_INCONSISTENT_CLUSTER_ID: return VIEW("another cluster's id");
-    case KAFKA_UNSUPPORTED_VERSION: return VIEW("kraft.version 0 keeps its set of voters");
-    case KAFKA_REQUEST_TIMED_OUT: return VIEW("the set of voters cannot be changed yet");
+    case KAFKA_INCONSISTENT_CLUSTER_ID:
+        return VIEW("the cluster id in the request does not match this cluster");
+    case KAFKA_UNSUPPORTED_VERSION: return VIEW("changing voters requires kraft.version 1");
+    case KAFKA_REQUEST_TIMED_OUT: return VIEW("the voter set cannot be changed yet; retry later");
     default: return VIEW_NULL;
     }
 }
@@ -64,7 +65,7 @@ void quorum_add_voter(struct quorum *quorum,
     } else if (in->voter_id < 0 || uuid_is_zero(in->voter_directory_id) || !reachable) {
         out->error_code = KAFKA_INVALID_REQUEST;
         out->error_message =
-            VIEW("a voter needs an id, a directory and an endpoint on the controllers' listener");
+            VIEW("a voter requires a node id, a directory id and a controller listener endpoint");
         return;
     } else {
         out->error_code = change_check(quorum);
@@ -73,8 +74,8 @@ void quorum_add_voter(struct quorum *quorum,
     if (out->error_code != KAFKA_NONE) return;
     bool known = change_voter(quorum, in->voter_id) != NULL;
     out->error_code = known ? KAFKA_DUPLICATE_VOTER : KAFKA_REQUEST_TIMED_OUT;
-    out->error_message = known ? VIEW("there is a voter with this id")
-                               : VIEW("this controller takes no second voter yet");
+    out->error_message = known ? VIEW("a voter with this id already exists")
+                               : VIEW("cannot add a voter: only a single controller is supported");
 }
 
 void quorum_remove_voter(struct quorum *quorum,
@@ -87,7 +88,7 @@ void quorum_remove_voter(struct quorum *quorum,
         out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
     } else if (in->voter_id < 0 || uuid_is_zero(in->voter_directory_id)) {
         out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message = VIEW("a voter has an id and a directory");
+        out->error_message = VIEW("a voter requires a node id and a directory id");
         return;
     } else {
         out->error_code = change_check(quorum);
@@ -97,7 +98,8 @@ void quorum_remove_voter(struct quorum *quorum,
     const struct quorum_voter *voter = change_voter(quorum, in->voter_id);
     bool found = voter != NULL && uuid_equal(voter->directory, in->voter_directory_id);
     out->error_code = KAFKA_VOTER_NOT_FOUND;
-    out->error_message = found ? VIEW("the last voter stays") : VIEW("there is no such voter");
+    out->error_message = found ? VIEW("the last voter cannot be removed")
+                               : VIEW("no voter has this node id and directory id");
 }
 
 static int16_t update_check(const struct quorum *q, const struct update_raft_voter_request *in)

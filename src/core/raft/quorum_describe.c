@@ -171,7 +171,7 @@ static bool put_topic(const struct quorum *q,
         if (to->error_code != KAFKA_NONE) {
             to->error_message = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION
                                     ? VIEW("only partition 0 of __cluster_metadata has a quorum")
-                                    : VIEW("this node does not lead the quorum");
+                                    : VIEW("this node is not the quorum leader");
             continue;
         }
         to->leader_id = q->leader_id;
