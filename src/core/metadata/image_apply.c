@@ -63,7 +63,7 @@ static enum image_result image_apply_feature(struct image *image,
     if (view_is(record->name, FEATURE_KRAFT)) return IMAGE_OK; /* Lives in control records. */
     const struct feature *feature = feature_find(record->name);
     int16_t level = record->feature_level;
-    if (feature == NULL && level != 0) return image_faulty(image, "a feature that is not known");
+    if (feature == NULL && level != 0) return image_faulty(image, "an unknown feature");
     if (feature != NULL && (level < feature->min || level > feature->max))
         return image_faulty(image, "a feature level that this build does not support");
 
@@ -93,7 +93,7 @@ static enum image_result image_apply_producer_ids(struct image *image,
 {
     const struct producer_ids_record *ids = record->value.value;
     if (ids->next_producer_id <= image_producer_id_next(image))
-        return image_faulty(image, "producer ids that do not grow");
+        return image_faulty(image, "a producer id block that does not increase");
     struct view key = VIEW("next");
     return image_set(image, IMAGE_PRODUCER_IDS, image_find(image, IMAGE_PRODUCER_IDS, key),
                      image_raw_new(image, IMAGE_PRODUCER_IDS, key, record));
@@ -137,7 +137,7 @@ static struct image_node *image_named_broker(struct image *image, int32_t id, in
     if (broker == NULL)
         image->fault = "a broker that is not registered";
     else if (broker->epoch != epoch)
-        image->fault = "a broker epoch that is not the registered one";
+        image->fault = "a broker epoch that differs from the registration";
     else
         return broker;
     return NULL;
@@ -160,7 +160,7 @@ static enum image_result image_apply_broker_change(
     if (broker == NULL) return IMAGE_E_FAULT;
     if (record->fenced < -1 || record->fenced > 1 || record->in_controlled_shutdown < 0 ||
         record->in_controlled_shutdown > 1)
-        return image_faulty(image, "a broker change whose flags are not known");
+        return image_faulty(image, "a broker change with unknown flags");
     return image_set(image, IMAGE_BROKER, broker, image_broker_changed(image, broker, record));
 }
 
@@ -182,9 +182,9 @@ static enum image_result image_apply_fence(struct image *image,
 static enum image_result image_apply_topic(struct image *image, const struct topic_record *record)
 {
     if (image_topic(image, record->name) != NULL)
-        return image_faulty(image, "a topic whose name is there already");
+        return image_faulty(image, "a duplicate topic name");
     if (image_topic_by_id(image, record->topic_id) != NULL)
-        return image_faulty(image, "a topic whose id is there already");
+        return image_faulty(image, "a duplicate topic id");
     return image_set(image, IMAGE_TOPIC, NULL,
                      image_topic_new(image, record->name, record->topic_id));
 }
@@ -194,7 +194,7 @@ static enum image_result image_apply_remove_topic(struct image *image,
 {
     struct image_topic *topic =
         (struct image_topic *)(uintptr_t)image_topic_by_id(image, record->topic_id);
-    if (topic == NULL) return image_faulty(image, "a topic that is not there");
+    if (topic == NULL) return image_faulty(image, "an unknown topic id");
     struct image_configs *configs =
         (struct image_configs *)(uintptr_t)image_configs(image, IMAGE_RESOURCE_TOPIC, topic->name);
     if (image_remove(image, IMAGE_CONFIGS, configs) != IMAGE_OK) return IMAGE_E_MEMORY;
@@ -215,7 +215,7 @@ static enum image_result image_set_partition(struct image *image,
     if (now == NULL) return IMAGE_E_MEMORY;
     if (!image_partition_sound(now)) {
         image_object_free(image, now);
-        return image_faulty(image, "a partition with an impossible leader or recovery state");
+        return image_faulty(image, "a partition with an invalid leader or leader recovery state");
     }
     return image_prepare_partition(image, topic, index, now) ? IMAGE_OK : IMAGE_E_MEMORY;
 }
@@ -225,9 +225,9 @@ static enum image_result image_apply_partition(struct image *image,
 {
     struct image_topic *topic =
         (struct image_topic *)(uintptr_t)image_topic_by_id(image, record->topic_id);
-    if (topic == NULL) return image_faulty(image, "a partition of a topic that is not there");
+    if (topic == NULL) return image_faulty(image, "a partition of an unknown topic");
     if (record->partition_id < 0 || record->partition_id >= (int32_t)IMAGE_PARTITIONS_MAX)
-        return image_faulty(image, "a partition index outside of what is possible");
+        return image_faulty(image, "a partition index out of range");
     if (record->replicas.count > INT16_MAX)
         return image_faulty(image, "a partition with too many replicas");
     return image_set_partition(image, topic, record->partition_id,
@@ -241,7 +241,7 @@ static enum image_result image_apply_partition_change(struct image *image,
         (struct image_topic *)(uintptr_t)image_topic_by_id(image, record->topic_id);
     const struct image_partition *before =
         topic == NULL ? NULL : image_partition(topic, record->partition_id);
-    if (before == NULL) return image_faulty(image, "a change of a partition that is not there");
+    if (before == NULL) return image_faulty(image, "a change to an unknown partition");
     if (record->replicas.count > INT16_MAX)
         return image_faulty(image, "a partition with too many replicas");
     return image_set_partition(image, topic, record->partition_id,
@@ -265,7 +265,7 @@ static enum image_result image_apply_clear_elr(struct image *image,
 {
     if (record->topic_name.size > 0) {
         struct image_topic *topic = image_find(image, IMAGE_TOPIC, record->topic_name);
-        if (topic == NULL) return image_faulty(image, "a topic name that is not there");
+        if (topic == NULL) return image_faulty(image, "an unknown topic name");
         return image_clear_elr(image, topic);
     }
     map_foreach (node, &image->maps[IMAGE_TOPIC]) {
@@ -340,7 +340,7 @@ static enum image_result image_apply_quota(struct image *image, const struct ste
 {
     const struct client_quota_record *quota = record->value.value;
     if (quota->entity.count < 1 || quota->entity.count > IMAGE_QUOTA_PARTS_MAX)
-        return image_faulty(image, "a quota of an entity that is not known");
+        return image_faulty(image, "a quota with an unknown entity type");
     struct view key = image_quota_key(image, quota);
     if (key.null) return IMAGE_E_MEMORY;
     struct image_raw *before = image_find(image, IMAGE_QUOTA, key);
@@ -423,7 +423,7 @@ static enum image_result image_prepare_raw(struct image *image, const struct ste
     }
     case IMAGE_RECORD_QUOTA: return image_apply_quota(image, record);
     case IMAGE_RECORD_PRODUCER_IDS: return image_apply_producer_ids(image, record);
-    default: return image_faulty(image, "a record of a type that is not known");
+    default: return image_faulty(image, "an unknown record type");
     }
 }
 
@@ -484,7 +484,7 @@ static enum image_result image_apply_one(struct image *image,
 
 static enum image_result image_begin(struct image *image, int64_t offset)
 {
-    if (image->hold != NULL) return image_faulty(image, "a transaction inside a transaction");
+    if (image->hold != NULL) return image_faulty(image, "a nested metadata transaction");
     struct image_hold *hold = mem_get(image->mem, sizeof(*hold));
     if (hold == NULL) return IMAGE_E_MEMORY;
     hold->offset = offset;
@@ -533,7 +533,8 @@ static enum image_result image_release(struct image *image)
 
 static enum image_result image_end(struct image *image, bool abort)
 {
-    if (image->hold == NULL) return image_faulty(image, "the end of a transaction outside of one");
+    if (image->hold == NULL)
+        return image_faulty(image, "the end of a metadata transaction that is not open");
 
     struct undo_log local;
     undo_init(&local, image, image->undo.drop, image->undo.back);
