@@ -399,6 +399,7 @@ int log_aborted_in(struct log *log,
 
 /* ---- producers ------------------------------------------------------------------------------- */
 
+/* Even, so that a step ends after both halves of a bucket that the map has not split yet. */
 #define PRODUCER_BUCKETS_PER_STEP 256u
 
 int log_producers_step(struct log *log,
