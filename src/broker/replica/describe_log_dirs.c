@@ -8,6 +8,7 @@
 struct dir_list {
     struct request *request;
     struct describe_log_dirs_response *out;
+    bool started;             /* `next` has been set. */
     struct replica_wait next; /* For all topics: holds the next replica of replicas.all. */
     int32_t topic, partition; /* For named topics: the next position in the request, */
     struct names listed;      /* and the keys of the replicas in the response. */
@@ -60,6 +61,12 @@ static void next_changed(struct replica_wait *wait, struct replica *replica, int
 /* False: there are no more replicas. */
 static bool step_all(struct dir_list *list)
 {
+    struct node *node = node_of(list->request->shard);
+    if (!list->started) {
+        if (replicas_create_deferred(node)) return true;
+        list->started = true;
+        hold_next(list, &node->replicas.all);
+    }
     if (list->next.replica == NULL) return false;
     add_replica(list, list->next.replica);
     hold_next(list, &list->next.replica->link);
@@ -70,7 +77,7 @@ static bool step_all(struct dir_list *list)
 static bool step_named(struct dir_list *list)
 {
     const struct describe_log_dirs_request *in = list->request->message;
-    const struct node *node = node_of(list->request->shard);
+    struct node *node = node_of(list->request->shard);
     if (list->topic == in->topics.count) return false;
     const struct image_topic *topic = image_topic(node->image, in->topics.items[list->topic].topic);
     if (topic == NULL || list->partition >= in->topics.items[list->topic].partitions.count) {
@@ -79,7 +86,7 @@ static bool step_named(struct dir_list *list)
         return true;
     }
     int32_t partition = in->topics.items[list->topic].partitions.items[list->partition++];
-    const struct replica *replica = replica_find(node, topic->id, partition);
+    const struct replica *replica = replica_get(node, topic, partition);
     if (replica == NULL) return true;
     struct view key = arena_copy(&list->request->arena, replica->by_id.key);
     if (!key.null && names_see(&list->listed, key) == 1) add_replica(list, replica);
@@ -153,7 +160,6 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     list->out = out;
     list->next.wake = next_changed;
     list_init(&list->next.link);
-    if (in->topics.count < 0) hold_next(list, &node->replicas.all);
     request->parked = list;
     request->gone = list_gone;
     list_some(request);

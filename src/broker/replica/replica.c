@@ -9,6 +9,15 @@
 /* Costs in slice units (net/slice.h). */
 #define CONFIG_LOOKUP_UNITS 15u
 
+#define CREATES_PER_ITERATION 512u
+
+/* Partitions [next, end) of a topic. They are looked up again when their turn comes. */
+struct deferred {
+    struct list link;
+    struct uuid topic_id;
+    int32_t next, end;
+};
+
 static struct view view_of_key(const struct replica_key *key)
 {
     return view_of(key, sizeof(*key));
@@ -19,6 +28,7 @@ void replicas_init(struct node *node)
     map_init(&node->replicas.by_id, node->mem, io_random(node->io, IO_RANDOM_HASH));
     list_init(&node->replicas.all);
     list_init(&node->replicas.recovered);
+    list_init(&node->replicas.deferred);
     node->replicas.configure_next = &node->replicas.all;
 }
 
@@ -166,6 +176,8 @@ void replicas_free(struct node *node)
 {
     list_foreach (link, &node->replicas.all)
         replica_free(container_of(link, struct replica, link));
+    for (struct list *link; (link = list_pop(&node->replicas.deferred)) != NULL;)
+        mem_put(node->mem, container_of(link, struct deferred, link), sizeof(struct deferred));
     map_free(&node->replicas.by_id);
 }
 
@@ -310,9 +322,15 @@ static void replica_log_moved(struct log_watch *watch, struct log *log, int even
     replica_wake(replica, events);
 }
 
-void replicas_follow(struct node *node, const struct image_change *change)
+static void replica_unmade(struct node *node)
 {
-    if (change->kind != IMAGE_PARTITION || !node->replicas.following) return;
+    if (follow_again_set(&node->replicas.unmade, io_now_ms(node->io)))
+        say(node->say, SAY_WARN, SAY_IN_LOG,
+            "no memory for a replica; retrying (dohle.memory.max)");
+}
+
+static void replica_apply(struct node *node, const struct image_change *change)
+{
     const struct image_partition *now = NULL;
     if (change->now != NULL) now = (const struct image_partition *)change->now;
     struct replica *replica = replica_find(node, change->topic->id, change->partition);
@@ -330,7 +348,7 @@ void replicas_follow(struct node *node, const struct image_change *change)
         bool is_new = now->leader_epoch == 0 && node->broker_epoch >= 0;
         replica = replica_make(node, change->topic, change->partition, is_new);
         if (replica == NULL) {
-            replica_unmade(node, "a replica");
+            replica_unmade(node);
             return;
         }
     }
@@ -338,6 +356,64 @@ void replicas_follow(struct node *node, const struct image_change *change)
         if (replica_lead(replica)) replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log))
         replica_note_recovered(replica); /* There is nothing to recover. */
+}
+
+/* True: the change adds a partition, and its replica will be created later. Coordinators need the
+ * replicas of internal topics at once. */
+static bool replica_defer(struct node *node, const struct image_change *change)
+{
+    struct replicas *replicas = &node->replicas;
+    if (change->before != NULL || change->now == NULL || node->broker_epoch < 0) return false;
+    if (++replicas->created_count <= CREATES_PER_ITERATION ||
+        topic_is_internal(change->topic->name))
+        return false;
+    struct deferred *range = list_empty(&replicas->deferred)
+                                 ? NULL
+                                 : container_of(replicas->deferred.previous, struct deferred, link);
+    if (range == NULL || range->end != change->partition ||
+        !uuid_equal(range->topic_id, change->topic->id)) {
+        range = mem_get(node->mem, sizeof(*range));
+        if (range == NULL) return false;
+        range->topic_id = change->topic->id;
+        range->next = change->partition;
+        list_append(&replicas->deferred, &range->link);
+    }
+    range->end = change->partition + 1;
+    return true;
+}
+
+void replicas_follow(struct node *node, const struct image_change *change)
+{
+    if (change->kind != IMAGE_PARTITION || !node->replicas.following) return;
+    if (!replica_defer(node, change)) replica_apply(node, change);
+}
+
+struct replica *replica_get(struct node *node, const struct image_topic *topic, int32_t partition)
+{
+    struct replica *replica = replica_find(node, topic->id, partition);
+    if (replica != NULL || list_empty(&node->replicas.deferred)) return replica;
+    struct image_change change = {
+        .kind = IMAGE_PARTITION,
+        .topic = topic,
+        .partition = partition,
+        .now = (const struct image_object *)image_partition(topic, partition),
+    };
+    if (change.now != NULL) replica_apply(node, &change);
+    return replica_find(node, topic->id, partition);
+}
+
+bool replicas_create_deferred(struct node *node)
+{
+    if (list_empty(&node->replicas.deferred)) return false;
+    struct deferred *range = container_of(node->replicas.deferred.next, struct deferred, link);
+    const struct image_topic *topic = image_topic_by_id(node->image, range->topic_id);
+    if (topic != NULL) (void)replica_get(node, topic, range->next++);
+    if (topic == NULL || range->next == range->end) {
+        list_remove(&range->link);
+        mem_put(node->mem, range, sizeof(*range));
+    }
+    slice_spend(node->shard, 2);
+    return true;
 }
 
 /* `each` for every partition of the image, as if it were new. */
@@ -362,25 +438,21 @@ static void replicas_each(struct node *node,
 void replicas_loaded(struct node *node)
 {
     node->replicas.following = true;
-    replicas_each(node, replicas_follow);
+    replicas_each(node, replica_apply);
 }
 
 static void replica_try(struct node *node, const struct image_change *change)
 {
     if (replica_find(node, change->topic->id, change->partition) == NULL)
-        replicas_follow(node, change);
-}
-
-void replica_unmade(struct node *node, const char *what)
-{
-    if (follow_again_set(&node->replicas.unmade, io_now_ms(node->io)))
-        say(node->say, SAY_WARN, SAY_IN_LOG,
-            "no memory for %s; it is tried again until there is some (dohle.memory.max)", what);
+        replica_apply(node, change);
 }
 
 int64_t replicas_turn(struct node *node)
 {
     struct follow_again *unmade = &node->replicas.unmade;
+    node->replicas.created_count = 0;
+    while (replicas_create_deferred(node))
+        if (slice_exhausted(node->shard) || list_empty(&node->replicas.deferred)) return 0;
     if (replicas_configure_some(node)) return 0;
     int64_t tried_ms = unmade->at_ms;
     if (tried_ms == 0 || tried_ms > io_now_ms(node->io))
@@ -430,7 +502,7 @@ int16_t replica_leader(struct node *node,
 {
     const struct image_partition *state = image_partition(topic, partition);
     if (state == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    *out = replica_find(node, topic->id, partition);
+    *out = replica_get(node, topic, partition);
     if (*out == NULL) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if ((*out)->log == NULL) return KAFKA_KAFKA_STORAGE_ERROR;
     replica_configure_if_stale(*out);

@@ -71,6 +71,8 @@ struct replicas {
     struct list all;
     bool following;             /* Since replicas_loaded(). */
     struct follow_again unmade; /* There was no memory for one of the image's. */
+    struct list deferred;       /* New partitions whose replicas are still to be created. */
+    uint32_t created_count;     /* New partitions handled since the last replicas_turn(). */
     struct list recovered; /* Replicas whose recovery is still to be reported to the controller. */
     uint32_t config_epoch; /* Counts calls of replicas_configure_all(). */
     struct list *configure_next; /* Its position in `all`; `&all` when it has finished. */
@@ -88,6 +90,13 @@ void replicas_free(struct node *node);
 /* By topic id and index; NULL: not here. O(1). */
 struct replica *replica_find(const struct node *node, struct uuid topic_id, int32_t partition);
 
+/* As replica_find(), for requests. The replicas of a large metadata batch are created over several
+ * event-loop iterations; this creates the wanted one now. Not from a callback of a log. */
+struct replica *replica_get(struct node *node, const struct image_topic *topic, int32_t partition);
+
+/* Create the next of those replicas. False: there are none left. */
+bool replicas_create_deferred(struct node *node);
+
 /* The image has been loaded whole: from now on it is followed, first as it stands. What the log
  * says before its end is no reason to touch a folder: a topic that was deleted there may have been
  * made again under its name, and the folder is the later one's. */
@@ -96,7 +105,6 @@ void replicas_loaded(struct node *node);
 /* In each turn: make what there was no memory for, and continue replicas_configure_all(). When to
  * be called next. */
 int64_t replicas_turn(struct node *node);
-void replica_unmade(struct node *node, const char *what);
 
 /* Apply changed settings to the logs of one topic. node->config_changes must have been raised. */
 void replicas_configure_topic(struct node *node, struct view name);
