@@ -256,6 +256,10 @@ void hangup_reset(struct connection *connection);
 void hangup_continue(struct connection *connection);
 
 /* offload.c */
+/* Submit the job of request_offload(). False: no memory. */
+bool offload_request(struct request *request,
+                     void (*run)(struct request *request),
+                     void (*resume)(struct request *request));
 /* Release the request's frame and empty its arena. `shard` is the caller's. */
 void offload_release(struct shard *shard, struct request *request);
 /* Start to move a large partial frame to a buffer of `room_bytes`. False: the caller does it. */
@@ -267,11 +271,12 @@ int64_t watermark_update(struct shard *shard);
 void watermark_retract(struct connection *connection);
 
 /* slice.c */
-void slice_reset(struct shard *shard);              /* An iteration starts. */
-void slice_begin(struct shard *shard);              /* Work for another client starts. */
-uint32_t slice_run_tasks(struct shard *shard);      /* Returns how many ran. */
-void slice_forget_request(struct request *request); /* Cancel its request_yield(), if any. */
-void slice_finish_requests(struct shard *shard);    /* Resume requests until none yields. */
+void slice_reset(struct shard *shard);                /* An iteration starts. */
+void slice_begin(struct shard *shard);                /* Work for another client starts. */
+uint32_t slice_run_tasks(struct shard *shard);        /* Returns how many ran. */
+void slice_schedule_request(struct request *request); /* Have its `resume` called. */
+void slice_forget_request(struct request *request);   /* Cancel its request_yield(), if any. */
+void slice_finish_requests(struct shard *shard);      /* Resume requests until none yields. */
 
 /* output.c */
 /* Room for `size_bytes` at the end of the output; counted as output at once. NULL: no memory. */

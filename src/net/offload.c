@@ -71,25 +71,18 @@ static void work_done(struct io_op *op)
     job_free(op);
 }
 
-void request_offload(struct request *request,
-                     bool large,
+bool offload_request(struct request *request,
                      void (*run)(struct request *request),
                      void (*resume)(struct request *request))
 {
-    assert(request->state == REQUEST_RUNNING);
-    assert(!request->offloaded && request->resume == NULL);
-    assert(request->gone == NULL || request->gone == request_finish);
-    struct offload *job = large ? mem_get(request->shard->mem, sizeof(*job)) : NULL;
-    if (job == NULL) {
-        run(request);
-        resume(request);
-        return;
-    }
+    struct offload *job = mem_get(request->shard->mem, sizeof(*job));
+    if (job == NULL) return false;
     request->offloaded = true;
     job->work.request = request;
     job->work.run = run;
     job->work.resume = resume;
     submit(request->shard, job, work_run, work_done);
+    return true;
 }
 
 /* ---- freeing --------------------------------------------------------------------------------- */

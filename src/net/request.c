@@ -502,6 +502,46 @@ void *request_response(struct request *request)
     return response;
 }
 
+/* ---- long work ------------------------------------------------------------------------------- */
+
+void *request_cursor(struct request *request, size_t size_bytes)
+{
+    void *cursor = arena_get(&request->arena, size_bytes);
+    request->parked = cursor;
+    request->gone = request_finish;
+    if (cursor == NULL) request_close(request, "no memory for a response");
+    return cursor;
+}
+
+void request_yield(struct request *request, void (*resume)(struct request *request))
+{
+    assert(request->state == REQUEST_RUNNING);
+    assert(request->resume == NULL);
+    request->resume = resume;
+    request->yielded = true;
+    slice_schedule_request(request);
+}
+
+bool request_yield_if_due(struct request *request, void (*resume)(struct request *request))
+{
+    if (!slice_exhausted(request->shard)) return false;
+    request_yield(request, resume);
+    return true;
+}
+
+void request_offload(struct request *request,
+                     bool large,
+                     void (*run)(struct request *request),
+                     void (*resume)(struct request *request))
+{
+    assert(request->state == REQUEST_RUNNING);
+    assert(!request->offloaded && request->resume == NULL);
+    assert(request->gone == NULL || request->gone == request_finish);
+    if (large && offload_request(request, run, resume)) return;
+    run(request);
+    resume(request);
+}
+
 /* ---- beginning ------------------------------------------------------------------------------- */
 
 static const struct net_handler *handler_of(struct connection *connection, int16_t key)

@@ -75,30 +75,10 @@ static void resume_request(struct shard *shard, struct slice_task *task)
     request_call(request, resume);
 }
 
-void *request_cursor(struct request *request, size_t size_bytes)
+void slice_schedule_request(struct request *request)
 {
-    void *cursor = arena_get(&request->arena, size_bytes);
-    request->parked = cursor;
-    request->gone = request_finish;
-    if (cursor == NULL) request_close(request, "no memory for a response");
-    return cursor;
-}
-
-void request_yield(struct request *request, void (*resume)(struct request *request))
-{
-    assert(request->state == REQUEST_RUNNING);
-    assert(request->resume == NULL);
-    request->resume = resume;
-    request->yielded = true;
     request->shard->state->slices.request_count++;
     slice_schedule(request->shard, &request->slice, resume_request);
-}
-
-bool request_yield_if_due(struct request *request, void (*resume)(struct request *request))
-{
-    if (!slice_exhausted(request->shard)) return false;
-    request_yield(request, resume);
-    return true;
 }
 
 void slice_forget_request(struct request *request)
