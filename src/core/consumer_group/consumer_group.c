@@ -224,14 +224,20 @@ static bool names_have(const struct view *names, uint32_t count, struct view nam
     return false;
 }
 
+bool consumer_group_subscribes(const struct consumer_group *group,
+                               const struct consumer_said *said,
+                               struct view topic)
+{
+    if (names_have(said->topics, said->topic_count, topic)) return true;
+    const struct consumer_regex *regex = consumer_group_regex(group, said->regex);
+    return regex != NULL && names_have(regex->topics, regex->topic_count, topic);
+}
+
 bool consumer_group_wants(const struct consumer_group *group, struct view topic)
 {
     list_foreach (link, &group->member_list) {
         const struct consumer_member *member = container_of(link, struct consumer_member, link);
-        const struct consumer_said *said = &member->said;
-        const struct consumer_regex *regex = consumer_group_regex(group, said->regex);
-        if (names_have(said->topics, said->topic_count, topic)) return true;
-        if (regex != NULL && names_have(regex->topics, regex->topic_count, topic)) return true;
+        if (consumer_group_subscribes(group, &member->said, topic)) return true;
     }
     return false;
 }

@@ -266,6 +266,10 @@ MUST_USE bool consumer_group_roster(const struct consumer_group *group,
  */
 bool consumer_group_topics_stay(const struct consumer_group *group,
                                 const struct consumer_edit *edit);
+/* Whether the subscription has the topic, by name or by its resolved expression. O(log topics). */
+bool consumer_group_subscribes(const struct consumer_group *group,
+                               const struct consumer_said *said,
+                               struct view topic);
 /* A member shortly before `at` with the same subscription; `at` if there is none. */
 uint32_t consumer_roster_same_subscription(const struct consumer_roster *roster, uint32_t at);
 /* Topics that are there and wanted, sorted by name. */

@@ -10,7 +10,8 @@ struct retargeting {
     struct consumer_topics topics; /* By name. */
     struct assignor_input input;
     struct assignor_topic *by_id;
-    uint64_t *marks; /* A bit for each topic; all clear between uses. */
+    uint64_t *marks;  /* A bit for each topic; all clear between uses. */
+    bool homogeneous; /* All members have the same subscription. */
 };
 
 /* Topics in the order of their ids, as assignors want them. Heap sort. */
@@ -87,12 +88,14 @@ static bool member_topics(struct retargeting *r, uint32_t at)
         member->topic_count = r->input.members[other].topic_count;
         return true;
     }
-    if (!consumer_group_topics_of(r->in->group, r->step->arena, r->in->edit, seen->said, &topics))
+    topics = r->topics;
+    if (!r->homogeneous &&
+        !consumer_group_topics_of(r->in->group, r->step->arena, r->in->edit, seen->said, &topics))
         return false;
     uint32_t *indexes = arena_take(r->step->arena, ((size_t)topics.count + 1) * sizeof(*indexes));
     if (indexes == NULL) return false;
     for (uint32_t i = 0; i < topics.count; i++)
-        indexes[i] = topic_index(r, topics.items[i]->id);
+        indexes[i] = topics.count == r->topics.count ? i : topic_index(r, topics.items[i]->id);
     indexes_sort(r, indexes, topics.count);
     member->topics = indexes;
     member->topic_count = topics.count;
@@ -105,6 +108,9 @@ static bool members_fill(struct retargeting *r)
     r->input.members = step_get(r->step, ((size_t)roster->count + 1) * sizeof(*r->input.members));
     r->input.member_count = roster->count;
     if (r->input.members == NULL) return false;
+    r->homogeneous = true;
+    for (uint32_t i = 1; r->homogeneous && i < roster->count; i++)
+        r->homogeneous = consumer_roster_same_subscription(roster, i) != i;
     for (uint32_t i = 0; i < roster->count; i++) {
         struct assignor_member *member = &r->input.members[i];
         member->id = roster->members[i].id;

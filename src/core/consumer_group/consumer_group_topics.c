@@ -125,16 +125,40 @@ static const struct image *image_of(const struct consumer_group *group)
     return group->groups->image;
 }
 
+static uint32_t run_end(const struct view *names, uint32_t at, uint32_t count)
+{
+    while (at + 1 < count && view_compare(names[at], names[at + 1]) <= 0)
+        at++;
+    return MIN(at + 1, count);
+}
+
+/* Merge sort by runs, since each subscription is sorted already. `names` has room for twice
+ * `count`; returns the half that holds the result. */
+static struct view *names_merge(struct view *names, uint32_t count)
+{
+    struct view *from = names, *to = names + count;
+    while (run_end(from, 0, count) < count) {
+        for (uint32_t at = 0; at < count;) {
+            uint32_t middle = run_end(from, at, count), end = run_end(from, middle, count);
+            for (uint32_t a = at, b = middle; at < end; at++) {
+                bool first = b == end || (a < middle && view_compare(from[a], from[b]) <= 0);
+                to[at] = from[first ? a++ : b++];
+            }
+        }
+        struct view *merged = to;
+        to = from;
+        from = merged;
+    }
+    return from;
+}
+
 /* Names in any order and number to the topics that are there, each once, in the order of names. */
 static void names_to_topics(const struct image *image,
                             struct view *names,
                             uint32_t count,
                             struct consumer_topics *out)
 {
-    uint32_t sorted = 1; /* A single subscription is in order already. */
-    while (sorted < count && view_compare(names[sorted - 1], names[sorted]) <= 0)
-        sorted++;
-    if (sorted < count) view_sort(names, count);
+    names = names_merge(names, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct image_topic *topic;
         if (i > 0 && view_equal(names[i - 1], names[i])) continue;
@@ -148,7 +172,7 @@ static bool topics_room(struct arena *arena,
                         struct view **names,
                         struct consumer_topics *out)
 {
-    *names = arena_take(arena, (count + 1) * sizeof(**names));
+    *names = arena_take(arena, (2 * count + 1) * sizeof(**names));
     out->items = arena_take(arena, (count + 1) * sizeof(struct image_topic *));
     out->count = 0;
     return *names != NULL && out->items != NULL;
@@ -346,25 +370,25 @@ static bool put_racks(struct hashing *h,
     return true;
 }
 
-static bool topic_hash(struct arena *arena,
+static bool topic_hash(struct hashing *h,
                        const struct image *image,
                        const struct image_topic *topic,
                        uint64_t *out)
 {
-    struct hashing h = {.arena = arena};
-    if (!hash_room(&h, 1 + 16)) return false;
-    put_le(&h, 0, 1); /* Version of this form. */
-    put_le(&h, load_be64(topic->id.bytes), 8);
-    put_le(&h, load_be64(topic->id.bytes + 8), 8);
-    if (!put_text(&h, topic->name) || !hash_room(&h, 4)) return false;
-    put_le(&h, (uint32_t)topic->partition_count, 4);
+    h->size = 0;
+    if (!hash_room(h, 1 + 16)) return false;
+    put_le(h, 0, 1); /* Version of this form. */
+    put_le(h, load_be64(topic->id.bytes), 8);
+    put_le(h, load_be64(topic->id.bytes + 8), 8);
+    if (!put_text(h, topic->name) || !hash_room(h, 4)) return false;
+    put_le(h, (uint32_t)topic->partition_count, 4);
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct image_partition *partition = image_partition(topic, i);
-        if (!hash_room(&h, 4)) return false;
-        put_le(&h, (uint32_t)i, 4);
-        if (partition != NULL && !put_racks(&h, image, partition)) return false;
+        if (!hash_room(h, 4)) return false;
+        put_le(h, (uint32_t)i, 4);
+        if (partition != NULL && !put_racks(h, image, partition)) return false;
     }
-    *out = xxh3_64(h.bytes, h.size);
+    *out = xxh3_64(h->bytes, h->size);
     return true;
 }
 
@@ -373,13 +397,13 @@ bool consumer_group_hash(const struct groups *groups,
                          const struct consumer_topics *topics,
                          int64_t *out)
 {
-    struct hashing h = {.arena = arena};
+    struct hashing h = {.arena = arena}, of_topic = h;
     *out = 0;
     if (topics->count == 0) return true;
     if (!hash_room(&h, 8 * (size_t)topics->count)) return false;
     for (uint32_t i = 0; i < topics->count; i++) {
         uint64_t hash;
-        if (!topic_hash(arena, groups->image, topics->items[i], &hash)) return false;
+        if (!topic_hash(&of_topic, groups->image, topics->items[i], &hash)) return false;
         put_le(&h, hash, 8);
     }
     *out = (int64_t)xxh3_64(h.bytes, h.size);

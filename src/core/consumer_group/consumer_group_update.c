@@ -139,22 +139,31 @@ static bool may_assign(const struct consumer_update *u)
 
 /* ---- the member ------------------------------------------------------------------------------ */
 
+static bool subscribes(const struct consumer_update *u, struct uuid id)
+{
+    const struct image *image = u->groups->image;
+    const struct image_topic *topic = image == NULL ? NULL : image_topic_by_id(image, id);
+    return topic != NULL && consumer_group_subscribes(u->state, &u->said, topic->name);
+}
+
+/* Only topics that the member holds or is to get matter, however large its subscription is. */
 static bool subscribed_ids(struct consumer_update *u, struct consumer_reconcile *out)
 {
-    struct consumer_topics topics;
-    struct partition_set ids;
-    struct arena *arena = u->step->arena;
-    if (!consumer_group_topics_of(u->state, arena, &u->edit, &u->said, &topics)) return false;
-    if (!partition_set_room(&ids, arena, topics.count)) return false;
-    for (; ids.count < topics.count; ids.count++)
-        ids.items[ids.count] = (struct partition_item){.topic = topics.items[ids.count]->id};
-    partition_set_sort(&ids);
-    struct uuid *sorted = arena_take(arena, ((size_t)ids.count + 1) * sizeof(*sorted));
-    if (sorted == NULL) return false;
-    for (uint32_t i = 0; i < ids.count; i++)
-        sorted[i] = ids.items[i].topic;
-    out->subscribed = sorted;
-    out->subscribed_count = ids.count;
+    struct partition_set set;
+    bool new_target = u->assignment_epoch != u->state->assignment_epoch;
+    if (!partition_set_join(u->step->arena, out->target, &u->now.assigned, &set)) return false;
+    struct uuid *ids = arena_take(u->step->arena, ((size_t)set.count + 1) * sizeof(*ids));
+    if (ids == NULL) return false;
+    out->subscribed = ids;
+    for (uint32_t i = 0; i < set.count; i++) {
+        const struct partition_item *item = &set.items[i];
+        if (i > 0 && uuid_equal(item->topic, set.items[i - 1].topic)) continue;
+        /* A target computed in this step has only subscribed topics. */
+        if ((new_target && partition_set_find(out->target, item->topic, item->partition) != NULL) ||
+            subscribes(u, item->topic))
+            ids[out->subscribed_count++] = item->topic;
+    }
+    u->groups->work += set.count / 4;
     return true;
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/bytes.h"
 
 struct partition_item {
     struct uuid topic;
@@ -22,7 +23,12 @@ struct partition_set {
 /* The order of topic ids: by bytes. */
 static inline int partition_topic_compare(struct uuid a, struct uuid b)
 {
-    return memcmp(a.bytes, b.bytes, sizeof(a.bytes));
+    uint64_t x = load_be64(a.bytes), y = load_be64(b.bytes);
+    if (x == y) {
+        x = load_be64(a.bytes + 8);
+        y = load_be64(b.bytes + 8);
+    }
+    return (x > y) - (x < y);
 }
 
 static inline int partition_compare(const struct partition_item *a, const struct partition_item *b)
