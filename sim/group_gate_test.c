@@ -156,7 +156,8 @@ static void unchanged(struct scene *scene)
 #define BAR       FETCHED("bar", "7", "0")
 #define NO_BAR    FETCHED("bar", "-1", "29")
 
-#define NO_RIGHT "'errorCode':30,'errorMessage':'The principal may not do this with the group.'"
+#define NO_RIGHT                                                                                   \
+    "'errorCode':30,'errorMessage':'The principal is not authorized for this group operation.'"
 
 #define UNDESCRIBED(group)                                                                         \
     "{'errorCode':30,'errorMessage':null,'groupId':'" group "','groupState':'',"                   \
