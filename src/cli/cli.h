@@ -60,6 +60,7 @@ struct cli_command {
     const struct cli_option *options; /* Ends with a NULL name; NULL: none. */
     int words_min, words_max;
     int (*run)(struct cli *cli); /* Returns an enum cli_exit. */
+    bool destructive;            /* Never suggested for a mistyped command. */
 };
 
 /* One run of a command. */
@@ -108,6 +109,9 @@ int cli_fail(struct cli *cli, enum cli_exit code, const char *format, ...) PRINT
 /* Say "hint: ..." on standard error, after cli_fail. */
 void cli_hint(struct cli *cli, const char *format, ...) PRINTF(2, 3);
 
+/* Print "warning: ..." on standard error. */
+void cli_warn(struct cli *cli, const char *format, ...) PRINTF(2, 3);
+
 /* Which one of these options was given: *given is its name, or NULL. `names` ends with NULL.
  * CLI_USAGE: more than one was, and that was said. */
 MUST_USE enum cli_exit cli_only_one(struct cli *cli, const char *const *names, const char **given);
@@ -126,6 +130,15 @@ MUST_USE struct view cli_read_file(struct cli *cli,
                                    const char *path,
                                    size_t limit_bytes,
                                    size_t *room_bytes);
+
+/* As cli_read_file, for UTF-8 text: removes a byte order mark and rejects UTF-16. */
+MUST_USE struct view cli_read_text(struct cli *cli,
+                                   const char *path,
+                                   size_t limit_bytes,
+                                   size_t *room_bytes);
+
+/* Advance `text` past a UTF-8 byte order mark. False: it is UTF-16, and an error was printed. */
+MUST_USE bool cli_skip_bom(struct cli *cli, struct view *text);
 
 /* All commands, in the order of the screen. */
 extern const struct cli_command *const cli_commands[];

@@ -58,12 +58,15 @@ static int unknown_command(int argc, char **argv)
     snprintf(wanted, sizeof(wanted), "%s%s%s", argv[0], two ? " " : "", two ? argv[1] : "");
     struct nearest nearest = nearest_to(view_of_string(wanted));
     for (int i = 0; i < cli_command_count; i++)
-        nearest_offer(&nearest, cli_commands[i]->name);
+        if (!cli_commands[i]->destructive) nearest_offer(&nearest, cli_commands[i]->name);
     for (int i = 0; i < cli_family_count; i++)
         nearest_offer(&nearest, cli_families[i].name);
 
     fprintf(stderr, "dohle: there is no command \"%s\"\n", wanted);
-    if (nearest.best != NULL) {
+    /* The family's name alone must not make a command look similar. */
+    if (two && (nearest.best == NULL || nearest.distance > 2)) {
+        fprintf(stderr, "hint: `dohle help %s` lists its commands\n", family->name);
+    } else if (nearest.best != NULL) {
         fprintf(stderr, "hint: did you mean `dohle %s`?\n", nearest.best);
     } else {
         fprintf(stderr, "hint: `dohle` alone lists them\n");
@@ -114,7 +117,7 @@ static int dispatch(struct cli *cli, int argc, char **argv)
     int used;
 
     if (argc == 0) return print_help(cli, 0, argv);
-    if (strcmp(argv[0], "--version") == 0) {
+    if (strcmp(argv[0], "--version") == 0 || strcmp(argv[0], "version") == 0) {
         printf("dohle %s (speaks the protocol of Apache Kafka %s)\n", DOHLE_VERSION,
                DOHLE_KAFKA_VERSION);
         return CLI_OK;

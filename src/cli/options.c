@@ -2,6 +2,7 @@
 #include "cli/cli.h"
 #include "text/nearest.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -53,14 +54,23 @@ bool cli_has(const struct cli *cli, const char *name)
     return cli_value(cli, name) != NULL;
 }
 
+/* Messages quote names from clients and files, so control characters are replaced. */
+PRINTF(2, 0) static void print_line(struct cli *cli, const char *format, va_list arguments)
+{
+    char text[8192];
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    for (char *at = text; *at != '\0'; at++)
+        if (iscntrl((uint8_t)*at) && *at != '\n') *at = '?';
+    fprintf(cli->errors, "%s\n", text);
+}
+
 int cli_fail(struct cli *cli, enum cli_exit code, const char *format, ...)
 {
     va_list arguments;
     fprintf(cli->errors, "dohle %s: ", cli->command->name);
     va_start(arguments, format);
-    vfprintf(cli->errors, format, arguments);
+    print_line(cli, format, arguments);
     va_end(arguments);
-    fputc('\n', cli->errors);
     return code;
 }
 
@@ -69,9 +79,17 @@ void cli_hint(struct cli *cli, const char *format, ...)
     va_list arguments;
     fputs("hint: ", cli->errors);
     va_start(arguments, format);
-    vfprintf(cli->errors, format, arguments);
+    print_line(cli, format, arguments);
     va_end(arguments);
-    fputc('\n', cli->errors);
+}
+
+void cli_warn(struct cli *cli, const char *format, ...)
+{
+    va_list arguments;
+    fputs("warning: ", cli->errors);
+    va_start(arguments, format);
+    print_line(cli, format, arguments);
+    va_end(arguments);
 }
 
 enum cli_exit cli_integer(struct cli *cli, const char *name, struct cli_range range, long long *out)
@@ -200,6 +218,26 @@ static enum cli_exit take_value(struct cli *cli,
     return CLI_OK;
 }
 
+/* Spellings from Kafka's tools and rpk, valid wherever the command has the option. */
+static const struct {
+    const char *alias, *name, *value;
+} aliases[] = {
+    {"bootstrap-server",  "bootstrap",     NULL       },
+    {"bootstrap-servers", "bootstrap",     NULL       },
+    {"broker-list",       "bootstrap",     NULL       },
+    {"brokers",           "bootstrap",     NULL       },
+    {"command-config",    "client-config", NULL       },
+    {"consumer.config",   "client-config", NULL       },
+    {"producer.config",   "client-config", NULL       },
+    {"command-property",  "set",           NULL       },
+    {"consumer-property", "set",           NULL       },
+    {"producer-property", "set",           NULL       },
+    {"override",          "set",           NULL       },
+    {"from-beginning",    "from",          "beginning"},
+    {"max-messages",      "count",         NULL       },
+    {"to-datetime",       "to-time",       NULL       },
+};
+
 /* One argument that begins with a dash. */
 static enum cli_exit take_option(struct cli *cli, char **argv, int *used)
 {
@@ -214,6 +252,14 @@ static enum cli_exit take_option(struct cli *cli, char **argv, int *used)
     size_t size = equals == NULL ? strlen(text + 2) : (size_t)(equals - text - 2);
     struct view name = view_of(text + 2, (uint32_t)size);
     int index = option_find(cli->command, name, 0);
+    for (size_t i = 0; index < 0 && i < ARRAY_SIZE(aliases); i++) {
+        if (!view_is(name, aliases[i].alias)) continue;
+        index = option_find(cli->command, view_of_string(aliases[i].name), 0);
+        if (index < 0 || aliases[i].value == NULL) break;
+        if (equals != NULL)
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s takes no value", aliases[i].alias);
+        return take_value(cli, index, aliases[i].value, argv + 1, used);
+    }
     if (index < 0) return unknown_option(cli, text, name);
     return take_value(cli, index, equals == NULL ? NULL : equals + 1, argv + 1, used);
 }
@@ -299,4 +345,26 @@ struct view cli_read_file(struct cli *cli, const char *path, size_t limit_bytes,
     }
     *room_bytes = bytes.room_bytes;
     return out_so_far(&bytes);
+}
+
+bool cli_skip_bom(struct cli *cli, struct view *text)
+{
+    if (text->size >= 3 && memcmp(text->data, "\xef\xbb\xbf", 3) == 0)
+        *text = view_of(text->data + 3, text->size - 3);
+    if (text->size < 2 ||
+        (memcmp(text->data, "\xff\xfe", 2) != 0 && memcmp(text->data, "\xfe\xff", 2) != 0))
+        return true;
+    cli_fail(cli, CLI_FAILED, "the input is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
+    return false;
+}
+
+struct view cli_read_text(struct cli *cli, const char *path, size_t limit_bytes, size_t *room_bytes)
+{
+    struct view text = cli_read_file(cli, path, limit_bytes, room_bytes);
+    void *block = (void *)(uintptr_t)text.data;
+    if (text.size == 0) return text;
+    if (cli_skip_bom(cli, &text)) return view_of(memmove(block, text.data, text.size), text.size);
+    mem_put(cli->mem, block, *room_bytes);
+    *room_bytes = 0;
+    return VIEW_NULL;
 }

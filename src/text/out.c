@@ -243,16 +243,31 @@ static void quoted_char(struct out *out, uint8_t c)
     }
 }
 
-/* In double quotes; a byte that is no UTF-8 by `invalid`, or as \xNN where that is NULL. */
-static void quoted(struct out *out, struct view text, const char *invalid)
+/* A multi-byte character. Terminals act on C1 controls, line separators and bidi overrides. */
+static void wide_char(struct out *out, const uint8_t *at, uint32_t size)
 {
-    out_char(out, '"');
+    uint32_t code = at[0] & (0x7fu >> size);
+    for (uint32_t i = 1; i < size; i++)
+        code = code << 6 | (at[i] & 0x3fu);
+    if (code < 0xa0 || (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069)) {
+        out_format(out, "\\u%04x", code);
+    } else {
+        out_bytes(out, at, size);
+    }
+}
+
+/* Invalid UTF-8 is replaced by `invalid`, or by \xNN where that is NULL. */
+static void escape(struct out *out, struct view text, const char *invalid, bool quotes)
+{
+    if (quotes) out_char(out, '"');
     for (uint32_t i = 0; i < text.size;) {
         uint32_t size = utf8_size(text.data + i, text.size - i);
-        if (size == 1) {
+        if (!quotes && (text.data[i] == '"' || text.data[i] == '\\')) {
+            out_char(out, (char)text.data[i]);
+        } else if (size == 1) {
             quoted_char(out, text.data[i]);
         } else if (size > 1) {
-            out_bytes(out, text.data + i, size);
+            wide_char(out, text.data + i, size);
         } else if (invalid != NULL) {
             out_text(out, invalid);
         } else {
@@ -260,17 +275,22 @@ static void quoted(struct out *out, struct view text, const char *invalid)
         }
         i += MAX(size, 1u);
     }
-    out_char(out, '"');
+    if (quotes) out_char(out, '"');
 }
 
 void out_quoted(struct out *out, struct view text)
 {
-    quoted(out, text, "\xef\xbf\xbd");
+    escape(out, text, "\xef\xbf\xbd", true);
 }
 
 void out_literal(struct out *out, struct view text)
 {
-    quoted(out, text, NULL);
+    escape(out, text, NULL, true);
+}
+
+void out_escaped(struct out *out, struct view text)
+{
+    escape(out, text, NULL, false);
 }
 
 void out_html(struct out *out, struct view text)

@@ -64,6 +64,9 @@ void out_quoted(struct out *out, struct view text);
 /* The same, but what is no UTF-8 stays readable as \xNN: for people, not for parsers. */
 void out_literal(struct out *out, struct view text);
 
+/* For a table cell: no quotes, with control characters and invalid UTF-8 escaped. */
+void out_escaped(struct out *out, struct view text);
+
 /* For HTML text and quoted attributes: & < > " escaped. */
 void out_html(struct out *out, struct view text);
 

@@ -25,11 +25,11 @@ static void put_broker(struct talk *talk,
 {
     struct out *out = &talk->cli->out;
     out_format(out, "broker %-5d  ", broker->broker_id);
-    out_view(out, broker->host);
+    out_escaped(out, broker->host);
     out_format(out, ":%d  %s", broker->port, broker->is_fenced ? "fenced" : "alive");
     if (!broker->rack.null) {
         out_text(out, ", rack ");
-        out_view(out, broker->rack);
+        out_escaped(out, broker->rack);
     }
     out_char(out, '\n');
 }

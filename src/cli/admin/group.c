@@ -33,12 +33,12 @@ static void list_print(struct cli *cli, const struct list_groups_response_listed
         out_text(out, "}\n");
         return;
     }
-    out_view(out, group->group_id);
+    out_escaped(out, group->group_id);
     out_column(out, 40);
     out_char(out, ' ');
-    out_view(out, group->group_type);
+    out_escaped(out, group->group_type);
     out_column(out, 52);
-    out_view(out, group->group_state);
+    out_escaped(out, group->group_state);
     out_char(out, '\n');
 }
 
@@ -115,7 +115,9 @@ static int delete_one(struct talk *talk, const char *name)
         out_quoted(&talk->cli->out, names);
         out_text(&talk->cli->out, ",\"done\":\"deleted\"}\n");
     } else {
-        out_format(&talk->cli->out, "deleted %s\n", what);
+        out_text(&talk->cli->out, "deleted group ");
+        out_literal(&talk->cli->out, names);
+        out_char(&talk->cli->out, '\n');
     }
     return CLI_OK;
 }
@@ -145,6 +147,7 @@ const struct cli_command command_group_list = {
 extern const struct cli_command command_group_delete;
 const struct cli_command command_group_delete = {
     .name = "group delete",
+    .destructive = true,
     .group = CLI_TALK,
     .summary = "delete groups that have no members, with their offsets",
     .arguments = "GROUP... [-b HOST:PORT] [--json]",

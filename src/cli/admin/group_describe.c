@@ -207,7 +207,7 @@ static void put_held(void *context, struct view topic, int32_t partition)
         out_format(listing->out, ",\"partition\":%d}", partition);
     } else {
         out_text(listing->out, listing->any ? " " : "  holds ");
-        out_view(listing->out, topic);
+        out_escaped(listing->out, topic);
         out_format(listing->out, "-%d", partition);
     }
     listing->any = true;
@@ -222,7 +222,7 @@ static void text_offsets(struct talk *talk, const struct description *d)
         const struct group_offset *offset = &d->offsets.items[i];
         const struct member *holder = holder_of(talk, d, offset);
         out_text(out, "  ");
-        out_view(out, offset->topic);
+        out_escaped(out, offset->topic);
         out_format(out, "-%d", offset->partition);
         out_column(out, 40);
         out_format(out, " %lld", (long long)offset->committed);
@@ -233,7 +233,7 @@ static void text_offsets(struct talk *talk, const struct description *d)
             out_text(out, "  -  -");
         if (holder != NULL) {
             out_text(out, "  ");
-            out_view(out, holder->id);
+            out_escaped(out, holder->id);
         }
         out_char(out, '\n');
     }
@@ -242,14 +242,16 @@ static void text_offsets(struct talk *talk, const struct description *d)
 static void text(struct talk *talk, const char *group, const struct description *d)
 {
     struct out *out = &talk->cli->out;
-    out_format(out, "group \"%s\": ", group);
-    out_view(out, d->type);
+    out_text(out, "group ");
+    out_literal(out, view_of_string(group));
+    out_text(out, ": ");
+    out_escaped(out, d->type);
     out_text(out, ", ");
-    out_view(out, d->state);
+    out_escaped(out, d->state);
     if (d->epoch >= 0) out_format(out, ", epoch %d", d->epoch);
     if (d->protocol.size > 0) {
         out_text(out, ", assignor ");
-        out_view(out, d->protocol);
+        out_escaped(out, d->protocol);
     }
     out_format(out, ", coordinator %d\n", d->coordinator);
     out_format(out, "members: %u\n", d->count);
@@ -257,14 +259,14 @@ static void text(struct talk *talk, const char *group, const struct description 
         const struct member *member = &d->members[i];
         struct listing listing = {.out = out};
         out_text(out, "  ");
-        out_view(out, member->id);
+        out_escaped(out, member->id);
         if (!member->instance.null) {
             out_text(out, " (static ");
-            out_view(out, member->instance);
+            out_escaped(out, member->instance);
             out_char(out, ')');
         }
         out_char(out, ' ');
-        out_view(out, member->host);
+        out_escaped(out, member->host);
         each_partition(talk, member, put_held, &listing);
         out_char(out, '\n');
     }

@@ -3,12 +3,11 @@
 
 #include <stdlib.h>
 
+#include "cli/clock.h"
+#include "cli/timestamp.h"
 #include "gen/metadata_response.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
-
-#define TO_END   (-1)
-#define TO_START (-2)
 
 /* One of the ways to say where to; CLI_USAGE: none, or several, said. */
 struct where {
@@ -18,20 +17,24 @@ struct where {
 
 static enum cli_exit where_to(struct cli *cli, struct where *out)
 {
-    long long offset = -1, time_ms = -1;
-    *out = (struct where){.timestamp = TO_END, .offset = -1};
+    long long offset = -1;
+    const char *time = cli_value(cli, "to-time");
+    *out = (struct where){.timestamp = TIMESTAMP_LATEST, .offset = -1};
     int ways = cli_has(cli, "to-earliest") + cli_has(cli, "to-latest") + cli_has(cli, "to-offset") +
                cli_has(cli, "to-time");
     enum cli_exit code = cli_integer(cli, "to-offset", (struct cli_range){0, INT64_MAX}, &offset);
-    if (code == CLI_OK)
-        code = cli_integer(cli, "to-time", (struct cli_range){0, INT64_MAX}, &time_ms);
     if (code == CLI_OK && ways != 1)
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE,
             "say where to: one of --to-earliest, --to-latest, --to-offset, --to-time");
     out->offset = offset;
-    if (cli_has(cli, "to-earliest")) out->timestamp = TO_START;
-    if (time_ms >= 0) out->timestamp = time_ms;
+    if (cli_has(cli, "to-earliest") || offset >= 0) out->timestamp = TIMESTAMP_EARLIEST;
+    if (time != NULL && !timestamp_parse(time, clock_wall_ms(), &out->timestamp)) {
+        cli_fail(cli, CLI_USAGE, "invalid --to-time \"%s\"", time);
+        cli_hint(cli, TIMESTAMP_EXAMPLES);
+        return CLI_USAGE;
+    }
+    (void)timestamp_warn_if_early(cli, out->timestamp);
     return code;
 }
 
@@ -121,7 +124,7 @@ static void tell(struct cli *cli, const struct group_offset *offset)
                    (long long)offset->found, cli_has(cli, "dry-run") ? "false" : "true");
         return;
     }
-    out_view(out, offset->topic);
+    out_escaped(out, offset->topic);
     out_format(out, "-%d", offset->partition);
     out_column(out, 40);
     out_format(out, " %lld%s\n", (long long)offset->found,
@@ -155,6 +158,28 @@ static int reset_to(struct talk *talk,
     return code;
 }
 
+/* ListOffsets for all partitions. False: one failed, and the error was printed. */
+static bool find_all(struct talk *talk, struct group_offsets *offsets, int64_t timestamp)
+{
+    if (!talk_offsets_find(talk, offsets, timestamp)) return false;
+    for (uint32_t i = 0; i < offsets->count; i++) {
+        if (offsets->items[i].error == KAFKA_NONE) continue;
+        (void)talk_fail(talk, "ListOffsets", offsets->items[i].error);
+        return false;
+    }
+    return true;
+}
+
+/* Limit `wanted` to the log, as kafka-consumer-groups does. `found` is the log start offset. */
+static void clamp(struct cli *cli, struct group_offset *offset, int64_t wanted, int64_t end)
+{
+    offset->found = MIN(MAX(wanted, offset->found), end);
+    if (offset->found != wanted)
+        cli_warn(cli, "%.*s-%d: offset %lld is out of range; using the %s offset, %lld",
+                 (int)offset->topic.size, (const char *)offset->topic.data, offset->partition,
+                 (long long)wanted, wanted > end ? "latest" : "earliest", (long long)offset->found);
+}
+
 static int reset(struct talk *talk, const char *group, const struct where *where)
 {
     struct group_offsets offsets;
@@ -164,20 +189,18 @@ static int reset(struct talk *talk, const char *group, const struct where *where
     if (offsets.count == 0)
         return cli_fail(talk->cli, CLI_FAILED,
                         "group \"%s\" has committed nothing; name its topics by --topic", group);
-    if (!talk_offsets_find(talk, &offsets, where->timestamp)) return CLI_FAILED;
-    for (uint32_t i = 0; i < offsets.count; i++) {
-        if (offsets.items[i].error != KAFKA_NONE)
-            return talk_fail(talk, "where the partitions stand", offsets.items[i].error);
-        if (where->offset >= 0) offsets.items[i].found = where->offset;
-    }
+    if (!find_all(talk, &offsets, where->timestamp)) return CLI_FAILED;
     /* A time after the last record has no offset: the end, as Kafka's tool takes it. */
     struct group_offsets ends = {.items = talk_get(talk, offsets.count * sizeof(*ends.items)),
                                  .count = offsets.count};
     if (ends.items == NULL) return CLI_FAILED;
     memcpy(ends.items, offsets.items, offsets.count * sizeof(*ends.items));
-    if (where->timestamp >= 0 && !talk_offsets_find(talk, &ends, TO_END)) return CLI_FAILED;
-    for (uint32_t i = 0; i < offsets.count; i++)
+    if (!find_all(talk, &ends, TIMESTAMP_LATEST)) return CLI_FAILED;
+    for (uint32_t i = 0; i < offsets.count; i++) {
         if (offsets.items[i].found < 0) offsets.items[i].found = ends.items[i].found;
+        if (where->offset >= 0)
+            clamp(talk->cli, &offsets.items[i], where->offset, ends.items[i].found);
+    }
     return reset_to(talk, coordinator, group, &offsets);
 }
 
@@ -198,7 +221,10 @@ static const struct cli_option options[] = {
     CLI_FLAG("to-earliest", 0, "To the beginning of each partition."),
     CLI_FLAG("to-latest", 0, "To its end."),
     CLI_OPTION("to-offset", 0, "N", "To this offset."),
-    CLI_OPTION("to-time", 0, "MS", "To the first record of this time, in milliseconds since 1970."),
+    CLI_OPTION("to-time",
+               0,
+               "TIME",
+               "Reset to the first record at or after TIME: " TIMESTAMP_EXAMPLES "."),
     CLI_OPTION("topic", 't', "TOPIC", "Only this topic; may be repeated. Without: all committed."),
     CLI_FLAG("dry-run", 'n', "Only tell what would be done."),
     CLI_OPTIONS_END,
@@ -207,9 +233,10 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_group_reset_offsets;
 const struct cli_command command_group_reset_offsets = {
     .name = "group reset-offsets",
+    .destructive = true,
     .group = CLI_TALK,
     .summary = "set where a group without members goes on reading",
-    .arguments = "GROUP --to-earliest|--to-latest|--to-offset N|--to-time MS [--topic TOPIC]... "
+    .arguments = "GROUP --to-earliest|--to-latest|--to-offset N|--to-time TIME [--topic TOPIC]... "
                  "[--dry-run]",
     .about = "The group must have no members; the broker refuses it else. Without --topic, the "
              "partitions for which the group has committed offsets are set.",

@@ -342,6 +342,7 @@ static const struct cli_option delete_options[] = {CLIENT_OPTIONS, CLI_OPTIONS_E
 extern const struct cli_command command_topic_delete;
 const struct cli_command command_topic_delete = {
     .name = "topic delete",
+    .destructive = true,
     .group = CLI_TALK,
     .summary = "delete topics with all their records",
     .arguments = "NAME... [-b HOST:PORT]",

@@ -192,7 +192,9 @@ static void describe_settings(struct client *client, const char *topic)
             out_char(out, ':');
             out_quoted(out, view_of_string(value == NULL ? "" : value));
         } else {
-            out_format(out, "  %s=%s\n", name, value == NULL ? "" : value);
+            out_format(out, "  %s=", name);
+            out_escaped(out, view_of_string(value == NULL ? "" : value));
+            out_char(out, '\n');
         }
         first = false;
     }

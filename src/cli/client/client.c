@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <syslog.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -11,10 +12,9 @@
 #include "gen/errors.h"
 #include "text/nearest.h"
 
-#define CLIENT_CONFIG_BYTES (1024u * 1024u)
-#define CLIENT_TIMEOUT_S    10
-#define PROGRESS_EVERY_MS   250
-#define PROGRESS_FIRST_MS   500
+#define CLIENT_TIMEOUT_S  10
+#define PROGRESS_EVERY_MS 250
+#define PROGRESS_FIRST_MS 500
 
 /* ---- the library ----------------------------------------------------------------------------- */
 
@@ -49,9 +49,8 @@ static void on_error(rd_kafka_t *handle, int error, const char *reason, void *op
 static void on_log(const rd_kafka_t *handle, int level, const char *facility, const char *text)
 {
     (void)handle;
-    (void)level;
-    (void)facility;
-    (void)text; /* Errors come by on_error too; the rest is for who debugs the library. */
+    /* Errors also reach on_error. Debug lines exist only with -X debug=. */
+    if (level == LOG_DEBUG) fprintf(stderr, "debug: %s: %s\n", facility, text);
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */
@@ -67,71 +66,44 @@ static enum cli_exit set_one(struct client *client,
     return (enum cli_exit)cli_fail(client->cli, CLI_USAGE, "setting %s: %s", name, error);
 }
 
-/* "NAME=VALUE" of `size` bytes; blanks around both are not theirs. */
-static enum cli_exit set_pair(struct client *client,
-                              rd_kafka_conf_t *conf,
-                              const char *text,
-                              size_t size)
+static enum cli_exit set_pairs(struct client *client,
+                               rd_kafka_conf_t *conf,
+                               const char *const *pairs)
 {
-    char line[2048];
-    if (size >= sizeof(line))
-        return (enum cli_exit)cli_fail(client->cli, CLI_USAGE, "a setting has more than %zu bytes",
-                                       sizeof(line) - 1);
-    memcpy(line, text, size);
-    line[size] = '\0';
-    char *equals = strchr(line, '=');
-    if (equals == NULL)
-        return (enum cli_exit)cli_fail(client->cli, CLI_USAGE,
-                                       "a setting is NAME=VALUE, not \"%s\"", line);
-    char *end = equals;
-    while (end > line && (end[-1] == ' ' || end[-1] == '\t'))
-        end--;
-    *end = '\0';
-    return set_one(client, conf, line, equals + 1 + strspn(equals + 1, " \t"));
-}
-
-static enum cli_exit set_file(struct client *client, rd_kafka_conf_t *conf, const char *path)
-{
-    size_t room = 0;
-    struct view text = cli_read_file(client->cli, path, CLIENT_CONFIG_BYTES, &room);
-    enum cli_exit code = text.null ? CLI_FAILED : CLI_OK;
-    const char *at = (const char *)text.data, *end = at + text.size;
-
-    while (code == CLI_OK && at < end) {
-        const char *stop = memchr(at, '\n', (size_t)(end - at));
-        const char *next = stop == NULL ? end : stop + 1;
-        const char *last = stop == NULL ? end : stop;
-        while (at < last && (*at == ' ' || *at == '\t'))
-            at++;
-        while (last > at && (last[-1] == ' ' || last[-1] == '\t' || last[-1] == '\r'))
-            last--;
-        if (at < last && *at != '#' && *at != '!')
-            code = set_pair(client, conf, at, (size_t)(last - at));
-        at = next;
-    }
-    if (room > 0) {
-        char *mine;
-        memcpy(&mine, &text.data, sizeof(mine)); /* Ours to give back. */
-        mem_put(client->cli->mem, mine, room);
-    }
+    enum cli_exit code = CLI_OK;
+    for (; code == CLI_OK && pairs != NULL && *pairs != NULL; pairs += 2)
+        code = set_one(client, conf, pairs[0], pairs[1]);
     return code;
 }
 
+static enum cli_exit set_properties(struct client *client,
+                                    rd_kafka_conf_t *conf,
+                                    const struct properties *list)
+{
+    enum cli_exit code = CLI_OK;
+    for (uint32_t i = 0; code == CLI_OK && i < list->count; i++)
+        code = set_one(client, conf, (const char *)list->items[i].name.data,
+                       (const char *)list->items[i].value.data);
+    return code;
+}
+
+/* Later sources override earlier ones. */
 static enum cli_exit configure(struct client *client,
                                rd_kafka_conf_t *conf,
                                const char *const *settings)
 {
-    struct cli *cli = client->cli;
-    const char *file = cli_value(cli, "client-config"), *text;
-    int at = 0;
-
-    enum cli_exit code = set_one(client, conf, "bootstrap.servers", client->bootstrap);
+    struct arena arena;
+    struct client_config config;
+    arena_init(&arena, client->cli->mem, 0);
+    enum cli_exit code = client_config_read(client->cli, &arena, &config);
     if (code == CLI_OK) code = set_one(client, conf, "client.id", "dohle");
-    for (; code == CLI_OK && settings != NULL && *settings != NULL; settings += 2)
-        code = set_one(client, conf, settings[0], settings[1]);
-    if (code == CLI_OK && file != NULL) code = set_file(client, conf, file);
-    while (code == CLI_OK && (text = cli_next(cli, "set", &at)) != NULL)
-        code = set_pair(client, conf, text, strlen(text));
+    if (code == CLI_OK) code = set_pairs(client, conf, client->defaults);
+    if (code == CLI_OK) code = set_properties(client, conf, &config.file);
+    if (code == CLI_OK) code = set_pairs(client, conf, settings);
+    if (code == CLI_OK) code = set_properties(client, conf, &config.overrides);
+    if (code == CLI_OK) code = set_one(client, conf, "bootstrap.servers", config.bootstrap);
+    (void)snprintf(client->bootstrap, sizeof(client->bootstrap), "%s", config.bootstrap);
+    arena_free(&arena);
     return code;
 }
 
@@ -149,9 +121,6 @@ enum cli_exit client_open(struct cli *cli,
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &timeout_s);
     if (code != CLI_OK) return code;
     out->timeout_ms = (int)timeout_s * 1000;
-    out->bootstrap = cli_value(cli, "bootstrap");
-    if (out->bootstrap == NULL) out->bootstrap = getenv("DOHLE_BOOTSTRAP");
-    if (out->bootstrap == NULL || *out->bootstrap == '\0') out->bootstrap = "localhost:9092";
     code = load(out);
     if (code != CLI_OK) return code;
     rd_kafka_conf_t *conf = out->rd.conf_new();

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "cli/cli.h"
+#include "cli/client/client_config.h"
 
 #include <librdkafka/rdkafka.h>
 
@@ -117,12 +118,7 @@ struct client_library {
 
 /* The options that every such command has, for its table. */
 #define CLIENT_OPTIONS                                                                             \
-    CLI_OPTION("bootstrap", 'b', "HOST:PORT",                                                      \
-               "Where the cluster is reached; several with commas (localhost:9092, or the "        \
-               "variable DOHLE_BOOTSTRAP)."),                                                      \
-        CLI_OPTION("client-config", 'F', "FILE",                                                   \
-                   "Client settings, a NAME=VALUE on each line, by librdkafka's names."),          \
-        CLI_OPTION("set", 'X', "NAME=VALUE", "One client setting; may be repeated."),              \
+    CLIENT_CONFIG_OPTIONS,                                                                         \
         CLI_OPTION("timeout", 0, "SECONDS", "How long to wait for an answer (10)."),               \
         CLI_FLAG("json", 'j', "Print JSON.")
 
@@ -131,15 +127,18 @@ struct client {
     struct client_library rd;
     rd_kafka_t *handle; /* NULL: not open. */
     int timeout_ms;
-    const char *bootstrap;
+    char bootstrap[512]; /* For messages; may be truncated. */
+    /* Set before client_open: like its `settings`, but the -F file overrides them. */
+    const char *const *defaults;
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     char reason[512]; /* The last thing that the library said about a connection. */
 };
 
 /* Load the library and make a client of this type from the command's options; `settings` are pairs
- * of name and value that come before the user's, ended by NULL; may be NULL. `out` must stay where
- * it is until client_close, and be zero but for `on_delivery`. CLI_OK, or it was said. */
+ * of name and value that override the -F file, ended by NULL; may be NULL. `out` must stay where
+ * it is until client_close, and be zero but for `on_delivery` and `defaults`. CLI_OK, or it was
+ * said. */
 MUST_USE enum cli_exit client_open(struct cli *cli,
                                    rd_kafka_type_t type,
                                    const char *const *settings,

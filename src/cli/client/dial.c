@@ -26,6 +26,8 @@
 
 bool dial_host_parse(const char *text, struct dial_host *out)
 {
+    static const char scheme[] = "PLAINTEXT://";
+    if (strncasecmp(text, scheme, strlen(scheme)) == 0) text += strlen(scheme);
     const char *colon = strrchr(text, ':');
     const char *end = text + strlen(text);
     bool brackets = text[0] == '[';

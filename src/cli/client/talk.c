@@ -101,9 +101,10 @@ static enum cli_exit reach_any(struct talk *talk, const char *servers)
     struct dial_host host;
     int result = -EINVAL;
     for (const char *at = servers; *at != '\0';) {
-        size_t size = strcspn(at, ",");
+        size_t size = strcspn(at, ", ");
         (void)snprintf(text, sizeof(text), "%.*s", (int)MIN(size, sizeof(text) - 1), at);
-        at += size + (at[size] == ',');
+        at += size + strspn(at + size, ", ");
+        if (size == 0) continue;
         if (!dial_host_parse(text, &host))
             return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE, "\"%s\" is no HOST:PORT", text);
         result = reach(talk, &host, &talk->boot);
@@ -118,7 +119,7 @@ static enum cli_exit reach_any(struct talk *talk, const char *servers)
 enum cli_exit talk_open(struct cli *cli, struct talk *out)
 {
     long long seconds = 10;
-    const char *servers = cli_value(cli, "bootstrap");
+    struct client_config config;
     *out = (struct talk){.cli = cli};
     out->boot.fd = -1;
     for (int i = 0; i < TALK_BROKERS_MAX; i++)
@@ -127,9 +128,9 @@ enum cli_exit talk_open(struct cli *cli, struct talk *out)
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &seconds);
     if (code != CLI_OK) return code;
     out->timeout_ms = (int)seconds * 1000;
-    if (servers == NULL) servers = getenv("DOHLE_BOOTSTRAP");
-    if (servers == NULL || *servers == '\0') servers = "localhost:9092";
-    code = reach_any(out, servers);
+    code = client_config_read(cli, &out->arena, &config);
+    if (code == CLI_OK) code = client_config_require_plaintext(cli, &config);
+    if (code == CLI_OK) code = reach_any(out, config.bootstrap);
     if (code != CLI_OK) return code;
     struct metadata_request *ask = talk_new(out, &wire_metadata_request);
     if (ask != NULL) ask->topics.count = -1;

@@ -6,15 +6,14 @@
 #pragma once
 
 #include "cli/cli.h"
+#include "cli/client/client_config.h"
 #include "cli/client/dial.h"
 #include "gen/errors.h"
 
 #define TALK_BROKERS_MAX 64
 
 #define TALK_OPTIONS                                                                               \
-    CLI_OPTION("bootstrap", 'b', "HOST:PORT",                                                      \
-               "Where the cluster is reached; several with commas (localhost:9092, or the "        \
-               "variable DOHLE_BOOTSTRAP)."),                                                      \
+    CLIENT_CONFIG_OPTIONS,                                                                         \
         CLI_OPTION("timeout", 0, "SECONDS", "How long to wait for an answer (10)."),               \
         CLI_FLAG("json", 'j', "Print JSON.")
 

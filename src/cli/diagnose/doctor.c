@@ -13,6 +13,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cli/client/client_config.h"
 #include "gen/api_versions_response.h"
 #include "gen/errors.h"
 #include "gen/metadata_request.h"
@@ -408,9 +409,8 @@ static void json_end(struct doctor *doctor)
     out_text(out, "}\n");
 }
 
-static int run(struct cli *cli)
+static int diagnose(struct cli *cli, const char *where)
 {
-    const char *where = cli->word_count > 0 ? cli->words[0] : "localhost";
     long long timeout_s = 5;
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 300}, &timeout_s);
     if (code != CLI_OK) return (int)code;
@@ -441,6 +441,23 @@ static int run(struct cli *cli)
     return result;
 }
 
+/* The target is the argument, or else the first bootstrap server. */
+static int run(struct cli *cli)
+{
+    struct arena arena;
+    struct client_config config;
+    char first[300];
+    if (cli->word_count > 0 && cli_has(cli, "bootstrap"))
+        return cli_fail(cli, CLI_USAGE, "HOST:PORT and --bootstrap cannot be used together");
+    arena_init(&arena, cli->mem, 0);
+    enum cli_exit code = client_config_read(cli, &arena, &config);
+    if (code == CLI_OK) code = client_config_require_plaintext(cli, &config);
+    const char *servers = cli->word_count > 0 ? cli->words[0] : config.bootstrap;
+    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(servers, ","), servers);
+    arena_free(&arena);
+    return code == CLI_OK ? diagnose(cli, first) : (int)code;
+}
+
 static const struct cli_option options[] = {
     CLI_FLAG("write", 'w', "Also produce one record and fetch it again."),
     CLI_OPTION("topic",
@@ -449,6 +466,7 @@ static const struct cli_option options[] = {
                "With --write: into this topic, instead of a new one that is deleted again."),
     CLI_OPTION("timeout", 0, "SECONDS", "How long a hop may take (5)."),
     CLI_FLAG("json", 'j', "Print the findings as one line of JSON."),
+    CLIENT_CONFIG_OPTIONS,
     CLI_OPTIONS_END,
 };
 

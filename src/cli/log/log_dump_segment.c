@@ -87,7 +87,7 @@ static void print_headers(struct dump *dump, const struct record *record)
             dump_bytes(dump, "value", header.value);
             out_char(dump->out, '}');
         } else {
-            out_view(dump->out, header.key);
+            out_escaped(dump->out, header.key);
             out_char(dump->out, '=');
             if (header.value.null)
                 out_text(dump->out, "null");

@@ -6,6 +6,7 @@
  * "The end" is what a partition held when the command began. */
 #include "cli/records/consume.h"
 #include "cli/clock.h"
+#include "cli/timestamp.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -230,27 +231,46 @@ static enum cli_exit read_options(struct consume *consume,
     if (where != NULL && cli_has(cli, "tail"))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--from and --tail exclude each other");
     *from = (struct consume_from){cli_has(cli, "tail") ? CONSUME_LAST : CONSUME_BEGINNING, tail};
-    if (where == NULL || consume_from_parse(where, wall_ms, from)) return CLI_OK;
+    if (where == NULL || consume_from_parse(where, wall_ms, from)) {
+        if (from->where == CONSUME_TIME) (void)timestamp_warn_if_early(cli, from->number);
+        return CLI_OK;
+    }
     cli_fail(cli, CLI_USAGE, "--from does not know \"%s\"", where);
     cli_hint(cli, "beginning, end, 12, -10, @2026-11-30T10:00, @-10m, @1796032800000");
     return CLI_USAGE;
 }
 
 /* --group: what else may be given with it, and the run. */
-static enum cli_exit run_in_group(struct consume *consume, struct cli *cli)
+static enum cli_exit run_in_group(struct consume *consume,
+                                  struct cli *cli,
+                                  enum consume_where where)
 {
     const char *group = cli_value(cli, "group"), *from = cli_value(cli, "from");
-    bool at_end = from != NULL && strcmp(from, "end") == 0;
+    bool at_end = where == CONSUME_END;
     if (cli_has(cli, "partition") || cli_has(cli, "tail"))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE,
                                        "a group gives out the partitions and knows where it is: "
                                        "--partition and --tail are not for --group");
-    if (from != NULL && !at_end && strcmp(from, "beginning") != 0) {
+    if (!at_end && where != CONSUME_BEGINNING) {
         cli_fail(cli, CLI_USAGE, "with --group, --from is beginning or end");
-        cli_hint(cli, "`dohle group reset-offsets %s` moves a group to an offset or a time", group);
+        cli_hint(cli, "omit --group to read from an offset or a time");
         return CLI_USAGE;
     }
-    const char *const settings[] = CONSUME_GROUP_SETTINGS(group, at_end ? "latest" : "earliest");
+    static const char *const defaults[] = {"auto.offset.reset", "earliest",
+                                           "fetch.message.max.bytes", "4194304", NULL};
+    /* Without --from the list ends before its last pair. */
+    const char *const settings[] = {"group.id",
+                                    group,
+                                    "enable.auto.commit",
+                                    "false",
+                                    "enable.auto.offset.store",
+                                    "true",
+                                    "enable.partition.eof",
+                                    "true",
+                                    from == NULL ? NULL : "auto.offset.reset",
+                                    at_end ? "latest" : "earliest",
+                                    NULL};
+    consume->client.defaults = defaults;
     enum cli_exit code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
     if (code != CLI_OK) return code;
     struct consume_grouped grouped = {
@@ -274,19 +294,23 @@ static enum cli_exit run_in_group(struct consume *consume, struct cli *cli)
 
 static int run(struct cli *cli)
 {
+    static const char *const defaults[] = {"auto.offset.reset", "error", "fetch.message.max.bytes",
+                                           "4194304", NULL};
+    /* A group.id in an application's properties file must not make this commit its offsets. */
     static const char *const settings[] = {"enable.partition.eof",
                                            "true",
-                                           "auto.offset.reset",
-                                           "error",
-                                           "fetch.message.max.bytes",
-                                           "4194304",
+                                           "enable.auto.commit",
+                                           "false",
+                                           "enable.auto.offset.store",
+                                           "false",
                                            NULL};
-    struct consume consume = {0};
+    struct consume consume = {.client.defaults = defaults};
     struct consume_from from;
     struct sigaction stop = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
 
     enum cli_exit code = read_options(&consume, cli, &from);
-    if (code == CLI_OK && cli_has(cli, "group")) return (int)run_in_group(&consume, cli);
+    if (code == CLI_OK && cli_has(cli, "group"))
+        return (int)run_in_group(&consume, cli, from.where);
     if (code == CLI_OK) code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume.client);
     if (code != CLI_OK) return (int)code;
     code = find_parts(&consume);

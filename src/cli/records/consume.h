@@ -16,9 +16,8 @@ struct consume_from {
     int64_t number; /* The offset, how many of the last, or milliseconds since 1970. */
 };
 
-/* "beginning", "end", "12", "-10" (the last ten), "@TIME": milliseconds since 1970, a date with an
- * optional time (2026-11-30, 2026-11-30T10:00, ...:00Z; local time without Z), or an age (@-10m; s,
- * m, h, d). False: none of these. */
+/* An offset ("12"), a count from the end ("-10"), or a time as in timestamp.h, where only
+ * milliseconds need the "@". False: invalid. */
 MUST_USE bool consume_from_parse(const char *text, int64_t wall_ms, struct consume_from *out);
 
 /* One partition's way: from the first to before the end. */
@@ -60,15 +59,6 @@ struct consume_grouped {
     uint64_t limit;                       /* Records; 0: no limit. */
     const sig_atomic_t volatile *stopped; /* Not 0: end. */
 };
-
-/* The settings of a member of `group` that begins at the beginning, or at the end, where the group
- * has committed nothing; six pairs and NULL. */
-#define CONSUME_GROUP_SETTINGS(group, begin)                                                       \
-    {                                                                                              \
-        "group.id", (group), "auto.offset.reset", (begin), "enable.auto.commit", "false",          \
-            "enable.auto.offset.store", "true", "enable.partition.eof", "true",                    \
-            "fetch.message.max.bytes", "4194304", NULL                                             \
-    }
 
 /* Join, print what comes, commit what was printed, leave. CLI_OK, or it was said. */
 MUST_USE enum cli_exit consume_grouped(struct consume_grouped *grouped);

@@ -83,7 +83,7 @@ static void put_full(struct consume_printer *printer, const rd_kafka_message_t *
     put_literal(out, value_of(message));
     for (size_t i = 0; header_at(printer, message, i, &name, &value); i++) {
         out_text(out, "  ");
-        out_view(out, name);
+        out_escaped(out, name);
         out_char(out, '=');
         put_literal(out, value);
     }
@@ -121,6 +121,10 @@ static void put_json(struct consume_printer *printer, const rd_kafka_message_t *
         out_text(out, i == 0 ? ",\"headers\":[{\"name\":" : ",{\"name\":");
         out_quoted(out, name);
         out_char(out, ',');
+        if (!out_is_utf8(name)) {
+            json_bytes(out, "name", name);
+            out_char(out, ',');
+        }
         json_bytes(out, "value", value);
         out_char(out, '}');
     }

@@ -1,72 +1,31 @@
 /* consume_where.c - from an offset, from the end, or from a time. See consume.h. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "cli/records/consume.h"
+#include "cli/timestamp.h"
 
 static bool parse_number(const char *text, int64_t *out)
 {
     char *end = NULL;
     if (*text == '\0' || *text == '+' || *text == ' ') return false;
+    errno = 0;
     *out = strtoll(text, &end, 10);
-    return *end == '\0';
-}
-
-/* "-10m": so long ago. */
-static bool parse_age(const char *text, int64_t wall_ms, int64_t *out)
-{
-    static const struct {
-        char unit;
-        int64_t ms;
-    } units[] = {
-        {'s', 1000    },
-        {'m', 60000   },
-        {'h', 3600000 },
-        {'d', 86400000}
-    };
-    char *end = NULL;
-    if (text[0] != '-') return false;
-    long long number = strtoll(text + 1, &end, 10);
-    if (end == text + 1 || *end == '\0' || end[1] != '\0' || number < 0 || number > 1000000)
-        return false;
-    for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
-        if (units[i].unit != *end) continue;
-        *out = wall_ms - number * units[i].ms;
-        return true;
-    }
-    return false;
-}
-
-static bool parse_date(const char *text, int64_t *out)
-{
-    static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S",
-                                        "%Y-%m-%d %H:%M", "%Y-%m-%d"};
-    for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
-        struct tm tm = {.tm_isdst = -1};
-        const char *end = strptime(text, forms[i], &tm);
-        if (end == NULL || (*end != '\0' && strcmp(end, "Z") != 0)) continue;
-        time_t seconds = *end == 'Z' ? timegm(&tm) : mktime(&tm);
-        *out = (int64_t)seconds * 1000;
-        return true;
-    }
-    return false;
+    return *end == '\0' && errno == 0 && *out != INT64_MIN;
 }
 
 bool consume_from_parse(const char *text, int64_t wall_ms, struct consume_from *out)
 {
-    *out = (struct consume_from){CONSUME_BEGINNING, 0};
-    if (strcmp(text, "beginning") == 0) return true;
-    if (strcmp(text, "end") == 0) {
-        out->where = CONSUME_END;
+    if (!parse_number(text, &out->number)) {
+        int64_t ms;
+        if (!timestamp_parse(text, wall_ms, &ms)) return false;
+        out->where = ms >= 0                  ? CONSUME_TIME
+                     : ms == TIMESTAMP_LATEST ? CONSUME_END
+                                              : CONSUME_BEGINNING;
+        out->number = MAX(ms, 0);
         return true;
     }
-    if (text[0] == '@') {
-        out->where = CONSUME_TIME;
-        return parse_age(text + 1, wall_ms, &out->number) || parse_date(text + 1, &out->number) ||
-               (parse_number(text + 1, &out->number) && out->number >= 0);
-    }
-    if (!parse_number(text, &out->number)) return false;
     out->where = out->number < 0 || text[0] == '-' ? CONSUME_LAST : CONSUME_OFFSET;
     if (out->number < 0) out->number = -out->number;
     return true;

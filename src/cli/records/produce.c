@@ -11,7 +11,7 @@
 
 /* What librdkafka copies of a record; the broker's limit is nearer. */
 #define PRODUCE_RECORD_MAX (1000u * 1000u * 1000u)
-#define PRODUCE_SETTINGS   8
+#define PRODUCE_SETTINGS   4
 
 static volatile sig_atomic_t produce_stopped;
 
@@ -78,9 +78,16 @@ static void split_line(struct produce *produce,
                        struct produce_record *out)
 {
     const char *at = NULL;
-    size_t size = produce->separator == NULL ? 0 : strlen(produce->separator);
+    size_t size = produce->separator_size;
     if (size > 0 && line.size >= size) at = memmem(line.ptr, line.size, produce->separator, size);
     if (at == NULL) {
+        if (size > 0 && line.size > 0 && !produce->warned_separator) {
+            cli_warn(produce->client.cli,
+                     "line %" PRIu64
+                     " has no key separator; such lines are stored whole as the value",
+                     produce->line_number);
+            produce->warned_separator = true;
+        }
         out->value = line;
     } else {
         out->key = (struct produce_bytes){line.ptr, (size_t)(at - line.ptr)};
@@ -90,11 +97,36 @@ static void split_line(struct produce *produce,
     if (produce->null_empty && out->value.size == 0) out->value.ptr = NULL;
 }
 
+/* Remove the line ending and a byte order mark, and terminate the line. False: error printed. */
+static bool trim_line(struct produce *produce, struct produce_bytes *line)
+{
+    bool newline = line->size > 0 && line->ptr[line->size - 1] == '\n';
+    line->size -= newline;
+    size_t size = line->size;
+    if (!produce->raw && (produce->line_number == 1 || produce->format == PRODUCE_JSON)) {
+        struct view start = view_of(line->ptr, (uint32_t)MIN(size, 3));
+        if (!cli_skip_bom(produce->client.cli, &start)) return false;
+        size_t skipped = MIN(size, 3) - start.size;
+        *line = (struct produce_bytes){line->ptr + skipped, size - skipped};
+    }
+    if (!produce->raw && newline && line->size > 0 && line->ptr[line->size - 1] == '\r')
+        line->size--;
+    line->ptr[line->size] = '\0';
+    if (line->size < size && produce->format == PRODUCE_LINES && !produce->warned_windows) {
+        cli_warn(
+            produce->client.cli,
+            "CRLF line endings and a byte order mark are not stored; --raw keeps the CR and the mark");
+        produce->warned_windows = true;
+    }
+    return true;
+}
+
 static bool take_line(struct produce *produce, struct produce_bytes line)
 {
     struct produce_record record = {
         .key = produce->key, .partition = produce->partition, .headers = produce->headers};
     produce->line_number++;
+    if (!trim_line(produce, &line)) return false;
     if (produce->format == PRODUCE_JSON) return produce_json(produce, line);
     split_line(produce, line, &record);
     return produce_send(produce, &record);
@@ -117,7 +149,7 @@ static enum cli_exit read_lines(struct produce *produce, FILE *in)
 
     while (fine && !produce_stopped && (size = getline(&line, &room, in)) >= 0) {
         total += (uint64_t)size;
-        if (size > 0 && line[size - 1] == '\n') size--;
+        if (ferror(in)) break; /* The line is incomplete. */
         fine = take_line(produce, (struct produce_bytes){line, (size_t)size});
         if (produce->line_number % 64 == 0) {
             (void)produce->client.rd.poll(produce->client.handle, 0);
@@ -125,10 +157,13 @@ static enum cli_exit read_lines(struct produce *produce, FILE *in)
             fine = fine && produce->failed == 0;
         }
     }
+    int error = produce_stopped ? EINTR : errno;
     free(line);
-    if (ferror(in))
-        return (enum cli_exit)cli_fail(produce->client.cli, CLI_FAILED, "could not read: %s",
-                                       strerror(errno));
+    /* getline does not set the stream's error flag when it runs out of memory. */
+    if (fine && !feof(in))
+        return (enum cli_exit)cli_fail(produce->client.cli, CLI_FAILED,
+                                       "could not read line %" PRIu64 ": %s",
+                                       produce->line_number + 1, strerror(error));
     return fine || produce->failed > 0 ? CLI_OK : CLI_FAILED;
 }
 
@@ -171,6 +206,29 @@ static enum cli_exit read_headers(struct produce *produce)
     return CLI_OK;
 }
 
+/* With kcat's escapes; any other backslash is literal. */
+static enum cli_exit read_separator(struct produce *produce, struct cli *cli)
+{
+    static const char letters[] = "tr0\\", bytes[] = "\t\r\0\\";
+    const char *at = cli_value(cli, "key-separator");
+    if (at == NULL) return CLI_OK;
+    if (strlen(at) > sizeof(produce->separator))
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--key-separator is too long");
+    while (*at != '\0') {
+        char c = *at++;
+        const char *letter = memchr(letters, *at, sizeof(letters) - 1);
+        if (c == '\\' && letter != NULL) {
+            c = bytes[letter - letters];
+            at++;
+        } else if (c == '\\' && *at == 'x' && strspn(at + 1, "0123456789abcdefABCDEF") >= 2) {
+            c = (char)strtol((char[]){at[1], at[2], '\0'}, NULL, 16);
+            at += 3;
+        }
+        produce->separator[produce->separator_size++] = c;
+    }
+    return CLI_OK;
+}
+
 static enum cli_exit read_options(struct produce *produce, struct cli *cli)
 {
     const char *format = cli_value(cli, "format"), *key = cli_value(cli, "key");
@@ -181,7 +239,7 @@ static enum cli_exit read_options(struct produce *produce, struct cli *cli)
     if (code != CLI_OK) return code;
     produce->partition = (int32_t)partition;
     produce->topic = cli->words[0];
-    produce->separator = cli_value(cli, "key-separator");
+    produce->raw = cli_has(cli, "raw");
     produce->null_empty = cli_has(cli, "null-empty");
     if (key != NULL) {
         memcpy(&produce->key.ptr, &key, sizeof(key)); /* Only read. */
@@ -190,22 +248,25 @@ static enum cli_exit read_options(struct produce *produce, struct cli *cli)
     produce->format = format == NULL || format[0] == 'l' ? PRODUCE_LINES
                       : format[0] == 'j'                 ? PRODUCE_JSON
                                                          : PRODUCE_WHOLE;
-    if (produce->separator != NULL && produce->format != PRODUCE_LINES)
+    if (cli_has(cli, "key-separator") && produce->format != PRODUCE_LINES)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--key-separator goes with --format lines");
-    return CLI_OK;
+    return read_separator(produce, cli);
 }
 
 static enum cli_exit open_producer(struct produce *produce, struct cli *cli)
 {
-    /* Keys go where Kafka's own producer puts them. */
-    const char *settings[PRODUCE_SETTINGS + 1] = {"linger.ms", "5", "partitioner", "murmur2_random",
-                                                  NULL};
+    /* Keys are partitioned as by the Java producer. The topic decides how large a record may be,
+     * up to just below the default socket.request.max.bytes. */
+    static const char *const defaults[] = {
+        "linger.ms", "5", "partitioner", "murmur2_random", "message.max.bytes", "104850000", NULL};
+    const char *settings[PRODUCE_SETTINGS + 1];
     const char *acks = cli_value(cli, "acks"), *compression = cli_value(cli, "compression");
-    size_t count = 4;
+    size_t count = 0;
     if (acks != NULL) settings[count++] = "acks", settings[count++] = acks;
     if (compression != NULL)
         settings[count++] = "compression.codec", settings[count++] = compression;
     settings[count] = NULL;
+    produce->client.defaults = defaults;
     produce->client.on_delivery = on_delivery;
     return client_open(cli, RD_KAFKA_PRODUCER, settings, &produce->client);
 }
@@ -307,6 +368,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("key", 'k', "KEY", "The key of all records that bring none."),
     CLI_OPTION("header", 'H', "NAME=VALUE", "A header of all records; may be repeated."),
     CLI_OPTION("partition", 'p', "N", "Into this partition (by key, or in turn)."),
+    CLI_FLAG("raw", 0, "Keep a byte order mark and the CR of CRLF in the records."),
     CLI_FLAG("null-empty", 'Z', "An empty value is null: a tombstone."),
     CLI_CHOICE("compression",
                'z',
@@ -326,12 +388,8 @@ const struct cli_command command_produce = {
     .summary = "write records: lines, JSON or a whole file",
     .arguments = "TOPIC [FILE] [--format lines|json|whole] [--key-separator TEXT] [-b HOST:PORT]",
     .about =
-        "Reads FILE or standard input. Prints how many records the broker has acknowledged; the "
-        "exit code is 1 if one was not. On a terminal long transfers tell how far they are.\n\n"
-        "A line of JSON is what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": "
-        "[{\"name\", \"value\"}], \"partition\", \"timestamp\"}, each of them optional. A value "
-        "that is no string is taken as its JSON text; \"keyBase64\" and \"valueBase64\" are for "
-        "bytes that are no text.\n\n"
+        "Reads FILE or standard input and prints the number of acknowledged records. The exit code is 1 if a record failed or the input was not read completely.\n\n"
+        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\" and \"valueBase64\" for binary data.\n\n"
         "    dohle produce words /usr/share/dict/words\n"
         "    printf 'de:Dohle\\ncs:kavka\\n' | dohle produce words -K :\n"
         "    dohle consume words --json | dohle produce copy --format json",

@@ -20,11 +20,14 @@ struct produce_record {
 struct produce {
     struct client client;
     enum produce_format format;
-    const char *topic, *separator;
+    const char *topic;
+    char separator[256];      /* Of key and value, unescaped. */
+    size_t separator_size;    /* 0: none. */
     struct produce_bytes key; /* Of records that bring none. */
     rd_kafka_headers_t *headers;
     int32_t partition;
-    bool null_empty;
+    bool null_empty, raw;
+    bool warned_separator, warned_windows, warned_zero, warned_early;
     uint64_t line_number;
     uint64_t input_bytes; /* 0: not known. */
     uint64_t delivered, failed;
@@ -37,5 +40,5 @@ struct produce {
 MUST_USE bool produce_send(struct produce *produce, const struct produce_record *record);
 
 /* Make a record of a line of JSON and send it. False: it is none, which was said with its number,
- * or it could not be sent. */
+ * or it could not be sent. `line` is NUL-terminated and is overwritten. */
 MUST_USE bool produce_json(struct produce *produce, struct produce_bytes line);

@@ -1,132 +1,178 @@
-/* produce_json.c - a line of JSON as a record, for `dohle produce --format json`. */
-#include <json-c/json.h>
+/* produce_json.c - a line of JSON as a record, for `dohle produce --format json`.
+ *
+ * A line is stored completely or rejected: unknown, repeated and trailing data are errors. */
+#include <errno.h>
+#include <stdlib.h>
 
+#include "cli/clock.h"
+#include "cli/records/json_scan.h"
 #include "cli/records/produce.h"
+#include "cli/timestamp.h"
 #include "text/json.h"
 
-/* One line's record while it is put together. */
-struct json_record {
-    struct produce *produce;
-    struct produce_record record;
-    rd_kafka_headers_t *headers;
-    char *decoded[2]; /* Of keyBase64, valueBase64: to be given back. */
-    size_t decoded_room[2];
+/* A header has the fields up to VALUE_BASE64, a record those from VALUE on. */
+enum field {
+    NAME,
+    NAME_BASE64,
+    VALUE,
+    VALUE_BASE64,
+    KEY,
+    KEY_BASE64,
+    HEADERS,
+    PARTITION,
+    TIMESTAMP,
+    TOPIC,
+    OFFSET,
+    FIELD_COUNT
 };
 
-static bool fail(const struct json_record *r, const char *what)
+static const char *const field_names[FIELD_COUNT] = {
+    "name",    "nameBase64", "value",     "valueBase64", "key",   "keyBase64",
+    "headers", "partition",  "timestamp", "topic",       "offset"};
+
+struct fields {
+    struct json_scan_value values[FIELD_COUNT];
+    bool present[FIELD_COUNT];
+};
+
+struct json_record {
+    struct produce *produce;
+    struct json_scan scan;
+    struct produce_record record;
+    rd_kafka_headers_t *headers; /* Owned; NULL: the line has none. */
+    char message[160];
+};
+
+static bool fail_field(struct json_record *r, const char *name, const char *problem)
 {
-    (void)cli_fail(r->produce->client.cli, CLI_FAILED, "line %llu: %s",
-                   (unsigned long long)r->produce->line_number, what);
-    return false;
+    (void)snprintf(r->message, sizeof(r->message), "field \"%.64s\" %s", name, problem);
+    return json_scan_fail(&r->scan, r->message);
 }
 
-/* Text as it is, null as null, anything else as its JSON. Lives as long as the JSON. */
-static struct produce_bytes text_of(json_object *json)
+static bool read_headers(struct json_record *r);
+
+static bool read_object(struct json_record *r, int first, int last, struct fields *out)
 {
-    const char *text;
-    struct produce_bytes bytes = {NULL, 0};
-    if (json == NULL) return bytes;
-    if (json_object_is_type(json, json_type_string)) {
-        text = json_object_get_string(json);
-        bytes.size = (size_t)json_object_get_string_len(json);
-    } else {
-        text = json_object_to_json_string_length(json, JSON_C_TO_STRING_PLAIN, &bytes.size);
+    struct json_scan_value name;
+    if (!json_scan_take(&r->scan, '{')) return json_scan_fail(&r->scan, "expected a JSON object");
+    for (size_t i = 0; json_scan_next(&r->scan, '}', i); i++) {
+        if (!json_scan_name(&r->scan, &name)) return false;
+        int field = first;
+        while (field <= last &&
+               !view_is(view_of(name.text, (uint32_t)name.size), field_names[field]))
+            field++;
+        if (field > last) return fail_field(r, name.text, "is unknown");
+        if (out->present[field]) return fail_field(r, name.text, "is repeated");
+        out->present[field] = true;
+        bool valid =
+            field == HEADERS ? read_headers(r) : json_scan_value(&r->scan, &out->values[field]);
+        if (!valid) return false;
     }
-    memcpy(&bytes.ptr, &text, sizeof(text)); /* Only read. */
-    return bytes;
+    return r->scan.error == NULL;
 }
 
-/* Member `name`, or `name`Base64 decoded. */
-static bool take_bytes(struct json_record *r, json_object *json, int which)
+/* A field or its base64 form, which follows it in the enum. Neither: `out` is unchanged. */
+static bool take_bytes(struct json_record *r,
+                       const struct fields *fields,
+                       enum field field,
+                       struct produce_bytes *out)
 {
-    static const char *const names[2][2] = {
-        {"key",   "keyBase64"  },
-        {"value", "valueBase64"}
-    };
-    struct produce_bytes *out = which == 0 ? &r->record.key : &r->record.value;
-    json_object *found;
-
-    if (json_object_object_get_ex(json, names[which][0], &found)) {
-        *out = text_of(found);
-        return true;
-    }
-    if (!json_object_object_get_ex(json, names[which][1], &found)) return true;
-    struct produce_bytes text = text_of(found);
-    r->decoded_room[which] = text.size + 4;
-    r->decoded[which] = mem_get(r->produce->client.cli->mem, r->decoded_room[which]);
-    if (r->decoded[which] == NULL) return fail(r, "out of memory");
+    const struct json_scan_value *text = &fields->values[field], *base64 = text + 1;
+    if (fields->present[field]) *out = (struct produce_bytes){text->text, text->size};
+    if (base64->text == NULL) return true;
+    /* `consume` prints "name" beside "nameBase64", because readers rely on it. */
+    if (text->text != NULL && field != NAME)
+        return fail_field(r, field_names[field], "is also given in base64");
     int64_t size =
-        json_base64(text.ptr == NULL ? "" : text.ptr, text.size, (uint8_t *)r->decoded[which]);
-    if (size < 0)
-        return fail(r, which == 0 ? "keyBase64 is no base64" : "valueBase64 is no base64");
-    *out = (struct produce_bytes){r->decoded[which], (size_t)size};
+        base64->string ? json_base64(base64->text, base64->size, (uint8_t *)base64->text) : -1;
+    if (size < 0) return fail_field(r, field_names[field + 1], "is not valid base64");
+    *out = (struct produce_bytes){base64->text, (size_t)size};
     return true;
 }
 
-static bool take_header(struct json_record *r, json_object *name, json_object *value)
+static bool read_headers(struct json_record *r)
 {
-    struct produce_bytes text = text_of(value);
-    if (!json_object_is_type(name, json_type_string))
-        return fail(r, "a header is {\"name\": TEXT, \"value\": TEXT}");
-    (void)r->produce->client.rd.header_add(r->headers, json_object_get_string(name), -1, text.ptr,
-                                           text.ptr == NULL ? -1 : (ssize_t)text.size);
-    return true;
-}
-
-static bool take_headers(struct json_record *r, json_object *json)
-{
-    json_object *list, *name, *value;
-    if (!json_object_object_get_ex(json, "headers", &list) || list == NULL) return true;
-    if (!json_object_is_type(list, json_type_array))
-        return fail(r, "headers are a list of {\"name\", \"value\"}");
-    struct client *client = &r->produce->client;
-    r->headers = r->produce->headers == NULL ? client->rd.headers_new(8)
-                                             : client->rd.headers_copy(r->produce->headers);
+    const struct client_library *rd = &r->produce->client.rd;
+    struct json_scan_value other;
+    if (!json_scan_take(&r->scan, '['))
+        return json_scan_value(&r->scan, &other) &&
+               (other.text == NULL || fail_field(r, "headers", "must be an array"));
+    r->headers =
+        r->produce->headers == NULL ? rd->headers_new(8) : rd->headers_copy(r->produce->headers);
     r->record.headers = r->headers;
-    for (size_t i = 0; i < json_object_array_length(list); i++) {
-        json_object *one = json_object_array_get_idx(list, i);
-        if (!json_object_is_type(one, json_type_object) ||
-            !json_object_object_get_ex(one, "name", &name))
-            return fail(r, "a header is {\"name\": TEXT, \"value\": TEXT}");
-        if (!json_object_object_get_ex(one, "value", &value)) value = NULL;
-        if (!take_header(r, name, value)) return false;
+    for (size_t i = 0; json_scan_next(&r->scan, ']', i); i++) {
+        struct fields fields = {0};
+        struct produce_bytes name = {0}, value = {0};
+        if (!read_object(r, NAME, VALUE_BASE64, &fields) || !take_bytes(r, &fields, NAME, &name) ||
+            !take_bytes(r, &fields, VALUE, &value))
+            return false;
+        if (name.ptr == NULL) return fail_field(r, "name", "is missing in a header");
+        (void)rd->header_add(r->headers, name.ptr, (ssize_t)name.size, value.ptr,
+                             (ssize_t)value.size);
     }
+    return r->scan.error == NULL;
+}
+
+/* An integer from -1, which is Kafka's "none", to `max`. */
+static bool parse_integer(const struct json_scan_value *value, int64_t max, int64_t *out)
+{
+    char *end = NULL;
+    errno = 0;
+    *out = strtoll(value->text, &end, 10);
+    return !value->string && errno == 0 && end == value->text + value->size && *out >= -1 &&
+           *out <= max;
+}
+
+static bool take_timestamp(struct json_record *r, const struct json_scan_value *value)
+{
+    struct produce *produce = r->produce;
+    int64_t *ms = &r->record.timestamp_ms;
+    if (value->text == NULL) return true;
+    bool valid = value->string ? timestamp_parse(value->text, clock_wall_ms(), ms) && *ms >= 0
+                               : parse_integer(value, INT64_MAX, ms);
+    if (!valid) return fail_field(r, "timestamp", "must be epoch milliseconds or an ISO 8601 time");
+    if (*ms == 0 && !produce->warned_zero) {
+        cli_warn(produce->client.cli, "librdkafka replaces timestamp 0 with the current time");
+        produce->warned_zero = true;
+    }
+    if (!produce->warned_early)
+        produce->warned_early = timestamp_warn_if_early(produce->client.cli, *ms);
     return true;
 }
 
-static bool take_numbers(struct json_record *r, json_object *json)
+static bool read_record(struct json_record *r)
 {
-    json_object *found;
-    if (json_object_object_get_ex(json, "timestamp", &found) && found != NULL) {
-        if (!json_object_is_type(found, json_type_int))
-            return fail(r, "a timestamp is a number of milliseconds");
-        r->record.timestamp_ms = MAX(json_object_get_int64(found), 0);
-    }
-    if (r->produce->partition != RD_KAFKA_PARTITION_UA) return true;
-    if (json_object_object_get_ex(json, "partition", &found) && found != NULL) {
-        if (!json_object_is_type(found, json_type_int)) return fail(r, "a partition is a number");
-        r->record.partition = json_object_get_int(found);
-    }
-    return true;
+    struct fields fields = {0};
+    int64_t partition = r->produce->partition;
+    if (!read_object(r, VALUE, OFFSET, &fields)) return false;
+    r->scan.at += strspn(r->scan.at, " \t\r");
+    if (r->scan.at != r->scan.end)
+        return json_scan_fail(&r->scan, "unexpected text after the JSON object");
+    if (partition == RD_KAFKA_PARTITION_UA && fields.values[PARTITION].text != NULL &&
+        !parse_integer(&fields.values[PARTITION], INT32_MAX, &partition))
+        return fail_field(r, "partition", "must be an integer from 0 to 2147483647");
+    r->record.partition = (int32_t)partition;
+    return take_bytes(r, &fields, KEY, &r->record.key) &&
+           take_bytes(r, &fields, VALUE, &r->record.value) &&
+           take_timestamp(r, &fields.values[TIMESTAMP]);
 }
 
 bool produce_json(struct produce *produce, struct produce_bytes line)
 {
     struct json_record r = {
-        .produce = produce,
-        .record = {
-                   .key = produce->key, .partition = produce->partition, .headers = produce->headers}
-    };
-    if (line.size == 0) return true;
-    json_object *json = json_tokener_parse(line.ptr);
-    bool fine = json_object_is_type(json, json_type_object)
-                    ? take_bytes(&r, json, 0) && take_bytes(&r, json, 1) &&
-                          take_headers(&r, json) && take_numbers(&r, json)
-                    : fail(&r, "is no JSON object");
-    fine = fine && produce_send(produce, &r.record);
+        .produce = produce, .scan.at = line.ptr, .scan.end = line.ptr + line.size};
+    struct cli *cli = produce->client.cli;
+    r.record = (struct produce_record){.key = produce->key, .headers = produce->headers};
+    if (strspn(line.ptr, " \t\r") == line.size) return true;
+    bool valid = read_record(&r);
+    if (!valid) {
+        cli_fail(cli, CLI_FAILED, "line %llu: %s (column %td)",
+                 (unsigned long long)produce->line_number, r.scan.error, r.scan.at - line.ptr + 1);
+        cli_hint(
+            cli,
+            "each line is one object with key, value, headers [{name, value}], partition and timestamp; to store each line as the value, use --format lines");
+    }
+    valid = valid && produce_send(produce, &r.record);
     if (r.headers != NULL) produce->client.rd.headers_destroy(r.headers);
-    for (int i = 0; i < 2; i++)
-        mem_put(produce->client.cli->mem, r.decoded[i], r.decoded_room[i]);
-    json_object_put(json);
-    return fine;
+    return valid;
 }

@@ -1,83 +1,53 @@
 /* wire_decode.c - `dohle wire decode`: frames given as hex, as a file or on standard input.
  *
- * Bytes may be raw or hex digits (with blanks); frames may follow one another, as on a connection.
+ * Bytes may be raw or text (wire_paste.h); frames may follow one another, as on a connection.
  */
 #include "base/limits.h"
+#include "cli/wire/wire_paste.h"
 #include "cli/wire/wire_pcap.h"
 #include "cli/wire/wire_print.h"
 
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-struct input {
-    struct view bytes;
-    size_t room_bytes; /* To give back; 0: not taken. */
-};
-
-static int hex_digit(uint8_t c)
+/* Captures in regular files are streamed, so that their size is not limited. */
+static bool is_capture_file(const char *path)
 {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
+    struct stat status;
+    uint8_t magic[4];
+    FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+    if (file == NULL) return false;
+    size_t size = fread(magic, 1, sizeof(magic), file);
+    fclose(file);
+    return wire_pcap_detect(view_of(magic, (uint32_t)size));
 }
 
-static bool is_blank(uint8_t c)
+static enum cli_exit read_input(struct cli *cli, const char *word, struct out *out)
 {
-    return c == ' ' || c == '\n' || c == '\t' || c == '\r' || c == ':' || c == '-';
-}
-
-/* Is all of it hex digits and what may stand between them? */
-static bool is_hex(struct view text)
-{
-    bool any = false;
-    for (uint32_t i = 0; i < text.size; i++) {
-        bool digit = hex_digit(text.data[i]) >= 0;
-        if (!digit && !is_blank(text.data[i])) return false;
-        any = any || digit;
-    }
-    return any;
-}
-
-/* The bytes of hex digits; false if their number is odd or there is no memory. */
-static bool hex_bytes(struct cli *cli, struct view text, struct input *out)
-{
-    uint8_t *bytes = mem_get(cli->mem, text.size + 1u);
-    uint32_t digits = 0;
-
-    if (bytes == NULL) return false;
-    for (uint32_t i = 0; i < text.size; i++) {
-        int digit = hex_digit(text.data[i]);
-        if (digit < 0) continue;
-        bytes[digits / 2] = (uint8_t)(bytes[digits / 2] << 4 | digit);
-        digits++;
-    }
-    *out = (struct input){view_of(bytes, digits / 2), text.size + 1u};
-    return digits % 2 == 0;
-}
-
-static enum cli_exit read_input(struct cli *cli, const char *word, struct input *out)
-{
-    bool file = strcmp(word, "-") == 0 || access(word, F_OK) == 0;
-    struct input raw = {.bytes = view_of_string(word)};
-
-    if (file) {
-        raw.bytes = cli_read_file(cli, word, WIRE_INPUT_MAX, &raw.room_bytes);
-        if (raw.bytes.null) return CLI_FAILED;
-    } else if (!is_hex(raw.bytes)) {
+    size_t room = 0;
+    struct out text;
+    if (strcmp(word, "-") != 0 && access(word, F_OK) != 0) {
+        const char *error = wire_paste(word, out);
+        if (error == NULL && out->size_bytes > 0) return CLI_OK;
+        if (error == NULL) return (enum cli_exit)cli_fail(cli, CLI_USAGE, "the argument is empty");
+        if (word[strspn(word, "0123456789abcdefABCDEF :-")] == '\0' || strchr(word, '\n') != NULL)
+            return (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);
         return (enum cli_exit)cli_fail(
-            cli, CLI_USAGE, "\"%s\" is neither hex digits nor a file that is there", word);
+            cli, CLI_USAGE, "\"%s\" is neither an existing file nor bytes in a known notation",
+            word);
     }
-    if (!is_hex(raw.bytes)) {
-        *out = raw;
-        return CLI_OK;
-    }
-    bool fine = hex_bytes(cli, raw.bytes, out);
-    if (raw.room_bytes > 0) mem_put(cli->mem, (void *)(uintptr_t)raw.bytes.data, raw.room_bytes);
-    if (fine) return CLI_OK;
-    if (out->room_bytes > 0) mem_put(cli->mem, (void *)(uintptr_t)out->bytes.data, out->room_bytes);
-    return (enum cli_exit)cli_fail(cli, CLI_FAILED,
-                                   "an odd number of hex digits: the last byte is cut");
+    struct view raw = cli_read_text(cli, word, WIRE_INPUT_MAX, &room);
+    if (raw.null) return CLI_FAILED;
+    bool is_text = wire_paste_is_text(raw);
+    out_init(&text, cli->mem);
+    out_view(is_text ? &text : out, raw);
+    out_char(&text, '\0');
+    if (room > 0) mem_put(cli->mem, (void *)(uintptr_t)raw.data, room);
+    const char *error = text.failed || out->failed ? "out of memory" : NULL;
+    if (error == NULL && is_text) error = wire_paste(text.text, out);
+    out_free(&text);
+    return error == NULL ? CLI_OK : (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);
 }
 
 /* What the frames must be, if the user says so. */
@@ -192,17 +162,36 @@ static enum cli_exit decode_frames(struct wire_printer *printer,
     return code;
 }
 
-static int decode_pcap(struct wire_printer *printer, const struct wanted *wanted)
+static int decode_pcap(struct wire_printer *printer,
+                       const struct wanted *wanted,
+                       const char *path,
+                       struct view bytes)
 {
     struct cli *cli = printer->cli;
     long long port = 0;
 
-    if (wanted->api != NULL || wanted->record != NULL || cli->word_count > 0)
+    if (wanted->api != NULL || wanted->record != NULL ||
+        (cli->word_count > 0 && cli_has(cli, "pcap")))
         return cli_fail(cli, CLI_USAGE,
                         "--pcap FILE is the whole input, and says itself what it holds");
     if (cli_integer(cli, "port", (struct cli_range){1, UINT16_MAX}, &port) != CLI_OK)
         return CLI_USAGE;
-    enum cli_exit code = wire_pcap(printer, cli_value(cli, "pcap"), (uint16_t)port);
+    enum cli_exit code = wire_pcap_from(printer, path, bytes, (uint16_t)port);
+    if (code != CLI_OK) return (int)code;
+    return printer->damaged_count > 0 ? CLI_FAILED : CLI_OK;
+}
+
+static int decode_bytes(struct wire_printer *printer,
+                        const struct wanted *wanted,
+                        struct view bytes)
+{
+    struct cli *cli = printer->cli;
+    if (wire_pcap_detect(bytes)) return decode_pcap(printer, wanted, "input", bytes);
+    if (cli_has(cli, "port")) return cli_fail(cli, CLI_USAGE, "--port needs --pcap");
+    enum cli_exit code = wanted->record != NULL ? decode_record(printer, wanted, bytes)
+                                                : decode_frames(printer, wanted, bytes);
+    if (printer->frame_count == 0 && printer->damaged_count == 0)
+        wire_print_damage(printer, "input", "is empty");
     if (code != CLI_OK) return (int)code;
     return printer->damaged_count > 0 ? CLI_FAILED : CLI_OK;
 }
@@ -210,26 +199,23 @@ static int decode_pcap(struct wire_printer *printer, const struct wanted *wanted
 static int run(struct cli *cli)
 {
     struct wanted wanted = {0};
-    struct input input = {0};
+    struct out input;
     struct wire_printer printer = {.cli = cli};
 
     enum cli_exit code = read_wanted(cli, &wanted);
     if (code != CLI_OK) return (int)code;
     code = wire_print_style(cli, &printer.style);
     if (code != CLI_OK) return (int)code;
-    if (cli_has(cli, "pcap")) return decode_pcap(&printer, &wanted);
-    if (cli_has(cli, "port")) return cli_fail(cli, CLI_USAGE, "--port needs --pcap");
+    if (cli_has(cli, "pcap"))
+        return decode_pcap(&printer, &wanted, cli_value(cli, "pcap"), VIEW_NULL);
     if (cli->word_count == 0) return cli_missing(cli);
-    code = read_input(cli, cli->words[0], &input);
-    if (code != CLI_OK) return (int)code;
-    code = wanted.record != NULL ? decode_record(&printer, &wanted, input.bytes)
-                                 : decode_frames(&printer, &wanted, input.bytes);
-    if (printer.frame_count == 0 && printer.damaged_count == 0)
-        wire_print_damage(&printer, "input", "is empty");
-    if (input.room_bytes > 0)
-        mem_put(cli->mem, (void *)(uintptr_t)input.bytes.data, input.room_bytes);
-    if (code != CLI_OK) return (int)code;
-    return printer.damaged_count > 0 ? CLI_FAILED : CLI_OK;
+    if (is_capture_file(cli->words[0]))
+        return decode_pcap(&printer, &wanted, cli->words[0], VIEW_NULL);
+    out_init(&input, cli->mem);
+    int result = (int)read_input(cli, cli->words[0], &input);
+    if (result == CLI_OK) result = decode_bytes(&printer, &wanted, out_so_far(&input));
+    out_free(&input);
+    return result;
 }
 
 static const struct cli_option options[] = {

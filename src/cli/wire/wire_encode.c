@@ -65,7 +65,7 @@ static int run(struct cli *cli)
     if (code != CLI_OK) return (int)code;
     struct frame_kind kind = frame_kind_of(choice.messages[0], version);
     struct view json =
-        cli_read_file(cli, cli->word_count > 1 ? cli->words[1] : "-", WIRE_INPUT_MAX, &room_bytes);
+        cli_read_text(cli, cli->word_count > 1 ? cli->words[1] : "-", WIRE_INPUT_MAX, &room_bytes);
     if (json.null) return CLI_FAILED;
     int result = encode(cli, &kind, json);
     mem_put(cli->mem, (void *)(uintptr_t)json.data, room_bytes);

@@ -24,6 +24,7 @@ enum {
 /* What is used of libpcap, loaded by the first capture. */
 struct pcap_library {
     __typeof__(&pcap_open_offline) open;
+    __typeof__(&pcap_fopen_offline) open_stream;
     __typeof__(&pcap_close) close;
     __typeof__(&pcap_datalink) link;
     __typeof__(&pcap_datalink_val_to_name) link_name;
@@ -200,17 +201,41 @@ static enum cli_exit load_pcap(struct cli *cli, struct pcap_library *library)
 {
     static const char *const names[] = {"libpcap.so.0.8", "libpcap.so.1", "libpcap.so", NULL};
     const struct load_symbol symbols[] = {
-        {"pcap_open_offline",         &library->open     },
-        {"pcap_close",                &library->close    },
-        {"pcap_datalink",             &library->link     },
-        {"pcap_datalink_val_to_name", &library->link_name},
-        {"pcap_next_ex",              &library->next     },
-        {"pcap_geterr",               &library->error    },
+        {"pcap_open_offline",         &library->open       },
+        {"pcap_fopen_offline",        &library->open_stream},
+        {"pcap_close",                &library->close      },
+        {"pcap_datalink",             &library->link       },
+        {"pcap_datalink_val_to_name", &library->link_name  },
+        {"pcap_next_ex",              &library->next       },
+        {"pcap_geterr",               &library->error      },
     };
     return load_library(cli, names, "libpcap0.8", symbols, ARRAY_SIZE(symbols));
 }
 
-enum cli_exit wire_pcap(struct wire_printer *printer, const char *path, uint16_t port)
+bool wire_pcap_detect(struct view bytes)
+{
+    static const uint32_t magics[] = {0xa1b2c3d4, 0xd4c3b2a1, 0xa1b23c4d, 0x4d3cb2a1, 0x0a0d0d0a};
+    for (size_t i = 0; bytes.size >= 4 && i < ARRAY_SIZE(magics); i++)
+        if (load_be32(bytes.data) == magics[i]) return true;
+    return false;
+}
+
+static pcap_t *open_memory(const struct pcap_library *library, struct view bytes, char *error)
+{
+    FILE *stream = fmemopen((void *)(uintptr_t)bytes.data, bytes.size, "r");
+    if (stream == NULL) {
+        (void)snprintf(error, PCAP_ERRBUF_SIZE, "out of memory");
+        return NULL;
+    }
+    pcap_t *pcap = library->open_stream(stream, error);
+    if (pcap == NULL) fclose(stream); /* Otherwise pcap_close closes it. */
+    return pcap;
+}
+
+enum cli_exit wire_pcap_from(struct wire_printer *printer,
+                             const char *path,
+                             struct view bytes,
+                             uint16_t port)
 {
     struct capture capture = {.shown.printer = printer, .port = port};
     char error[PCAP_ERRBUF_SIZE] = "";
@@ -218,7 +243,7 @@ enum cli_exit wire_pcap(struct wire_printer *printer, const char *path, uint16_t
     struct pcap_library *library = &capture.library;
     enum cli_exit loaded = load_pcap(printer->cli, library);
     if (loaded != CLI_OK) return loaded;
-    pcap_t *pcap = library->open(path, error);
+    pcap_t *pcap = bytes.null ? library->open(path, error) : open_memory(library, bytes, error);
     if (pcap == NULL) { /* What libpcap says of a file that it cannot open begins with its name. */
         size_t named = strncmp(error, path, strlen(path)) == 0 ? strlen(path) : 0;
         if (named > 0 && strncmp(error + named, ": ", 2) == 0) named += 2;
@@ -239,4 +264,9 @@ enum cli_exit wire_pcap(struct wire_printer *printer, const char *path, uint16_t
     library->close(pcap);
     if (capture.shown.code == CLI_OK) summary(&capture);
     return capture.shown.code;
+}
+
+enum cli_exit wire_pcap(struct wire_printer *printer, const char *path, uint16_t port)
+{
+    return wire_pcap_from(printer, path, VIEW_NULL, port);
 }

@@ -160,7 +160,7 @@ def test_json_is_copied_as_it_is():
     by_key = {r.get("key"): r for r in lines(wanted)}
     assert by_key["k"]["value"] == '{"a":[1,2]}' and by_key["k"]["timestamp"] == 1234567890123, by_key
     dohle("produce", "r-copy", "--format", "json", data=b'{"value":1}\nnope\n', code=1)
-    assert "line 2: is no JSON object" in dohle.errors, dohle.errors
+    assert "line 2: expected a JSON object" in dohle.errors, dohle.errors
 
 
 def test_from_a_time():

@@ -1,0 +1,241 @@
+/* client_config.c - see client_config.h. */
+#include "cli/client/client_config.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "text/nearest.h"
+
+#define CONFIG_FILE_BYTES (1024u * 1024u)
+
+/* Java properties that have no meaning for these commands, as fnmatch patterns. */
+/* clang-format off */
+static const char *const ignored[] = {
+    "*.serializer", "*.deserializer", "auto.include.jmx.reporter", "basic.auth.*", "buffer.memory",
+    "client.dns.lookup", "default.api.timeout.ms", "enable.metrics.push", "exclude.internal.topics",
+    "group.protocol", "group.remote.assignor", "interceptor.classes", "max.block.ms",
+    "max.poll.records", "metadata.max.idle.ms", "metadata.recovery.*", "metric.reporters",
+    "metrics.*", "partitioner.adaptive.*", "partitioner.availability.*", "receive.buffer.bytes",
+    "retry.backoff.max.ms", "sasl.login.refresh.*", "schema.registry.*", "send.buffer.bytes",
+    "socket.connection.setup.timeout.max.ms", "ssl.enabled.protocols", "ssl.keystore.type",
+    "ssl.protocol", "ssl.truststore.password", "ssl.truststore.type",
+};
+
+/* Java's name, librdkafka's name. */
+static const char *const renamed[][2] = {
+    {"fetch.max.wait.ms", "fetch.wait.max.ms"},
+    {"max.request.size", "message.max.bytes"},
+    {"ssl.keystore.certificate.chain", "ssl.certificate.pem"},
+    {"ssl.keystore.key", "ssl.key.pem"},
+    {"ssl.truststore.certificates", "ssl.ca.pem"},
+    {"ssl.truststore.location", "ssl.ca.location"},
+};
+
+/* Name, Java's value, librdkafka's value. */
+static const char *const revalued[][3] = {
+    {"auto.offset.reset", "none", "error"},
+    {"ssl.endpoint.identification.algorithm", "", "none"},
+    {"partition.assignment.strategy", "*.RangeAssignor*", "range"},
+    {"partition.assignment.strategy", "*.RoundRobinAssignor*", "roundrobin"},
+    {"partition.assignment.strategy", "*.CooperativeStickyAssignor*", "cooperative-sticky"},
+};
+/* clang-format on */
+
+struct config_reader {
+    struct cli *cli;
+    struct arena *arena;
+    struct client_config *config;
+    struct properties *target;
+    const char *source; /* For messages. */
+};
+
+/* A trimmed, NUL-terminated copy; NULL: out of memory. */
+static char *copy_trimmed(struct arena *arena, struct view text)
+{
+    while (text.size > 0 && isspace(text.data[0]))
+        text = view_of(text.data + 1, text.size - 1);
+    while (text.size > 0 && isspace(text.data[text.size - 1]))
+        text.size--;
+    char *copy = arena_get(arena, text.size + 1u);
+    if (copy != NULL && text.size > 0) memcpy(copy, text.data, text.size);
+    return copy;
+}
+
+static enum cli_exit invalid(struct config_reader *r, const char *name, const char *problem)
+{
+    return (enum cli_exit)cli_fail(r->cli, CLI_USAGE, "%s: %s: %s", r->source, name, problem);
+}
+
+static void add(struct config_reader *r, const char *name, const char *value)
+{
+    assert(r->target->count < r->target->room);
+    r->target->items[r->target->count++] =
+        (struct property){.name = view_of_string(name), .value = view_of_string(value)};
+}
+
+/* The next word or quoted string of a JAAS entry, unescaped in place. NULL at the end. */
+static char *jaas_word(char **cursor)
+{
+    static const char separators[] = " \t\r\n=;";
+    char *at = *cursor + strspn(*cursor, separators), *word = at, *to = at;
+    if (*at == '\0') return NULL;
+    const char *stop = *at == '"' ? "\"" : *at == '\'' ? "'" : separators;
+    at += stop != separators;
+    while (strchr(stop, *at) == NULL) {
+        at += *at == '\\' && at[1] != '\0';
+        *to++ = *at++;
+    }
+    *cursor = at + (*at != '\0');
+    *to = '\0';
+    return word;
+}
+
+static enum cli_exit add_jaas(struct config_reader *r, char *entry)
+{
+    const char *user = NULL, *password = NULL, *word;
+    while ((word = jaas_word(&entry)) != NULL) {
+        if (strcmp(word, "username") == 0) user = jaas_word(&entry);
+        if (strcmp(word, "password") == 0) password = jaas_word(&entry);
+    }
+    if (user == NULL || password == NULL)
+        return invalid(r, "sasl.jaas.config",
+                       "only username and password (PLAIN, SCRAM) are supported");
+    add(r, "sasl.username", user);
+    add(r, "sasl.password", password);
+    return CLI_OK;
+}
+
+static bool has_value(const struct properties *all, const char *name, const char *value)
+{
+    const struct property *found = properties_find(all, view_of_string(name));
+    return found != NULL && view_is(found->value, value);
+}
+
+/* Add at most two librdkafka properties for one of `all`. */
+static enum cli_exit translate(struct config_reader *r,
+                               const struct properties *all,
+                               const char *name,
+                               char *value)
+{
+    if (strcmp(name, "bootstrap.servers") == 0 || strcmp(name, "metadata.broker.list") == 0) {
+        r->config->bootstrap = value;
+        return CLI_OK;
+    }
+    /* Ignoring this typo would send the command to another cluster. */
+    if (nearest_distance(view_of_string(name), VIEW("bootstrap.servers")) <= 3)
+        return invalid(r, name, "unknown property; did you mean bootstrap.servers?");
+    if (strcmp(name, "sasl.jaas.config") == 0) return add_jaas(r, value);
+    if (strcmp(name, "ssl.truststore.location") == 0 &&
+        !has_value(all, "ssl.truststore.type", "PEM"))
+        return invalid(
+            r, name,
+            "only ssl.truststore.type=PEM is supported; export the CA with `keytool -exportcert -rfc`");
+    if (strcmp(name, "ssl.keystore.location") == 0 && has_value(all, "ssl.keystore.type", "PEM")) {
+        add(r, "ssl.certificate.location", value);
+        name = "ssl.key.location";
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
+        if (fnmatch(ignored[i], name, 0) == 0) return CLI_OK;
+    for (size_t i = 0; i < ARRAY_SIZE(renamed); i++)
+        if (strcmp(name, renamed[i][0]) == 0) name = renamed[i][1];
+    const char *translated = value;
+    for (size_t i = 0; i < ARRAY_SIZE(revalued); i++)
+        if (strcmp(name, revalued[i][0]) == 0 && fnmatch(revalued[i][1], translated, 0) == 0)
+            translated = revalued[i][2];
+    add(r, name, translated);
+    return CLI_OK;
+}
+
+static enum cli_exit translate_all(struct config_reader *r, const struct properties *all)
+{
+    enum cli_exit code = CLI_OK;
+    r->target->room = 2 * all->count + 1;
+    r->target->items = arena_get(r->arena, r->target->room * sizeof(struct property));
+    for (uint32_t i = 0; i < all->count && code == CLI_OK; i++) {
+        char *name = copy_trimmed(r->arena, all->items[i].name);
+        char *value = copy_trimmed(r->arena, all->items[i].value);
+        if (r->target->items == NULL || name == NULL || value == NULL)
+            return (enum cli_exit)cli_fail(r->cli, CLI_FAILED, "out of memory");
+        code = translate(r, all, name, value);
+    }
+    return code;
+}
+
+/* librdkafka's own credentials come from kcat-style files, where a backslash is literal. */
+static void escape_credentials(struct out *out, struct view text)
+{
+    static const char *const names[] = {"sasl.username", "sasl.password", "ssl.key.password"};
+    bool literal = false, line_start = true;
+    for (uint32_t at = 0; at < text.size; at++) {
+        uint8_t c = text.data[at];
+        for (size_t i = 0; line_start && !literal && i < ARRAY_SIZE(names); i++)
+            literal = text.size - at > strlen(names[i]) &&
+                      memcmp(text.data + at, names[i], strlen(names[i])) == 0;
+        out_repeat(out, (char)c, literal && c == '\\' ? 2 : 1);
+        line_start = c == '\n' || c == '\r' || (line_start && isspace(c));
+        literal = literal && !line_start;
+    }
+}
+
+static enum cli_exit read_file(struct config_reader *r)
+{
+    struct properties all = {0};
+    struct out escaped;
+    size_t room = 0;
+    uint32_t line = 0;
+    struct view text = cli_read_text(r->cli, r->source, CONFIG_FILE_BYTES, &room);
+    if (text.null) return CLI_FAILED;
+    out_init(&escaped, r->cli->mem);
+    escape_credentials(&escaped, text);
+    if (room > 0) mem_put(r->cli->mem, (void *)(uintptr_t)text.data, room);
+    enum properties_result result =
+        escaped.failed ? PROPERTIES_E_NO_MEMORY
+                       : properties_parse(&all, out_so_far(&escaped), r->arena, &line);
+    out_free(&escaped);
+    if (result == PROPERTIES_OK) return translate_all(r, &all);
+    return (enum cli_exit)cli_fail(r->cli, CLI_USAGE, "%s:%u: %s", r->source, line,
+                                   result == PROPERTIES_E_ESCAPE
+                                       ? "invalid \\u escape; write a backslash as \\\\"
+                                   : result == PROPERTIES_E_NUL ? "NUL byte; save the file as UTF-8"
+                                                                : "too many properties");
+}
+
+enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct client_config *out)
+{
+    struct config_reader r = {cli, arena, out, &out->file, cli_value(cli, "client-config")};
+    struct property items[CLI_GIVEN_MAX];
+    struct properties given = {.items = items, .room = CLI_GIVEN_MAX};
+    const char *text = getenv("DOHLE_BOOTSTRAP");
+
+    *out = (struct client_config){.bootstrap =
+                                      text == NULL || *text == '\0' ? "localhost:9092" : text};
+    enum cli_exit code = r.source == NULL ? CLI_OK : read_file(&r);
+    if (code != CLI_OK) return code;
+    r.target = &out->overrides;
+    r.source = "--set";
+    for (int at = 0; (text = cli_next(cli, "set", &at)) != NULL;) {
+        const char *equals = strchr(text, '=');
+        if (equals == NULL) return invalid(&r, text, "expected NAME=VALUE");
+        items[given.count++] = (struct property){.name = view_of(text, (uint32_t)(equals - text)),
+                                                 .value = view_of_string(equals + 1)};
+    }
+    code = translate_all(&r, &given);
+    if (cli_has(cli, "bootstrap")) out->bootstrap = cli_value(cli, "bootstrap");
+    /* -b "$UNSET" must not fall back to some other cluster. */
+    if (code == CLI_OK && *out->bootstrap == '\0')
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "the list of bootstrap servers is empty");
+    return code;
+}
+
+enum cli_exit client_config_require_plaintext(struct cli *cli, const struct client_config *config)
+{
+    const struct property *found = properties_find(&config->overrides, VIEW("security.protocol"));
+    if (found == NULL) found = properties_find(&config->file, VIEW("security.protocol"));
+    if (found == NULL || strcasecmp((const char *)found->value.data, "PLAINTEXT") == 0)
+        return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                   "security.protocol=%s: this command supports only PLAINTEXT",
+                                   (const char *)found->value.data);
+}

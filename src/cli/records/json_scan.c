@@ -1,0 +1,161 @@
+/* json_scan.c - see json_scan.h. */
+#include "cli/records/json_scan.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#define DEPTH_MAX 1000
+#define SPACE     " \t\r\n"
+
+static const char escapes[] = "\"\\/bfnrt", escaped[] = "\"\\/\b\f\n\r\t";
+
+bool json_scan_fail(struct json_scan *scan, const char *error)
+{
+    if (scan->error == NULL) scan->error = error;
+    return false;
+}
+
+bool json_scan_take(struct json_scan *scan, char c)
+{
+    scan->at += strspn(scan->at, SPACE);
+    if (scan->at == scan->end || *scan->at != c) return false;
+    scan->at++;
+    return true;
+}
+
+bool json_scan_next(struct json_scan *scan, char close, size_t index)
+{
+    if (scan->error != NULL || json_scan_take(scan, close)) return false;
+    return index == 0 || json_scan_take(scan, ',') ||
+           json_scan_fail(scan, close == '}' ? "expected ',' or '}'" : "expected ',' or ']'");
+}
+
+/* The code unit of \uXXXX at `at`, or -1. */
+static long code_unit(const char *at)
+{
+    char digits[5] = "";
+    if (at[0] != '\\' || at[1] != 'u') return -1;
+    for (int i = 0; i < 4; i++) {
+        if (!isxdigit((uint8_t)at[2 + i])) return -1;
+        digits[i] = at[2 + i];
+    }
+    return strtol(digits, NULL, 16);
+}
+
+static bool skip_string(struct json_scan *scan)
+{
+    if (!json_scan_take(scan, '"')) return json_scan_fail(scan, "expected a name in double quotes");
+    while (scan->at < scan->end && *scan->at != '"') {
+        bool escape = *scan->at == '\\';
+        if (escape && memchr(escapes, scan->at[1], sizeof(escapes) - 1) == NULL &&
+            code_unit(scan->at) < 0)
+            return json_scan_fail(scan, "invalid escape sequence");
+        scan->at += escape ? 2 : 1;
+    }
+    return json_scan_take(scan, '"') || json_scan_fail(scan, "unterminated string");
+}
+
+static bool skip_digits(struct json_scan *scan)
+{
+    size_t count = strspn(scan->at, "0123456789");
+    scan->at += count;
+    return count > 0 || json_scan_fail(scan, "invalid JSON value");
+}
+
+static bool skip_scalar(struct json_scan *scan)
+{
+    /* Python writes the last three. */
+    static const char *const words[] = {"true", "false", "null", "NaN", "Infinity", "-Infinity"};
+    if (*scan->at == '"') return skip_string(scan);
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
+        if (strncmp(scan->at, words[i], strlen(words[i])) != 0) continue;
+        scan->at += strlen(words[i]);
+        return true;
+    }
+    scan->at += *scan->at == '-';
+    if (!skip_digits(scan)) return false;
+    if (*scan->at == '.') {
+        scan->at++;
+        if (!skip_digits(scan)) return false;
+    }
+    if (*scan->at != 'e' && *scan->at != 'E') return true;
+    scan->at += scan->at[1] == '+' || scan->at[1] == '-' ? 2 : 1;
+    return skip_digits(scan);
+}
+
+static bool skip_colon(struct json_scan *scan)
+{
+    return json_scan_take(scan, ':') || json_scan_fail(scan, "expected ':'");
+}
+
+static bool skip_value(struct json_scan *scan, int depth)
+{
+    bool object = json_scan_take(scan, '{');
+    if (!object && !json_scan_take(scan, '[')) return skip_scalar(scan);
+    if (depth == DEPTH_MAX) return json_scan_fail(scan, "JSON is nested too deeply");
+    for (size_t i = 0; json_scan_next(scan, object ? '}' : ']', i); i++) {
+        if (object && !(skip_string(scan) && skip_colon(scan))) return false;
+        if (!skip_value(scan, depth + 1)) return false;
+    }
+    return scan->error == NULL;
+}
+
+static void put_utf8(struct json_scan_value *out, long code)
+{
+    static const uint8_t lead[] = {0, 0xc0, 0xe0, 0xf0};
+    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+    out->text[out->size++] = (char)(lead[more] | code >> (6 * more));
+    while (more-- > 0)
+        out->text[out->size++] = (char)(0x80 | (code >> (6 * more) & 0x3f));
+}
+
+/* Decode the validated string that begins at out->text. */
+static bool unescape(struct json_scan *scan, struct json_scan_value *out)
+{
+    for (const char *at = out->text + 1; *at != '"';) {
+        long code = code_unit(at);
+        if (code < 0) {
+            bool escape = *at == '\\';
+            out->text[out->size++] = escape ? escaped[strchr(escapes, at[1]) - escapes] : *at;
+            at += escape ? 2 : 1;
+            continue;
+        }
+        at += 6;
+        if (code >= 0xd800 && code <= 0xdfff) {
+            long low = code_unit(at);
+            if (code > 0xdbff || low < 0xdc00 || low > 0xdfff)
+                return json_scan_fail(scan, "unpaired surrogate; use base64 for binary data");
+            code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
+            at += 6;
+        }
+        put_utf8(out, code);
+    }
+    out->text[out->size] = '\0';
+    return true;
+}
+
+bool json_scan_value(struct json_scan *scan, struct json_scan_value *out)
+{
+    scan->at += strspn(scan->at, SPACE);
+    *out = (struct json_scan_value){.text = scan->at, .string = *scan->at == '"'};
+    if (!skip_value(scan, 0)) return false;
+    if (out->string) return unescape(scan, out);
+    if (*out->text == 'n') {
+        out->text = NULL;
+        return true;
+    }
+    bool quoted = false;
+    for (const char *at = out->text; at < scan->at; at++) {
+        if (*at == '"') quoted = !quoted;
+        if (*at == '\\') out->text[out->size++] = *at++;
+        if (quoted || !isspace((uint8_t)*at)) out->text[out->size++] = *at;
+    }
+    return true;
+}
+
+bool json_scan_name(struct json_scan *scan, struct json_scan_value *out)
+{
+    scan->at += strspn(scan->at, SPACE);
+    *out = (struct json_scan_value){.text = scan->at, .string = true};
+    return skip_string(scan) && unescape(scan, out) && skip_colon(scan);
+}

@@ -1,0 +1,99 @@
+/* timestamp.c - see timestamp.h. */
+#include "cli/timestamp.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <time.h>
+
+#define DIGITS       "0123456789"
+#define YEAR_1971_MS 31536000000
+
+/* "10m", "1h30m". */
+static bool parse_duration(const char *text, int64_t *out_ms)
+{
+    static const char units[] = "smhdw";
+    static const int64_t unit_ms[] = {1000, 60000, 3600000, 86400000, 604800000};
+    *out_ms = 0;
+    do {
+        size_t digits = strspn(text, DIGITS);
+        const char *unit = memchr(units, text[digits], ARRAY_SIZE(unit_ms));
+        if (digits == 0 || digits > 9 || unit == NULL || *out_ms > INT64_MAX / 2) return false;
+        *out_ms += strtoll(text, NULL, 10) * unit_ms[unit - units];
+        text += digits + 1;
+    } while (*text != '\0');
+    return true;
+}
+
+/* What follows the date and time in `tm`: nothing, Z, UTC or an offset. */
+static bool apply_zone(const char *text, struct tm tm, int64_t *seconds)
+{
+    struct tm zone = {0}, day = {.tm_year = tm.tm_year, .tm_mon = tm.tm_mon, .tm_mday = tm.tm_mday};
+    (void)timegm(&day);
+    if (day.tm_mday != tm.tm_mday) return false; /* February 30. */
+    text += strspn(text, " ");
+    if (*text == '\0') {
+        *seconds = mktime(&tm);
+        return true;
+    }
+    if (strcasecmp(text, "Z") != 0 && strcasecmp(text, "UTC") != 0 &&
+        strcasecmp(text, "GMT") != 0) {
+        const char *end = strptime(text, "%z", &zone);
+        if (end == NULL || *end != '\0') return false;
+    }
+    *seconds = timegm(&tm) - zone.tm_gmtoff;
+    return true;
+}
+
+static bool parse_date(const char *text, int64_t *out_ms)
+{
+    static const char *const formats[] = {"%FT%H:%M:%S", "%Ft%H:%M:%S", "%F %H:%M:%S",  "%FT%H:%M",
+                                          "%F %H:%M",    "%F",          "%Y%m%dT%H%M%S"};
+    if (strspn(text, DIGITS) < 4) return false; /* 01-02-03 is ambiguous. */
+    for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
+        struct tm tm = {.tm_isdst = -1};
+        int64_t seconds, ms = 0;
+        const char *at = strptime(text, formats[i], &tm);
+        if (at == NULL) continue;
+        if (strchr(formats[i], 'S') != NULL && (*at == '.' || *at == ',') &&
+            isdigit((uint8_t)at[1]))
+            for (int64_t scale = 100; isdigit((uint8_t)(*++at)); scale /= 10)
+                ms += (*at - '0') * scale;
+        if (!apply_zone(at, tm, &seconds)) continue;
+        *out_ms = MAX(seconds * 1000 + ms, 0);
+        return true;
+    }
+    return false;
+}
+
+bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
+{
+    int64_t age_ms = 0;
+    text += *text == '@';
+    if (strcasecmp(text, "earliest") == 0 || strcasecmp(text, "beginning") == 0) {
+        *out_ms = TIMESTAMP_EARLIEST;
+    } else if (strcasecmp(text, "latest") == 0 || strcasecmp(text, "end") == 0) {
+        *out_ms = TIMESTAMP_LATEST;
+    } else if (strcasecmp(text, "now") == 0 ||
+               (*text == '-' && parse_duration(text + 1, &age_ms))) {
+        *out_ms = MAX(now_ms - age_ms, 0);
+    } else if (*text != '\0' && text[strspn(text, DIGITS)] == '\0') {
+        errno = 0;
+        *out_ms = strtoll(text, NULL, 10);
+        return errno == 0;
+    } else {
+        return parse_date(text, out_ms);
+    }
+    return true;
+}
+
+bool timestamp_warn_if_early(struct cli *cli, int64_t time_ms)
+{
+    if (time_ms <= 0 || time_ms >= YEAR_1971_MS) return false;
+    cli_warn(
+        cli,
+        "timestamp %lld is in 1970: numbers are milliseconds; append 000 to seconds, or write YYYY-MM-DD",
+        (long long)time_ms);
+    return true;
+}

@@ -1,0 +1,18 @@
+/* timestamp.h - the parser for every option that takes a point in time. */
+#pragma once
+
+#include "cli/cli.h"
+
+/* As in ListOffsets. */
+#define TIMESTAMP_LATEST   (-1)
+#define TIMESTAMP_EARLIEST (-2)
+
+#define TIMESTAMP_EXAMPLES                                                                         \
+    "2026-11-30, 2026-11-30T10:00:00+01:00, -10m, now, earliest, latest, or epoch milliseconds"
+
+/* Parse one of TIMESTAMP_EXAMPLES, with an optional '@' in front, into milliseconds since 1970 or
+ * one of the constants above. A time without a zone is local. False: invalid. */
+MUST_USE bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms);
+
+/* Warn if the time is so early that seconds or YYYYMMDD were probably meant. True: it did. */
+bool timestamp_warn_if_early(struct cli *cli, int64_t time_ms);

@@ -1,0 +1,177 @@
+/* wire_paste.c - hex, number lists, string literals and base64. See wire_paste.h. */
+#include "cli/wire/wire_paste.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/bytes.h"
+#include "text/json.h"
+
+#define HEX_DIGITS     "0123456789abcdefABCDEF"
+#define HEX_SEPARATORS " \t\r\n:-\"'"
+
+bool wire_paste_is_text(struct view input)
+{
+    for (uint32_t i = 0; i < input.size; i++)
+        if (input.data[i] < ' ' && !isspace(input.data[i])) return false;
+    return input.size > 0 && out_is_utf8(input);
+}
+
+/* Read up to `count` digits. -1: there is none. */
+static int take_digits(const char **at, int radix, int count)
+{
+    int value = -1;
+    for (; count > 0 && isxdigit((uint8_t)(**at)); count--, (*at)++) {
+        int digit = **at <= '9' ? **at - '0' : tolower(**at) - 'a' + 10;
+        if (digit >= radix) break;
+        value = MAX(value, 0) * radix + digit;
+    }
+    return value;
+}
+
+static bool read_hex(const char *at, struct out *out)
+{
+    at += strspn(at, HEX_SEPARATORS);
+    if (strncasecmp(at, "0x", 2) == 0) at += 2;
+    while (*at != '\0') {
+        int high = take_digits(&at, 16, 1);
+        at += strspn(at, HEX_SEPARATORS);
+        int low = take_digits(&at, 16, 1);
+        at += strspn(at, HEX_SEPARATORS);
+        if (high < 0 || low < 0) return false;
+        out_char(out, (char)(high << 4 | low));
+    }
+    return true;
+}
+
+/* The length of a separator, comment or cast in a list; 0: there is none at `at`. */
+static size_t list_filler(const char *at)
+{
+    static const char *const words[] = {"(byte)", "Buffer"};
+    if (*at == '#' || strncmp(at, "//", 2) == 0) return strcspn(at, "\n");
+    if (strncmp(at, "/*", 2) == 0) {
+        const char *end = strstr(at + 2, "*/");
+        return end == NULL ? strlen(at) : (size_t)(end + 2 - at);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (strncmp(at, words[i], strlen(words[i])) == 0) return strlen(words[i]);
+    return strspn(at, " \t\r\n,;");
+}
+
+/* Numbers of one byte each. If there are brackets, what is outside them is a declaration. */
+static bool read_list(const char *at, int radix, struct out *out)
+{
+    const char *brackets = strstr(at, "Buffer") != NULL ? (strchr(at, '<') != NULL ? "<>" : "[]")
+                           : strchr(at, '{') != NULL    ? "{}"
+                                                        : "[]";
+    bool bare = strchr(at, brackets[0]) == NULL, inside = bare;
+    while (*at != '\0') {
+        size_t filler = list_filler(at);
+        if (filler > 0) {
+            at += filler;
+        } else if (!inside || (!bare && *at == brackets[1])) {
+            inside = *at++ == brackets[0];
+        } else {
+            char *end = NULL;
+            if (radix == 10 && at[0] == '0' && isdigit((uint8_t)at[1])) return false;
+            long value =
+                strtol(at, &end, strncasecmp(at + (*at == '-'), "0x", 2) == 0 ? 16 : radix);
+            if (end == at || value < INT8_MIN || value > UINT8_MAX) return false;
+            out_char(out, (char)value);
+            at = end;
+        }
+    }
+    return true;
+}
+
+/* The byte of the escape sequence after a backslash, or -1. */
+static int take_escape(const char **at)
+{
+    static const char letters[] = "abefnrtv\\'\"?", bytes[] = "\a\b\033\f\n\r\t\v\\'\"?";
+    if (**at == '\0' || isdigit((uint8_t)(**at))) return take_digits(at, 8, 3);
+    char c = *(*at)++;
+    if (c == 'x' || c == 'u') return take_digits(at, 16, c == 'x' ? 2 : 4);
+    const char *letter = strchr(letters, c);
+    return letter == NULL ? -1 : bytes[letter - letters];
+}
+
+/* Adjacent string literals, or the contents of one without its quotes. */
+static bool read_literal(const char *at, struct out *out)
+{
+    if (strchr(at, '\\') == NULL) return false;
+    at += strspn(at, " \t\r\n");
+    bool bare = *at == '\\';
+    char quote = '\0';
+    while (*at != '\0') {
+        char c = *at++;
+        if (!bare && quote == '\0') {
+            if (c == '"' || c == '\'') quote = c;
+        } else if (c == quote) {
+            quote = '\0';
+        } else if (c != '\r' && c != '\n') {
+            int byte = c == '\\' ? take_escape(&at) : (uint8_t)c;
+            if (byte < 0 || byte > UINT8_MAX) return false;
+            out_char(out, (char)byte);
+        }
+    }
+    return quote == '\0';
+}
+
+static bool read_base64(const char *at, struct out *out)
+{
+    for (; *at != '\0'; at++)
+        if (strchr(" \t\r\n\"'", *at) == NULL) out_char(out, *at);
+    int64_t size = json_base64(out->text, out->size_bytes, (uint8_t *)out->text);
+    out->size_bytes = (size_t)MAX(size, 0);
+    /* Most words are valid base64, but frames and records begin with a small number. */
+    return size > 0 && (uint8_t)out->text[0] < 8;
+}
+
+static bool is_whole_frames(struct view bytes)
+{
+    uint64_t at = 0;
+    while (at + 4 <= bytes.size && load_be32(bytes.data + at) >= 4)
+        at += 4 + (uint64_t)load_be32(bytes.data + at);
+    return at == bytes.size;
+}
+
+enum notation { DUMP_HEX, DUMP_OCTAL, DUMP_DECIMAL, HEX, LITERAL, LIST_DECIMAL, LIST_HEX, BASE64 };
+
+static bool read_as(enum notation notation, const char *text, struct out *out)
+{
+    out_reset(out);
+    switch (notation) {
+    case DUMP_HEX: return wire_paste_dump(text, 16, out);
+    case DUMP_OCTAL: return wire_paste_dump(text, 8, out);
+    case DUMP_DECIMAL: return wire_paste_dump(text, 10, out);
+    case HEX: return read_hex(text, out);
+    case LITERAL: return read_literal(text, out);
+    case LIST_DECIMAL: return read_list(text, 10, out);
+    case LIST_HEX: return read_list(text, 16, out);
+    default: return read_base64(text, out);
+    }
+}
+
+const char *wire_paste(const char *text, struct out *out)
+{
+    bool rows = wire_paste_has_rows(text);
+    bool hex = text[strspn(text, HEX_DIGITS HEX_SEPARATORS)] == '\0';
+    enum notation last_fallback = rows ? DUMP_DECIMAL : hex ? HEX : BASE64;
+
+    if (text[strspn(text, " \t\r\n")] == '\0') return NULL;
+    /* The second pass accepts records and truncated frames. */
+    for (int pass = 0; pass < 2; pass++) {
+        for (enum notation n = DUMP_HEX; n <= (pass == 0 ? BASE64 : last_fallback); n++) {
+            bool valid = read_as(n, text, out) && out->size_bytes > 0;
+            if (out->failed) return "out of memory";
+            if (valid && (pass == 1 || is_whole_frames(out_so_far(out)))) return NULL;
+        }
+    }
+    if (rows)
+        return "the rows of this dump do not match its offsets: a row is missing or not in hex";
+    if (hex) return "an odd number of hex digits: the last byte is incomplete";
+    if (strstr(text, "...") != NULL)
+        return "the printout is shortened with \"...\"; print all bytes, for example as hex";
+    return "the input is text, but not hex, a hex dump, base64, a byte array or a string literal";
+}
