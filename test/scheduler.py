@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatch
 from pathlib import Path
 
-BACKGROUND_NICENESS = 15
+BACKGROUND_NICENESS = 19  # Well below the priority of a node's worker threads.
 CLEANUP_SECONDS = 10  # Between SIGINT and SIGKILL, so that a suite can stop its servers and unmount.
 
 
