@@ -90,7 +90,7 @@ void *broker_array(struct request *request, size_t count, size_t size)
 void *broker_response(struct request *request)
 {
     void *response = request_response(request);
-    if (response == NULL) request_close(request, "no memory for an answer");
+    if (response == NULL) request_close(request, "not enough memory for the response");
     return response;
 }
 
@@ -99,7 +99,7 @@ void broker_answer(struct request *request, void *response, bool made)
     if (made)
         request_reply(request, response);
     else
-        request_close(request, "no memory for an answer");
+        request_close(request, "not enough memory for the response");
 }
 
 struct view broker_text(struct request *request, const char *format, ...)

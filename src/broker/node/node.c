@@ -42,12 +42,15 @@ static int node_logs(struct node *node)
 {
     shards_logs_part(node, &node->logs_part);
     static const char *const reasons[] = {
-        [LOGS_E_LOCKED] = "another process serves from one; stop it, or name another: --data DIR",
+        [LOGS_E_LOCKED] =
+            "one is locked by another process; stop it, or choose another with --data DIR",
         [LOGS_E_FORMAT] = "none is formatted",
-        [LOGS_E_META] = "a meta.properties is not valid or not this node's",
-        [LOGS_E_NAMES] = "a folder is no partition's, or a partition is in two of them",
-        [LOGS_E_DIRECTORIES] = "none is usable; the lines above say why",
-        [LOGS_E_MEMORY] = "no memory",
+        [LOGS_E_META] = "a meta.properties file is invalid or belongs to another node",
+        [LOGS_E_NAMES] =
+            "a subdirectory is not a partition directory, or a partition is in two log "
+            "directories",
+        [LOGS_E_DIRECTORIES] = "all are offline; see the errors above",
+        [LOGS_E_MEMORY] = "not enough memory; see dohle.memory.max",
     };
     struct logs_options options = {
         .paths = node->options.log_dirs,

@@ -61,14 +61,14 @@ static bool published_apply(struct node *node, const struct published *published
     case FOLLOW_MEMORY:
         if (follow_again_set(&node->behind, now_ms))
             say(node->say, SAY_WARN, SAY_IN_NODE,
-                "shard %u has no memory to follow the metadata beyond offset %lld; it tries again "
-                "until there is some (dohle.memory.max)",
+                "shard %u does not have enough memory to apply metadata from offset %lld; "
+                "retrying (see dohle.memory.max)",
                 node->index, (long long)node->image_offset);
         return false;
     case FOLLOW_FAULT:
         node->failed = "a shard could not apply a committed record";
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "shard %u: %s; restart the node to read its log anew", node->index, node->failed);
+            "shard %u: %s; restart the node to replay the metadata log", node->index, node->failed);
         break;
     }
     return true;
@@ -84,12 +84,12 @@ static void shard_follow(struct node *node)
     }
     bool behind = !list_empty(&node->published);
     if (!behind && node->behind.at_ms != 0) {
-        say(node->say, SAY_INFO, SAY_IN_NODE, "shard %u follows the metadata again, after %lld ms",
+        say(node->say, SAY_INFO, SAY_IN_NODE, "shard %u resumed applying metadata after %lld ms",
             node->index, (long long)(io_now_ms(node->io) - node->behind.since_ms));
         node->behind.at_ms = 0;
     }
-    const char *why = node->failed != NULL ? "a shard cannot follow the metadata: restart the node"
-                      : behind ? "a shard has no memory to follow the metadata; it tries again"
+    const char *why = node->failed != NULL ? "a shard cannot apply metadata: restart the node"
+                      : behind ? "a shard does not have enough memory to apply metadata; retrying"
                                : NULL;
     atomic_store(&node->follow_missing, why);
 }
