@@ -441,7 +441,7 @@ void fetch_answer(struct fetch *fetch)
     output->free_part = arena_take(&request->arena, fetch->item_count * sizeof(*output->free_part));
     if (request->arena.failed) {
         fetch_detach(fetch);
-        request_close(request, "no memory for a fetch response");
+        request_close(request, "not enough memory for a Fetch response");
         return;
     }
     output->response->responses.items = topics;

@@ -10,7 +10,7 @@ static void fetch_refuse(struct request *request, int16_t error)
 {
     struct fetch_response *response = request_response(request);
     if (response == NULL) {
-        request_close(request, "no memory for a fetch answer");
+        request_close(request, "not enough memory for a Fetch response");
         return;
     }
     response->error_code = error;
@@ -156,7 +156,7 @@ void handle_fetch(struct shard *shard, struct request *request)
     const struct fetch_request *in = request->message;
     struct fetch *fetch = broker_array(request, 1, sizeof(*fetch));
     if (fetch == NULL) {
-        request_close(request, "no memory for a fetch");
+        request_close(request, "not enough memory for a Fetch request");
         return;
     }
     fetch_init(fetch, request);
@@ -177,7 +177,7 @@ void handle_fetch(struct shard *shard, struct request *request)
     if (memory)
         memory = fetch->session != NULL ? items_of_session(fetch) : items_of_request(fetch, in);
     if (!memory) {
-        request_close(request, "no memory for a fetch");
+        request_close(request, "not enough memory for a Fetch request");
         return;
     }
     fetch_start(fetch, in->max_wait_ms);

@@ -251,13 +251,13 @@ static void spread_done(struct fetch_spread *spread)
     const char *why = NULL;
     for (uint32_t i = 0; i < spread->fetch->node->count; i++)
         if (spread->errands[i] != NULL && spread->errands[i]->response == NULL)
-            why = "another shard could not answer a fetch";
+            why = "a cross-shard Fetch failed";
     if (spread->gone || why != NULL) {
         spread_fail(spread, why);
         return;
     }
     if (!items_told(spread)) {
-        spread_fail(spread, "another shard's answer to a fetch does not fit");
+        spread_fail(spread, "a cross-shard Fetch response does not match its request");
         return;
     }
     if (spread_enough(spread)) {
@@ -265,7 +265,7 @@ static void spread_done(struct fetch_spread *spread)
         return;
     }
     errands_end(spread, spread->errands);
-    if (!spread_round(spread)) spread_fail(spread, "no memory for a fetch");
+    if (!spread_round(spread)) spread_fail(spread, "not enough memory for a Fetch request");
 }
 
 static void spread_home(struct errand *errand)
@@ -302,7 +302,7 @@ void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
     if (spread == NULL || spread->owners == NULL || spread->errands == NULL ||
         spread->found == NULL) {
         if (fetch->session != NULL) fetch->session->busy = false;
-        request_close(request, "no memory for a fetch");
+        request_close(request, "not enough memory for a Fetch request");
         return;
     }
     uint64_t seen = 0;
@@ -317,5 +317,5 @@ void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
     request->parked = fetch;
     request->gone = spread_gone;
     request->patience_ms = MAX(max_wait_ms, 0);
-    if (!spread_round(spread)) spread_fail(spread, "no memory for a fetch");
+    if (!spread_round(spread)) spread_fail(spread, "not enough memory for a Fetch request");
 }

@@ -251,7 +251,7 @@ void handle_produce(struct shard *shard, struct request *request)
     struct produce *produce = broker_array(request, 1, sizeof(*produce));
     if (produce != NULL) produce->request = request;
     if (produce == NULL || !produce_allocate(produce, in)) {
-        request_close(request, "no memory for a produce request");
+        request_close(request, "not enough memory for a Produce request");
         return;
     }
     produce->node = node_of(shard);

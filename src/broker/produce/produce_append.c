@@ -57,7 +57,7 @@ static void produce_record_errors(struct produce_part *part, const struct log_ap
             view_of_string(record_fault_text(appended->errors[i].fault));
     }
     part->out->error_message =
-        broker_text(request, "%d of the batch's records do not satisfy the topic's rules: %s",
+        broker_text(request, "%d of the batch's records failed validation: %s",
                     appended->error_total, record_fault_text(appended->fault));
 }
 

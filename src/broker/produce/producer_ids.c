@@ -110,7 +110,7 @@ void handle_init_producer_id(struct shard *shard, struct request *request)
     struct init_producer_id_response *out = request_response(request);
     struct id_wait *wait = broker_array(request, 1, sizeof(*wait));
     if (out == NULL || wait == NULL) {
-        request_close(request, "no memory for an answer");
+        request_close(request, "not enough memory for the response");
         return;
     }
     *wait = (struct id_wait){.request = request, .response = out};

@@ -103,7 +103,7 @@ static void list_some(struct request *request)
     }
     replica_wait_end(&list->next);
     if (request->arena.failed)
-        request_close(request, "no memory for a response");
+        request_close(request, "not enough memory for the response");
     else
         request_reply_owned(request, list->out);
 }
@@ -150,7 +150,7 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     out->results.items = broker_array(request, count, sizeof(*out->results.items));
     if (list == NULL || out->results.items == NULL ||
         !names_init(&list->listed, &request->arena, named, io_random(node->io, IO_RANDOM_HASH))) {
-        request_close(request, "no memory for a response");
+        request_close(request, "not enough memory for the response");
         return;
     }
     out->results.count = (int32_t)count;

@@ -202,7 +202,8 @@ static void replica_attach(struct replica *replica, const struct image_topic *to
         if (replica->log_error == LOG_E_MEMORY) return;
         char name[TOPIC_NAME_MAX + 8];
         say(node->say, SAY_ERROR, SAY_IN_LOG,
-            "partition %s-%d is not usable here: its log directory is offline or its folder is gone",
+            "partition %s-%d is offline: its log directory is offline or its partition directory "
+            "is missing",
             say_bytes(topic->name, name, sizeof(name)), replica->partition);
         return;
     }
@@ -459,7 +460,8 @@ int64_t replicas_turn(struct node *node)
         return tried_ms == 0 ? INT64_MAX : tried_ms;
     replicas_each(node, replica_try);
     if (unmade->at_ms != tried_ms) return unmade->at_ms;
-    say(node->say, SAY_INFO, SAY_IN_LOG, "there was memory for all replicas, after %lld ms",
+    say(node->say, SAY_INFO, SAY_IN_LOG,
+        "all replicas were created after waiting %lld ms for memory",
         (long long)(io_now_ms(node->io) - unmade->since_ms));
     unmade->at_ms = 0;
     return INT64_MAX;
@@ -482,8 +484,8 @@ static bool replica_settle(void *context, struct log *log)
     char name[TOPIC_NAME_MAX + 8];
     if (replica_given(node, log) || replica_given(node->peers[0], log)) return true;
     say(node->say, SAY_WARN, SAY_IN_LOG,
-        "partition %s-%d is on the disk and not this node's by the metadata: its folder is renamed "
-        "to *-stray and left there",
+        "partition %s-%d is on disk but not assigned to this broker: its directory is renamed to "
+        "*-stray and kept",
         say_bytes(log_topic(log), name, sizeof(name)), log_partition(log));
     logs_stray(node->logs, log, NULL);
     return true;

@@ -152,7 +152,7 @@ static void finish(struct replica_request *owner)
     if (owner->gone)
         request_finish(owner->request);
     else if (owner->request->arena.failed)
-        request_close(owner->request, "no memory for a response");
+        request_close(owner->request, "not enough memory for the response");
     else
         request_reply_owned(owner->request, owner->response);
 }
@@ -201,7 +201,7 @@ void replica_request_start(struct request *request,
     void *response = request_response(request);
     void *state = broker_array(request, 1, type->state_bytes);
     if (owner == NULL || response == NULL || state == NULL) {
-        request_close(request, "no memory for a response");
+        request_close(request, "not enough memory for the response");
         return;
     }
     *owner = (struct replica_request){
