@@ -21,8 +21,8 @@ struct query_work {
     int64_t start;            /* The log's. */
     int64_t max_timestamp_ms; /* Of the segment, for LOG_MAX_TIMESTAMP. */
     bool watching;
-    bool over_budget; /* Decompression would have delayed the work lane. */
-    bool unlimited;   /* The walk is being repeated on the long compute lane. */
+    bool over_budget;
+    uint64_t budget; /* For decompression. The walk moves to a compute lane to get a larger one. */
 };
 
 static void query_done(struct log_query *query, int result)
@@ -87,7 +87,7 @@ static int64_t query_run(struct io *io, void *argument)
     scan_begin(&scan, io, &work->memory.mem, SCAN_WINDOW_LARGE);
     struct compress_work compress;
     compress_work_init(&compress, &work->memory.mem);
-    if (!work->unlimited) compress_work_budget(&compress, COMPRESS_BUDGET_INLINE);
+    compress_work_budget(&compress, work->budget);
     int64_t expect_offset = work->expect_offset;
     scan_seek(&scan, work->file->file, work->from_bytes, work->end_bytes);
     int result = LOG_NOT_FOUND;
@@ -113,8 +113,10 @@ static void query_ran(struct io_op *op)
     struct log_query *query = container_of(op, struct log_query, op);
     struct query_work *work = query->work;
     if (work->over_budget) {
-        work->unlimited = true;
-        io_compute(query->log->logs->io, op, IO_COMPUTE_LONG, query_run, query);
+        bool first = work->budget == COMPRESS_BUDGET_INLINE;
+        work->budget = first ? COMPRESS_BUDGET_SHORT : COMPRESS_BUDGET_NONE;
+        io_compute(query->log->logs->io, op, first ? IO_COMPUTE_SHORT : IO_COMPUTE_LONG, query_run,
+                   query);
         return;
     }
     query->log->logs->in_flight--;
@@ -217,6 +219,7 @@ static void query_step(struct log_query *query)
     work->start = log->start;
     work->max_timestamp_ms = segment->most.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
+    work->budget = COMPRESS_BUDGET_INLINE;
     query->op.done = query_ran;
     log->logs->in_flight++;
     io_job(log->logs->io, &query->op, query_run, query);
