@@ -17,6 +17,7 @@ struct append {
     uint32_t at_bytes;
     uint32_t size_bytes;
     uint32_t batch_count;
+    const struct batch_header *header; /* Of the only batch, unstamped; NULL: not at hand. */
     int64_t offset_first;
     int64_t offset_last;      /* Of the last batch. */
     int64_t max_timestamp_ms; /* Over all of them. */
@@ -116,6 +117,7 @@ static int append_check_leader(struct append *append, struct log_appended *out)
 {
     const struct batch_prepared *given = append->in->prepared;
     if (given != NULL) {
+        append->header = &given->verdict.header;
         out->errors = given->verdict.errors;
         out->error_count = given->verdict.error_count;
         return append_check_prepared(append, given, out);
@@ -215,7 +217,9 @@ static int append_reserve(struct append *append, struct log_write **write)
     struct batch_scan scan = batch_scan_of(view_of(append_bytes(append), append->size_bytes));
     struct batch_header header;
     struct view batch;
-    while (batch_next(&scan, &header, &batch))
+    if (append->header != NULL && !append_reserve_batch(append, active, append->header))
+        return LOG_E_MEMORY;
+    while (append->header == NULL && batch_next(&scan, &header, &batch))
         if (!append_reserve_batch(append, active, &header)) return LOG_E_MEMORY;
     *write = log_write_room(log, active); /* Last: an empty write may not stay behind. */
     return *write == NULL ? LOG_E_MEMORY : LOG_OK;
@@ -261,7 +265,7 @@ static void append_apply(struct append *append, struct log_write *write)
     struct batch_scan scan = batch_scan_of(bytes);
     struct batch_header header;
     struct view batch;
-    while (batch_next(&scan, &header, &batch)) {
+    while (scan.at < bytes.size && batch_next(&scan, &header, &batch)) {
         uint32_t at_bytes = active->size_bytes + (uint32_t)(batch.data - bytes.data);
         segment_note(active, &header, at_bytes);
         log_take_batch(log, &header, batch);

@@ -26,8 +26,10 @@ struct produce_job {
 static bool produce_is_transactional(struct view records)
 {
     struct batch_header header;
-    return !records.null && batch_header_load(records, &header) == RECORD_OK && header.magic == 2 &&
-           (header.attributes & BATCH_TRANSACTIONAL);
+    if (records.size < BATCH_HEADER_BYTES ||
+        !(load_be16(records.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL))
+        return false;
+    return batch_header_load(records, &header) == RECORD_OK && header.magic == 2;
 }
 
 /* The first batch's frame, before anything is known of the replica. Old versions bring message
