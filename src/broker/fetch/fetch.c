@@ -504,16 +504,13 @@ static void fetch_read_some(struct request *request)
     request_rest(request);
 }
 
-void fetches_resume(struct node *node)
+void fetch_resume(struct fetch *fetch)
 {
-    for (struct list *link; (link = list_pop(&node->fetches->due)) != NULL;) {
-        struct fetch *fetch = container_of(link, struct fetch, due);
-        assert(fetch->phase == FETCH_WAITING);
-        fetch->phase = FETCH_READING;
-        fetch->pass = (struct fetch_pass){0};
-        request_work(fetch->request);
-        fetch_read_some(fetch->request);
-    }
+    assert(fetch->phase == FETCH_WAITING);
+    fetch->phase = FETCH_READING;
+    fetch->pass = (struct fetch_pass){0};
+    request_work(fetch->request);
+    fetch_read_some(fetch->request);
 }
 
 static void fetch_expired(struct shard *shard, struct shard_timer *timer)

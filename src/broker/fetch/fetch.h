@@ -102,6 +102,9 @@ void fetch_gone(struct request *request);
 /* Read and answer, or wait. Ends the request. */
 void fetch_start(struct fetch *fetch, int32_t max_wait_ms);
 
+/* Start another reading pass of a waiting fetch. May end the request. */
+void fetch_resume(struct fetch *fetch);
+
 /* Respond with what the items have found. Ends the request; before it returns if the fetch is
  * spread. */
 void fetch_answer(struct fetch *fetch);

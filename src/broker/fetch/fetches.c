@@ -1,6 +1,8 @@
 /* fetches.c - see fetches.h. */
 #include "broker/fetch/fetches.h"
 
+#include "broker/fetch/fetch.h"
+
 struct fetches *fetches_new(struct node *node)
 {
     struct fetches *fetches = mem_get(node->mem, sizeof(*fetches));
@@ -26,4 +28,10 @@ void fetches_free(struct node *node, struct fetches *fetches)
 bool fetches_due(const struct node *node)
 {
     return !list_empty(&node->fetches->due);
+}
+
+void fetches_resume(struct node *node)
+{
+    for (struct list *link; (link = list_pop(&node->fetches->due)) != NULL;)
+        fetch_resume(container_of(link, struct fetch, due));
 }
