@@ -13,10 +13,21 @@
  */
 #pragma once
 
-/* Used by inline functions below, and given back as they were at the end. */
-#pragma push_macro("assert")
-#pragma push_macro("MIN")
-#pragma push_macro("MAX")
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#ifdef __cplusplus
+/* The inline functions and macros use C99 forms, which g++ and clang++ accept as extensions. */
+#pragma GCC system_header
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers"
+#define DOHLE_STATIC_ASSERT static_assert
+extern "C" {
+#else
+#define DOHLE_STATIC_ASSERT _Static_assert
+#endif
 
 #include "gen/errors.h"
 #include "sys/memory.h"
@@ -27,6 +38,15 @@
 #include "text/tree.h"
 #include "wire/walk.h"
 
-#pragma pop_macro("MAX")
-#pragma pop_macro("MIN")
-#pragma pop_macro("assert")
+/* MESSAGES */
+
+#ifdef __cplusplus
+}
+#pragma GCC diagnostic pop
+
+/* Without partial initializers, so that -Wextra is quiet where they are used. */
+#undef VIEW_EMPTY
+#undef VIEW_NULL
+#define VIEW_EMPTY view_of(NULL, 0)
+#define VIEW_NULL  view_of_string(NULL)
+#endif
