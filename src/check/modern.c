@@ -144,7 +144,7 @@ void modern_settle(struct modern *const *members, uint32_t count)
         uint32_t sum = 0, twice = 0, idle = 0;
         for (uint32_t i = 0; i < count; i++) {
             struct modern *m = members[i];
-            run_need(run, "beat on the way", KAFKA_NONE, modern_full(m, m->epoch));
+            run_need(run, "heartbeat during reconciliation", KAFKA_NONE, modern_full(m, m->epoch));
             m->owned = m->assigned;
             twice |= sum & m->owned;
             sum |= m->owned;
@@ -202,7 +202,7 @@ void modern_prepare(struct check_run *world)
     int16_t version = run_version(world, &wire_create_topics_request, 7);
     const struct create_topics_response *answer =
         run_call(world, run_peer(world), &wire_create_topics_request, version, ask);
-    run_need_true(world, "CreateTopics tells of one topic",
+    run_need_true(world, "CreateTopics returns one topic",
                   world->over || answer->topics.count == 1);
     if (world->over) return;
     run_need(world, "CreateTopics", KAFKA_NONE, answer->topics.items[0].error_code);

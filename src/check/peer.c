@@ -28,8 +28,8 @@ const char *peer_words(enum peer_result result)
     case PEER_OK: return "answered";
     case PEER_UNREACHABLE: return "cannot be reached";
     case PEER_CLOSED: return "closed the connection";
-    case PEER_SILENT: return "did not answer";
-    case PEER_STRANGE: return "sent an answer that cannot be read";
+    case PEER_SILENT: return "did not respond";
+    case PEER_STRANGE: return "sent a malformed response";
     }
     return "";
 }

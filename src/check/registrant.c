@@ -43,8 +43,7 @@ void registrant_prepare(struct check_run *world)
     assert(shared != NULL); /* No limit is set. */
     world->shared = shared;
     if (world->served[wire_broker_registration_request.api_key].max < 0) {
-        run_fail(world,
-                 "it does not advertise BrokerRegistration: this is no controller's listener");
+        run_fail(world, "not a controller listener: BrokerRegistration is not advertised");
         return;
     }
     ask->client_software_name = VIEW("dohle-check");
@@ -188,7 +187,7 @@ void registrant_live(struct registrant *r)
     run_need(r->run, "registration", KAFKA_NONE, registrant_register(r));
     const struct broker_heartbeat_response *answer =
         registrant_beat(r, &(struct registrant_beat){.offset = REGISTRANT_FAR});
-    run_need(r->run, "beat", KAFKA_NONE, answer->error_code);
+    run_need(r->run, "heartbeat", KAFKA_NONE, answer->error_code);
     run_need_true(r->run, "the broker is unfenced", r->run->over || !answer->is_fenced);
 }
 

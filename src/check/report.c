@@ -38,7 +38,7 @@ static void text_row(struct out *out, const struct check_result *result)
     out_char(out, '\n');
     if (result->outcome != CHECK_FAILED) return;
     out_column(out, COLUMN_MORE);
-    out_format(out, "expected %s\n", result->expected[0] != '\0' ? result->expected : "an answer");
+    out_format(out, "expected %s\n", result->expected[0] != '\0' ? result->expected : "a response");
     out_column(out, COLUMN_MORE);
     out_format(out, "got      %s\n", result->got);
 }
@@ -53,7 +53,7 @@ void check_report_text(struct out *out, const struct check_report *report)
         table = result->table;
         text_row(out, result);
     }
-    out_format(out, "\n%s of %s:%s: %u of %u rows passed, %u failed, %u skipped, %lld.%lld s\n",
+    out_format(out, "\n%s of %s:%s: %u of %u cases passed, %u failed, %u skipped, %lld.%lld s\n",
                report->suite->name, report->target.host, report->target.port, report->passed,
                report->passed + report->failed, report->failed, report->skipped,
                (long long)report->took_ms / 1000, (long long)report->took_ms % 1000 / 100);

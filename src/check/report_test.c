@@ -67,7 +67,7 @@ static void text_names_what_was_got(void **state)
                       "        expected NONE, NONE\n"
                       "        got      NONE, UNKNOWN_MEMBER_ID (beat)\n"
                       "skip  C2 v4                        a \"row\" of versions: not here\n"
-                      "\ntest of host:9: 1 of 2 rows passed, 1 failed, 1 skipped, 1.2 s\n");
+                      "\ntest of host:9: 1 of 2 cases passed, 1 failed, 1 skipped, 1.2 s\n");
     check_report_json(&out, &report);
     assert_text(
         &out,

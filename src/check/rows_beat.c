@@ -64,7 +64,7 @@ static void build(struct check_run *run, struct scene *scene, enum state state)
     classic_stable(all, ARRAY_SIZE(all));
     scene->former = scene->s.id;
     scene->s.id = VIEW_EMPTY;
-    run_need(run, "join of a static member that comes back", KAFKA_NONE, classic_join(&scene->s));
+    run_need(run, "join of a static member that rejoins", KAFKA_NONE, classic_join(&scene->s));
     run_need_true(run, "the static member has a new id",
                   run->over || !view_equal(scene->former, scene->s.id));
     if (state != STABLE) classic_enter(&scene->j);
@@ -145,13 +145,13 @@ static const struct check_row rows[] = {
     CELL("C3", "another member's instance, pending member"),
     CELL("C4", "another member's instance, unknown member"),
     CELL("C5", "own instance, another generation"),
-    CELL("C6", "own instance, the generation"),
+    CELL("C6", "own instance, current generation"),
     CELL("C7", "unknown or empty member id"),
     CELL("C8", "pending member id"),
     CELL("C9", "dynamic member, another generation"),
-    CELL("C10", "dynamic member, the generation"),
+    CELL("C10", "dynamic member, current generation"),
     CELL("C11", "static member without instance, another generation"),
-    CELL("C12", "static member without instance, the generation"),
+    CELL("C12", "static member without instance, current generation"),
     CELL("C13", "a static member's former id"),
     CELL("C14", "a static member's former id with its instance"),
 };

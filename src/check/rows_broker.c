@@ -44,8 +44,9 @@ static void fenced_wants_fence(struct check_run *run)
     fenced(run, &r);
     struct registrant_beat beat = FENCE;
     beat.offset = -1;
-    registrant_expect(&r, "nothing read", &beat, (struct registrant_flags){false, true, false});
-    registrant_expect(&r, "all read", &FENCE, IS_FENCED);
+    registrant_expect(&r, "no metadata replayed", &beat,
+                      (struct registrant_flags){false, true, false});
+    registrant_expect(&r, "all metadata replayed", &FENCE, IS_FENCED);
 }
 
 static void fenced_behind(struct check_run *run)
@@ -56,7 +57,7 @@ static void fenced_behind(struct check_run *run)
     registrant_expect(&r, "one record behind", &beat,
                       (struct registrant_flags){false, true, false});
     beat.offset = r.epoch;
-    registrant_expect(&r, "its registration read", &beat, IS_UNFENCED);
+    registrant_expect(&r, "its registration replayed", &beat, IS_UNFENCED);
 }
 
 static void fenced_shuts_down(struct check_run *run)
@@ -67,7 +68,7 @@ static void fenced_shuts_down(struct check_run *run)
     registrant_expect(&r, "wants both", &BOTH, IS_DOWN);
     struct registrant_beat beat = SHUT_DOWN;
     beat.offset = -1;
-    registrant_expect(&r, "wants shutdown, nothing read", &beat,
+    registrant_expect(&r, "wants shutdown, no metadata replayed", &beat,
                       (struct registrant_flags){false, true, true});
 }
 
@@ -75,11 +76,11 @@ static void unfenced_stays(struct check_run *run)
 {
     struct registrant r;
     live(run, &r);
-    registrant_expect(&r, "all read", &NOTHING, IS_UNFENCED);
+    registrant_expect(&r, "all metadata replayed", &NOTHING, IS_UNFENCED);
     struct registrant_beat beat = {.offset = r.epoch - 1};
-    registrant_expect(&r, "offset gone back", &beat,
+    registrant_expect(&r, "metadata offset decreased", &beat,
                       (struct registrant_flags){false, false, false});
-    registrant_expect(&r, "all read", &NOTHING, IS_UNFENCED);
+    registrant_expect(&r, "all metadata replayed", &NOTHING, IS_UNFENCED);
 }
 
 static void unfenced_wants_fence(struct check_run *run)
@@ -128,14 +129,14 @@ static void drained(struct registrant *r, const struct registrant_beat *beat)
     bool may_go = false;
     while (!r->run->over && !may_go && peer_now_ms() < limit_ms) {
         const struct broker_heartbeat_response *answer = registrant_beat(r, beat);
-        run_need(r->run, "beat that waits for the others", KAFKA_NONE, answer->error_code);
+        run_need(r->run, "heartbeat that waits for the others", KAFKA_NONE, answer->error_code);
         may_go = answer->should_shut_down;
-        run_need_true(r->run, "it is fenced when it may go, not before",
+        run_need_true(r->run, "it is fenced only when shutdown is allowed",
                       r->run->over || answer->is_fenced == may_go);
         if (!may_go) run_wait(r->run, PAUSE_MS);
     }
-    run_expect_text(r->run, "all others have read on", "may go",
-                    may_go ? VIEW("may go") : VIEW("is held"));
+    run_expect_text(r->run, "all others have caught up", "shutdown allowed",
+                    may_go ? VIEW("shutdown allowed") : VIEW("shutdown deferred"));
 }
 
 static void leader_shuts_down(struct check_run *run)
@@ -148,7 +149,7 @@ static void leader_shuts_down(struct check_run *run)
     registrant_expect(&two.a, "leads none, the other is behind", &SHUT_DOWN, IS_UNFENCED);
     run_wait(run, 2500); /* Brokers that are not ours have beaten. */
     registrant_expect(&two.a, "leads none, the other is still behind", &SHUT_DOWN, IS_UNFENCED);
-    registrant_expect(&two.b, "the other has read on", &NOTHING, IS_UNFENCED);
+    registrant_expect(&two.b, "the other has caught up", &NOTHING, IS_UNFENCED);
     drained(&two.a, &SHUT_DOWN);
 }
 
@@ -159,9 +160,9 @@ static void shutdown_is_not_withdrawn(struct check_run *run)
     struct registrant_beat behind = {.offset = two.b.epoch};
     registrant_expect(&two.b, "the other stays behind", &behind, IS_UNFENCED);
     registrant_expect(&two.a, "leads one", &SHUT_DOWN, IS_UNFENCED);
-    registrant_expect(&two.a, "wants nothing any more", &NOTHING, IS_UNFENCED);
+    registrant_expect(&two.a, "shutdown no longer requested", &NOTHING, IS_UNFENCED);
     registrant_expect(&two.a, "wants fence", &FENCE, IS_UNFENCED);
-    registrant_expect(&two.b, "the other has read on", &NOTHING, IS_UNFENCED);
+    registrant_expect(&two.b, "the other has caught up", &NOTHING, IS_UNFENCED);
     drained(&two.a, &NOTHING);
 }
 
@@ -171,7 +172,7 @@ static void only_replica_shuts_down(struct check_run *run)
     struct registrant *const alone[] = {&r};
     live(run, &r);
     run_need(run, "creation of the topic", KAFKA_NONE, registrant_topic(alone, 1, NULL));
-    registrant_expect(&r, "leads one that nobody else has", &SHUT_DOWN, IS_UNFENCED);
+    registrant_expect(&r, "leads a partition with no other replica", &SHUT_DOWN, IS_UNFENCED);
     drained(&r, &SHUT_DOWN);
 }
 
@@ -201,7 +202,7 @@ static void unknown_broker(struct check_run *run)
     struct registrant r;
     registrant_init(&r, run, 0);
     r.epoch = 5;
-    expect_stale(&r, "beat");
+    expect_stale(&r, "heartbeat");
 }
 
 static void wrong_epoch(struct check_run *run)
@@ -238,7 +239,7 @@ static void unregistered(struct check_run *run)
     live(run, &r);
     int64_t before = r.epoch;
     run_expect(run, "UnregisterBroker of a live one", KAFKA_NONE, registrant_unregister(&r));
-    expect_stale(&r, "beat");
+    expect_stale(&r, "heartbeat");
     run_expect(run, "UnregisterBroker again", KAFKA_BROKER_ID_NOT_REGISTERED,
                registrant_unregister(&r));
     registrant_restart(&r);
@@ -248,7 +249,7 @@ static void unregistered(struct check_run *run)
 
 static void not_from_outside(struct check_run *run)
 {
-    run_skip(run, "no broker can bring a controller there");
+    run_skip(run, "a broker cannot trigger this controller state");
 }
 
 /* ---- sessions ---------------------------------------------------------------------------------
@@ -284,7 +285,7 @@ static void beats_keep(struct check_run *run)
     live(run, &r);
     for (int i = 0; i < 7; i++) {
         run_wait(run, 2000);
-        registrant_expect(&r, "a beat every two seconds", &NOTHING, IS_UNFENCED);
+        registrant_expect(&r, "a heartbeat every two seconds", &NOTHING, IS_UNFENCED);
     }
     expect_was_fenced(&r, "after 14 s", false);
 }
@@ -297,7 +298,7 @@ static void stale_beats_keep_nobody(struct check_run *run)
     stale.epoch--;
     for (int64_t end_ms = peer_now_ms() + SESSION_MS + LATE_MS;
          !run->over && peer_now_ms() < end_ms; run_wait(run, 1000))
-        run_need(run, "beat of another epoch", KAFKA_STALE_BROKER_EPOCH,
+        run_need(run, "heartbeat of another epoch", KAFKA_STALE_BROKER_EPOCH,
                  registrant_beat(&stale, &NOTHING)->error_code);
     expect_was_fenced(&r, "the session of the real epoch", true);
 }
@@ -308,7 +309,7 @@ static void silence_moves_leaders(struct check_run *run)
     led(run, &two);
     for (int64_t end_ms = peer_now_ms() + SESSION_MS + LATE_MS;
          !run->over && peer_now_ms() < end_ms; run_wait(run, 1000))
-        registrant_expect(&two.b, "the other beats", &NOTHING, IS_UNFENCED);
+        registrant_expect(&two.b, "heartbeat of the other broker", &NOTHING, IS_UNFENCED);
     registrant_expect(&two.a, "the leader is back", &NOTHING, IS_UNFENCED);
     registrant_expect(&two.a, "leads none any more", &SHUT_DOWN, IS_DOWN);
     registrant_expect(&two.b, "the other leads", &SHUT_DOWN, IS_UNFENCED);
@@ -342,7 +343,7 @@ static void duplicate_unfenced(struct check_run *run)
     struct registrant r;
     live(run, &r);
     int64_t beat_ms = peer_now_ms();
-    registrant_expect(&r, "beat", &NOTHING, IS_UNFENCED);
+    registrant_expect(&r, "heartbeat", &NOTHING, IS_UNFENCED);
     refused_for_a_session(&r, beat_ms);
 }
 
@@ -362,7 +363,7 @@ static void duplicate_fenced(struct check_run *run)
     }
     run_need_true(run, "its epoch is newer", run->over || next.epoch > epoch);
     registrant_expect(&next, "it begins fenced", &FENCE, IS_FENCED);
-    run_expect(run, "a beat of the one that stopped", KAFKA_STALE_BROKER_EPOCH,
+    run_expect(run, "a heartbeat of the one that stopped", KAFKA_STALE_BROKER_EPOCH,
                registrant_beat(&r, &SHUT_DOWN)->error_code);
 }
 
@@ -416,7 +417,7 @@ static void migrating(struct check_run *run)
     struct registrant r;
     registrant_init(&r, run, 0);
     r.migrating = true;
-    run_expect(run, "a broker of ZooKeeper's time", KAFKA_BROKER_ID_NOT_REGISTERED,
+    run_expect(run, "a migrating ZooKeeper broker", KAFKA_BROKER_ID_NOT_REGISTERED,
                registrant_register(&r));
 }
 
@@ -446,7 +447,7 @@ static void features(struct check_run *run)
     run_expect(run, "a higher metadata.version", KAFKA_UNSUPPORTED_VERSION,
                registrant_register(&r));
     version->min = 7;
-    run_expect(run, "a range that holds it", KAFKA_NONE, registrant_register(&r));
+    run_expect(run, "a range that includes it", KAFKA_NONE, registrant_register(&r));
 }
 
 static void feature_left_out(struct check_run *run)
@@ -492,7 +493,7 @@ static void directories(struct check_run *run)
     run_expect(run, "another broker's", KAFKA_INVALID_REGISTRATION, registrant_register(&r));
     r.dir_count = 2;
     r.dirs[0] = r.dirs[1] = own;
-    run_expect(run, "one twice", KAFKA_INVALID_REGISTRATION, registrant_register(&r));
+    run_expect(run, "a duplicate directory", KAFKA_INVALID_REGISTRATION, registrant_register(&r));
     r.dir_count = 1;
     run_expect(run, "one", KAFKA_NONE, registrant_register(&r));
 }
@@ -507,7 +508,7 @@ static void offline(struct check_run *run, uint32_t dir, struct registrant_flags
     run_need(run, "AssignReplicasToDirs", KAFKA_NONE,
              registrant_assign(&two.a, two.topic, two.a.dirs[0]));
     struct registrant_beat beat = {.offset = CAUGHT_UP, .offline = &two.a.dirs[dir]};
-    registrant_expect(&two.a, "reports a dead directory", &beat, IS_UNFENCED);
+    registrant_expect(&two.a, "reports an offline directory", &beat, IS_UNFENCED);
     registrant_expect(&two.a, "reports it again", &beat, IS_UNFENCED);
     registrant_expect(&two.a, "wants shutdown", &SHUT_DOWN, flags);
 }
@@ -530,7 +531,7 @@ static void offline_unknown(struct check_run *run)
     };
     live(run, &r);
     struct registrant_beat beat = {.offset = CAUGHT_UP, .offline = &nobodys};
-    registrant_expect(&r, "reports a directory that it has not", &beat, IS_UNFENCED);
+    registrant_expect(&r, "reports an unknown directory", &beat, IS_UNFENCED);
 }
 
 static void cordoned(struct check_run *run)
@@ -565,29 +566,29 @@ static void no_live_replica(struct check_run *run)
 static const struct check_row transitions[] = {
     CHECK_ROW_EACH("fenced, wants fence", "stays fenced, caught up or not", fenced_wants_fence, 0),
     CHECK_ROW_EACH("fenced, wants nothing",
-                   "unfenced once its registration is read",
+                   "unfenced once it has replayed its registration",
                    fenced_behind,
                    0),
-    CHECK_ROW_EACH("fenced, wants shutdown", "may go at once", fenced_shuts_down, 0),
+    CHECK_ROW_EACH("fenced, wants shutdown", "may shut down immediately", fenced_shuts_down, 0),
     CHECK_ROW_EACH("unfenced, wants nothing",
-                   "stays, also when it falls behind",
+                   "stays unfenced, even when it lags",
                    unfenced_stays,
                    0),
     CHECK_ROW_EACH("unfenced, wants fence",
                    "fenced at once, unfenced at once",
                    unfenced_wants_fence,
                    0),
-    CHECK_ROW_EACH("unfenced, wants both", "may go at once", unfenced_wants_both, 0),
+    CHECK_ROW_EACH("unfenced, wants both", "may shut down immediately", unfenced_wants_both, 0),
     CHECK_ROW_EACH("unfenced, wants shutdown",
-                   "may go at once if it leads nothing",
+                   "may shut down immediately if it leads no partition",
                    unfenced_shuts_down,
                    0),
     CHECK_ROW_EACH("shutdown of a leader",
-                   "waits for its leaders and for the others",
+                   "waits for leadership to move and other brokers to catch up",
                    leader_shuts_down,
                    0),
-    CHECK_ROW("shutdown withdrawn", "goes on all the same", shutdown_is_not_withdrawn),
-    CHECK_ROW("shutdown of the last", "a partition that nobody else has", only_replica_shuts_down),
+    CHECK_ROW("shutdown withdrawn", "controlled shutdown continues", shutdown_is_not_withdrawn),
+    CHECK_ROW("shutdown of the last", "a partition with no other replica", only_replica_shuts_down),
     CHECK_ROW("fence of a leader", "the other replica leads", fence_moves_leaders),
 };
 
@@ -601,7 +602,7 @@ static const struct check_row errors[] = {
     CHECK_ROW_EACH("unknown broker", "STALE_BROKER_EPOCH, fenced", unknown_broker, 0),
     CHECK_ROW_EACH("wrong epoch", "STALE_BROKER_EPOCH, fenced", wrong_epoch, 0),
     CHECK_ROW("stale elsewhere", "AllocateProducerIds, AssignReplicasToDirs", stale_elsewhere),
-    CHECK_ROW("unregistered", "a live broker is taken out; it may come back", unregistered),
+    CHECK_ROW("unregistered", "a live broker is unregistered and may register again", unregistered),
     CHECK_ROW("not the controller", "NOT_CONTROLLER", not_from_outside),
     CHECK_ROW("waited too long", "REQUEST_TIMED_OUT", not_from_outside),
     CHECK_ROW("no ClusterAction", "CLUSTER_AUTHORIZATION_FAILED", not_from_outside),
@@ -614,18 +615,20 @@ const struct check_table rows_broker_errors = {
 };
 
 static const struct check_row sessions[] = {
-    CHECK_ROW_EACH("8 s of silence", "is no reason to fence", silence_short, 0),
-    CHECK_ROW_EACH("11.5 s of silence", "fenced; a beat brings it back", silence_long, 0),
-    CHECK_ROW("14 s of beats", "nobody is fenced who speaks", beats_keep),
-    CHECK_ROW("beats of another epoch", "keep nobody", stale_beats_keep_nobody),
+    CHECK_ROW_EACH("8 s of silence", "the broker stays unfenced", silence_short, 0),
+    CHECK_ROW_EACH("11.5 s of silence", "fenced; a heartbeat unfences it", silence_long, 0),
+    CHECK_ROW("14 s of beats", "a broker that sends heartbeats is not fenced", beats_keep),
+    CHECK_ROW("beats of another epoch", "do not extend the session", stale_beats_keep_nobody),
     CHECK_ROW("silence of a leader", "the other replica leads", silence_moves_leaders),
-    CHECK_ROW("T11a", "another incarnation of a live broker waits a session", duplicate_unfenced),
+    CHECK_ROW("T11a",
+              "a new incarnation of a live broker waits for session expiry",
+              duplicate_unfenced),
     CHECK_ROW("T11d", "the same incarnation registers again", same_incarnation),
     CHECK_ROW("T11e",
-              "after a clean stop: a session is waited for, or none is held",
+              "registration after a clean shutdown, at once or after session expiry",
               duplicate_fenced),
     CHECK_ROW("T11f", "another incarnation of an expired broker", duplicate_expired),
-    CHECK_ROW("T11g", "another incarnation of one that never beat", never_beat),
+    CHECK_ROW("T11g", "a new incarnation of a broker that sent no heartbeat", never_beat),
 };
 
 const struct check_table rows_broker_sessions = {
@@ -636,9 +639,11 @@ const struct check_table rows_broker_sessions = {
 
 static const struct check_row registrations[] = {
     CHECK_ROW("T8 cluster", "another cluster's broker", wrong_cluster),
-    CHECK_ROW("T8 migration", "a broker of ZooKeeper's time", migrating),
+    CHECK_ROW("T8 migration", "a migrating ZooKeeper broker", migrating),
     CHECK_ROW("T9 metadata.version", "the level must be in the broker's range", features),
-    CHECK_ROW("T9 missing", "a feature in force that the broker does not have", feature_left_out),
+    CHECK_ROW("T9 missing",
+              "a finalized feature that the broker does not support",
+              feature_left_out),
     CHECK_ROW("T9 none", "a broker without metadata.version", version_left_out),
     CHECK_ROW("T9 unknown", "a feature that the controller does not know", feature_unknown),
     CHECK_ROW("T10", "which log directories may register", directories),
@@ -651,8 +656,14 @@ const struct check_table rows_broker_registration = {
 };
 
 static const struct check_row dirs[] = {
-    CHECK_ROW_EACH("T25 leader", "leaders leave a dead directory", offline_with_leader, 1),
-    CHECK_ROW_EACH("T25 other", "leaders elsewhere stay", offline_without_leader, 1),
+    CHECK_ROW_EACH("T25 leader",
+                   "leadership moves off an offline directory",
+                   offline_with_leader,
+                   1),
+    CHECK_ROW_EACH("T25 other",
+                   "leaders in other directories are unchanged",
+                   offline_without_leader,
+                   1),
     CHECK_ROW_EACH("T25 unknown", "a directory that is not the broker's", offline_unknown, 1),
     CHECK_ROW_EACH("cordoned", "cordoned directories take no new replica", cordoned, 2),
     CHECK_ROW("no live replica", "no topic on fenced brokers alone", no_live_replica),

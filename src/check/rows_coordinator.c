@@ -43,12 +43,12 @@ static int16_t beat(struct check_run *run, struct view group)
 
 static void no_group_id(struct check_run *run)
 {
-    run_expect(run, "beat", KAFKA_INVALID_GROUP_ID, beat(run, VIEW_EMPTY));
+    run_expect(run, "heartbeat", KAFKA_INVALID_GROUP_ID, beat(run, VIEW_EMPTY));
 }
 
 static void no_group(struct check_run *run)
 {
-    run_expect(run, "beat", KAFKA_UNKNOWN_MEMBER_ID, beat(run, view_of_string(run->name)));
+    run_expect(run, "heartbeat", KAFKA_UNKNOWN_MEMBER_ID, beat(run, view_of_string(run->name)));
 }
 
 static void share_group(struct check_run *run)
@@ -63,7 +63,7 @@ static void share_group(struct check_run *run)
     const struct share_group_heartbeat_response *answer =
         run_call(run, run_peer(run), &wire_share_group_heartbeat_request, version, ask);
     run_need(run, "join of the share group", KAFKA_NONE, answer->error_code);
-    run_expect(run, "beat", KAFKA_UNKNOWN_MEMBER_ID, beat(run, view_of_string(run->name)));
+    run_expect(run, "heartbeat", KAFKA_UNKNOWN_MEMBER_ID, beat(run, view_of_string(run->name)));
 }
 
 static void streams_group(struct check_run *run)
@@ -92,7 +92,7 @@ static void streams_group(struct check_run *run)
     const struct streams_group_heartbeat_response *answer =
         run_call(run, run_peer(run), &wire_streams_group_heartbeat_request, version, ask);
     run_need(run, "join of the streams group", KAFKA_NONE, answer->error_code);
-    run_expect(run, "beat", KAFKA_UNKNOWN_MEMBER_ID, beat(run, view_of_string(run->name)));
+    run_expect(run, "heartbeat", KAFKA_UNKNOWN_MEMBER_ID, beat(run, view_of_string(run->name)));
 }
 
 /* ---- who may, and who leads -------------------------------------------------------------------
@@ -141,7 +141,7 @@ static void no_right(struct check_run *run)
     int64_t limit_ms = peer_now_ms() + RUN_CALL_MS;
     int16_t error = deny_reading(run);
     if (error == KAFKA_SECURITY_DISABLED) run_skip(run, "the server has no authorizer");
-    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) run_skip(run, "we may not set ACLs there");
+    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) run_skip(run, "not authorized to create ACLs");
     run_need(run, "CreateAcls", KAFKA_NONE, error);
     struct view group = view_of_string(run->name);
     struct check_peer *peer = run_peer(run);
@@ -150,7 +150,7 @@ static void no_right(struct check_run *run)
         run_wait(run, ACL_PAUSE_MS); /* Until all brokers know of it. */
         error = beat_through(run, peer, group);
     }
-    run_expect(run, "beat", KAFKA_GROUP_AUTHORIZATION_FAILED, error);
+    run_expect(run, "heartbeat", KAFKA_GROUP_AUTHORIZATION_FAILED, error);
     take_denial_away(run);
 }
 
@@ -168,7 +168,7 @@ static void of_another_node(struct check_run *run)
         run->target.host =
             run_text(run, "%.*s", (int)broker->host.size, (const char *)broker->host.data);
         run->target.port = run_text(run, "%d", broker->port);
-        run_expect(run, "beat", KAFKA_NOT_COORDINATOR, beat(run, view_of_string(run->name)));
+        run_expect(run, "heartbeat", KAFKA_NOT_COORDINATOR, beat(run, view_of_string(run->name)));
         run->target = coordinator;
         return;
     }
@@ -182,16 +182,16 @@ static void not_from_outside(struct check_run *run)
 
 static void not_without_followers(struct check_run *run)
 {
-    run_skip(run, "no client can hold up a server's writes");
+    run_skip(run, "a client cannot stall the server's writes");
 }
 
 static const struct check_row rows[] = {
-    CHECK_ROW_EACH("A1", "no right to read the group", no_right, 0),
+    CHECK_ROW_EACH("A1", "not authorized to read the group", no_right, 0),
     CHECK_ROW("A2", "the coordinator starts or stops", not_from_outside),
     CHECK_ROW_EACH("A3", "an empty group id", no_group_id, 0),
     CHECK_ROW_EACH("A4", "a group of another node", of_another_node, 0),
-    CHECK_ROW("A6", "writes before it do not commit in time", not_without_followers),
-    CHECK_ROW("A7", "the group moves away while the beat waits", not_without_followers),
+    CHECK_ROW("A6", "earlier writes time out", not_without_followers),
+    CHECK_ROW("A7", "the coordinator moves while the heartbeat waits", not_without_followers),
     CHECK_ROW_EACH("B1", "no such group", no_group, 0),
     CHECK_ROW_EACH("B2 share", "a share group", share_group, 0),
     CHECK_ROW_EACH("B2 streams", "a streams group", streams_group, 0),

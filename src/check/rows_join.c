@@ -53,9 +53,9 @@ static void join_of_nobody(struct check_run *run)
     classic_join_send(&a);
     const struct join_group_response *answer = classic_join_take(&a);
     run_expect(run, "join", KAFKA_UNKNOWN_MEMBER_ID, answer->error_code);
-    run_expect_text(run, "member id of the answer", "nobody", answer->member_id);
+    run_expect_text(run, "member id of the response", "nobody", answer->member_id);
     struct classic_beat beat = {VIEW("nobody"), VIEW_NULL, 0};
-    run_expect(run, "beat", KAFKA_UNKNOWN_MEMBER_ID, classic_beat_as(&b, 1, &beat));
+    run_expect(run, "heartbeat", KAFKA_UNKNOWN_MEMBER_ID, classic_beat_as(&b, 1, &beat));
 }
 
 static void session_bounds(struct check_run *run)
@@ -116,7 +116,7 @@ static void follower_joins_again(struct check_run *run)
     run_expect_number(run, "members", 0, follower->member_count);
     classic_change_send(follower);
     struct classic *leader = follower == &m[0] ? &m[1] : &m[0];
-    run_expect(run, "other metadata: beat of the leader", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "other metadata: heartbeat of the leader", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat_changed(leader, 4));
 }
 
@@ -126,7 +126,7 @@ static void leader_joins_again(struct check_run *run)
     stable(run, m, 2);
     uint32_t l = view_equal(m[0].leader, m[0].id) ? 0 : 1;
     classic_join_send(&m[l]);
-    run_expect(run, "beat of the follower", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat of the follower", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat_changed(&m[1 - l], 1));
     run_expect(run, "join of the follower", KAFKA_NONE, classic_join(&m[1 - l]));
     run_expect(run, "join of the leader", KAFKA_NONE, classic_join_take(&m[l])->error_code);
@@ -154,7 +154,7 @@ static void joins_before_the_sync(struct check_run *run)
     classic_sync_send(&m[1 - l], NULL, 0);
     run_wait(run, 100);
     classic_enter(&c);
-    run_expect(run, "parked sync when a third joins", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "waiting sync when a third joins", KAFKA_REBALANCE_IN_PROGRESS,
                classic_sync_take(&m[1 - l], NULL));
 }
 
@@ -205,7 +205,7 @@ static void sync_in_rebalance(struct check_run *run)
     stable(run, m, 2);
     uint32_t l = view_equal(m[0].leader, m[0].id) ? 0 : 1;
     classic_join_send(&m[l]);
-    run_need(run, "beat of the follower", KAFKA_REBALANCE_IN_PROGRESS,
+    run_need(run, "heartbeat of the follower", KAFKA_REBALANCE_IN_PROGRESS,
              classic_beat_changed(&m[1 - l], 1));
     run_expect(run, "sync of the follower", KAFKA_REBALANCE_IN_PROGRESS, classic_sync(&m[1 - l]));
 }
@@ -215,11 +215,12 @@ static void one_leaves(struct check_run *run)
     struct classic m[2];
     stable(run, m, 2);
     run_expect(run, "leave", KAFKA_NONE, classic_leave(&m[1]));
-    run_expect(run, "beat of who stays", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat_changed(&m[0], 1));
-    run_expect(run, "join of who stays", KAFKA_NONE, classic_join(&m[0]));
+    run_expect(run, "join of the member that stays", KAFKA_NONE, classic_join(&m[0]));
     run_expect_number(run, "generation", 2, m[0].generation);
-    run_expect(run, "beat of who left", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&m[1], 1));
+    run_expect(run, "heartbeat of the member that left", KAFKA_UNKNOWN_MEMBER_ID,
+               classic_beat(&m[1], 1));
 }
 
 static void pending_leaves(struct check_run *run)
@@ -248,27 +249,27 @@ static void leave_of_no_group(struct check_run *run)
 }
 
 static const struct check_row rows[] = {
-    CHECK_ROW("T35", "the first join is given an id, the second leads", first_join),
-    CHECK_ROW("T37", "an old join needs no id", join_without_id),
-    CHECK_ROW("T38", "a join with an id that nobody gave", join_of_nobody),
+    CHECK_ROW("T35", "the first join gets a member id, the second becomes leader", first_join),
+    CHECK_ROW("T37", "old JoinGroup versions need no member id", join_without_id),
+    CHECK_ROW("T38", "a join with an unknown member id", join_of_nobody),
     CHECK_ROW("T41", "bounds of the session timeout", session_bounds),
-    CHECK_ROW("T42", "protocols that do not fit", protocols_that_do_not_fit),
-    CHECK_ROW("T43", "the protocol that most prefer", vote),
+    CHECK_ROW("T42", "inconsistent group protocols", protocols_that_do_not_fit),
+    CHECK_ROW("T43", "the protocol with the most votes is selected", vote),
     CHECK_ROW("T45", "a follower joins again: as before, and changed", follower_joins_again),
     CHECK_ROW("T46", "the leader joins again: a rebalance", leader_joins_again),
     CHECK_ROW("T48",
-              "joins before the sync; a parked sync when another joins",
+              "joins before the sync; a waiting sync when another joins",
               joins_before_the_sync),
     CHECK_ROW("T51", "assignments come from the leader alone, and are kept", syncs),
     CHECK_ROW("T54", "syncs of another generation, member, protocol", syncs_that_do_not_fit),
     CHECK_ROW("T55", "a sync in a rebalance", sync_in_rebalance),
-    CHECK_ROW("T62", "one leaves, the other goes on", one_leaves),
+    CHECK_ROW("T62", "one member leaves, the other remains", one_leaves),
     CHECK_ROW("T66", "a pending member leaves", pending_leaves),
-    CHECK_ROW("T67", "a leave of no group", leave_of_no_group),
+    CHECK_ROW("T67", "LeaveGroup for an unknown group", leave_of_no_group),
 };
 
 const struct check_table rows_join = {
-    "Joins, syncs and leaves of a classic group",
+    "JoinGroup, SyncGroup and LeaveGroup in a classic group",
     rows,
     ARRAY_SIZE(rows),
 };

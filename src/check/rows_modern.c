@@ -32,10 +32,10 @@ static void joins(struct check_run *run)
     run_expect_number(run, "epoch", 2, m.epoch);
     run_expect_text(run, "assignment", "0,1,2,3,4,5", view_of_string(modern_set(run, m.assigned)));
     m.owned = m.assigned;
-    run_expect(run, "short beat", KAFKA_NONE, modern_short(&m, 2));
+    run_expect(run, "short heartbeat", KAFKA_NONE, modern_short(&m, 2));
     run_expect_number(run, "epoch", 2, m.epoch);
     run_expect_number(run, "an assignment comes", 0, m.assignment_came);
-    run_expect(run, "full beat", KAFKA_NONE, modern_full(&m, 2));
+    run_expect(run, "full heartbeat", KAFKA_NONE, modern_full(&m, 2));
     run_expect_number(run, "an assignment comes", 1, m.assignment_came);
     run_expect_text(run, "assignment", "0,1,2,3,4,5", view_of_string(modern_set(run, m.assigned)));
 }
@@ -87,7 +87,7 @@ static void invalid(struct check_run *run)
     expect_invalid(&m, "no rebalance timeout");
     m.rebalance_ms = 60000;
     m.owned = 1;
-    expect_invalid(&m, "it joins and owns something");
+    expect_invalid(&m, "join with owned partitions");
     m.owned = 0;
     m.instance = VIEW_EMPTY;
     expect_invalid(&m, "an empty instance id");
@@ -95,7 +95,7 @@ static void invalid(struct check_run *run)
     m.id = VIEW_EMPTY;
     expect_invalid(&m, "an empty member id");
     m.id = id;
-    run_expect(run, "it joins and says nothing", KAFKA_INVALID_REQUEST, modern_short(&m, 0));
+    run_expect(run, "join without a subscription", KAFKA_INVALID_REQUEST, modern_short(&m, 0));
     run_expect(run, "epoch -2 without instance", KAFKA_INVALID_REQUEST, modern_short(&m, -2));
 }
 
@@ -155,10 +155,12 @@ static void leaves(struct check_run *run)
     joined(run, &b);
     modern_settle(both, 2);
     run_expect(run, "leave", KAFKA_NONE, modern_short(&b, -1));
-    run_expect_number(run, "epoch of the answer", -1, b.epoch);
-    run_expect(run, "beat of who left", KAFKA_UNKNOWN_MEMBER_ID, modern_short(&b, 3));
+    run_expect_number(run, "epoch of the response", -1, b.epoch);
+    run_expect(run, "heartbeat of the member that left", KAFKA_UNKNOWN_MEMBER_ID,
+               modern_short(&b, 3));
     modern_settle(alone, 1);
-    run_expect_number(run, "partitions of who stays", MODERN_PARTITIONS, count_of(a.owned));
+    run_expect_number(run, "partitions of the member that stays", MODERN_PARTITIONS,
+                      count_of(a.owned));
 }
 
 static void holds_on(struct check_run *run)
@@ -180,8 +182,8 @@ static void holds_on(struct check_run *run)
         }
         run_wait(run, 200);
     }
-    run_expect(run, "beat of who keeps all", KAFKA_UNKNOWN_MEMBER_ID, error);
-    run_need_true(run, "it was asked to give some up", run->over || told_ms > 0);
+    run_expect(run, "heartbeat of the member that revokes nothing", KAFKA_UNKNOWN_MEMBER_ID, error);
+    run_need_true(run, "it was asked to revoke partitions", run->over || told_ms > 0);
     /* It counts from between the two: not early since the one, not late since the other. */
     run_expect_within(run, "its rebalance timeout",
                       (struct run_span){5950 - (told_ms - asked_ms), 10000},
@@ -194,8 +196,8 @@ static void silence(struct check_run *run)
     first(run, &a);
     joined(run, &b);
     int64_t start_ms = peer_now_ms();
-    run_expect(run, "beat", KAFKA_NONE, modern_short(&a, a.epoch));
-    run_need(run, "beat of the other", KAFKA_NONE, modern_full(&b, b.epoch));
+    run_expect(run, "heartbeat", KAFKA_NONE, modern_short(&a, a.epoch));
+    run_need(run, "heartbeat of the other", KAFKA_NONE, modern_full(&b, b.epoch));
     run_until(run, start_ms + MODERN_SESSION_MS - 2000);
     run_expect(run, "the other, in its session", KAFKA_NONE, modern_full(&b, b.epoch));
     run_until(run, start_ms + MODERN_SESSION_MS + 5000);
@@ -215,11 +217,12 @@ static void lost_answers(struct check_run *run)
     run_need_true(run, "the epoch is the next", run->over || a.epoch == before + 1);
     uint32_t owned = a.owned;
     a.owned = owned & (owned - 1); /* One less than it has. */
-    run_expect(run, "some of what it has", KAFKA_NONE, modern_full(&a, before));
+    run_expect(run, "a subset of its partitions", KAFKA_NONE, modern_full(&a, before));
     run_expect_number(run, "epoch", before + 1, a.epoch);
     a.owned = b.owned;
-    run_expect(run, "what it has not", KAFKA_FENCED_MEMBER_EPOCH, modern_full(&a, before));
-    run_expect(run, "nothing told", KAFKA_FENCED_MEMBER_EPOCH, modern_short(&a, before));
+    run_expect(run, "partitions that it does not own", KAFKA_FENCED_MEMBER_EPOCH,
+               modern_full(&a, before));
+    run_expect(run, "no partitions reported", KAFKA_FENCED_MEMBER_EPOCH, modern_short(&a, before));
     a.owned = 0;
     run_expect(run, "an older epoch", KAFKA_FENCED_MEMBER_EPOCH, modern_full(&a, before - 1));
 }
@@ -237,7 +240,7 @@ static void assignment_interval(struct check_run *run)
         int64_t joined_ms = peer_now_ms();
         int32_t epoch = a.epoch;
         modern_join(&b);
-        run_need(run, "short beat of the first", KAFKA_NONE, modern_short(&a, epoch));
+        run_need(run, "short heartbeat of the first", KAFKA_NONE, modern_short(&a, epoch));
         bool in_time = peer_now_ms() - start_ms < interval_ms;
         if (in_time) {
             run_expect_number(run, "epoch of the first", epoch, a.epoch);
@@ -245,7 +248,7 @@ static void assignment_interval(struct check_run *run)
             run_expect_number(run, "epoch of the second", epoch, b.epoch);
             run_expect_text(run, "its assignment", "", view_of_string(modern_set(run, b.assigned)));
             run_until(run, joined_ms + interval_ms + 500);
-            run_expect(run, "beat behind the interval", KAFKA_NONE, modern_short(&b, epoch));
+            run_expect(run, "heartbeat after the interval", KAFKA_NONE, modern_short(&b, epoch));
             run_expect_number(run, "epoch", epoch + 1, b.epoch);
             run_expect_number(run, "an assignment comes", 0, b.assignment_came);
             return;
@@ -276,8 +279,8 @@ static void static_returns(struct check_run *run)
     modern_init(&m, run, "i1");
     modern_join_alone(&m);
     int32_t epoch = m.epoch;
-    run_expect(run, "leave for a while", KAFKA_NONE, modern_short(&m, -2));
-    run_expect_number(run, "epoch of the answer", -2, m.epoch);
+    run_expect(run, "temporary leave", KAFKA_NONE, modern_short(&m, -2));
+    run_expect_number(run, "epoch of the response", -2, m.epoch);
     modern_init(&y, run, "i1");
     run_expect(run, "another process joins", KAFKA_NONE, modern_full(&y, 0));
     run_expect_number(run, "epoch", epoch, y.epoch);
@@ -294,16 +297,16 @@ static void static_stays_away(struct check_run *run)
     joined(run, &n);
     modern_settle(both, 2);
     int64_t start_ms = peer_now_ms();
-    run_expect(run, "leave for a while", KAFKA_NONE, modern_short(&m, -2));
+    run_expect(run, "temporary leave", KAFKA_NONE, modern_short(&m, -2));
     while (!run->over && peer_now_ms() < start_ms + MODERN_SESSION_MS - 3000) {
-        run_need(run, "beat of the other", KAFKA_NONE, modern_full(&n, n.epoch));
+        run_need(run, "heartbeat of the other", KAFKA_NONE, modern_full(&n, n.epoch));
         n.owned = n.assigned;
         run_wait(run, 2000);
     }
     run_expect_number(run, "partitions of the other", 3, count_of(n.owned));
     int32_t epoch = n.epoch;
     modern_settle(alone, 1);
-    run_expect_number(run, "behind the session", MODERN_PARTITIONS, count_of(n.owned));
+    run_expect_number(run, "after the session timeout", MODERN_PARTITIONS, count_of(n.owned));
     run_need_true(run, "not before the session's end",
                   run->over || peer_now_ms() - start_ms >= MODERN_SESSION_MS - 50);
     run_expect_number(run, "epoch", epoch + 1, n.epoch);
@@ -318,11 +321,12 @@ static void static_fenced(struct check_run *run)
     modern_init(&m, run, "i1");
     modern_join_alone(&m);
     int32_t epoch = m.epoch;
-    run_need(run, "leave for a while", KAFKA_NONE, modern_short(&m, -2));
+    run_need(run, "temporary leave", KAFKA_NONE, modern_short(&m, -2));
     modern_init(&y, run, "i1");
     run_need(run, "another process joins", KAFKA_NONE, modern_full(&y, 0));
     m.tells_instance = true;
-    run_expect(run, "full beat of the former id", KAFKA_FENCED_INSTANCE_ID, modern_full(&m, epoch));
+    run_expect(run, "full heartbeat of the former id", KAFKA_FENCED_INSTANCE_ID,
+               modern_full(&m, epoch));
 }
 
 /* ---- Heartbeat in a consumer group ------------------------------------------------------------
@@ -360,8 +364,8 @@ static void mix(struct check_run *run, struct mixed *mixed)
     classic_stable(both, 2);
     int16_t error = modern_full(&mixed->m, 0);
     if (error == KAFKA_GROUP_ID_NOT_FOUND)
-        run_skip(run, "the server lets no member of the new protocol into a classic group");
-    run_need(run, "join of a member of the new protocol", KAFKA_NONE, error);
+        run_skip(run, "the server does not upgrade classic groups to the consumer protocol");
+    run_need(run, "join of a member of the consumer protocol", KAFKA_NONE, error);
 }
 
 static void beats_in_a_mixed_group(struct check_run *run)
@@ -377,7 +381,7 @@ static void beats_in_a_mixed_group(struct check_run *run)
     run_expect(run, "D1: unknown member", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat_as(&mixed.a, run->version, &beat));
     beat = (struct classic_beat){mixed.m.id, VIEW_NULL, mixed.m.epoch};
-    run_expect(run, "D4: a member of the new protocol", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "D4: a member of the consumer protocol", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat_as(&mixed.a, run->version, &beat));
     if (run->version < 3) return;
     beat = (struct classic_beat){mixed.s.id, VIEW("nobody"), 1};
@@ -395,34 +399,40 @@ static void classic_member_goes_on(struct check_run *run)
     run_expect(run, "join again", KAFKA_NONE, classic_join(&mixed.a));
     run_need_true(run, "the generation is its epoch", run->over || mixed.a.generation > 1);
     run_expect(run, "sync", KAFKA_NONE, classic_sync(&mixed.a));
-    run_expect(run, "D10: beat", KAFKA_NONE, classic_beat(&mixed.a, run->version));
+    run_expect(run, "D10: heartbeat", KAFKA_NONE, classic_beat(&mixed.a, run->version));
     struct classic_beat beat = {mixed.a.id, VIEW_NULL, mixed.a.generation - 1};
     run_expect(run, "D5: the former epoch", KAFKA_ILLEGAL_GENERATION,
                classic_beat_as(&mixed.a, run->version, &beat));
 }
 
 static const struct check_row rows[] = {
-    CHECK_ROW("T84", "joins alone: the epoch, all partitions; short and full beats", joins),
-    CHECK_ROW("T87", "a beat and a leave of no group", no_group),
+    CHECK_ROW("T84", "joins alone: the epoch, all partitions; short and full heartbeats", joins),
+    CHECK_ROW("T87", "heartbeat and leave for an unknown group", no_group),
     CHECK_ROW("T88", "unknown member, other epochs", wrong_epochs),
-    CHECK_ROW("T89", "a member whose answer was lost", lost_answers),
-    CHECK_ROW("T90", "requests that make no sense", invalid),
-    CHECK_ROW("T91", "an assignor that the server does not have", unknown_assignor),
-    CHECK_ROW("T92", "two share, and no partition has two owners", two_share),
-    CHECK_ROW("T93", "one leaves, the other gets all", leaves),
-    CHECK_ROW("T94", "silence ends a member on time", silence),
-    CHECK_ROW("T95", "who does not give up partitions is removed", holds_on),
+    CHECK_ROW("T89", "a member whose response was lost", lost_answers),
+    CHECK_ROW("T90", "invalid requests", invalid),
+    CHECK_ROW("T91", "an unsupported assignor", unknown_assignor),
+    CHECK_ROW("T92", "two members, and no partition has two owners", two_share),
+    CHECK_ROW("T93", "one member leaves, the other gets all partitions", leaves),
+    CHECK_ROW("T94", "a member is removed at its session timeout", silence),
+    CHECK_ROW("T95", "a member that does not revoke partitions is removed", holds_on),
     CHECK_ROW("T96", "an instance that is in use", static_unreleased),
-    CHECK_ROW("T98", "a static member comes back and finds what it had", static_returns),
+    CHECK_ROW("T98", "a static member rejoins and keeps its assignment", static_returns),
     CHECK_ROW("T99", "the former id of a static member", static_fenced),
-    CHECK_ROW("T100", "a static member that stays away", static_stays_away),
+    CHECK_ROW("T100", "a static member that does not rejoin", static_stays_away),
     CHECK_ROW("T164", "the interval between two assignments", assignment_interval),
-    CHECK_ROW("T160", "a member that lost its answer joins again", joins_again),
+    CHECK_ROW("T160", "a member that lost its response joins again", joins_again),
     CHECK_ROW("T171", "topics by regular expression", regex),
-    CHECK_ROW("T173", "an expression that is none", bad_regex),
-    CHECK_ROW_EACH("D4", "Heartbeat of a member of the new protocol", beats_of_consumer_member, 0),
+    CHECK_ROW("T173", "an invalid regular expression", bad_regex),
+    CHECK_ROW_EACH("D4",
+                   "Heartbeat of a member of the consumer protocol",
+                   beats_of_consumer_member,
+                   0),
     CHECK_ROW_EACH("D1-D6", "Heartbeat in a group of both protocols", beats_in_a_mixed_group, 0),
-    CHECK_ROW_EACH("D10", "a classic member goes on in such a group", classic_member_goes_on, 0),
+    CHECK_ROW_EACH("D10",
+                   "a classic member keeps working in a mixed group",
+                   classic_member_goes_on,
+                   0),
 };
 
 const struct check_table rows_modern = {

@@ -53,9 +53,10 @@ static void leader_returns(struct check_run *run)
                   run->over || view_equal(answer->leader, scene.l.id));
     run_expect_number(run, "members", 2, answer->members.count);
     run_expect_number(run, "skip the assignment", 1, answer->skip_assignment);
-    run_expect(run, "beat of the follower: no rebalance", KAFKA_NONE, classic_beat(&scene.f, 3));
-    run_expect(run, "beat of the old id", KAFKA_FENCED_INSTANCE_ID, classic_beat(&old, 3));
-    run_expect(run, "beat of the new id", KAFKA_NONE, classic_beat(&scene.l, 3));
+    run_expect(run, "heartbeat of the follower: no rebalance", KAFKA_NONE,
+               classic_beat(&scene.f, 3));
+    run_expect(run, "heartbeat of the old id", KAFKA_FENCED_INSTANCE_ID, classic_beat(&old, 3));
+    run_expect(run, "heartbeat of the new id", KAFKA_NONE, classic_beat(&scene.l, 3));
 }
 
 static void leader_returns_old(struct check_run *run)
@@ -88,7 +89,7 @@ static void follower_returns(struct check_run *run)
     run_expect_number(run, "generation", 1, answer->generation_id);
     run_expect_number(run, "members", 0, answer->members.count);
     run_expect_number(run, "skip the assignment", 0, answer->skip_assignment);
-    run_expect(run, "beat of the leader: no rebalance", KAFKA_NONE, classic_beat(&scene.l, 3));
+    run_expect(run, "heartbeat of the leader: no rebalance", KAFKA_NONE, classic_beat(&scene.l, 3));
 }
 
 static void changed_selection(struct check_run *run)
@@ -104,7 +105,7 @@ static void changed_selection(struct check_run *run)
     scene.f.protocols[0] = "roundrobin";
     scene.f.protocols[1] = NULL;
     classic_join_send(&scene.f);
-    run_expect(run, "beat of the leader", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat of the leader", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat_changed(&scene.l, 3));
 }
 
@@ -122,7 +123,7 @@ static void returns_before_the_sync(struct check_run *run)
     run_wait(run, 100);
     forget(&scene.l, &old);
     classic_join_send(&scene.l);
-    run_expect(run, "parked sync of the follower", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "waiting sync of the follower", KAFKA_REBALANCE_IN_PROGRESS,
                classic_sync_take(&scene.f, NULL));
 }
 
@@ -138,7 +139,7 @@ static void returns_in_rebalance(struct check_run *run)
     forget(&scene.l, &old);
     classic_join_send(&scene.l);
     const struct join_group_response *answer = classic_join_take(&old);
-    run_expect(run, "parked join of the old id", KAFKA_FENCED_INSTANCE_ID, answer->error_code);
+    run_expect(run, "waiting join of the old id", KAFKA_FENCED_INSTANCE_ID, answer->error_code);
     classic_join_send(&scene.f);
     run_expect(run, "join of the follower", KAFKA_NONE, classic_join_take(&scene.f)->error_code);
     run_expect(run, "join of the new id", KAFKA_NONE, classic_join_take(&scene.l)->error_code);
@@ -169,7 +170,7 @@ static void fenced_everywhere(struct check_run *run)
     struct classic old, without;
     build(run, &scene);
     forget(&scene.l, &old);
-    run_need(run, "join of a static member that comes back", KAFKA_NONE, classic_join(&scene.l));
+    run_need(run, "join of a static member that rejoins", KAFKA_NONE, classic_join(&scene.l));
     run_expect(run, "sync", KAFKA_FENCED_INSTANCE_ID, classic_sync(&old));
     run_expect(run, "join", KAFKA_FENCED_INSTANCE_ID, classic_join(&old));
     run_expect(run, "leave", KAFKA_FENCED_INSTANCE_ID, classic_leave(&old));
@@ -188,8 +189,10 @@ static void leave_by_instance(struct check_run *run)
     run_expect(run, "leave by instance alone", KAFKA_NONE, classic_leave(&scene.f));
     run_expect(run, "again", KAFKA_UNKNOWN_MEMBER_ID, classic_leave(&scene.f));
     scene.f.id = id;
-    run_expect(run, "beat of who left", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&scene.f, 3));
-    run_expect(run, "beat of who stays", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&scene.l, 3));
+    run_expect(run, "heartbeat of the member that left", KAFKA_UNKNOWN_MEMBER_ID,
+               classic_beat(&scene.f, 3));
+    run_expect(run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS,
+               classic_beat(&scene.l, 3));
 }
 
 static void silent_in_rebalance(struct check_run *run)
@@ -202,11 +205,11 @@ static void silent_in_rebalance(struct check_run *run)
     l.rebalance_ms = d.rebalance_ms = CLASSIC_SESSION_MIN_MS;
     classic_stable(both, 2);
     int64_t start_ms = peer_now_ms();
-    run_expect(run, "beat", KAFKA_NONE, classic_beat(&l, 3));
+    run_expect(run, "heartbeat", KAFKA_NONE, classic_beat(&l, 3));
     run_expect(run, "leave of the other", KAFKA_NONE, classic_leave(&d));
     run_until(run, start_ms + 9000);
     /* A refused sync tells the state without keeping the session. */
-    run_expect(run, "state after the rebalance's limit", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "state after the rebalance timeout", KAFKA_REBALANCE_IN_PROGRESS,
                classic_sync(&l));
     run_until(run, start_ms + 16000);
     run_expect(run, "after the session", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&l, 3));
@@ -214,13 +217,13 @@ static void silent_in_rebalance(struct check_run *run)
 
 static const struct check_row rows[] = {
     CHECK_ROW("T73", "a static member needs no second join", first_join),
-    CHECK_ROW("T74", "the leader comes back: new id, no rebalance", leader_returns),
-    CHECK_ROW("T75", "the leader comes back by an old join", leader_returns_old),
-    CHECK_ROW("T76", "a follower comes back: new id, no rebalance", follower_returns),
-    CHECK_ROW("T78", "who comes back changes the protocol: a rebalance", changed_selection),
-    CHECK_ROW("T79", "the leader comes back before its sync", returns_before_the_sync),
-    CHECK_ROW("T80", "who comes back fences its parked join", returns_in_rebalance),
-    CHECK_ROW("T81", "a rebalance keeps static members that stay away", kept_without_joining),
+    CHECK_ROW("T74", "the leader rejoins: new id, no rebalance", leader_returns),
+    CHECK_ROW("T75", "the leader rejoins with an old JoinGroup version", leader_returns_old),
+    CHECK_ROW("T76", "a follower rejoins: new id, no rebalance", follower_returns),
+    CHECK_ROW("T78", "rejoining with another protocol triggers a rebalance", changed_selection),
+    CHECK_ROW("T79", "the leader rejoins before its sync", returns_before_the_sync),
+    CHECK_ROW("T80", "rejoining fences the member's waiting join", returns_in_rebalance),
+    CHECK_ROW("T81", "a rebalance keeps static members that do not rejoin", kept_without_joining),
     CHECK_ROW("T82", "a static member alone is kept until its session ends", silent_in_rebalance),
     CHECK_ROW("T83", "the old id is fenced everywhere", fenced_everywhere),
     CHECK_ROW("T64", "a leave by instance alone", leave_by_instance),

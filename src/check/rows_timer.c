@@ -52,7 +52,8 @@ static int64_t told_to_rejoin(struct pair *pair, int64_t from_ms)
 {
     int16_t answer;
     int64_t at_ms = classic_beat_until(&pair->b, 1, 30000, &answer);
-    run_expect(pair->b.run, "beat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS, answer);
+    run_expect(pair->b.run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS,
+               answer);
     return at_ms - from_ms;
 }
 
@@ -61,13 +62,14 @@ static void silence(struct check_run *run)
     struct pair pair;
     pair_stable(run, &pair, NULL);
     run_wait(run, SESSION_MS * 5 / 12);
-    run_expect(run, "first beat", KAFKA_NONE, classic_beat(&pair.a, run->version));
+    run_expect(run, "first heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     run_wait(run, SESSION_MS * 11 / 12);
     int64_t last_ms = peer_now_ms();
-    run_expect(run, "second beat", KAFKA_NONE, classic_beat(&pair.a, run->version));
+    run_expect(run, "second heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     int64_t took_ms = told_to_rejoin(&pair, last_ms);
-    run_expect_within(run, "expiry after the last beat", around(SESSION_MS), took_ms);
-    run_expect(run, "beat after it", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&pair.a, run->version));
+    run_expect_within(run, "expiry after the last heartbeat", around(SESSION_MS), took_ms);
+    run_expect(run, "heartbeat after it", KAFKA_UNKNOWN_MEMBER_ID,
+               classic_beat(&pair.a, run->version));
 }
 
 static void silence_static(struct check_run *run)
@@ -75,10 +77,11 @@ static void silence_static(struct check_run *run)
     struct pair pair;
     pair_stable(run, &pair, "i1");
     int64_t last_ms = peer_now_ms();
-    run_expect(run, "beat", KAFKA_NONE, classic_beat(&pair.a, run->version));
+    run_expect(run, "heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     int64_t took_ms = told_to_rejoin(&pair, last_ms);
-    run_expect_within(run, "expiry after the last beat", around(SESSION_MS), took_ms);
-    run_expect(run, "beat after it", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&pair.a, run->version));
+    run_expect_within(run, "expiry after the last heartbeat", around(SESSION_MS), took_ms);
+    run_expect(run, "heartbeat after it", KAFKA_UNKNOWN_MEMBER_ID,
+               classic_beat(&pair.a, run->version));
 }
 
 static void refused_beats(struct check_run *run, const struct classic_beat *beat, int16_t error)
@@ -88,13 +91,13 @@ static void refused_beats(struct check_run *run, const struct classic_beat *beat
     struct classic_beat wrong = *beat;
     wrong.member = pair.a.id;
     int64_t last_ms = peer_now_ms();
-    run_expect(run, "good beat", KAFKA_NONE, classic_beat(&pair.a, run->version));
+    run_expect(run, "good heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     run_until(run, last_ms + SESSION_MS / 2);
-    run_expect(run, "refused beat", error, classic_beat_as(&pair.a, run->version, &wrong));
+    run_expect(run, "refused heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
     run_until(run, last_ms + SESSION_MS * 9 / 10);
-    run_expect(run, "refused beat", error, classic_beat_as(&pair.a, run->version, &wrong));
+    run_expect(run, "refused heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
     int64_t took_ms = told_to_rejoin(&pair, last_ms);
-    run_expect_within(run, "expiry after the good beat", around(SESSION_MS), took_ms);
+    run_expect_within(run, "expiry after the good heartbeat", around(SESSION_MS), took_ms);
 }
 
 static void refused_generation(struct check_run *run)
@@ -112,7 +115,8 @@ static void refused_instance(struct check_run *run)
 static void beat_on(struct classic *m, enum kafka_error error, int64_t end_ms)
 {
     while (!m->run->over && peer_now_ms() < end_ms) {
-        run_need(m->run, "beat that keeps the session", error, classic_beat(m, m->run->version));
+        run_need(m->run, "heartbeat that keeps the session", error,
+                 classic_beat(m, m->run->version));
         run_until(m->run, MIN(end_ms, peer_now_ms() + 2000));
     }
 }
@@ -123,14 +127,14 @@ static void beats_without_rejoining(struct check_run *run)
     pair_stable(run, &pair, NULL);
     int64_t start_ms = peer_now_ms();
     classic_change_send(&pair.b);
-    run_need(run, "beat while the own join is parked", KAFKA_REBALANCE_IN_PROGRESS,
+    run_need(run, "heartbeat while its join is waiting", KAFKA_REBALANCE_IN_PROGRESS,
              classic_beat_changed(&pair.b, 1));
     beat_on(&pair.a, KAFKA_REBALANCE_IN_PROGRESS, start_ms + REBALANCE_MS - SURE_MS);
-    run_expect(run, "beat long after the session", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat long after the session", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat(&pair.a, run->version));
     classic_joined(&pair.b, "join of the other");
     run_expect_within(run, "end of the rebalance", around(REBALANCE_MS), peer_now_ms() - start_ms);
-    run_expect(run, "beat of who never joined again", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "heartbeat of the member that never joined again", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&pair.a, run->version));
     run_expect_number(run, "members", 1, pair.b.member_count);
 }
@@ -151,7 +155,7 @@ static struct moment pair_joined(struct check_run *run, struct pair *pair)
         pair->a = a;
     }
     classic_change_send(&pair->a);
-    run_need(run, "beat of B", KAFKA_REBALANCE_IN_PROGRESS, classic_beat_changed(&pair->b, 1));
+    run_need(run, "heartbeat of B", KAFKA_REBALANCE_IN_PROGRESS, classic_beat_changed(&pair->b, 1));
     struct moment ended = {.sent_ms = peer_now_ms()};
     run_need(run, "join of B", KAFKA_NONE, classic_join(&pair->b));
     classic_joined(&pair->a, "join of A");
@@ -165,17 +169,18 @@ static void beats_without_syncing(struct check_run *run)
     struct moment joined = pair_joined(run, &pair);
     int64_t start_ms = joined.sent_ms;
     while (!run->over && peer_now_ms() < start_ms + REBALANCE_MS - 5000) {
-        run_need(run, "beat of A", KAFKA_NONE, classic_beat(&pair.a, run->version));
-        run_need(run, "beat of B", KAFKA_NONE, classic_beat(&pair.b, run->version));
+        run_need(run, "heartbeat of A", KAFKA_NONE, classic_beat(&pair.a, run->version));
+        run_need(run, "heartbeat of B", KAFKA_NONE, classic_beat(&pair.b, run->version));
         run_wait(run, 2000);
     }
     int16_t answer;
     run_until(run, start_ms + REBALANCE_MS - SURE_MS);
-    run_expect(run, "beat long after the session", KAFKA_NONE, classic_beat(&pair.a, run->version));
+    run_expect(run, "heartbeat long after the session", KAFKA_NONE,
+               classic_beat(&pair.a, run->version));
     (void)classic_beat_until(&pair.a, run->version, 10000, &answer);
-    run_expect(run, "beat of A", KAFKA_UNKNOWN_MEMBER_ID, answer);
-    expect_passed(run, "the sync's limit", REBALANCE_MS, joined);
-    run_expect(run, "beat of B", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&pair.b, run->version));
+    run_expect(run, "heartbeat of A", KAFKA_UNKNOWN_MEMBER_ID, answer);
+    expect_passed(run, "the sync timeout", REBALANCE_MS, joined);
+    run_expect(run, "heartbeat of B", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&pair.b, run->version));
 }
 
 static void leader_syncs_alone(struct check_run *run)
@@ -187,13 +192,15 @@ static void leader_syncs_alone(struct check_run *run)
     run_need(run, "sync of the leader", KAFKA_NONE, classic_sync(&pair.a));
     while (!run->over && answer == KAFKA_NONE &&
            peer_now_ms() < start_ms + REBALANCE_MS + LATE_MS) {
-        run_need(run, "beat of who does not sync", KAFKA_NONE, classic_beat(&pair.b, 1));
+        run_need(run, "heartbeat of the member that does not sync", KAFKA_NONE,
+                 classic_beat(&pair.b, 1));
         (void)classic_beat_until(&pair.a, 1, 1000, &answer);
         if (answer != KAFKA_NONE) break;
     }
-    run_expect(run, "beat of the leader", KAFKA_REBALANCE_IN_PROGRESS, answer);
-    expect_passed(run, "the sync's limit", REBALANCE_MS, joined);
-    run_expect(run, "beat of who did not sync", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&pair.b, 1));
+    run_expect(run, "heartbeat of the leader", KAFKA_REBALANCE_IN_PROGRESS, answer);
+    expect_passed(run, "the sync timeout", REBALANCE_MS, joined);
+    run_expect(run, "heartbeat of the member that did not sync", KAFKA_UNKNOWN_MEMBER_ID,
+               classic_beat(&pair.b, 1));
 }
 
 static void followers_sync_alone(struct check_run *run)
@@ -203,11 +210,11 @@ static void followers_sync_alone(struct check_run *run)
     int64_t start_ms = joined.sent_ms;
     classic_sync_send(&pair.b, NULL, 0);
     beat_on(&pair.a, KAFKA_NONE, start_ms + REBALANCE_MS - SURE_MS);
-    run_expect(run, "parked sync", KAFKA_REBALANCE_IN_PROGRESS, classic_sync_take(&pair.b, NULL));
-    expect_passed(run, "the sync's limit", REBALANCE_MS, joined);
-    run_expect(run, "beat of the leader", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "waiting sync", KAFKA_REBALANCE_IN_PROGRESS, classic_sync_take(&pair.b, NULL));
+    expect_passed(run, "the sync timeout", REBALANCE_MS, joined);
+    run_expect(run, "heartbeat of the leader", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&pair.a, run->version));
-    run_expect(run, "beat of the follower", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat of the follower", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat(&pair.b, run->version));
 }
 
@@ -216,12 +223,13 @@ static void silent_in_rebalance(struct check_run *run)
     struct pair pair;
     pair_stable(run, &pair, NULL);
     int64_t last_ms = peer_now_ms();
-    run_need(run, "beat", KAFKA_NONE, classic_beat(&pair.a, 1));
+    run_need(run, "heartbeat", KAFKA_NONE, classic_beat(&pair.a, 1));
     classic_change_send(&pair.b);
-    classic_joined(&pair.b, "join of who is left");
+    classic_joined(&pair.b, "join of the member that is left");
     run_expect_within(run, "end of the rebalance", around(SESSION_MS), peer_now_ms() - last_ms);
     run_expect_number(run, "members", 1, pair.b.member_count);
-    run_expect(run, "beat of the silent one", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&pair.a, 1));
+    run_expect(run, "heartbeat of the silent one", KAFKA_UNKNOWN_MEMBER_ID,
+               classic_beat(&pair.a, 1));
 }
 
 static void parked_join_outlasts(struct check_run *run)
@@ -230,21 +238,21 @@ static void parked_join_outlasts(struct check_run *run)
     pair_stable(run, &pair, NULL);
     int64_t start_ms = peer_now_ms();
     classic_change_send(&pair.a); /* It waits for B. */
-    run_need(run, "beat of B", KAFKA_REBALANCE_IN_PROGRESS, classic_beat_changed(&pair.b, 1));
+    run_need(run, "heartbeat of B", KAFKA_REBALANCE_IN_PROGRESS, classic_beat_changed(&pair.b, 1));
     while (!run->over && peer_now_ms() < start_ms + SESSION_MS * 3 / 2) {
-        run_need(run, "beat of B", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&pair.b, 1));
+        run_need(run, "heartbeat of B", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&pair.b, 1));
         run_wait(run, 1000);
     }
-    run_need_true(run, "the join is parked still", !run_answered(run, pair.a.work, 0));
+    run_need_true(run, "the join is still waiting", !run_answered(run, pair.a.work, 0));
     classic_join_send(&pair.b);
     run_expect(run, "join after more than a session of waiting", KAFKA_NONE,
                classic_join_take(&pair.a)->error_code);
     classic_joined(&pair.b, "join of B");
-    run_expect(run, "beat", KAFKA_NONE, classic_beat(&pair.a, 1));
+    run_expect(run, "heartbeat", KAFKA_NONE, classic_beat(&pair.a, 1));
     int16_t answer;
     int64_t joined_ms = peer_now_ms();
     int64_t at_ms = classic_beat_until(&pair.a, 1, 1000, &answer);
-    run_expect(run, "beats after it", KAFKA_NONE, answer);
+    run_expect(run, "heartbeats after it", KAFKA_NONE, answer);
     run_need_true(run, "a second passed", at_ms - joined_ms >= 1000);
 }
 
@@ -253,9 +261,9 @@ static void beat_while_parked(struct check_run *run)
     struct pair pair;
     pair_stable(run, &pair, NULL);
     classic_change_send(&pair.b);
-    run_need(run, "beat of the other", KAFKA_REBALANCE_IN_PROGRESS,
+    run_need(run, "heartbeat of the other", KAFKA_REBALANCE_IN_PROGRESS,
              classic_beat_changed(&pair.a, 1));
-    run_expect(run, "beat while the own join is parked", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat while its join is waiting", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat(&pair.b, run->version));
     classic_join_send(&pair.a);
     classic_joined(&pair.b, "join of B");
@@ -263,9 +271,9 @@ static void beat_while_parked(struct check_run *run)
     struct classic *follower = view_equal(pair.b.leader, pair.b.id) ? &pair.a : &pair.b;
     classic_sync_send(follower, NULL, 0);
     run_wait(run, 100);
-    run_expect(run, "beat while the own sync is parked", KAFKA_NONE,
+    run_expect(run, "heartbeat while its sync is waiting", KAFKA_NONE,
                classic_beat(follower, run->version));
-    run_need_true(run, "the sync is parked", !run_answered(run, follower->work, 0));
+    run_need_true(run, "the sync is waiting", !run_answered(run, follower->work, 0));
 }
 
 static void pending_expires(struct check_run *run)
@@ -313,15 +321,16 @@ static void parked_for_long(struct check_run *run)
     classic_stable(alone, 1);
     int64_t start_ms = peer_now_ms();
     classic_join_send(&b);
-    run_need(run, "beat of the member", KAFKA_REBALANCE_IN_PROGRESS, classic_beat_changed(&a, 1));
+    run_need(run, "heartbeat of the member", KAFKA_REBALANCE_IN_PROGRESS,
+             classic_beat_changed(&a, 1));
     while (!run->over && !run_answered(run, b.work, 2000) &&
            peer_now_ms() < start_ms + NEW_JOIN_MS + LATE_MS)
-        run_need(run, "beat of the member", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&a, 1));
+        run_need(run, "heartbeat of the member", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&a, 1));
     const struct join_group_response *answer = classic_join_take(&b);
     run_expect(run, "join that waited", KAFKA_UNKNOWN_MEMBER_ID, answer->error_code);
-    run_expect_text(run, "member id of the answer", "", answer->member_id);
+    run_expect_text(run, "member id of the response", "", answer->member_id);
     run_expect_within(run, "five minutes", around(NEW_JOIN_MS), peer_now_ms() - start_ms);
-    run_expect(run, "beat of the member", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&a, 1));
+    run_expect(run, "heartbeat of the member", KAFKA_REBALANCE_IN_PROGRESS, classic_beat(&a, 1));
 }
 
 static void emptied(struct check_run *run)
@@ -332,45 +341,50 @@ static void emptied(struct check_run *run)
     classic_stable(alone, 1);
     run_expect(run, "leave", KAFKA_NONE, classic_leave(&a));
     a.generation++;
-    run_expect(run, "beat in the empty group", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "heartbeat in the empty group", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&a, run->version));
 }
 
 static const struct check_row rows[] = {
-    CHECK_ROW_EACH("C10 session", "beats keep a member, silence ends it on time", silence, 0),
-    CHECK_ROW_EACH("C6 session", "a silent static member ends on time too", silence_static, 3),
+    CHECK_ROW_EACH("C10 session",
+                   "heartbeats extend the session; it expires without them",
+                   silence,
+                   0),
+    CHECK_ROW_EACH("C6 session", "a static member's session expires too", silence_static, 3),
     CHECK_ROW_EACH("C9 session",
-                   "a beat of another generation keeps nobody",
+                   "a heartbeat of another generation does not extend the session",
                    refused_generation,
                    0),
     CHECK_ROW_EACH("C1 session",
-                   "a beat of an unregistered instance keeps nobody",
+                   "a heartbeat of an unregistered instance does not extend the session",
                    refused_instance,
                    3),
     CHECK_ROW_EACH("C10 rebalance",
-                   "beats keep who does not rejoin, until the rebalance ends",
+                   "heartbeats without a rejoin last until the rebalance timeout",
                    beats_without_rejoining,
                    0),
     CHECK_ROW_EACH("C10 sync",
-                   "beats keep who does not sync, until the sync's limit",
+                   "heartbeats without a sync last until the sync timeout",
                    beats_without_syncing,
                    0),
-    CHECK_ROW("T57", "the sync's limit: the leader has synced", leader_syncs_alone),
-    CHECK_ROW_EACH("T58", "the sync's limit: only followers have synced", followers_sync_alone, 0),
-    CHECK_ROW("T25", "silence ends a member in a rebalance", silent_in_rebalance),
-    CHECK_ROW("T26", "a parked join outlasts its member's session", parked_join_outlasts),
+    CHECK_ROW("T57", "the sync timeout: the leader has synced", leader_syncs_alone),
+    CHECK_ROW_EACH("T58", "the sync timeout: only followers have synced", followers_sync_alone, 0),
+    CHECK_ROW("T25", "a session expires during a rebalance", silent_in_rebalance),
+    CHECK_ROW("T26", "a waiting join outlasts its member's session", parked_join_outlasts),
     CHECK_ROW_EACH("7.4 parked",
-                   "a beat while the own join or sync is parked",
+                   "a heartbeat while its join or sync is waiting",
                    beat_while_parked,
                    0),
-    CHECK_ROW("T60", "a pending member holds a rebalance for its session", pending_expires),
+    CHECK_ROW("T60",
+              "a pending member delays a rebalance until its session timeout",
+              pending_expires),
     CHECK_ROW("T59", "a rebalance waits for a pending member", pending_joins),
     CHECK_ROW_WHEN("T61", "a new member's join waits for long", parked_for_long, CHECK_IF_LONG),
     CHECK_ROW_EACH("T63 beat", "the last member has left", emptied, 0),
 };
 
 const struct check_table rows_timer = {
-    "Sessions and limits of a classic group",
+    "Timeouts of a classic group",
     rows,
     ARRAY_SIZE(rows),
 };

@@ -107,7 +107,7 @@ void run_need(struct check_run *run, const char *what, enum kafka_error expected
 
 void run_need_true(struct check_run *run, const char *what, bool condition)
 {
-    if (!condition) run_fail(run, "not so: %s", what);
+    if (!condition) run_fail(run, "false: %s", what);
 }
 
 static void end(struct check_run *run, enum check_outcome outcome, char *to, const char *text)
@@ -276,7 +276,7 @@ const void *run_receive(struct check_run *run,
     if (result == PEER_OK && !decode(run, peer, &kind, frame, out)) result = PEER_STRANGE;
     if (result == PEER_OK) return out;
     if (result == PEER_SILENT)
-        run_fail(run, "no answer to %s %d in %lld ms", api_name(request), version,
+        run_fail(run, "no response to %s %d in %lld ms", api_name(request), version,
                  (long long)limit_ms);
     run_fail(run, "the server %s: %s %d", peer_words(result), api_name(request), version);
     wire_defaults(message, out);
@@ -382,7 +382,7 @@ int64_t run_setting(struct check_run *run, const char *name)
         run_call(run, run_peer(run), &wire_describe_configs_request, version, ask);
     if (run->over) return 0;
     if (answer->results.count != 1 || answer->results.items[0].configs.count != 1) {
-        run_skip(run, "the server does not tell its %s", name);
+        run_skip(run, "the server does not report its %s", name);
         return 0;
     }
     struct view text = answer->results.items[0].configs.items[0].value;

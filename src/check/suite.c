@@ -97,9 +97,8 @@ static void tidy_up(struct check_run *run, const struct check_suite *suite)
 /* Not this time: the wish does not say so. */
 static const char *spared(const struct check_row *row, const struct check_wish *wish)
 {
-    if (row->when == CHECK_IF_LONG && !wish->lengthy) return "it takes minutes: --long";
-    if (row->when == CHECK_OVER_RESTART && wish->restart == NULL)
-        return "nobody said how to restart the server: --restart";
+    if (row->when == CHECK_IF_LONG && !wish->lengthy) return "takes minutes; enable with --long";
+    if (row->when == CHECK_OVER_RESTART && wish->restart == NULL) return "requires --restart";
     return NULL;
 }
 

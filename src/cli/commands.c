@@ -80,14 +80,14 @@ const struct cli_command *const cli_commands[] = {
 const int cli_command_count = ARRAY_SIZE(cli_commands);
 
 const struct cli_family cli_families[] = {
-    {"config", CLI_RUN, "the settings: list all, explain one"},
+    {"config", CLI_RUN, "broker configs: list, explain"},
     {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
-    {"group", CLI_TALK, "groups: list, describe, reset their offsets, delete"},
-    {"cluster", CLI_TALK, "the cluster: describe it, its brokers, its quorum"},
-    {"explain", CLI_LOOK, "why is it so? ask a running node"},
-    {"log", CLI_LOOK, "a log's files: dump them, check them"},
-    {"wire", CLI_LOOK, "Kafka's messages byte for byte: show, decode, encode, diff, tap, pages"},
-    {"check", CLI_CHECK, "does a running server do what Apache Kafka does?"},
+    {"group", CLI_TALK, "consumer groups: list, describe, reset-offsets, delete"},
+    {"cluster", CLI_TALK, "cluster status: describe, brokers, quorum"},
+    {"explain", CLI_LOOK, "why a broker was fenced or a group member removed"},
+    {"log", CLI_LOOK, "log segments and indexes: dump, check"},
+    {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
+    {"check", CLI_CHECK, "test a running server for conformance with Apache Kafka"},
 };
 /* clang-format on */
 const int cli_family_count = ARRAY_SIZE(cli_families);

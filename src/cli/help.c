@@ -5,7 +5,7 @@
 
 enum { NAME_COLUMN = 2, SUMMARY_COLUMN = 20, SCREEN_COLUMNS = 80 };
 
-static const char *const group_names[] = {"run", "talk", "look", "check"};
+static const char *const group_names[] = {"run", "clients and administration", "inspect", "check"};
 
 /* Is `command` of the family with this name? */
 static bool in_family(const struct cli_command *command, const struct cli_family *family)
@@ -58,8 +58,7 @@ void cli_screen(struct out *out)
                   "usage: dohle COMMAND [OPTIONS]\n");
     for (int group = CLI_RUN; group <= CLI_CHECK; group++)
         screen_group(out, (enum cli_group)group);
-    out_text(out,
-             "\n`dohle help COMMAND` tells all about one; `dohle --version` names this one.\n");
+    out_text(out, "\nRun `dohle help COMMAND` for details, `dohle version` for the version.\n");
 }
 
 void cli_family_help(struct out *out, const struct cli_family *family)
@@ -70,7 +69,7 @@ void cli_family_help(struct out *out, const struct cli_family *family)
     for (int i = 0; i < cli_command_count; i++)
         if (in_family(cli_commands[i], family))
             entry(out, cli_commands[i]->name, cli_commands[i]->summary);
-    out_format(out, "\n`dohle help %s COMMAND` tells all about one.\n", family->name);
+    out_format(out, "\nRun `dohle help %s COMMAND` for details.\n", family->name);
 }
 
 static void option_help(struct out *out, const struct cli_option *option)

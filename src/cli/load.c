@@ -12,8 +12,8 @@ enum cli_exit load_library(struct cli *cli,
 {
 #ifdef DOHLE_STATIC
     /* A shared library would bring a second libc into a program that has its own. */
-    cli_fail(cli, CLI_FAILED, "this is the static program, which cannot load %s", names[0]);
-    cli_hint(cli, "the command is in the package dohle, with %s", package);
+    cli_fail(cli, CLI_FAILED, "the static build cannot load %s", names[0]);
+    cli_hint(cli, "this command requires the packages dohle and %s", package);
     return CLI_FAILED;
 #endif
     void *library = NULL;

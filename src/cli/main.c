@@ -62,14 +62,14 @@ static int unknown_command(int argc, char **argv)
     for (int i = 0; i < cli_family_count; i++)
         nearest_offer(&nearest, cli_families[i].name);
 
-    fprintf(stderr, "dohle: there is no command \"%s\"\n", wanted);
+    fprintf(stderr, "dohle: unknown command \"%s\"\n", wanted);
     /* The family's name alone must not make a command look similar. */
     if (two && (nearest.best == NULL || nearest.distance > 2)) {
         fprintf(stderr, "hint: `dohle help %s` lists its commands\n", family->name);
     } else if (nearest.best != NULL) {
         fprintf(stderr, "hint: did you mean `dohle %s`?\n", nearest.best);
     } else {
-        fprintf(stderr, "hint: `dohle` alone lists them\n");
+        fprintf(stderr, "hint: `dohle help` lists all commands\n");
     }
     return CLI_USAGE;
 }

@@ -89,20 +89,19 @@ static void put_command(struct out *out, const struct cli_command *command)
 static int run(struct cli *cli)
 {
     struct out *out = &cli->out;
-    out_text(out,
-             ".TH DOHLE 1 \"\" \"dohle " DOHLE_VERSION "\" \"User Commands\"\n"
-             ".SH NAME\ndohle \\- a Kafka server that can account for every byte and every "
-             "heartbeat\n.SH SYNOPSIS\n.B dohle\n.I COMMAND\n[\\fIOPTIONS\\fR]\n.SH DESCRIPTION\n"
-             "A Kafka server in one program, with the commands to start it, to talk to it or to "
-             "any other Kafka, and to look at what is on the wire and on the disk. Without "
-             "arguments it lists its commands; \\fBdohle help\\fR \\fICOMMAND\\fR tells all about "
-             "one, as below.\n.SH COMMANDS\n");
+    out_text(
+        out,
+        ".TH DOHLE 1 \"\" \"dohle " DOHLE_VERSION
+        "\" \"User Commands\"\n.SH NAME\ndohle \\- a Kafka server that can account for every "
+        "byte and every heartbeat\n.SH SYNOPSIS\n.B dohle\n.I COMMAND\n[\\fIOPTIONS\\fR]\n.SH "
+        "DESCRIPTION\nA Kafka server in one program, with client and admin commands for any "
+        "Kafka cluster and tools to inspect the protocol and log files. Without arguments it "
+        "lists its commands; \\fBdohle help\\fR \\fICOMMAND\\fR describes one.\n.SH COMMANDS\n");
     for (int i = 0; i < cli_command_count; i++)
         put_command(out, cli_commands[i]);
     out_text(out,
-             ".SH EXIT STATUS\n.TP\n.B 0\nDone.\n.TP\n.B 1\nThe input is bad or damaged, or the "
-             "work could not be done.\n.TP\n.B 2\nThe command line is wrong.\n"
-             ".SH SEE ALSO\n.BR kcat (1)\n");
+             ".SH EXIT STATUS\n.TP\n.B 0\nSuccess.\n.TP\n.B 1\nInvalid input, or the operation "
+             "failed.\n.TP\n.B 2\nInvalid command line.\n.SH SEE ALSO\n.BR kcat (1)\n");
     return CLI_OK;
 }
 
@@ -110,7 +109,7 @@ extern const struct cli_command command_man;
 const struct cli_command command_man = {
     .name = "man",
     .group = CLI_CHECK,
-    .summary = "the manual page, for man(1)",
+    .summary = "print the manual page",
     .arguments = "",
     .about = "  dohle man > /usr/local/share/man/man1/dohle.1\n"
              "  dohle man | man -l -",

@@ -101,8 +101,8 @@ enum cli_exit cli_integer(struct cli *cli, const char *name, struct cli_range ra
     errno = 0;
     long long number = strtoll(text, &end, 10);
     if (*text == '\0' || *end != '\0' || errno != 0)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s takes a whole number, not \"%s\"",
-                                       name, text);
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s must be an integer, not \"%s\"", name,
+                                       text);
     if (number < range.min || number > range.max)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE,
                                        "--%s takes a number from %lld to %lld, not %lld", name,
@@ -117,7 +117,7 @@ enum cli_exit cli_only_one(struct cli *cli, const char *const *names, const char
     for (; *names != NULL; names++) {
         if (!cli_has(cli, *names)) continue;
         if (*given != NULL)
-            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s and --%s exclude each other",
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s and --%s cannot be used together",
                                            *given, *names);
         *given = *names;
     }
@@ -162,7 +162,7 @@ static enum cli_exit unknown_option(struct cli *cli, const char *text, struct vi
 
     for (int i = 0; i < count; i++)
         nearest_offer(&nearest, cli->command->options[i].name);
-    cli_fail(cli, CLI_USAGE, "there is no option %s", text);
+    cli_fail(cli, CLI_USAGE, "unknown option %s", text);
     if (nearest.best != NULL) {
         cli_hint(cli, "did you mean --%s?", nearest.best);
     } else {
@@ -205,10 +205,10 @@ static enum cli_exit take_value(struct cli *cli,
         *used = 1;
     }
     if (value == NULL)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s needs its value %s", option->name,
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s requires a value: %s", option->name,
                                        option->value);
     if (option->choices != NULL && !is_choice(option->choices, value))
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s is one of %s, not \"%s\"",
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s must be one of %s, not \"%s\"",
                                        option->name, option->choices, value);
     cli->values[index] = value;
     if (cli->given_count == CLI_GIVEN_MAX)
@@ -280,8 +280,7 @@ enum cli_exit cli_parse(struct cli *cli, int argc, char **argv)
         } else if (cli->word_count < MIN(command->words_max, CLI_WORDS_MAX)) {
             cli->words[cli->word_count++] = argv[i];
         } else {
-            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "does not know what to do with \"%s\"",
-                                           argv[i]);
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "unexpected argument \"%s\"", argv[i]);
         }
     }
     return cli->word_count < command->words_min ? (enum cli_exit)cli_missing(cli) : CLI_OK;
@@ -293,7 +292,7 @@ enum cli_exit cli_flush(struct cli *cli)
     size_t left = cli->out.size_bytes;
 
     if (cli->out.failed)
-        return (enum cli_exit)cli_fail(cli, CLI_FAILED, "the text does not fit in memory");
+        return (enum cli_exit)cli_fail(cli, CLI_FAILED, "the output does not fit in memory");
     while (left > 0) {
         ssize_t written = write(STDOUT_FILENO, at, left);
         if (written < 0 && errno == EINTR) continue;

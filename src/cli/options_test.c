@@ -82,8 +82,8 @@ static void test_bad(void **state)
     expect_usage("", "usage: dohle test WORD");
     expect_usage("a b c", "\"c\"");
     expect_usage("a --verison 3", "did you mean --version?");
-    expect_usage("a -x", "no option -x");
-    expect_usage("a --version", "needs its value N");
+    expect_usage("a -x", "unknown option -x");
+    expect_usage("a --version", "requires a value: N");
     expect_usage("a --version x", "not \"x\"");
     expect_usage("a --version 10", "from 0 to 9");
     expect_usage("a --format he", "one of tree|rows|hex");
@@ -125,7 +125,7 @@ static void test_only_one(void **state)
     cli.errors = fmemopen(said, sizeof(said), "w");
     assert_int_equal(cli_only_one(&cli, names, &given), CLI_USAGE);
     fclose(cli.errors);
-    assert_string_equal(said, "dohle test: --verbose and --format exclude each other\n");
+    assert_string_equal(said, "dohle test: --verbose and --format cannot be used together\n");
 }
 
 int main(void)

@@ -255,8 +255,8 @@ static void add_frame(struct node_list *list, struct view frame)
     node_add(list, &node);
     int64_t there = (int64_t)frame.size - SIZE_BYTES;
     if (size == there) return;
-    const char *text =
-        node_format(list, "the frame says %d bytes, %lld are there", size, (long long)there);
+    const char *text = node_format(list, "the frame size is %d bytes, but %lld are present", size,
+                                   (long long)there);
     problem(list, "size", 0, text);
 }
 
@@ -303,8 +303,7 @@ static uint32_t add_envelope(struct node_list *list,
             break;
         }
         if (value == fields[i].value) continue;
-        const char *text =
-            node_format(list, "is %u, where %u was asked for", value, fields[i].value);
+        const char *text = node_format(list, "is %u, expected %u", value, fields[i].value);
         problem(list, fields[i].name, offset, text);
     }
     return (uint32_t)(in.at - in.start);
@@ -326,7 +325,7 @@ static void add_left_over(struct node_list *list, uint32_t at, struct view frame
     struct node node = {.name = "left_over",
                         .type = "bytes",
                         .value = node_format(list, "%u byte%s", left, left == 1 ? "" : "s"),
-                        .about = "bytes behind the message",
+                        .about = "trailing bytes after the message",
                         .offset = at,
                         .length = left,
                         .depth = 1,
@@ -414,7 +413,7 @@ void frame_unknown_nodes(struct node_list *list, struct view frame)
     if (!whole) return;
     if (api == NULL) {
         problem(list, "RequestHeader.RequestApiKey", SIZE_BYTES,
-                node_format(list, "no API has the key %d", head.api_key));
+                node_format(list, "unknown API key %d", head.api_key));
     } else {
         problem(list, "RequestHeader.RequestApiVersion", SIZE_BYTES + 2,
                 node_format(list, "%s has versions %d to %d, not %d", api->name,

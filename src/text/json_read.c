@@ -23,7 +23,8 @@ static bool fail(struct json_reader *r, const char *path, const char *text)
 {
     if (!r->failed) {
         *r->fault = (struct json_fault){.path = path, .text = text};
-        if (r->arena->failed || r->memory.failed) r->fault->text = "no memory is left";
+        if (r->arena->failed || r->memory.failed)
+            r->fault->text = "could not be read: out of memory";
     }
     r->failed = true;
     return false;
@@ -32,7 +33,7 @@ static bool fail(struct json_reader *r, const char *path, const char *text)
 static void *take(struct json_reader *r, size_t size_bytes, const char *path)
 {
     void *block = arena_get(r->arena, size_bytes);
-    if (block == NULL) (void)fail(r, path, "no memory is left");
+    if (block == NULL) (void)fail(r, path, "could not be read: out of memory");
     return block;
 }
 
@@ -42,12 +43,12 @@ static const struct {
     int64_t min, max;
     const char *text;
 } ranges[] = {
-    [WIRE_INT8] = {INT8_MIN,  INT8_MAX,   "is no number from -128 to 127"              },
-    [WIRE_INT16] = {INT16_MIN, INT16_MAX,  "is no number from -32768 to 32767"          },
-    [WIRE_UINT16] = {0,         UINT16_MAX, "is no number from 0 to 65535"               },
-    [WIRE_INT32] = {INT32_MIN, INT32_MAX,  "is no number from -2147483648 to 2147483647"},
-    [WIRE_UINT32] = {0,         UINT32_MAX, "is no number from 0 to 4294967295"          },
-    [WIRE_INT64] = {INT64_MIN, INT64_MAX,  "is no number of 64 bits"                    },
+    [WIRE_INT8] = {INT8_MIN,  INT8_MAX,   "must be an integer from -128 to 127"              },
+    [WIRE_INT16] = {INT16_MIN, INT16_MAX,  "must be an integer from -32768 to 32767"          },
+    [WIRE_UINT16] = {0,         UINT16_MAX, "must be an integer from 0 to 65535"               },
+    [WIRE_INT32] = {INT32_MIN, INT32_MAX,  "must be an integer from -2147483648 to 2147483647"},
+    [WIRE_UINT32] = {0,         UINT32_MAX, "must be an integer from 0 to 4294967295"          },
+    [WIRE_INT64] = {INT64_MIN, INT64_MAX,  "must be a 64-bit integer"                         },
 };
 
 static bool read_integer(struct json_reader *r,
@@ -81,7 +82,7 @@ static bool read_real(struct json_reader *r, json_object *json, void *slot, cons
         } else if (strcmp(text, "-Infinity") == 0) {
             value = -INFINITY;
         } else {
-            return fail(r, path, "is no number");
+            return fail(r, path, "must be a number");
         }
     }
     memcpy(slot, &value, sizeof(value));
@@ -125,7 +126,7 @@ static bool read_uuid(struct json_reader *r, json_object *json, void *slot, cons
     size_t size = is_text ? (size_t)json_object_get_string_len(json) : 0;
 
     if (size != 22 || json_base64(json_object_get_string(json), size, bytes) != 16)
-        return fail(r, path, "is no UUID of 22 characters of base64");
+        return fail(r, path, "must be a UUID of 22 base64 characters");
     memcpy(slot, bytes, sizeof(struct uuid));
     return true;
 }
@@ -142,7 +143,7 @@ static bool read_bytes(struct json_reader *r,
         *out = VIEW_NULL;
         return true;
     }
-    if (!json_object_is_type(json, json_type_string)) return fail(r, path, "is no string");
+    if (!json_object_is_type(json, json_type_string)) return fail(r, path, "must be a string");
     const char *text = json_object_get_string(json);
     size_t size = (size_t)json_object_get_string_len(json);
     uint8_t *bytes = take(r, size + 4, path);
@@ -154,7 +155,7 @@ static bool read_bytes(struct json_reader *r,
         return true;
     }
     int64_t count = json_base64(text, size, bytes);
-    if (count < 0) return fail(r, path, "is no base64");
+    if (count < 0) return fail(r, path, "is not valid base64");
     *out = view_of(bytes, (uint32_t)count);
     return true;
 }
@@ -177,7 +178,7 @@ static bool read_one(struct json_reader *r,
     switch ((enum wire_type)field->type) {
     case WIRE_BOOL:
         if (!json_object_is_type(json, json_type_boolean))
-            return fail(r, path, "is neither true nor false");
+            return fail(r, path, "must be true or false");
         *(bool *)slot = json_object_get_boolean(json);
         return true;
     case WIRE_INT8:
@@ -210,7 +211,7 @@ static bool read_array(struct json_reader *r,
 {
     *out = (struct wire_array){.count = -1};
     if (json == NULL) return true;
-    if (!json_object_is_type(json, json_type_array)) return fail(r, path, "is no array");
+    if (!json_object_is_type(json, json_type_array)) return fail(r, path, "must be an array");
     size_t count = json_object_array_length(json);
     size_t size = element_size(field);
     if (count > INT32_MAX) return fail(r, path, "has too many elements");
@@ -283,7 +284,7 @@ static bool read_unknown(struct json_reader *r,
     if (number == NULL || data == NULL) return fail(r, path, "needs \"tag\" and \"data\"");
     if (!read_integer(r, number, WIRE_UINT32, &tag, path)) return false;
     if (!read_bytes(r, data, WIRE_BYTES, &bytes, path)) return false;
-    if (is_known_tag(r, shape, tag)) return fail(r, path, "is a tag that the schema knows");
+    if (is_known_tag(r, shape, tag)) return fail(r, path, "is a tag that the schema defines");
     put_uvarint(tags, tag);
     put_uvarint(tags, bytes.size);
     out_view(tags, bytes);
@@ -302,7 +303,7 @@ static bool read_unknowns(struct json_reader *r,
     if (shape->tags_offset == UINT16_MAX || r->version < r->message->flexible_min)
         return fail(r, path,
                     node_format(&r->memory, "version %d has no tagged fields", r->version));
-    if (!json_object_is_type(json, json_type_array)) return fail(r, path, "is no array");
+    if (!json_object_is_type(json, json_type_array)) return fail(r, path, "must be an array");
     out_init(&tags, r->arena->mem);
     for (size_t i = 0; fine && i < json_object_array_length(json); i++) {
         const char *place = node_format(&r->memory, "%s[%zu]", path, i);
@@ -344,7 +345,7 @@ static bool unknown_key(struct json_reader *r,
     struct nearest nearest = nearest_to(view_of_string(key));
     for (uint16_t i = 0; i < shape->field_count; i++)
         nearest_offer(&nearest, wire_text(wire_struct_field(shape, i)->name));
-    (void)fail(r, path, node_format(&r->memory, "is no field of %s", wire_text(shape->name)));
+    (void)fail(r, path, node_format(&r->memory, "is not a field of %s", wire_text(shape->name)));
     if (nearest.best != NULL)
         r->fault->hint =
             node_format(&r->memory, "%c%s", key_letter(nearest.best), nearest.best + 1);
@@ -385,7 +386,7 @@ static bool read_struct(struct json_reader *r,
                         void *out,
                         const char *path)
 {
-    if (!json_object_is_type(json, json_type_object)) return fail(r, path, "is no object");
+    if (!json_object_is_type(json, json_type_object)) return fail(r, path, "must be an object");
     wire_struct_defaults(shape, out);
     struct json_object_iterator at = json_object_iter_begin(json);
     struct json_object_iterator end = json_object_iter_end(json);
@@ -413,7 +414,7 @@ static json_object *parse(struct json_reader *r, struct view text)
 {
     json_tokener *tokener = json_tokener_new_ex(NESTING_MAX);
     if (tokener == NULL) {
-        (void)fail(r, "", "no memory is left");
+        (void)fail(r, "", "could not be read: out of memory");
         return NULL;
     }
     json_object *json = json_tokener_parse_ex(tokener, (const char *)text.data, (int)text.size);
@@ -430,12 +431,12 @@ static json_object *parse(struct json_reader *r, struct view text)
         for (size_t i = 0; i < MIN(parsed, (size_t)text.size); i++)
             line += text.data[i] == '\n';
         (void)fail(r, "",
-                   node_format(&r->memory, "is no JSON: line %u: %s", line,
+                   node_format(&r->memory, "is not valid JSON: line %u: %s", line,
                                json_tokener_error_desc(error)));
     } else {
         for (; parsed < text.size; parsed++)
             if (strchr(" \t\r\n", text.data[parsed]) == NULL) break;
-        if (parsed < text.size) (void)fail(r, "", "has more behind its JSON value");
+        if (parsed < text.size) (void)fail(r, "", "has trailing text after its JSON value");
     }
     json_tokener_free(tokener);
     if (!r->failed) return json;

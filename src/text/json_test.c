@@ -96,29 +96,30 @@ static void expect_fault(const char *name, int16_t version, const char *json, co
 static void test_bad_json(void **state)
 {
     const char *name = "HeartbeatRequest";
-    expect_fault(name, 4, "{\"groupId\":", "|is no JSON: line 1: unexpected end of data|");
-    expect_fault(name, 4, "{} x", "|has more behind its JSON value|");
-    expect_fault(name, 4, "", "|is no JSON: line 1: unexpected end of data|");
-    expect_fault(name, 4, "null", "|is no object|");
-    expect_fault(name, 4, "{\"gruopId\":\"\"}", "gruopId|is no field of HeartbeatRequest|groupId");
+    expect_fault(name, 4, "{\"groupId\":", "|is not valid JSON: line 1: unexpected end of data|");
+    expect_fault(name, 4, "{} x", "|has trailing text after its JSON value|");
+    expect_fault(name, 4, "", "|is not valid JSON: line 1: unexpected end of data|");
+    expect_fault(name, 4, "null", "|must be an object|");
+    expect_fault(name, 4, "{\"gruopId\":\"\"}",
+                 "gruopId|is not a field of HeartbeatRequest|groupId");
     expect_fault(name, 4, "{\"groupId\":null}", "groupId|may not be null in version 4|");
-    expect_fault(name, 4, "{\"groupId\":7}", "groupId|is no string|");
+    expect_fault(name, 4, "{\"groupId\":7}", "groupId|must be a string|");
     expect_fault(name, 4, "{\"generationId\":2147483648}",
-                 "generationId|is no number from -2147483648 to 2147483647|");
+                 "generationId|must be an integer from -2147483648 to 2147483647|");
     expect_fault(name, 4, "{\"generationId\":1.5}",
-                 "generationId|is no number from -2147483648 to 2147483647|");
+                 "generationId|must be an integer from -2147483648 to 2147483647|");
     expect_fault(name, 2, "{\"groupInstanceId\":\"i\"}", "GroupInstanceId|is not in version 2|");
     expect_fault(name, 3, "{\"_unknownTaggedFields\":[]}",
                  "_unknownTaggedFields|version 3 has no tagged fields|");
     expect_fault("MetadataRequest", 9, "{\"topics\":[{\"name\":\"a\"},{\"name\":[]}]}",
-                 "topics[1].name|is no string|");
+                 "topics[1].name|must be a string|");
     expect_fault("MetadataRequest", 9, "{\"topics\":[null]}", "topics[0]|may not be null|");
     expect_fault("DescribeTopicPartitionsResponse", 0, "{\"topics\":[{\"topicId\":\"AAAA\"}]}",
-                 "topics[0].topicId|is no UUID of 22 characters of base64|");
+                 "topics[0].topicId|must be a UUID of 22 base64 characters|");
     expect_fault("FetchRequest", 18, "{\"_unknownTaggedFields\":[{\"tag\":0,\"data\":\"\"}]}",
-                 "_unknownTaggedFields[0]|is a tag that the schema knows|");
+                 "_unknownTaggedFields[0]|is a tag that the schema defines|");
     expect_fault("SaslAuthenticateRequest", 2, "{\"authBytes\":\"a%b\"}",
-                 "authBytes|is no base64|");
+                 "authBytes|is not valid base64|");
     arena_reset(&arena);
 }
 

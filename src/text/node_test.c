@@ -118,7 +118,7 @@ static void test_problems_have_their_place(void **state)
 {
     expect_problem("HeartbeatResponse", 4,
                    FRAME(0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9),
-                   "f: damaged at 0x0000 in size: the frame says 12 bytes, 13 are there\n"
+                   "f: damaged at 0x0000 in size: the frame size is 12 bytes, but 13 are present\n"
                    "f: damaged at 0x0010: 1 byte is left over\n");
     expect_problem(
         "HeartbeatResponse", 4, FRAME(0, 0, 0, 3, 0, 0, 0),

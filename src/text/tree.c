@@ -124,7 +124,7 @@ void tree_print(struct out *out, const struct node_list *list, const struct tree
         if (node->depth > 0) out_text(out, "+-- ");
         put_node(out, node, &columns, style);
     }
-    if (list->failed) out_text(out, "... cut here: more than can be shown\n");
+    if (list->failed) out_text(out, "... output truncated\n");
 }
 
 /* ---- byte rows ------------------------------------------------------------------------------- */

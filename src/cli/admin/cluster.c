@@ -50,7 +50,7 @@ static void as_text(struct client *client, const struct rd_kafka_metadata *metad
     if (totals.not_in_sync + totals.without_leader == 0) {
         out_text(out, ", all in sync\n");
     } else {
-        out_format(out, ", %d not in sync, %d without a leader\n", totals.not_in_sync,
+        out_format(out, ", %d under-replicated, %d offline\n", totals.not_in_sync,
                    totals.without_leader);
     }
 }
@@ -97,7 +97,7 @@ extern const struct cli_command command_cluster_describe;
 const struct cli_command command_cluster_describe = {
     .name = "cluster describe",
     .group = CLI_TALK,
-    .summary = "brokers, controller, and whether all partitions are well",
+    .summary = "show brokers, controller and partition health",
     .arguments = "[-b HOST:PORT] [--json]",
     .options = options,
     .run = run,

@@ -66,7 +66,7 @@ static int brokers(struct talk *talk)
         talk, &talk->boot, &(struct talk_question){&wire_describe_cluster_request, ask, 2, NULL});
     if (answer == NULL) return CLI_FAILED;
     if (answer->error_code != KAFKA_NONE)
-        return talk_fail(talk, "the cluster's brokers", answer->error_code);
+        return talk_fail(talk, "DescribeCluster", answer->error_code);
     if (cli_has(talk->cli, "json")) {
         put_brokers_json(talk, answer);
         return CLI_OK;
@@ -92,7 +92,7 @@ static void put_replicas(struct talk *talk,
     for (int32_t i = 0; i < list->count; i++) {
         const struct describe_quorum_response_replica_state *replica = &list->items[i];
         bool leader = replica->replica_id == quorum->leader_id;
-        out_format(out, "  %-8s %-5d  log ends at %lld", list->role, replica->replica_id,
+        out_format(out, "  %-8s %-5d  log end offset %lld", list->role, replica->replica_id,
                    (long long)replica->log_end_offset);
         if (leader) {
             out_text(out, ", leads");
@@ -130,7 +130,7 @@ static void put_quorum(struct talk *talk,
     bool json = cli_has(talk->cli, "json");
     out_format(out,
                json ? "{\"leader\":%d,\"epoch\":%d,\"highWatermark\":%lld"
-                    : "leader %d in epoch %d, committed up to %lld\n",
+                    : "leader %d in epoch %d, high watermark %lld\n",
                quorum->leader_id, quorum->leader_epoch, (long long)quorum->high_watermark);
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
         if (json) {
@@ -160,7 +160,7 @@ static int quorum(struct talk *talk)
     if (error == KAFKA_NONE && whole)
         error = answer->topics.items[0].partitions.items[0].error_code;
     if (error != KAFKA_NONE || !whole)
-        return talk_fail(talk, "the quorum",
+        return talk_fail(talk, "DescribeQuorum",
                          error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error);
     put_quorum(talk, &answer->topics.items[0].partitions.items[0]);
     return CLI_OK;
@@ -193,9 +193,9 @@ extern const struct cli_command command_cluster_brokers;
 const struct cli_command command_cluster_brokers = {
     .name = "cluster brokers",
     .group = CLI_TALK,
-    .summary = "the registered brokers: which are alive, which are fenced",
+    .summary = "list registered brokers and whether they are fenced",
     .arguments = "[-b HOST:PORT] [--json]",
-    .about = "Why a broker is fenced, `dohle explain broker ID` tells.",
+    .about = "Run `dohle explain broker ID` to see why a broker is fenced.",
     .options = options,
     .run = run_brokers,
 };
@@ -204,7 +204,7 @@ extern const struct cli_command command_cluster_quorum;
 const struct cli_command command_cluster_quorum = {
     .name = "cluster quorum",
     .group = CLI_TALK,
-    .summary = "who leads the metadata log, who votes and follows, how far each is",
+    .summary = "show the KRaft quorum: leader, voters, observers and lag",
     .arguments = "[-b HOST:PORT] [--json]",
     .options = options,
     .run = run_quorum,

@@ -59,7 +59,7 @@ static int list(struct talk *talk)
             talk, dial, &(struct talk_question){&wire_list_groups_request, ask, 5, list_error});
         if (answer == NULL) return CLI_FAILED;
         if (answer->error_code != KAFKA_NONE)
-            return talk_fail(talk, "the list of groups", answer->error_code);
+            return talk_fail(talk, "ListGroups", answer->error_code);
         size_t more = (size_t)MAX(answer->groups.count, 0);
         struct list_groups_response_listed_group *grown =
             talk_get(talk, (count + more) * sizeof(*grown));
@@ -138,7 +138,7 @@ extern const struct cli_command command_group_list;
 const struct cli_command command_group_list = {
     .name = "group list",
     .group = CLI_TALK,
-    .summary = "all groups with their type and state",
+    .summary = "list groups with their type and state",
     .arguments = "[-b HOST:PORT] [--json]",
     .options = options,
     .run = run_list,
@@ -149,7 +149,7 @@ const struct cli_command command_group_delete = {
     .name = "group delete",
     .destructive = true,
     .group = CLI_TALK,
-    .summary = "delete groups that have no members, with their offsets",
+    .summary = "delete empty groups and their committed offsets",
     .arguments = "GROUP... [-b HOST:PORT] [--json]",
     .options = options,
     .words_min = 1,

@@ -61,7 +61,7 @@ static int describe_classic(struct talk *talk,
     if (found->error_code == KAFKA_GROUP_ID_NOT_FOUND || view_is(found->group_state, "Dead"))
         return 0;
     if (found->error_code != KAFKA_NONE) {
-        (void)talk_fail(talk, "the group", found->error_code);
+        (void)talk_fail(talk, "could not describe the group", found->error_code);
         return -1;
     }
     *out = (struct description){
@@ -103,7 +103,7 @@ static int describe_consumer(struct talk *talk,
     const struct consumer_group_describe_response_described_group *found = &answer->groups.items[0];
     if (found->error_code == KAFKA_GROUP_ID_NOT_FOUND) return 0;
     if (found->error_code != KAFKA_NONE) {
-        (void)talk_fail(talk, "the group", found->error_code);
+        (void)talk_fail(talk, "could not describe the group", found->error_code);
         return -1;
     }
     *out = (struct description){
@@ -340,8 +340,7 @@ static int describe(struct talk *talk, const char *group)
     int found = describe_classic(talk, dial, group, &d);
     if (found == 0) found = describe_consumer(talk, dial, group, &d);
     if (found == 0)
-        return cli_fail(talk->cli, CLI_FAILED, "there is no classic or consumer group \"%s\"",
-                        group);
+        return cli_fail(talk->cli, CLI_FAILED, "consumer group \"%s\" does not exist", group);
     d.coordinator = coordinator;
     if (found < 0 || !talk_offsets_fetch(talk, dial, group, &d.offsets) ||
         !talk_offsets_find(talk, &d.offsets, -1))
@@ -369,10 +368,10 @@ extern const struct cli_command command_group_describe;
 const struct cli_command command_group_describe = {
     .name = "group describe",
     .group = CLI_TALK,
-    .summary = "state, members and what they hold, offsets and lag",
+    .summary = "show state, members, assignments, offsets and lag",
     .arguments = "GROUP... [-b HOST:PORT] [--json]",
-    .about = "Classic groups and groups of the consumer protocol (KIP-848). `dohle explain member` "
-             "tells why one of the members is gone.",
+    .about = "Supports the classic and the consumer (KIP-848) group protocol. `dohle explain "
+             "member` shows why a member was removed.",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

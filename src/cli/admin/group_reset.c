@@ -26,7 +26,7 @@ static enum cli_exit where_to(struct cli *cli, struct where *out)
     if (code == CLI_OK && ways != 1)
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE,
-            "say where to: one of --to-earliest, --to-latest, --to-offset, --to-time");
+            "specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time");
     out->offset = offset;
     if (cli_has(cli, "to-earliest") || offset >= 0) out->timestamp = TIMESTAMP_EARLIEST;
     if (time != NULL && !timestamp_parse(time, clock_wall_ms(), &out->timestamp)) {
@@ -68,7 +68,7 @@ static bool choose(struct talk *talk,
                 };
         }
         if (out->count > before) continue;
-        (void)cli_fail(talk->cli, CLI_FAILED, "there is no topic \"%s\"", name);
+        (void)cli_fail(talk->cli, CLI_FAILED, "topic \"%s\" does not exist", name);
         return false;
     }
     return true;
@@ -128,7 +128,7 @@ static void tell(struct cli *cli, const struct group_offset *offset)
     out_format(out, "-%d", offset->partition);
     out_column(out, 40);
     out_format(out, " %lld%s\n", (long long)offset->found,
-               cli_has(cli, "dry-run") ? " (not done)" : "");
+               cli_has(cli, "dry-run") ? " (dry run)" : "");
 }
 
 static int reset_to(struct talk *talk,
@@ -188,7 +188,8 @@ static int reset(struct talk *talk, const char *group, const struct where *where
     if (coordinator == NULL || !choose(talk, coordinator, group, &offsets)) return CLI_FAILED;
     if (offsets.count == 0)
         return cli_fail(talk->cli, CLI_FAILED,
-                        "group \"%s\" has committed nothing; name its topics by --topic", group);
+                        "group \"%s\" has no committed offsets; specify topics with --topic",
+                        group);
     if (!find_all(talk, &offsets, where->timestamp)) return CLI_FAILED;
     /* A time after the last record has no offset: the end, as Kafka's tool takes it. */
     struct group_offsets ends = {.items = talk_get(talk, offsets.count * sizeof(*ends.items)),
@@ -218,15 +219,18 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     TALK_OPTIONS,
-    CLI_FLAG("to-earliest", 0, "To the beginning of each partition."),
-    CLI_FLAG("to-latest", 0, "To its end."),
-    CLI_OPTION("to-offset", 0, "N", "To this offset."),
+    CLI_FLAG("to-earliest", 0, "Reset to the earliest offset of each partition."),
+    CLI_FLAG("to-latest", 0, "Reset to the latest offset of each partition."),
+    CLI_OPTION("to-offset",
+               0,
+               "N",
+               "Reset to this offset, limited to each partition's earliest and latest offsets."),
     CLI_OPTION("to-time",
                0,
                "TIME",
                "Reset to the first record at or after TIME: " TIMESTAMP_EXAMPLES "."),
-    CLI_OPTION("topic", 't', "TOPIC", "Only this topic; may be repeated. Without: all committed."),
-    CLI_FLAG("dry-run", 'n', "Only tell what would be done."),
+    CLI_OPTION("topic", 't', "TOPIC", "Reset only this topic; may be repeated."),
+    CLI_FLAG("dry-run", 'n', "Print the new offsets without committing them."),
     CLI_OPTIONS_END,
 };
 
@@ -235,11 +239,11 @@ const struct cli_command command_group_reset_offsets = {
     .name = "group reset-offsets",
     .destructive = true,
     .group = CLI_TALK,
-    .summary = "set where a group without members goes on reading",
+    .summary = "reset the committed offsets of an inactive group",
     .arguments = "GROUP --to-earliest|--to-latest|--to-offset N|--to-time TIME [--topic TOPIC]... "
                  "[--dry-run]",
-    .about = "The group must have no members; the broker refuses it else. Without --topic, the "
-             "partitions for which the group has committed offsets are set.",
+    .about = "The group must have no active members. Without --topic, all partitions with "
+             "committed offsets are reset.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -48,7 +48,7 @@ int topic_results(struct client *client,
         char what[320];
         (void)snprintf(what, sizeof(what), "topic \"%s\"", name);
         if (there && strcmp(done, "created") == 0 && cli_has(client->cli, "if-not-exists")) {
-            if (!json) out_format(&client->cli->out, "%s is there already\n", what);
+            if (!json) out_format(&client->cli->out, "%s already exists\n", what);
         } else if (error != RD_KAFKA_RESP_ERR_NO_ERROR) {
             code =
                 client_fail(client, what, error, client->rd.topic_result_error_string(results[i]));
@@ -110,7 +110,7 @@ static int create_all(struct client *client, const long long sizes[2])
     if (code == CLI_OK) {
         struct topic_call call = topic_call(client, RD_KAFKA_ADMIN_OP_CREATETOPICS);
         client->rd.CreateTopics(client->handle, topics, count, call.options, call.queue);
-        rd_kafka_event_t *event = topic_called(client, call, "the new topic");
+        rd_kafka_event_t *event = topic_called(client, call, "CreateTopics");
         result = CLI_FAILED;
         if (event != NULL) {
             size_t found = 0;
@@ -152,7 +152,7 @@ static int delete_all(struct client *client)
         topics[i] = client->rd.DeleteTopic_new(cli->words[i]);
     struct topic_call call = topic_call(client, RD_KAFKA_ADMIN_OP_DELETETOPICS);
     client->rd.DeleteTopics(client->handle, topics, count, call.options, call.queue);
-    rd_kafka_event_t *event = topic_called(client, call, "the deletion");
+    rd_kafka_event_t *event = topic_called(client, call, "DeleteTopics");
     if (event != NULL) {
         const rd_kafka_topic_result_t **results = client->rd.DeleteTopics_result_topics(
             client->rd.event_DeleteTopics_result(event), &found);
@@ -190,7 +190,7 @@ static int add_partitions(struct client *client, const char *name, size_t partit
     if (more == NULL) return cli_fail(client->cli, CLI_USAGE, "topic \"%s\": %s", name, error);
     struct topic_call call = topic_call(client, RD_KAFKA_ADMIN_OP_CREATEPARTITIONS);
     client->rd.CreatePartitions(client->handle, &more, 1, call.options, call.queue);
-    rd_kafka_event_t *event = topic_called(client, call, "more partitions");
+    rd_kafka_event_t *event = topic_called(client, call, "CreatePartitions");
     if (event != NULL) {
         const rd_kafka_topic_result_t **results = client->rd.CreatePartitions_result_topics(
             client->rd.event_CreatePartitions_result(event), &found);
@@ -306,7 +306,7 @@ static int run_alter(struct cli *cli)
     enum cli_exit code = cli_integer(cli, "partitions", partitions_range, &partitions);
     if (code != CLI_OK) return (int)code;
     if (partitions == 0 && !settings) {
-        cli_fail(cli, CLI_USAGE, "nothing is to be altered");
+        cli_fail(cli, CLI_USAGE, "no change specified");
         cli_hint(cli, "give --partitions N, --config NAME=VALUE or --unset NAME");
         return CLI_USAGE;
     }
@@ -316,10 +316,16 @@ static int run_alter(struct cli *cli)
 /* ---- the tables ------------------------------------------------------------------------------ */
 
 static const struct cli_option create_options[] = {
-    CLI_OPTION("partitions", 'p', "N", "Partitions (the broker's num.partitions)."),
-    CLI_OPTION("replication-factor", 'r', "N", "Replicas (the broker's default)."),
-    CLI_OPTION("config", 'c', "NAME=VALUE", "A setting of the topic; may be repeated."),
-    CLI_FLAG("if-not-exists", 0, "A topic that is there already is no error."),
+    CLI_OPTION("partitions",
+               'p',
+               "N",
+               "Number of partitions (default: the broker's num.partitions)."),
+    CLI_OPTION("replication-factor",
+               'r',
+               "N",
+               "Replication factor (default: the broker's default.replication.factor)."),
+    CLI_OPTION("config", 'c', "NAME=VALUE", "A topic config; may be repeated."),
+    CLI_FLAG("if-not-exists", 0, "Succeed if the topic already exists."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -328,7 +334,7 @@ extern const struct cli_command command_topic_create;
 const struct cli_command command_topic_create = {
     .name = "topic create",
     .group = CLI_TALK,
-    .summary = "make topics",
+    .summary = "create topics",
     .arguments = "NAME... [--partitions N] [--config NAME=VALUE]... [-b HOST:PORT]",
     .about = "    dohle topic create words --partitions 3 --config retention.ms=3600000",
     .options = create_options,
@@ -354,9 +360,12 @@ const struct cli_command command_topic_delete = {
 };
 
 static const struct cli_option alter_options[] = {
-    CLI_OPTION("partitions", 'p', "N", "Grow to N partitions; there is no way back."),
-    CLI_OPTION("config", 'c', "NAME=VALUE", "Set a setting of the topic; may be repeated."),
-    CLI_OPTION("unset", 'u', "NAME", "Let a setting have its default again; may be repeated."),
+    CLI_OPTION("partitions",
+               'p',
+               "N",
+               "Increase the partition count to N; it cannot be decreased."),
+    CLI_OPTION("config", 'c', "NAME=VALUE", "Set a topic config; may be repeated."),
+    CLI_OPTION("unset", 'u', "NAME", "Reset a topic config to its default; may be repeated."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -365,7 +374,7 @@ extern const struct cli_command command_topic_alter;
 const struct cli_command command_topic_alter = {
     .name = "topic alter",
     .group = CLI_TALK,
-    .summary = "change a topic's settings, or give it more partitions",
+    .summary = "change a topic's configs or add partitions",
     .arguments = "NAME [--partitions N] [--config NAME=VALUE]... [--unset NAME]... [-b HOST:PORT]",
     .options = alter_options,
     .words_min = 1,

@@ -11,7 +11,7 @@ rd_kafka_event_t *topic_configs(struct client *client,
 {
     size_t found = 0;
     char what[320];
-    (void)snprintf(what, sizeof(what), "the settings of topic \"%s\"", name);
+    (void)snprintf(what, sizeof(what), "configs of topic \"%s\"", name);
     rd_kafka_ConfigResource_t *resource =
         client->rd.ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name);
     struct topic_call call = topic_call(client, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
@@ -72,7 +72,7 @@ static void list_one(struct cli *cli, const rd_kafka_metadata_topic_t *topic, si
     out_text(out, topic->topic);
     out_column(out, width + 2);
     out_format(out, "%10d  %8d", topic->partition_cnt, replicas);
-    if (bad > 0) out_format(out, "  %d not in sync", bad);
+    if (bad > 0) out_format(out, "  %d under-replicated", bad);
     out_char(out, '\n');
 }
 
@@ -98,7 +98,7 @@ static int list_all(struct client *client, const struct rd_kafka_metadata *metad
     for (size_t i = 0; i < count; i++)
         list_one(cli, topics[i], width);
     if (count == 0 && !cli_has(cli, "json"))
-        fputs("no topics; `dohle topic create NAME` makes one\n", cli->errors);
+        fputs("no topics; create one with `dohle topic create NAME`\n", cli->errors);
     mem_put(cli->mem, topics, room);
     return CLI_OK;
 }
@@ -168,7 +168,8 @@ static void describe_partition(struct client *client,
     out_char(out, ' ');
     out_column(out, 41);
     out_format(out, "%12" PRId64 "  %12" PRId64, ends.first, ends.next);
-    out_format(out, "%s\n", partition->isr_cnt < partition->replica_cnt ? "  not in sync" : "");
+    out_format(out, "%s\n",
+               partition->isr_cnt < partition->replica_cnt ? "  under-replicated" : "");
 }
 
 static void describe_settings(struct client *client, const char *topic)
@@ -228,7 +229,7 @@ static void describe(struct client *client, const rd_kafka_metadata_topic_t *top
     if (json) {
         out_format(out, "],\"offsets\":%" PRIu64, records);
     } else {
-        out_format(out, "  %s offsets in use; settings of its own:\n",
+        out_format(out, "  %s offsets in use; config overrides:\n",
                    client_count_text(records, number));
     }
     describe_settings(client, topic->topic);
@@ -258,7 +259,7 @@ static int run_describe(struct cli *cli)
 /* ---- the tables ------------------------------------------------------------------------------ */
 
 static const struct cli_option list_options[] = {
-    CLI_FLAG("internal", 'i', "Also those of Kafka itself, which begin with __."),
+    CLI_FLAG("internal", 'i', "Include internal topics, whose names begin with __."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -267,9 +268,9 @@ extern const struct cli_command command_topic_list;
 const struct cli_command command_topic_list = {
     .name = "topic list",
     .group = CLI_TALK,
-    .summary = "all topics, with their partitions",
+    .summary = "list topics with their partition counts",
     .arguments = "[--internal] [-b HOST:PORT] [--json]",
-    .about = "With --json each topic is a line.",
+    .about = "--json prints one line per topic.",
     .options = list_options,
     .run = run_list,
 };
@@ -280,10 +281,11 @@ extern const struct cli_command command_topic_describe;
 const struct cli_command command_topic_describe = {
     .name = "topic describe",
     .group = CLI_TALK,
-    .summary = "a topic's partitions, leaders, offsets and settings",
+    .summary = "show a topic's partitions, leaders, ISR, offsets and configs",
     .arguments = "NAME... [-b HOST:PORT] [--json]",
-    .about = "With --json each topic is a line. Offsets in use: from the first to the next one of "
-             "each partition; fewer records may be left of them where a topic is compacted.",
+    .about = "--json prints one line per topic. Offsets in use is the latest minus the "
+             "earliest offset, summed over all partitions; a compacted topic may have fewer "
+             "records.",
     .options = describe_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

@@ -15,8 +15,9 @@ struct ask_target {
 /* The options by which a command lets its user say where the node is. */
 #define ASK_OPTIONS                                                                                \
     CLI_OPTION("data", 'd', "DIR",                                                                 \
-               "ask over the socket in this data directory (without: dohle-data)"),                \
-        CLI_OPTION("http", 0, "ADDRESS:PORT", "ask here instead: what dohle.http.listener says")
+               "Use the socket in this data directory (default: dohle-data)."),                    \
+        CLI_OPTION("http", 0, "ADDRESS:PORT",                                                      \
+                   "Use this address instead: the node's dohle.http.listener.")
 
 /* Where these options point. CLI_USAGE: they make no sense, said. */
 MUST_USE enum cli_exit ask_where(struct cli *cli, struct ask_target *out);

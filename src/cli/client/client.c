@@ -136,7 +136,7 @@ enum cli_exit client_open(struct cli *cli,
     out->handle = out->rd.new(type, conf, error, sizeof(error));
     if (out->handle != NULL) return CLI_OK;
     out->rd.conf_destroy(conf);
-    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "no client: %s", error);
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not create the client: %s", error);
 }
 
 void client_close(struct client *client)
@@ -162,10 +162,10 @@ int client_fail(struct client *client,
     /* Callbacks that wait, for the reason; a consumer's records are not served by this. */
     (void)client->rd.poll(client->handle, 0);
     if (is_unreachable(error)) {
-        cli_fail(client->cli, CLI_FAILED, "%s: no answer from %s in %d s%s%s", what,
+        cli_fail(client->cli, CLI_FAILED, "%s: no response from %s in %d s%s%s", what,
                  client->bootstrap, client->timeout_ms / 1000,
                  client->reason[0] == '\0' ? "" : ": ", client->reason);
-        cli_hint(client->cli, "`dohle doctor %s` tells which step fails and what to change",
+        cli_hint(client->cli, "run `dohle doctor %s` to diagnose the connection",
                  client->bootstrap);
         return CLI_FAILED;
     }
@@ -185,7 +185,7 @@ const struct rd_kafka_metadata *client_metadata(struct client *client)
     rd_kafka_resp_err_t error =
         client->rd.metadata(client->handle, 1, NULL, &metadata, client->timeout_ms);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) return metadata;
-    (void)client_fail(client, "the metadata", error, NULL);
+    (void)client_fail(client, "could not fetch metadata", error, NULL);
     return NULL;
 }
 
@@ -214,11 +214,12 @@ const rd_kafka_metadata_topic_t *client_topic(struct client *client,
         if (strcmp(topic->topic, name) == 0) return topic;
         nearest_offer(&nearest, topic->topic);
     }
-    cli_fail(client->cli, CLI_FAILED, "there is no topic \"%s\"", name);
+    cli_fail(client->cli, CLI_FAILED, "topic \"%s\" does not exist", name);
     if (nearest.best != NULL) {
         cli_hint(client->cli, "did you mean \"%s\"?", nearest.best);
     } else {
-        cli_hint(client->cli, "`dohle topic list` names them, `dohle topic create %s` makes it",
+        cli_hint(client->cli,
+                 "list topics with `dohle topic list`, or create it with `dohle topic create %s`",
                  name);
     }
     return NULL;

@@ -118,8 +118,7 @@ struct client_library {
 
 /* The options that every such command has, for its table. */
 #define CLIENT_OPTIONS                                                                             \
-    CLIENT_CONFIG_OPTIONS,                                                                         \
-        CLI_OPTION("timeout", 0, "SECONDS", "How long to wait for an answer (10)."),               \
+    CLIENT_CONFIG_OPTIONS, CLI_OPTION("timeout", 0, "SECONDS", "Request timeout (default: 10)."),  \
         CLI_FLAG("json", 'j', "Print JSON.")
 
 struct client {

@@ -322,11 +322,11 @@ const char *dial_result_text(const struct dial *dial, enum dial_result result)
 {
     switch (result) {
     case DIAL_OK: return "answers";
-    case DIAL_CLOSED: return "closes the connection instead of an answer";
-    case DIAL_SILENT: return "does not answer in time";
-    case DIAL_FOREIGN: return "answers with something else than Kafka's protocol";
-    case DIAL_DAMAGED: return "answers with bytes that cannot be read";
-    case DIAL_LACKING: return "offers no version of this API that is known here";
+    case DIAL_CLOSED: return "closed the connection without a response";
+    case DIAL_SILENT: return "timed out";
+    case DIAL_FOREIGN: return "responded with something other than the Kafka protocol";
+    case DIAL_DAMAGED: return "sent a malformed response";
+    case DIAL_LACKING: return "supports no compatible version of this API";
     case DIAL_FAILED: return strerror(dial->error);
     }
     return "?";

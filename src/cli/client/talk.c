@@ -106,13 +106,14 @@ static enum cli_exit reach_any(struct talk *talk, const char *servers)
         at += size + strspn(at + size, ", ");
         if (size == 0) continue;
         if (!dial_host_parse(text, &host))
-            return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE, "\"%s\" is no HOST:PORT", text);
+            return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE,
+                                           "invalid address \"%s\": expected HOST:PORT", text);
         result = reach(talk, &host, &talk->boot);
         if (result == 0) return CLI_OK;
     }
-    (void)cli_fail(talk->cli, CLI_FAILED, "no broker answers at %s: %s", servers,
+    (void)cli_fail(talk->cli, CLI_FAILED, "could not connect to a broker at %s: %s", servers,
                    strerror(-result));
-    cli_hint(talk->cli, "`dohle doctor %s` tells which step fails and what to change", servers);
+    cli_hint(talk->cli, "run `dohle doctor %s` to diagnose the connection", servers);
     return CLI_FAILED;
 }
 
@@ -164,7 +165,7 @@ struct dial *talk_broker(struct talk *talk, int32_t id)
                        strerror(-result));
         return NULL;
     }
-    (void)cli_fail(talk->cli, CLI_FAILED, "broker %d is not among those that are alive", id);
+    (void)cli_fail(talk->cli, CLI_FAILED, "broker %d is not available", id);
     return NULL;
 }
 
@@ -182,7 +183,7 @@ struct dial *talk_coordinator(struct talk *talk, const char *group, int32_t *id)
         &(struct talk_question){&wire_find_coordinator_request, ask, 3, coordinator_error});
     if (answer == NULL) return NULL;
     if (answer->error_code != KAFKA_NONE) {
-        (void)talk_fail(talk, "the group's coordinator", answer->error_code);
+        (void)talk_fail(talk, "FindCoordinator", answer->error_code);
         return NULL;
     }
     *id = answer->node_id;
@@ -241,7 +242,7 @@ bool talk_offsets_fetch(struct talk *talk,
     }
     if (answer->groups.items[0].error_code == KAFKA_NONE)
         return keep_offsets(talk, &answer->groups.items[0], out);
-    (void)talk_fail(talk, "the committed offsets", answer->groups.items[0].error_code);
+    (void)talk_fail(talk, "OffsetFetch", answer->groups.items[0].error_code);
     return false;
 }
 

@@ -13,8 +13,7 @@
 #define TALK_BROKERS_MAX 64
 
 #define TALK_OPTIONS                                                                               \
-    CLIENT_CONFIG_OPTIONS,                                                                         \
-        CLI_OPTION("timeout", 0, "SECONDS", "How long to wait for an answer (10)."),               \
+    CLIENT_CONFIG_OPTIONS, CLI_OPTION("timeout", 0, "SECONDS", "Request timeout (default: 10)."),  \
         CLI_FLAG("json", 'j', "Print JSON.")
 
 struct metadata_response;

@@ -12,7 +12,8 @@ static enum cli_exit split(struct cli *cli, const char *text, char *host, const 
 {
     const char *colon = strrchr(text, ':');
     if (colon == NULL || colon == text || colon[1] == '\0' || colon - text >= HOST_BYTES)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "\"%s\" is no HOST:PORT", text);
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "invalid address \"%s\": expected HOST:PORT",
+                                       text);
     bool brackets = text[0] == '[' && colon[-1] == ']';
     (void)snprintf(host, HOST_BYTES, "%.*s", (int)(colon - text) - (brackets ? 2 : 0),
                    text + (brackets ? 1 : 0));
@@ -36,7 +37,7 @@ static int run_suite(struct cli *cli,
     if (ran && !cli_has(cli, "json")) check_report_text(&cli->out, &report);
     if (ran && report.failed > 0) code = CLI_FAILED;
     if (ran && report.count == 0)
-        code = (enum cli_exit)cli_fail(cli, CLI_USAGE, "no row has this in its name");
+        code = (enum cli_exit)cli_fail(cli, CLI_USAGE, "no case id contains this text");
     check_report_free(&report, cli->mem);
     return (int)code;
 }
@@ -58,19 +59,19 @@ static int run_broker_liveness(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_FLAG("json", 0, "One line of JSON instead of the table."),
-    CLI_OPTION("only", 0, "TEXT", "Only the rows whose name has this in it."),
+    CLI_FLAG("json", 0, "Print one line of JSON instead of the table."),
+    CLI_OPTION("only", 0, "TEXT", "Run only the cases whose id contains TEXT."),
     CLI_OPTIONS_END,
 };
 
 static const struct cli_option liveness_options[] = {
-    CLI_FLAG("json", 0, "One line of JSON instead of the table."),
-    CLI_FLAG("long", 0, "Rows that take more than two minutes too."),
-    CLI_OPTION("only", 0, "TEXT", "Only the rows whose name has this in it."),
+    CLI_FLAG("json", 0, "Print one line of JSON instead of the table."),
+    CLI_FLAG("long", 0, "Include cases that take more than two minutes."),
+    CLI_OPTION("only", 0, "TEXT", "Run only the cases whose id contains TEXT."),
     CLI_OPTION("restart",
                0,
                "COMMAND",
-               "A shell's command that restarts the server, for rows about it."),
+               "Shell command that restarts the server; enables the restart cases."),
     CLI_OPTIONS_END,
 };
 
@@ -78,21 +79,20 @@ extern const struct cli_command command_check_liveness;
 const struct cli_command command_check_liveness = {
     .name = "check liveness",
     .group = CLI_CHECK,
-    .summary = "do a server's groups live and die as Apache Kafka's?",
+    .summary = "test group heartbeats, session timeouts and rebalances",
     .arguments = "HOST:PORT [--json] [--long] [--only TEXT] [--restart COMMAND]",
     .about =
-        "Gives any Kafka-compatible server the rows of Heartbeat's rules in all versions: who is "
-        "alive, who is unknown, fenced or of another generation, in every state of a group; what "
-        "keeps a member and what ends it, on time; joins, syncs, leaves, static members; consumer "
-        "groups (KIP-848), alone and with classic members.\n\n"
-        "What Apache Kafka 4.4 does with its default settings is what is expected; rows about the "
-        "size of groups, about rights and about other brokers ask a server that is set so. The rows run "
-        "side by side, each in a group of its own whose name begins with dohle-check; they leave "
-        "empty groups behind, which the server drops by itself. The "
-        "command of --restart, such as 'systemctl restart kafka', is run once, behind all others; it "
-        "is to stop the server in an orderly way.\n\n"
-        "Exit code 0 if no row failed, else 1. A row that cannot be run on this server is skipped "
-        "and says why.",
+        "Runs conformance cases against any Kafka-compatible server: Heartbeat in every "
+        "version and group state, session and rebalance timeouts, JoinGroup, SyncGroup, "
+        "LeaveGroup, static membership, and consumer groups (KIP-848) with and without classic "
+        "members.\n\n"
+        "The expected results are those of Apache Kafka 4.4 with default configs; cases for "
+        "group size limits, ACLs and multiple brokers need a server configured for them. Cases "
+        "run concurrently, each in its own group named dohle-check*. They leave empty groups, "
+        "which the server expires. The --restart command, such as 'systemctl restart kafka', "
+        "runs once after all other cases and must shut the server down cleanly.\n\n"
+        "The exit code is 1 if a case failed. A case that cannot run on this server is skipped "
+        "with a reason.",
     .options = liveness_options,
     .words_min = 1,
     .words_max = 1,
@@ -103,19 +103,19 @@ extern const struct cli_command command_check_broker_liveness;
 const struct cli_command command_check_broker_liveness = {
     .name = "check broker-liveness",
     .group = CLI_CHECK,
-    .summary = "does a controller keep its brokers as Apache Kafka's does?",
+    .summary = "test a controller's broker registration, heartbeats and fencing",
     .arguments = "HOST:PORT [--json] [--only TEXT]",
     .about =
-        "Gives a KRaft controller's listener scripted brokers that register, beat, fall silent, "
-        "shut down, come back as another process, report dead and cordoned directories: the "
-        "transition table of BrokerHeartbeat in all versions, its errors, sessions, the rules of "
-        "registration.\n\n"
-        "What Apache Kafka 4.4 does with its default settings is what is expected. The rows run "
-        "side by side with brokers whose ids begin at 1000000000, and topics whose names begin "
-        "with dohle-check; both are taken away at the end. Clients of the cluster see them for a "
-        "moment: not for a cluster that others work with.\n\n"
-        "Exit code 0 if no row failed, else 1. A row that cannot be run on this controller is "
-        "skipped and says why.",
+        "Connects simulated brokers to a KRaft controller listener. They register, send "
+        "heartbeats, time out, shut down, restart, and report offline and cordoned log "
+        "directories. This covers the state transitions and errors of BrokerHeartbeat in every "
+        "version, sessions and registration.\n\n"
+        "The expected results are those of Apache Kafka 4.4 with default configs. Cases run "
+        "concurrently, with broker ids from 1000000000 and topics named dohle-check*. Both are "
+        "removed at the end, but clients see them meanwhile: do not run this on a shared "
+        "cluster.\n\n"
+        "The exit code is 1 if a case failed. A case that cannot run on this controller is "
+        "skipped with a reason.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

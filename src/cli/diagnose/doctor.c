@@ -173,7 +173,7 @@ static bool walk_versions(struct doctor *doctor, struct dial *dial)
         return false;
     }
     if (response.error_code != 0) {
-        doctor_found(doctor, DOCTOR_FAIL, "ApiVersions", "answers with an error");
+        doctor_found(doctor, DOCTOR_FAIL, "ApiVersions", "returned an error");
         doctor_why_error(doctor, "ApiVersions", response.error_code, VIEW_NULL);
         return false;
     }
@@ -301,7 +301,7 @@ static void check_broker(struct doctor *doctor,
         doctor_why_answer(doctor, hop, dial, result);
     } else if (!view_equal(metadata.cluster_id, doctor->cluster_id)) {
         doctor_found(doctor, DOCTOR_FAIL, hop,
-                     doctor_text(doctor, "%s is of another cluster: %.*s", at,
+                     doctor_text(doctor, "%s belongs to another cluster: %.*s", at,
                                  (int)metadata.cluster_id.size,
                                  (const char *)metadata.cluster_id.data));
         doctor_why_elsewhere(doctor, broker, metadata.cluster_id);
@@ -362,13 +362,13 @@ static void print_end(struct doctor *doctor)
     const struct doctor_diagnosis *found = &doctor->diagnosis;
 
     if (found->cause == NULL) {
-        out_format(out, "all is well: a client that is given %s can work\n", doctor->target_text);
+        out_format(out, "all checks passed: clients can bootstrap from %s\n", doctor->target_text);
         return;
     }
-    out_format(out, "\n%s: %s\n  ", doctor->warned ? "some clients fail at" : "it fails at",
+    out_format(out, "\n%s: %s\n  ", doctor->warned ? "some clients fail at" : "failed at",
                found->hop);
     out_wrapped(out, found->cause, 2, 80);
-    out_text(out, found->change_count > 1 ? "\n\nchange one of these\n" : "\n\nchange\n");
+    out_text(out, found->change_count > 1 ? "\n\npossible fixes\n" : "\n\nchange\n");
     for (uint32_t i = 0; i < found->change_count; i++) {
         out_text(out, "  - ");
         out_wrapped(out, found->changes[i], 4, 80);
@@ -415,7 +415,7 @@ static int diagnose(struct cli *cli, const char *where)
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 300}, &timeout_s);
     if (code != CLI_OK) return (int)code;
     if (cli_has(cli, "topic") && !cli_has(cli, "write"))
-        return cli_fail(cli, CLI_USAGE, "--topic goes with --write");
+        return cli_fail(cli, CLI_USAGE, "--topic requires --write");
     struct doctor *doctor = mem_get(cli->mem, sizeof(*doctor));
     if (doctor == NULL) return cli_fail(cli, CLI_FAILED, "out of memory");
     doctor->cli = cli;
@@ -423,7 +423,7 @@ static int diagnose(struct cli *cli, const char *where)
     doctor->timeout_ms = (int)timeout_s * 1000;
     int result = CLI_OK;
     if (!dial_host_parse(where, &doctor->target)) {
-        result = cli_fail(cli, CLI_USAGE, "\"%s\" is no HOST:PORT", where);
+        result = cli_fail(cli, CLI_USAGE, "invalid address \"%s\": expected HOST:PORT", where);
     } else {
         arena_init(&doctor->arena, cli->mem, 0);
         dial_host_text(&doctor->target, doctor->target_text);
@@ -460,11 +460,8 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     CLI_FLAG("write", 'w', "Also produce one record and fetch it again."),
-    CLI_OPTION("topic",
-               0,
-               "NAME",
-               "With --write: into this topic, instead of a new one that is deleted again."),
-    CLI_OPTION("timeout", 0, "SECONDS", "How long a hop may take (5)."),
+    CLI_OPTION("topic", 0, "NAME", "With --write: use this topic instead of a temporary one."),
+    CLI_OPTION("timeout", 0, "SECONDS", "Timeout of each step (default: 5)."),
     CLI_FLAG("json", 'j', "Print the findings as one line of JSON."),
     CLIENT_CONFIG_OPTIONS,
     CLI_OPTIONS_END,
@@ -474,15 +471,15 @@ extern const struct cli_command command_doctor;
 const struct cli_command command_doctor = {
     .name = "doctor",
     .group = CLI_CHECK,
-    .summary = "why can a client not reach the broker? names the hop and what to change",
+    .summary = "diagnose why a client cannot connect to a broker",
     .arguments = "[HOST:PORT] [--write [--topic NAME]] [--timeout SECONDS] [--json]",
     .about =
-        "Walks the way of a client against any Kafka broker: resolves the name, connects, asks for "
-        "ApiVersions and Metadata, then goes to each address that the brokers advertise, as every "
-        "client does, and with --write produces and fetches one record. The first hop that fails "
-        "is named with its cause and with what to change. Without HOST:PORT: localhost:9092.\n\n"
-        "It speaks neither TLS nor SASL, but says when the broker wants them.\n\n"
-        "Exit code 0 if a client can work (also with warnings), 1 if not.",
+        "Follows a client's steps against any Kafka broker: resolves the host name, connects, "
+        "sends ApiVersions and Metadata, connects to each advertised listener, and with "
+        "--write produces and fetches one record. Reports the first step that fails, its cause "
+        "and possible fixes. HOST:PORT defaults to the first bootstrap server.\n\n"
+        "Detects listeners that require TLS or SASL, but supports neither.\n\n"
+        "The exit code is 0 if clients can connect, even with warnings, and 1 otherwise.",
     .options = options,
     .words_max = 1,
     .run = run,

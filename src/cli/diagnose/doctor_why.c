@@ -31,9 +31,9 @@ static void change(struct doctor_diagnosis *found, const char *text)
 static const char *advertise_target(struct doctor *doctor)
 {
     return doctor_text(doctor,
-                       "in the broker's configuration: advertised.listeners=PLAINTEXT://%s (in a "
-                       "container of Kafka: the variable KAFKA_ADVERTISED_LISTENERS); the port is "
-                       "the one outside, if it is mapped",
+                       "in the broker's configuration: advertised.listeners=PLAINTEXT://%s "
+                       "(KAFKA_ADVERTISED_LISTENERS in a container); if the port is mapped, "
+                       "use the host's port",
                        doctor->target_text);
 }
 
@@ -65,21 +65,21 @@ static void why_refused(struct doctor *doctor, const struct doctor_reach *reach)
             reach->address.text, other.text, six ? 6 : 4);
         change(found, doctor_text(doctor, "give clients the address that works: %s", other.text));
         change(found, doctor_text(doctor,
-                                  "in the broker's configuration: "
-                                  "listeners=PLAINTEXT://:%u, which takes both families",
+                                  "in the broker's configuration: listeners=PLAINTEXT://:%u, which "
+                                  "binds IPv4 and IPv6",
                                   doctor->target.port));
         return;
     }
     struct doctor_diagnosis *found = begin(doctor, "connect", "closed-port");
     if (found == NULL) return;
     found->cause = doctor_text(doctor,
-                               "The machine answers, but no program listens on %s: the broker is "
-                               "not running, or it listens on another port or address.",
+                               "Connection refused by %s: the broker is not running, or it "
+                               "listens on another port or address.",
                                reach->address.text);
-    change(found, "start the broker, or look in its log for why it has stopped");
+    change(found, "start the broker, or check its log for why it stopped");
     change(found, "compare the port with `listeners` in the broker's configuration");
-    change(found, "if it runs in a container: publish the port (-p OUTSIDE:INSIDE) and give "
-                  "clients the one outside");
+    change(found, "if it runs in a container: publish the port (-p HOST:CONTAINER) and give "
+                  "clients the host's port");
 }
 
 void doctor_why_target(struct doctor *doctor, const struct doctor_reach *reach)
@@ -88,9 +88,9 @@ void doctor_why_target(struct doctor *doctor, const struct doctor_reach *reach)
     if (reach->error > 0) {
         found = begin(doctor, "resolve", "unknown-name");
         if (found == NULL) return;
-        found->cause =
-            doctor_text(doctor, "The name %s is not known on this machine.", doctor->target.name);
-        change(found, "look for a slip in the name, or use the address instead");
+        found->cause = doctor_text(doctor, "The host name %s cannot be resolved on this machine.",
+                                   doctor->target.name);
+        change(found, "check the name for a typo, or use the IP address");
         change(found, "if it is the name of a container: run the client in the same container "
                       "network, or use localhost and the published port");
         return;
@@ -101,12 +101,10 @@ void doctor_why_target(struct doctor *doctor, const struct doctor_reach *reach)
     }
     found = begin(doctor, "connect", "unreachable");
     if (found == NULL) return;
-    found->cause = doctor_text(doctor,
-                               "No connection to %s: %s. Packets do not get there, or are "
-                               "dropped on the way.",
-                               reach->address.text, strerror(-reach->error));
-    change(found, "look for a firewall or a security group between here and there that drops the "
-                  "port");
+    found->cause = doctor_text(
+        doctor, "Could not connect to %s: %s. There is no route, or packets are dropped.",
+        reach->address.text, strerror(-reach->error));
+    change(found, "check whether a firewall or security group blocks the port");
     change(found, "if the address is that of a container or of another network: use one that is "
                   "routed from here");
 }
@@ -118,9 +116,9 @@ static void why_tls(struct doctor *doctor, const char *hop)
     struct doctor_diagnosis *found = begin(doctor, hop, "tls");
     if (found == NULL) return;
     found->cause =
-        doctor_text(doctor, "The listener expects TLS: it answers a TLS greeting and closes "
-                            "connections that do not begin with one. A client without TLS sees "
-                            "only a lost connection.");
+        doctor_text(doctor, "The listener requires TLS: it responds to a TLS handshake and "
+                            "closes plaintext connections. A client without TLS is "
+                            "disconnected.");
     change(found, "in the client's configuration: security.protocol=SSL (or SASL_SSL), with the "
                   "CA that signed the broker's certificate: ssl.truststore.location (Java), "
                   "ssl.ca.location (librdkafka)");
@@ -141,18 +139,18 @@ void doctor_why_answer(struct doctor *doctor,
         begin(doctor, hop, smell == DIAL_SMELLS_HTTP ? "http" : "answer");
     if (found == NULL) return;
     if (smell == DIAL_SMELLS_HTTP) {
-        found->cause = "An HTTP server answers here, no Kafka broker.";
-        change(found, "use the port of the broker's listener, not that of its web or REST side");
+        found->cause = "This is an HTTP server, not a Kafka broker.";
+        change(found, "use the port of the Kafka listener, not of a web interface or REST proxy");
     } else if (result == DIAL_SILENT) {
-        found->cause = "The connection is taken, but no answer comes: the broker hangs or is still "
-                       "starting, or something between (a proxy, a port mapping without a server "
-                       "behind it) takes connections for it.";
-        change(found, "look in the broker's log, and connect from its own machine to tell which");
+        found->cause = "The connection is accepted, but the request times out: the broker "
+                       "hangs or is still starting, or a proxy or port mapping accepts "
+                       "connections with no broker behind it.";
+        change(found, "check the broker's log, and try connecting from the broker's machine");
     } else {
         found->cause = doctor_text(doctor,
-                                   "The other side %s. It may be a listener for other "
-                                   "brokers or controllers, another protocol, or a port mapping "
-                                   "whose server is not up.",
+                                   "The server %s. It may be an inter-broker or controller "
+                                   "listener, another protocol, or a port mapping whose server is "
+                                   "down.",
                                    dial_result_text(dial, result));
         change(found, "use the port of a client listener of the broker");
     }
@@ -163,8 +161,8 @@ void doctor_why_sasl(struct doctor *doctor, const char *hop, const char *mechani
     struct doctor_diagnosis *found = begin(doctor, hop, "sasl");
     if (found == NULL) return;
     found->cause = doctor_text(doctor,
-                               "The listener wants the client to log in by SASL first; it offers "
-                               "%s. A client that does not sees only a lost connection.",
+                               "The listener requires SASL authentication; it offers %s. An "
+                               "unauthenticated client is disconnected.",
                                mechanisms[0] == '\0' ? "no mechanism" : mechanisms);
     change(found, "in the client's configuration: security.protocol=SASL_PLAINTEXT, sasl.mechanism "
                   "(one of these), and user and password (sasl.jaas.config in Java, sasl.username "
@@ -207,18 +205,18 @@ static void why_unknown_name(struct doctor *doctor, const struct doctor_broker *
     if (found == NULL) return;
     found->cause = doctor_text(
         doctor,
-        "%s works, but there broker %d tells clients to go to %s, and the name %s is not known on "
-        "this machine%s. Every client goes to the advertised address after its first question, so "
-        "it hangs or fails although the port is open.",
+        "%s works, but broker %d advertises %s, and the host name %s cannot be resolved on "
+        "this machine%s. Clients connect to the advertised listener after bootstrapping, so "
+        "they hang or fail although the port is open.",
         doctor->target_text, broker->id, at, broker->host.name,
-        container ? ": it looks like the name of a container, which only its own network knows"
+        container ? ": it looks like a container name, which resolves only inside the "
+                    "container network"
                   : "");
     change(found, advertise_target(doctor));
     if (container) {
         changes_for_containers(doctor, found);
     } else {
-        change(found,
-               doctor_text(doctor, "or make the name known here: DNS, or a line in /etc/hosts"));
+        change(found, doctor_text(doctor, "or add the name to DNS or /etc/hosts"));
     }
 }
 
@@ -239,24 +237,24 @@ static void why_refused_there(struct doctor *doctor,
     if (loopback) {
         found->cause = doctor_text(
             doctor,
-            "Broker %d tells clients to go to %s, which for each client is its own machine; "
-            "the broker is on %s.",
+            "Broker %d advertises %s, a loopback address that remote clients cannot use; the "
+            "broker is on %s.",
             broker->id, at, doctor->reached.text);
     } else if (same_host && other_port) {
         found->cause = doctor_text(
             doctor,
-            "You came in by port %u, but broker %d tells clients to go to %s, where nothing "
-            "listens. That is what a mapped port of a container (-p %u:%u) or a forwarded port "
-            "looks like: the broker knows only its own port.",
+            "You connected to port %u, but broker %d advertises %s, where nothing listens. "
+            "This is typical of a container port mapping (-p %u:%u) or port forwarding: the "
+            "broker advertises its internal port.",
             doctor->target.port, broker->id, at, doctor->target.port, broker->host.port);
         change(found, doctor_text(doctor, "map the port to the same number: -p %u:%u, and use %u",
                                   broker->host.port, broker->host.port, broker->host.port));
     } else {
         found->cause = doctor_text(doctor,
-                                   "Broker %d tells clients to go to %s, but nothing "
-                                   "listens there: it is down, or advertises a wrong address.",
+                                   "Broker %d advertises %s, but the connection is refused: the "
+                                   "broker is down, or advertised.listeners is wrong.",
                                    broker->id, at);
-        change(found, "look whether that broker runs");
+        change(found, "check that this broker is running");
     }
     change(found, advertise_target(doctor));
 }
@@ -283,8 +281,8 @@ void doctor_why_advertised(struct doctor *doctor,
                                                   : "advertised-unreachable");
     if (found == NULL) return;
     found->cause = doctor_text(
-        doctor, "Broker %d tells clients to go to %s, and no connection gets there: %s.%s%s",
-        broker->id, at, strerror(-reach->error),
+        doctor, "Broker %d advertises %s, which is unreachable: %s.%s%s", broker->id, at,
+        strerror(-reach->error),
         inside ? " It is an address of a private network, perhaps that of containers on another "
                  "machine."
                : "",
@@ -311,14 +309,14 @@ void doctor_why_one_family(struct doctor *doctor,
     dial_host_text(host, at);
     found->cause =
         doctor_text(doctor,
-                    "%s has several addresses and only some work (%s accepts; %s). A client that "
-                    "takes only the first, or only IPv%d, fails; others lose time.",
+                    "%s has several addresses and only some work (%s accepts; %s). A client "
+                    "that tries only the first, or only IPv%d, fails; others are delayed.",
                     host->name, reach->address.text, reach->refused, six_only ? 4 : 6);
     change(found,
            doctor_text(doctor, "give clients the address that works: %s", reach->address.text));
     change(found, doctor_text(doctor,
-                              "in the broker's configuration: listeners=PLAINTEXT://:%u, "
-                              "which takes both families",
+                              "in the broker's configuration: listeners=PLAINTEXT://:%u, which "
+                              "binds IPv4 and IPv6",
                               host->port));
 }
 
@@ -333,8 +331,8 @@ void doctor_why_elsewhere(struct doctor *doctor,
     if (found == NULL) return;
     found->cause =
         doctor_text(doctor,
-                    "Broker %d tells clients to go to %s, but a broker of another cluster answers "
-                    "there (%.*s instead of %.*s): clients would read and write the wrong one.",
+                    "Broker %d advertises %s, but the broker there has another cluster id "
+                    "(%.*s instead of %.*s): clients would use the wrong cluster.",
                     broker->id, at, (int)cluster_id.size, (const char *)cluster_id.data,
                     (int)doctor->cluster_id.size, (const char *)doctor->cluster_id.data);
     change(found, advertise_target(doctor));
@@ -348,18 +346,19 @@ void doctor_why_error(struct doctor *doctor, const char *hop, int16_t code, stru
     if (found == NULL) return;
     bool known = code >= -1 && (uint32_t)(code + 1) < kafka_error_count;
     const struct kafka_error_row *row = &kafka_errors[known ? code + 1 : 0];
-    found->cause = doctor_text(doctor, "The broker answers with %s (%d): %s%s%.*s", row->name, code,
-                               row->message, message.null || message.size == 0 ? "" : " It says: ",
-                               message.null ? 0 : (int)message.size, (const char *)message.data);
+    found->cause =
+        doctor_text(doctor, "The broker returned %s (%d): %s%s%.*s", row->name, code, row->message,
+                    message.null || message.size == 0 ? "" : " Error message: ",
+                    message.null ? 0 : (int)message.size, (const char *)message.data);
     if (code == KAFKA_NOT_ENOUGH_REPLICAS || code == KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND) {
-        change(found, "bring the brokers that hold the topic's replicas back, or lower the topic's "
-                      "min.insync.replicas");
+        change(found, "restart the brokers that host the topic's replicas, or lower the "
+                      "topic's min.insync.replicas");
     } else if (code == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
                code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
         change(found,
-               "give the client's user the right by kafka-acls, or use --topic with one that "
-               "it may write");
+               "grant the principal access with kafka-acls, or use --topic with a topic that "
+               "it may write to");
     } else {
-        change(found, "look in the broker's log for the time of this request");
+        change(found, "check the broker's log at the time of this request");
     }
 }

@@ -85,7 +85,7 @@ static bool create_topic(struct writing *w)
                        response.topics.items[0].error_message);
     w->created = true;
     doctor_found(w->doctor, DOCTOR_OK, "create",
-                 doctor_text(w->doctor, "topic %s, to be deleted again", w->topic_text));
+                 doctor_text(w->doctor, "temporary topic %s", w->topic_text));
     return true;
 }
 
@@ -106,10 +106,10 @@ static void delete_topic(struct writing *w)
                        : -1;
     if (code == 0) {
         doctor_found(w->doctor, DOCTOR_OK, "delete",
-                     doctor_text(w->doctor, "topic %s is gone", w->topic_text));
+                     doctor_text(w->doctor, "topic %s deleted", w->topic_text));
     } else {
         doctor_found(w->doctor, DOCTOR_WARN, "delete",
-                     doctor_text(w->doctor, "topic %s is left over (%s)", w->topic_text,
+                     doctor_text(w->doctor, "could not delete topic %s (%s)", w->topic_text,
                                  kafka_error_name(code)));
     }
 }
@@ -289,7 +289,7 @@ static bool fetch(struct writing *w)
         &response.responses.items[0].partitions.items[0];
     if (done->error_code != 0) return refused(w, "fetch", done->error_code, VIEW_NULL);
     if (!holds_record(w, done->records)) {
-        doctor_found(w->doctor, DOCTOR_FAIL, "fetch", "the record is not there");
+        doctor_found(w->doctor, DOCTOR_FAIL, "fetch", "the record was not returned");
         doctor_why_error(w->doctor, "fetch", KAFKA_OFFSET_OUT_OF_RANGE, VIEW_NULL);
         return false;
     }

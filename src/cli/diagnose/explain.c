@@ -33,10 +33,10 @@ static int ask(struct cli *cli, const char *what, uint32_t words)
     }
     int status = ask_get(&target, path, &cli->out);
     if (status < 0) {
-        (void)cli_fail(cli, CLI_FAILED, "no node answers at %s: %s", target.text,
+        (void)cli_fail(cli, CLI_FAILED, "could not connect to a node at %s: %s", target.text,
                        strerror(-status));
-        cli_hint(cli, "--data names the data directory of a node on this machine, --http its "
-                      "dohle.http.listener");
+        cli_hint(cli, "specify a local node's data directory with --data, or its "
+                      "dohle.http.listener with --http");
         return CLI_FAILED;
     }
     return status == 200 ? CLI_OK : CLI_FAILED;
@@ -54,7 +54,7 @@ static int run_broker(struct cli *cli)
 
 static const struct cli_option options[] = {
     ASK_OPTIONS,
-    CLI_FLAG("json", 0, "one line of JSON instead of text"),
+    CLI_FLAG("json", 0, "Print one line of JSON."),
     CLI_OPTIONS_END,
 };
 
@@ -62,16 +62,14 @@ extern const struct cli_command command_explain_member;
 const struct cli_command command_explain_member = {
     .name = "explain member",
     .group = CLI_LOOK,
-    .summary = "why is a member in its group, or not any more?",
+    .summary = "show a group member's session, or why it was removed",
     .arguments = "GROUP MEMBER [--json] [--data DIR | --http ADDRESS:PORT]",
     .about =
-        "Tells what a running node knows of a member of a group: whether it is one, its last "
-        "contact and when its session ends; why and when it was removed or fenced; what "
-        "happened to the group before and after, as far as the node remembers. Its memory begins "
-        "when it loaded the group from __consumer_offsets: of the time before, only what is in "
-        "there is told.\n\n"
-        "MEMBER is the member's id, as `dohle group describe` and Kafka's tools show it. Exit code "
-        "1 if there is no such group.",
+        "Shows a member's last heartbeat and session expiry, why and when it was removed or "
+        "fenced, and the group's recent events. The history starts when the coordinator loaded "
+        "the group; for earlier times only the contents of __consumer_offsets are known.\n\n"
+        "MEMBER is the member id, as shown by `dohle group describe` and Kafka's tools. The "
+        "exit code is 1 if the group does not exist.",
     .options = options,
     .words_min = 2,
     .words_max = 2,
@@ -82,15 +80,13 @@ extern const struct cli_command command_explain_broker;
 const struct cli_command command_explain_broker = {
     .name = "explain broker",
     .group = CLI_LOOK,
-    .summary = "why is a broker fenced, or not?",
+    .summary = "show a broker's session, or why it is fenced",
     .arguments = "ID [--json] [--data DIR | --http ADDRESS:PORT]",
-    .about =
-        "Tells what a running controller knows of a broker: its state, since when and why; what is "
-        "missing before it is unfenced or may stop; its epoch and directories, what it leads; its "
-        "last heartbeats and when its session ends. The memory of heartbeats and reasons begins "
-        "when the controller became active: of the time before, only what the metadata log proves "
-        "is told.\n\n"
-        "Exit code 1 if no such broker is registered.",
+    .about = "Shows the controller's view of a broker: its state with time and reason, what blocks "
+             "unfencing or controlled shutdown, its epoch, log directories and partition "
+             "leaderships, its last heartbeats and session expiry. The history starts when the "
+             "controller became active; for earlier times only the metadata log is known.\n\n"
+             "The exit code is 1 if the broker is not registered.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -15,7 +15,7 @@ static bool try_once(struct cli *cli, const struct ask_target *target)
     out_reset(&cli->out);
     int status = ask_get(target, "/readyz", &cli->out);
     if (status < 0)
-        out_format(&cli->out, "not ready: nobody answers at %s: %s\n", target->text,
+        out_format(&cli->out, "not ready: could not connect to %s: %s\n", target->text,
                    strerror(-status));
     return status == 200;
 }
@@ -38,7 +38,7 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     ASK_OPTIONS,
-    CLI_OPTION("wait", 'w', "SECONDS", "try again until it is ready, for so long"),
+    CLI_OPTION("wait", 'w', "SECONDS", "Retry for this long until the node is ready."),
     CLI_OPTIONS_END,
 };
 
@@ -46,11 +46,11 @@ extern const struct cli_command command_ready;
 const struct cli_command command_ready = {
     .name = "ready",
     .group = CLI_RUN,
-    .summary = "is a node ready to serve? for scripts and health checks",
+    .summary = "check that a node is ready, for scripts and health checks",
     .arguments = "[--data DIR | --http ADDRESS:PORT] [--wait SECONDS]",
     .about =
-        "Prints what the node says: that it is ready, or what is missing. Exit code 0 if it is "
-        "ready, else 1.",
+        "Prints whether the node is ready, or what it is waiting for. The exit code is 0 if it "
+        "is ready, and 1 otherwise.",
     .options = options,
     .run = run,
 };

@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 static const struct cli_option options[] = {
-    {"json",    'j', NULL, NULL, "one JSON object a line"                    },
-    {"verbose", 'v', NULL, NULL, "a line for partitions without problems too"},
-    {NULL,      0,   NULL, NULL, NULL                                        },
+    {"json",    'j', NULL, NULL, "Print one JSON object per line."       },
+    {"verbose", 'v', NULL, NULL, "Also list partitions without problems."},
+    {NULL,      0,   NULL, NULL, NULL                                    },
 };
 
 void check_problem(struct check_partition *part, const char *format, ...)
@@ -94,7 +94,7 @@ static void check_companions(struct check_partition *part, bool clean)
         int used = snprintf(path, sizeof(path), "%s/%020lld.index", part->path,
                             (long long)part->segments[i]);
         if (used > 0 && used < CHECK_PATH_BYTES && access(path, F_OK) != 0)
-            check_problem(part, "segment %lld has no offset index: a start would make it anew",
+            check_problem(part, "segment %lld has no offset index: it will be rebuilt at startup",
                           (long long)part->segments[i]);
     }
 }
@@ -221,7 +221,7 @@ static void check_partition(struct dump *dump,
     uint32_t before = dump->problems;
     int count = scandir(path, &entries, is_file, alphasort);
     if (count < 0) {
-        check_problem(&part, "could not list it: %s", strerror(errno));
+        check_problem(&part, "could not list the directory: %s", strerror(errno));
         return;
     }
     check_files(&part, entries, count);
@@ -253,7 +253,7 @@ static void open_checkpoint(struct dump *dump,
     out->path = out->name = name;
     dump->files++;
     if (!checkpoint_valid(out->bytes, true))
-        dump_problem(dump, out, -1, "the lines are not those of a checkpoint: it would be ignored");
+        dump_problem(dump, out, -1, "malformed checkpoint file: it will be ignored");
 }
 
 static bool has_file(const char *folder, const char *name)
@@ -308,7 +308,8 @@ static void check_lost(struct dump *dump, const char *path, struct dump_file *ch
         int used = snprintf(folder, sizeof(folder), "%s/%.*s-%d", path, (int)entry.topic.size,
                             (const char *)entry.topic.data, entry.number);
         if (used < 0 || used >= CHECK_PATH_BYTES || access(folder, F_OK) == 0) continue;
-        dump_problem(dump, checkpoint, -1, "%.*s-%d is named up to offset %lld and has no folder",
+        dump_problem(dump, checkpoint, -1,
+                     "%.*s-%d is checkpointed at offset %lld but has no partition directory",
                      (int)entry.topic.size, (const char *)entry.topic.data, entry.number,
                      (long long)entry.offset);
     }
@@ -337,8 +338,8 @@ static bool check_all(struct dump *dump, const char *path)
     free(entries);
     check_lost(dump, path, &directory.recovery);
     if (directory.known && !directory.clean && !dump->json)
-        out_text(dump->out,
-                 "the last stop was not clean (or the server is running): a start recovers\n");
+        out_text(dump->out, "unclean shutdown (or the server is running): log recovery will run at "
+                            "startup\n");
     close_directory(&directory);
     return true;
 }
@@ -378,18 +379,15 @@ static int run(struct cli *cli)
 const struct cli_command command_log_check = {
     .name = "log check",
     .group = CLI_CHECK,
-    .summary = "read all of a log directory, say what is wrong and what a start would do",
+    .summary = "check a log directory for corruption and preview log recovery",
     .arguments = "DIR... [--verbose] [--json]",
-    .about =
-        "DIR is an entry of log.dirs or one partition's folder. Every byte is read and nothing "
-        "is changed: checksums, structure and order of all batches, records down to their "
-        "headers, the indexes against their segments, leader epochs, producer snapshots and "
-        "aborted transactions against a replay of the batches, the checkpoints.\n\n"
-        "After an unclean stop it says for each partition from where a start would recover and "
-        "what it would cut. Damage below the recovery point is not looked at by a start: this "
-        "command finds it.\n\n"
-        "A running server's directory may be checked; the newest batches can be half written "
-        "then.",
+    .about = "DIR is an entry of log.dirs or a partition directory. Reads every byte and changes "
+             "nothing. Validates the checksums, structure and order of batches and records, "
+             "indexes, leader epochs, producer snapshots, aborted transactions and checkpoints.\n\n"
+             "After an unclean shutdown it shows for each partition where log recovery would start "
+             "and what it would truncate. It also finds corruption below the recovery point, which "
+             "recovery does not read.\n\n"
+             "The server may be running, but its newest batches can then appear incomplete.",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

@@ -60,22 +60,22 @@ static void compare_producer(struct replay *replay, const uint8_t *entry, int64_
     const struct producer *known = producers_find(&replay->producers, id);
     if (known == NULL || known->epoch < 0) return;
     if (known->epoch != epoch)
-        check_problem(part, "snapshot %lld: producer %lld has epoch %d, by the batches %d",
+        check_problem(part, "snapshot %lld: producer %lld has epoch %d, but %d in the log",
                       (long long)number, (long long)id, epoch, known->epoch);
     if (known->batch_count > 0 && known->epoch == epoch) {
         const struct producer_batch *last = &known->batches[known->batch_count - 1];
         bool same = last->sequence_last == sequence && last->offset_last == offset;
         if (!same)
             check_problem(part,
-                          "snapshot %lld: producer %lld ends with sequence %d at offset %lld, by "
-                          "the batches with %d at %lld",
+                          "snapshot %lld: producer %lld ends with sequence %d at offset %lld, "
+                          "but with %d at %lld in the log",
                           (long long)number, (long long)id, sequence, (long long)offset,
                           last->sequence_last, (long long)last->offset_last);
     }
     if (known->txn_offset_first != txn && (txn >= part->start || txn == -1))
         check_problem(part,
-                      "snapshot %lld: producer %lld has a transaction from %lld, by the batches "
-                      "from %lld (-1: none)",
+                      "snapshot %lld: producer %lld has a transaction from %lld, but from %lld "
+                      "in the log (-1: none)",
                       (long long)number, (long long)id, (long long)txn,
                       (long long)known->txn_offset_first);
 }
@@ -163,7 +163,7 @@ static void replay_epoch(struct replay *replay, const struct batch_header *heade
     if (newer && header->base_offset >= replay->part->recovery) return;
     replay->epoch_said = header->leader_epoch;
     check_problem(replay->part,
-                  "the batch at offset %lld has leader epoch %d, by the checkpoint its epoch is %d",
+                  "the batch at offset %lld has leader epoch %d, but the checkpoint has %d",
                   (long long)header->base_offset, header->leader_epoch, epoch);
 }
 
@@ -201,7 +201,7 @@ static bool replay_segment(struct replay *replay, const struct dump_file *file, 
     struct batch_header header;
     struct view batch;
     if (base < part->end)
-        check_problem(part, "segment %lld begins below the end of the one before it, %lld",
+        check_problem(part, "segment %lld overlaps the previous segment, which ends at %lld",
                       (long long)base, (long long)part->end);
     part->end = MAX(part->end, base);
     while (batch_next(&scan, &header, &batch)) {
@@ -235,7 +235,8 @@ static void check_epochs_end(struct replay *replay)
     for (uint32_t i = 0; replay->has_epochs && i < replay->epochs.count; i++) {
         const struct epoch_entry *entry = &replay->epochs.entries[i];
         if (entry->start > replay->part->end)
-            check_problem(replay->part, "leader epoch %d begins at %lld, behind the end at %lld",
+            check_problem(replay->part,
+                          "leader epoch %d begins at %lld, beyond the log end offset %lld",
                           entry->epoch, (long long)entry->start, (long long)replay->part->end);
     }
 }
@@ -257,10 +258,10 @@ void check_state(struct check_partition *part)
         part->bytes += file.bytes.size;
         sound = replay_segment(&replay, &file, base);
         if (sound && replay.txn_at < replay.txns.bytes.size)
-            check_problem(part,
-                          "the transaction index of segment %lld knows transactions that its "
-                          "batches do not",
-                          (long long)base);
+            check_problem(
+                part,
+                "the transaction index of segment %lld has transactions that are not in the log",
+                (long long)base);
         if (indexed) dump_file_close(&replay.txns);
         dump_file_close(&file);
     }
@@ -268,7 +269,7 @@ void check_state(struct check_partition *part)
         compare_snapshots_up_to(&replay, part->end);
         check_epochs_end(&replay);
         for (uint32_t i = replay.next_snapshot; i < part->snapshot_count; i++)
-            check_problem(part, "snapshot %lld lies behind the end at %lld",
+            check_problem(part, "snapshot %lld is beyond the log end offset %lld",
                           (long long)part->snapshots[i], (long long)part->end);
     }
     producers_free(&replay.producers);

@@ -10,13 +10,13 @@
 #define FOLDER_DEPTH_MAX  3 /* A log directory, its partitions. */
 
 static const struct cli_option options[] = {
-    {"batches", 'b', NULL,     NULL, "batches only, not their records"                          },
-    {"json",    'j', NULL,     NULL, "one JSON object a line"                                   },
-    {"verify",  'v', NULL,     NULL, "say only what is wrong, and how many files were looked at"},
-    {"from",    'f', "OFFSET", NULL, "leave out batches and records below this offset"          },
-    {"to",      't', "OFFSET", NULL, "leave out batches and records above this offset"          },
-    {"value",   0,   "BYTES",  NULL, "how much of a key or value is shown (1024; 0: all of it)" },
-    {NULL,      0,   NULL,     NULL, NULL                                                       },
+    {"batches", 'b', NULL,     NULL, "Print batches without their records."                         },
+    {"json",    'j', NULL,     NULL, "Print one JSON object per line."                              },
+    {"verify",  'v', NULL,     NULL, "Print only problems and the number of files checked."         },
+    {"from",    'f', "OFFSET", NULL, "Skip batches and records below this offset."                  },
+    {"to",      't', "OFFSET", NULL, "Skip batches and records above this offset."                  },
+    {"value",   0,   "BYTES",  NULL, "Bytes to print of each key and value (default: 1024; 0: all)."},
+    {NULL,      0,   NULL,     NULL, NULL                                                           },
 };
 
 /* ---- one file
@@ -142,8 +142,8 @@ static void dump_entry(struct dump *dump, const char *path, int depth)
     if (kind_of(slash == NULL ? path : slash + 1) >= 0) {
         dump_path(dump, path);
     } else if (depth == 0) {
-        (void)cli_fail(dump->cli, CLI_FAILED, "\"%s\" is no file of a log by its name", path);
-        cli_hint(dump->cli, "names are those of Kafka: %s", "00000000000000000000.log");
+        (void)cli_fail(dump->cli, CLI_FAILED, "\"%s\" is not a known log file name", path);
+        cli_hint(dump->cli, "supported files: %s", "00000000000000000000.log");
         dump->problems++;
     }
 }
@@ -206,16 +206,16 @@ static int run(struct cli *cli)
 const struct cli_command command_log_dump = {
     .name = "log dump",
     .group = CLI_LOOK,
-    .summary = "print what is in a log's files: batches, records, indexes, snapshots, checkpoints",
+    .summary = "print log segments, indexes, snapshots and checkpoints",
     .arguments = "FILE|DIR... [--batches] [--json] [--verify] [--from OFFSET] [--to OFFSET]",
     .about =
-        "Reads the files of Apache Kafka's format by their names, in a folder all of them, and "
-        "changes nothing; the server may be running. Records of Kafka's own topics (offsets, "
-        "groups, transactions, share groups, cluster metadata) are decoded.\n\n"
-        "Batches and records are printed with the names that Kafka's own dump tool has. What is "
-        "wrong - checksums, lengths, counts, order, indexes that do not match their segment - is "
-        "printed as a line that begins with PROBLEM, and the command fails.\n\n"
-        "With --verify nothing but problems is printed.",
+        "Prints files in Apache Kafka's log format, recognized by name, or all such files in a "
+        "directory. Nothing is changed, and the server may be running. Records of internal "
+        "topics (offsets, groups, transactions, share groups, cluster metadata) are "
+        "decoded.\n\n"
+        "Field names are those of kafka-dump-log. An invalid checksum, length, count, order or "
+        "index entry is printed on a line that begins with PROBLEM, and the exit code is 1.\n\n"
+        "--verify prints only problems.",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

@@ -19,8 +19,7 @@ static struct index_pair open_pair(struct dump *dump, struct dump_file *file)
 {
     struct index_pair pair = {.dump = dump, .file = file};
     pair.has_segment = dump_file_sibling(dump, file, "log", &pair.segment);
-    if (!pair.has_segment)
-        dump_problem(dump, file, -1, "the segment that it belongs to is not there");
+    if (!pair.has_segment) dump_problem(dump, file, -1, "its log segment is missing");
     return pair;
 }
 
@@ -36,7 +35,7 @@ static uint32_t count_entries(struct index_pair *pair, uint32_t width)
     uint32_t count = bytes.size / width;
     if (bytes.size % width != 0)
         dump_problem(pair->dump, pair->file, (int64_t)count * width,
-                     "the size is no multiple of %u", width);
+                     "the size is not a multiple of %u", width);
     static const uint8_t zeros[INDEX_TXN_BYTES];
     while (count > 0 && memcmp(bytes.data + (size_t)(count - 1) * width, zeros, width) == 0)
         count--;
@@ -59,7 +58,7 @@ static void check_offset(struct index_pair *pair, int64_t offset, uint32_t posit
     if (!pair->has_segment) return;
     struct view log = pair->segment.bytes;
     if (position >= log.size) {
-        dump_problem(pair->dump, pair->file, at, "position %u lies behind the segment's end at %u",
+        dump_problem(pair->dump, pair->file, at, "position %u is beyond the segment's end at %u",
                      position, log.size);
         return;
     }
@@ -86,7 +85,7 @@ void dump_offset_index(struct dump *dump, struct dump_file *file)
         dump_number(dump, "position", position);
         dump_end(dump);
         if (offset <= last_offset || (int64_t)position <= last_position)
-            dump_problem(dump, file, at, "entry %u is not above the one before it", i);
+            dump_problem(dump, file, at, "entry %u is out of order", i);
         check_offset(&pair, offset, position, at);
         last_offset = offset;
         last_position = position;
@@ -166,7 +165,7 @@ void dump_time_index(struct dump *dump, struct dump_file *file)
         bool rises =
             i == 0 || (entry.timestamp_ms > last.timestamp_ms && entry.relative >= last.relative);
         if (!rises)
-            dump_problem(dump, file, at, "entry %u is not above the one before it", i);
+            dump_problem(dump, file, at, "entry %u is out of order", i);
         else if (entry.timestamp_ms >= 0)
             check_time(&pair, &walk, entry, at);
         last = entry;
@@ -195,10 +194,9 @@ void dump_txn_index(struct dump *dump, struct dump_file *file)
         dump_number(dump, "lastStableOffset", (int64_t)load_be64(p + 26));
         dump_end(dump);
         if (version != 0) dump_problem(dump, file, at, "entry %u has version %d", i, version);
-        if (last <= before)
-            dump_problem(dump, file, at, "entry %u is not above the one before it", i);
+        if (last <= before) dump_problem(dump, file, at, "entry %u is out of order", i);
         if (last < file->number || first > last)
-            dump_problem(dump, file, at, "entry %u has offsets that cannot be", i);
+            dump_problem(dump, file, at, "entry %u has invalid offsets", i);
         before = last;
     }
     close_pair(&pair);

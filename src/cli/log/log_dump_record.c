@@ -63,9 +63,9 @@ static void print_message(struct dump *dump,
     struct json_written written = json_write(dump->out, form, body);
     if (dump->json) out_char(dump->out, '}');
     if (written.damaged)
-        dump_text(dump, "damage", "the message ends early or is broken");
+        dump_text(dump, "damage", "the message is truncated or corrupt");
     else if (written.size_bytes < body.size)
-        dump_text(dump, "damage", "bytes are left over");
+        dump_text(dump, "damage", "trailing bytes");
 }
 
 static struct view behind(struct view bytes, uint32_t size)

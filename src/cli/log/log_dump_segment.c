@@ -123,14 +123,14 @@ static void check_record(struct segment_walk *walk, const struct record *record)
                      (long long)record->offset, (long long)walk->last_record);
     if (header->magic == 2 && record->offset > batch_last_offset(header))
         dump_problem(walk->dump, walk->file, walk->position,
-                     "offset %lld lies behind its batch's last offset %lld",
+                     "offset %lld is beyond its batch's last offset %lld",
                      (long long)record->offset, (long long)batch_last_offset(header));
     walk->last_record = record->offset;
     bool control = (header->attributes & BATCH_CONTROL) != 0;
     enum control_type type;
     if (control && header->magic == 2 && !control_key_parse(record->key, &type))
         dump_problem(walk->dump, walk->file, walk->position,
-                     "offset %lld is a control record without a sound key",
+                     "offset %lld is a control record with an invalid key",
                      (long long)record->offset);
 }
 
@@ -180,7 +180,7 @@ static void check_batch(struct segment_walk *walk, enum record_fault fault)
     bool segment = strstr(walk->file->name, ".log") != NULL;
     if (segment && first < walk->file->number)
         dump_problem(dump, walk->file, walk->position,
-                     "offset %lld lies below the segment's base %lld", (long long)first,
+                     "offset %lld is below the segment's base offset %lld", (long long)first,
                      (long long)walk->file->number);
     walk->last_offset = MAX(walk->last_offset, batch_last_offset(header));
 }
@@ -214,11 +214,11 @@ static void check_tail(struct segment_walk *walk, const struct batch_scan *scan)
     uint32_t left = file->bytes.size - scan->at;
     if (left == 0 || walk->stopped) return;
     if (all_zero(file->bytes, scan->at))
-        dump_problem(walk->dump, file, scan->at, "%u zero bytes behind the last batch", left);
+        dump_problem(walk->dump, file, scan->at, "%u zero bytes after the last batch", left);
     else if (scan->fault == RECORD_OK)
-        dump_problem(walk->dump, file, scan->at, "%u bytes of a batch that is cut", left);
+        dump_problem(walk->dump, file, scan->at, "%u bytes of a truncated batch", left);
     else
-        dump_problem(walk->dump, file, scan->at, "%u bytes that are no batch: %s", left,
+        dump_problem(walk->dump, file, scan->at, "%u bytes are not a valid batch: %s", left,
                      record_fault_text(scan->fault));
 }
 

@@ -16,12 +16,12 @@ static uint32_t snapshot_count(struct dump *dump, struct dump_file *file)
 {
     struct view bytes = file->bytes;
     if (bytes.size < SNAPSHOT_HEAD_BYTES) {
-        dump_problem(dump, file, 0, "%u bytes are no producer snapshot", bytes.size);
+        dump_problem(dump, file, 0, "%u bytes are not a valid producer snapshot", bytes.size);
         return 0;
     }
     int16_t version = (int16_t)load_be16(bytes.data);
     if (version != SNAPSHOT_VERSION) {
-        dump_problem(dump, file, 0, "version %d is not known", version);
+        dump_problem(dump, file, 0, "unsupported version %d", version);
         return 0;
     }
     if (crc_32c(bytes.data + 6, bytes.size - 6) != load_be32(bytes.data + 2))
@@ -30,7 +30,7 @@ static uint32_t snapshot_count(struct dump *dump, struct dump_file *file)
     uint32_t there = (bytes.size - SNAPSHOT_HEAD_BYTES) / SNAPSHOT_ENTRY_BYTES;
     bool exact = (bytes.size - SNAPSHOT_HEAD_BYTES) % SNAPSHOT_ENTRY_BYTES == 0;
     if (count < 0 || (uint32_t)count != there || !exact)
-        dump_problem(dump, file, 6, "%d entries are announced, the size is that of %u", count,
+        dump_problem(dump, file, 6, "the entry count is %d, but the file has room for %u", count,
                      there);
     return there;
 }
@@ -61,7 +61,7 @@ void dump_snapshot(struct dump *dump, struct dump_file *file)
 static void dump_checkpoint(struct dump *dump, struct dump_file *file, bool has_topics)
 {
     if (!checkpoint_valid(file->bytes, has_topics)) {
-        dump_problem(dump, file, -1, "the lines are not those of a checkpoint");
+        dump_problem(dump, file, -1, "malformed checkpoint file");
         return;
     }
     struct checkpoint_reader reader = checkpoint_read(file->bytes, has_topics);
@@ -74,7 +74,7 @@ static void dump_checkpoint(struct dump *dump, struct dump_file *file, bool has_
         dump_end(dump);
         bool rises = entry.number > last.number && entry.offset > last.offset;
         if (!has_topics && !rises)
-            dump_problem(dump, file, -1, "epoch %d is not above the one before it", entry.number);
+            dump_problem(dump, file, -1, "epoch %d is out of order", entry.number);
         last = entry;
     }
 }

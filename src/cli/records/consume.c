@@ -118,7 +118,8 @@ static enum cli_exit start_parts(struct consume *consume)
             continue;
         }
         if (client->rd.consume_start_queue(consume->topic, part->id, part->at, consume->queue) != 0)
-            return (enum cli_exit)client_fail(client, "the start", client->rd.last_error(), NULL);
+            return (enum cli_exit)client_fail(client, "could not start consuming",
+                                              client->rd.last_error(), NULL);
         part->started = true;
     }
     return CLI_OK;
@@ -225,18 +226,19 @@ static enum cli_exit read_options(struct consume *consume,
     consume->limit = (uint64_t)count;
     consume->follow = cli_has(cli, "follow");
     if (strlen(cli->words[0]) >= sizeof(consume->printer.topic))
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "no topic has a name of %zu bytes",
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "the topic name is too long (%zu bytes)",
                                        strlen(cli->words[0]));
     (void)snprintf(consume->printer.topic, sizeof(consume->printer.topic), "%s", cli->words[0]);
     if (where != NULL && cli_has(cli, "tail"))
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--from and --tail exclude each other");
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--from and --tail cannot be used together");
     *from = (struct consume_from){cli_has(cli, "tail") ? CONSUME_LAST : CONSUME_BEGINNING, tail};
     if (where == NULL || consume_from_parse(where, wall_ms, from)) {
         if (from->where == CONSUME_TIME) (void)timestamp_warn_if_early(cli, from->number);
         return CLI_OK;
     }
-    cli_fail(cli, CLI_USAGE, "--from does not know \"%s\"", where);
-    cli_hint(cli, "beginning, end, 12, -10, @2026-11-30T10:00, @-10m, @1796032800000");
+    cli_fail(cli, CLI_USAGE, "invalid --from \"%s\"", where);
+    cli_hint(cli, "earliest, latest, 12, -10, 2026-11-30, 2026-11-30T10:00+01:00, -10m, "
+                  "@1796032800000");
     return CLI_USAGE;
 }
 
@@ -249,10 +251,9 @@ static enum cli_exit run_in_group(struct consume *consume,
     bool at_end = where == CONSUME_END;
     if (cli_has(cli, "partition") || cli_has(cli, "tail"))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE,
-                                       "a group gives out the partitions and knows where it is: "
-                                       "--partition and --tail are not for --group");
+                                       "--partition and --tail cannot be used with --group");
     if (!at_end && where != CONSUME_BEGINNING) {
-        cli_fail(cli, CLI_USAGE, "with --group, --from is beginning or end");
+        cli_fail(cli, CLI_USAGE, "with --group, --from must be earliest or latest");
         cli_hint(cli, "omit --group to read from an offset or a time");
         return CLI_USAGE;
     }
@@ -333,28 +334,29 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_OPTION("from",
-               'o',
-               "WHERE",
-               "beginning, end, an offset (12), the last of each partition (-10), or a time "
-               "(@2026-11-30T10:00, @-10m, @MILLISECONDS). Without: beginning."),
-    CLI_OPTION("tail", 0, "N", "The last N of each partition, as --from -N."),
-    CLI_FLAG("follow", 'f', "Go on with what comes, until Ctrl-C or --count."),
-    CLI_OPTION("count", 'n', "N", "End after N records."),
     CLI_OPTION(
-        "group",
-        'g',
-        "GROUP",
-        "As a member of this group: share the partitions with the others, go on where it was, "
-        "commit what was printed. --from then says where a new group begins."),
+        "from",
+        'o',
+        "WHERE",
+        "earliest (the default; also --from-beginning), latest, an offset (12), a count from "
+        "the end of each partition (-10), or a time (2026-11-30T10:00Z, -10m, @MILLISECONDS). "
+        "A time without a zone is local."),
+    CLI_OPTION("tail", 0, "N", "Read the last N records of each partition, like --from -N."),
+    CLI_FLAG("follow", 'f', "Wait for new records until Ctrl-C or --count."),
+    CLI_OPTION("count", 'n', "N", "Exit after N records."),
+    CLI_OPTION("group",
+               'g',
+               "GROUP",
+               "Join this consumer group, resume from its committed offsets and commit what was "
+               "printed. --from then acts as auto.offset.reset."),
     CLI_OPTION("partition", 'p', "N", "Only this partition; may be repeated."),
-    CLI_CHOICE("format", 0, "FORMAT", "value|full|json|hex", "How a record is printed (value)."),
+    CLI_CHOICE("format", 0, "FORMAT", "value|full|json|hex", "Output format (default: value)."),
     CLI_OPTION(
         "print",
         0,
         "TEMPLATE",
-        "Each record by a template: %k key, %v value, %h headers, %t topic, %p partition, %o "
-        "offset, %T milliseconds, %K %V sizes; \\n, \\t, \\0."),
+        "Output template: %k key, %v value, %h headers, %t topic, %p partition, %o offset, %T "
+        "timestamp, %K %V sizes; \\n, \\t, \\0."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -363,17 +365,15 @@ extern const struct cli_command command_consume;
 const struct cli_command command_consume = {
     .name = "consume",
     .group = CLI_TALK,
-    .summary = "read records: from an offset or a time, to the end or on and on",
+    .summary = "read records from an offset or a time, or follow a topic",
     .arguments =
         "TOPIC [--from WHERE | --tail N] [--follow] [--count N] [--group GROUP] [--json] [-b HOST:PORT]",
-    .about =
-        "Reads all partitions without a group, so nothing is committed, or with --group its share. Ends at what the topic "
-        "held when it began, or goes on with --follow. A line of JSON can be given to `dohle "
-        "produce --format json`. On a terminal long transfers into a file or pipe tell how far "
-        "they are.\n\n"
-        "    dohle consume words --tail 10 --format full\n"
-        "    dohle consume words --from @-1h --follow\n"
-        "    dohle consume words --print '%p:%o %k=%v\\n'",
+    .about = "Reads all partitions and commits nothing, or with --group reads the assigned "
+             "partitions. Stops at the end offsets seen at startup, unless --follow is given. "
+             "`dohle produce --format json` reads the --json output. Progress is shown on the "
+             "terminal when the output is redirected.\n\n"
+             "    dohle consume words --tail 10 --format full\n    dohle consume words --from @-1h "
+             "--follow\n    dohle consume words --print '%p:%o %k=%v\\n'",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -43,7 +43,7 @@ static enum cli_exit settle(struct consume_grouped *grouped)
     if (code != CLI_OK) return code;
     rd_kafka_resp_err_t error = client->rd.commit(client->handle, NULL, 0);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR || error == RD_KAFKA_RESP_ERR__NO_OFFSET) return CLI_OK;
-    return (enum cli_exit)client_fail(client, "the commit", error, NULL);
+    return (enum cli_exit)client_fail(client, "could not commit offsets", error, NULL);
 }
 
 static enum cli_exit take(struct consume_grouped *grouped,
@@ -104,9 +104,10 @@ enum cli_exit consume_grouped(struct consume_grouped *grouped)
     (void)client->rd.poll_set_consumer(client->handle);
     rd_kafka_resp_err_t error = client->rd.subscribe(client->handle, topics);
     client->rd.topic_partition_list_destroy(topics);
-    enum cli_exit code = error == RD_KAFKA_RESP_ERR_NO_ERROR
-                             ? loop(grouped, &ends)
-                             : (enum cli_exit)client_fail(client, "the subscription", error, NULL);
+    enum cli_exit code =
+        error == RD_KAFKA_RESP_ERR_NO_ERROR
+            ? loop(grouped, &ends)
+            : (enum cli_exit)client_fail(client, "could not subscribe", error, NULL);
     (void)client->rd.consumer_close(client->handle);
     mem_put(client->cli->mem, ends.ids, ends.room * sizeof(*ends.ids));
     return code;

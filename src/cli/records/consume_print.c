@@ -140,7 +140,8 @@ bool consume_template_check(struct cli *cli, const char *pattern)
         if (*at != '%') continue;
         at++;
         if (*at != '\0' && strchr("tpoTkvKVh%", *at) != NULL) continue;
-        cli_fail(cli, CLI_USAGE, "--print knows %%t %%p %%o %%T %%k %%v %%K %%V %%h %%%%, not %%%c",
+        cli_fail(cli, CLI_USAGE,
+                 "--print supports %%t %%p %%o %%T %%k %%v %%K %%V %%h %%%%, not %%%c",
                  *at == '\0' ? ' ' : *at);
         return false;
     }

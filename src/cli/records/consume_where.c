@@ -49,7 +49,8 @@ static enum cli_exit by_time(struct client *client,
     }
     client->rd.topic_partition_list_destroy(list);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) return CLI_OK;
-    return (enum cli_exit)client_fail(client, "the offsets of that time", error, NULL);
+    return (enum cli_exit)client_fail(client, "could not look up offsets by timestamp", error,
+                                      NULL);
 }
 
 enum cli_exit consume_where(struct client *client,

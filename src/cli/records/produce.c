@@ -249,7 +249,7 @@ static enum cli_exit read_options(struct produce *produce, struct cli *cli)
                       : format[0] == 'j'                 ? PRODUCE_JSON
                                                          : PRODUCE_WHOLE;
     if (cli_has(cli, "key-separator") && produce->format != PRODUCE_LINES)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--key-separator goes with --format lines");
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--key-separator requires --format lines");
     return read_separator(produce, cli);
 }
 
@@ -363,20 +363,27 @@ static const struct cli_option options[] = {
                'f',
                "FORMAT",
                "lines|json|whole",
-               "A record for each line, for each line of JSON, or of the whole input (lines)."),
-    CLI_OPTION("key-separator", 'K', "TEXT", "A line is KEY TEXT VALUE."),
-    CLI_OPTION("key", 'k', "KEY", "The key of all records that bring none."),
-    CLI_OPTION("header", 'H', "NAME=VALUE", "A header of all records; may be repeated."),
-    CLI_OPTION("partition", 'p', "N", "Into this partition (by key, or in turn)."),
+               "One record per line (the default), per line of JSON, or for the whole input."),
+    CLI_OPTION("key-separator",
+               'K',
+               "TEXT",
+               "Split each line into key and value at the first TEXT; \\t and "
+               "\\xNN are escapes."),
+    CLI_OPTION("key", 'k', "KEY", "Key for records that have none."),
+    CLI_OPTION("header", 'H', "NAME=VALUE", "Add a header to every record; may be repeated."),
+    CLI_OPTION("partition",
+               'p',
+               "N",
+               "Write to this partition (default: by key hash, or random without a key)."),
     CLI_FLAG("raw", 0, "Keep a byte order mark and the CR of CRLF in the records."),
-    CLI_FLAG("null-empty", 'Z', "An empty value is null: a tombstone."),
+    CLI_FLAG("null-empty", 'Z', "Send empty values as null (tombstones)."),
     CLI_CHOICE("compression",
                'z',
                "CODEC",
                "none|gzip|snappy|lz4|zstd",
-               "Compress batches (none)."),
-    CLI_CHOICE("acks", 0, "ACKS", "all|1|0", "Who must have a record before it counts (all)."),
-    CLI_FLAG("create", 0, "Let the broker create a topic that is not there."),
+               "Compression type (default: none)."),
+    CLI_CHOICE("acks", 0, "ACKS", "all|1|0", "Required acknowledgments (default: all)."),
+    CLI_FLAG("create", 0, "Let the broker auto-create the topic."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,
 };

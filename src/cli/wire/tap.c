@@ -150,7 +150,8 @@ static void accept_one(struct tap *tap, struct tap_listener *listener)
     if (broker < 0) {
         char upstream[DIAL_TEXT_BYTES];
         dial_host_text(&listener->upstream, upstream);
-        fprintf(tap->cli->errors, "tap: no connection to %s: %s\n", upstream, strerror(-broker));
+        fprintf(tap->cli->errors, "tap: could not connect to %s: %s\n", upstream,
+                strerror(-broker));
         close(client);
         return;
     }
@@ -237,12 +238,14 @@ static enum cli_exit begin(struct tap *tap)
     enum cli_exit code = wire_print_style(cli, &tap->printer.style);
     if (code != CLI_OK) return code;
     if (!parse_listen(tap, cli->words[0], &port))
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "\"%s\" is no PORT, :PORT or HOST:PORT",
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                       "invalid address \"%s\": expected PORT, :PORT or HOST:PORT",
                                        cli->words[0]);
     if (!dial_host_parse(cli->words[1], &upstream))
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "\"%s\" is no HOST:PORT", cli->words[1]);
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "invalid address \"%s\": expected HOST:PORT",
+                                       cli->words[1]);
     if (file != NULL && tap->printer.style != WIRE_PRINT_LINE)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--pcapng prints nothing: leave --%s out",
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--pcapng and --%s cannot be used together",
                                        cli_has(cli, "json") ? "json" : "verbose");
     if (file != NULL) {
         tap->capture = pcapng_create(file);
@@ -312,16 +315,15 @@ extern const struct cli_command command_wire_tap;
 const struct cli_command command_wire_tap = {
     .name = "wire tap",
     .group = CLI_LOOK,
-    .summary = "between clients and any broker: print every frame that passes",
+    .summary = "proxy a broker and print every request and response",
     .arguments = "LISTEN UPSTREAM [-v | --json | --pcapng FILE]",
     .about =
-        "Takes connections on LISTEN (PORT, :PORT for all addresses, HOST:PORT) and passes them on "
-        "to the broker at UPSTREAM. Addresses of brokers in answers are replaced by ports of its "
-        "own, the ones behind LISTEN's, so that clients stay with it; what is printed is what the "
-        "two sides said, before that. It ends with Ctrl-C.\n\n"
-        "    dohle wire tap 9192 localhost:9092\n"
-        "    kcat -b localhost:9192 -L\n\n"
-        "A connection with TLS passes, but cannot be shown.",
+        "Accepts connections on LISTEN (PORT, :PORT for all addresses, HOST:PORT) and forwards "
+        "them to the broker at UPSTREAM. Broker addresses in responses are rewritten to the "
+        "ports after LISTEN, so that clients keep using the proxy; the original frames are "
+        "printed. Stop it with Ctrl-C.\n\n"
+        "    dohle wire tap 9192 localhost:9092\n    kcat -b localhost:9192 -L\n\n"
+        "TLS connections are forwarded but not decoded.",
     .options = options,
     .words_min = 2,
     .words_max = 2,

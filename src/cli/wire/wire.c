@@ -35,11 +35,11 @@ static enum cli_exit unknown_name(struct cli *cli, const char *name, bool only_a
     for (uint32_t i = 0; i < count && !only_apis; i++)
         nearest_offer(&nearest, messages[i]->name);
 
-    cli_fail(cli, CLI_USAGE, "no %s is called \"%s\"", only_apis ? "API" : "message", name);
+    cli_fail(cli, CLI_USAGE, "unknown %s \"%s\"", only_apis ? "API" : "message", name);
     if (nearest.best != NULL) {
         cli_hint(cli, "did you mean %s?", nearest.best);
     } else {
-        cli_hint(cli, "`dohle wire list` names all APIs");
+        cli_hint(cli, "`dohle wire list` lists all APIs");
     }
     return CLI_USAGE;
 }

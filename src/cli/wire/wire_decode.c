@@ -77,7 +77,7 @@ static enum cli_exit read_wanted(struct cli *cli, struct wanted *out)
     if (strcmp(given, "record") == 0) {
         code = wire_choose(cli, cli_value(cli, given), &choice);
         if (code == CLI_OK && choice.api != NULL)
-            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s is no record",
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s is not a record type",
                                            cli_value(cli, given));
         message = out->record = code == CLI_OK ? choice.messages[0] : NULL;
     } else {
@@ -87,7 +87,8 @@ static enum cli_exit read_wanted(struct cli *cli, struct wanted *out)
     }
     if (code != CLI_OK) return code;
     if (out->response && !out->has_version) {
-        cli_fail(cli, CLI_USAGE, "a response does not say its version: give --version N");
+        cli_fail(cli, CLI_USAGE,
+                 "--response requires --version N: a response does not contain its version");
         return CLI_USAGE;
     }
     return wire_choose_version(cli, message, &out->version);
@@ -173,7 +174,8 @@ static int decode_pcap(struct wire_printer *printer,
     if (wanted->api != NULL || wanted->record != NULL ||
         (cli->word_count > 0 && cli_has(cli, "pcap")))
         return cli_fail(cli, CLI_USAGE,
-                        "--pcap FILE is the whole input, and says itself what it holds");
+                        "a packet capture cannot be combined with other input, --request, "
+                        "--response or --record");
     if (cli_integer(cli, "port", (struct cli_range){1, UINT16_MAX}, &port) != CLI_OK)
         return CLI_USAGE;
     enum cli_exit code = wire_pcap_from(printer, path, bytes, (uint16_t)port);
@@ -242,18 +244,19 @@ static const struct cli_option options[] = {
 const struct cli_command command_wire_decode = {
     .name = "wire decode",
     .group = CLI_LOOK,
-    .summary = "frames or captures of the protocol as lines, trees or JSON",
+    .summary = "decode frames, hex dumps or packet captures",
     .arguments = "[--request API | --response API --version N | --record RECORD] [-v | --json] "
                  "HEX|FILE|-\n--pcap FILE [--port N] [-v | --json]",
     .about =
-        "The input is hex digits, a file, or - for standard input; a file may hold hex digits "
-        "or raw bytes, and frames may follow one another as on a connection. A request says "
-        "itself what it is; for responses the API and the version must be given.\n\n"
-        "A capture's TCP connections are put together again; responses are told by the request "
-        "with their correlation id, and say how long they took. Connections that speak TLS or "
-        "something else are counted and left out.\n\n"
-        "What is damaged is shown up to the damage; field and offset are told on standard "
-        "error, and the exit code is 1.",
+        "The input is an argument, a file, or - for standard input, and may hold several "
+        "frames. Its format is detected: raw bytes, hex, base64, dumps of xxd, hexdump, od, "
+        "Wireshark and tcpdump, byte arrays and strings of C, Python, Go, Java and Node, `wire "
+        "show --format rows`, pcap and pcapng. Responses require --response and --version.\n\n"
+        "In a capture, TCP streams are reassembled, and responses are matched to requests by "
+        "correlation id and shown with their latency. TLS and non-Kafka connections are "
+        "counted and skipped.\n\n"
+        "A malformed frame is shown up to the error. The field and offset are printed on "
+        "standard error, and the exit code is 1.",
     .options = options,
     .words_max = 1,
     .run = run,

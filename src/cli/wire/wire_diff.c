@@ -16,7 +16,7 @@ static enum cli_exit read_version(struct cli *cli,
     long version = strtol(digits, &end, 10);
 
     if (digits[0] == '\0' || *end != '\0')
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "\"%s\" is no version", text);
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "invalid version \"%s\"", text);
     if (version < message->version_min || version > message->version_max)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s has versions %d to %d, not %ld",
                                        message->name, message->version_min, message->version_max,
@@ -100,10 +100,11 @@ static int run(struct cli *cli)
 const struct cli_command command_wire_diff = {
     .name = "wire diff",
     .group = CLI_LOOK,
-    .summary = "what changed between two versions of an API or message",
+    .summary = "compare two versions of an API or message",
     .arguments = "API V1 V2",
-    .about = "Prints the fields that are new (+), gone (-) or different (~) in V2, and what the "
-             "schema says about the versions between. API may also be one message or a record.",
+    .about = "Prints the fields that are added (+), removed (-) or changed (~) in V2, and the "
+             "schema's notes on the versions between. API may also be a message or a record "
+             "type.",
     .words_min = 3,
     .words_max = 3,
     .run = run,

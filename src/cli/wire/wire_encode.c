@@ -57,7 +57,7 @@ static int run(struct cli *cli)
     enum cli_exit code = wire_choose(cli, cli->words[0], &choice);
     if (code != CLI_OK) return (int)code;
     if (choice.count != 1) {
-        cli_fail(cli, CLI_USAGE, "%s is two messages", cli->words[0]);
+        cli_fail(cli, CLI_USAGE, "%s has a request and a response", cli->words[0]);
         cli_hint(cli, "did you mean %s or %s?", choice.messages[0]->name, choice.messages[1]->name);
         return CLI_USAGE;
     }
@@ -87,15 +87,14 @@ static const struct cli_option options[] = {
 const struct cli_command command_wire_encode = {
     .name = "wire encode",
     .group = CLI_LOOK,
-    .summary = "a message's JSON as the bytes of its frame",
+    .summary = "encode a message from JSON",
     .arguments =
         "MESSAGE [--version N] [--correlation N] [--client ID] [--format raw|hex] [FILE|-]",
     .about =
-        "Reads the JSON of the message's body from standard input or FILE and writes the whole "
-        "frame, its size and header included; a record gets the bytes that say its type and "
-        "version. The JSON has the shape of Apache Kafka's own converters: field names with a "
-        "small first letter, bytes and records as base64, UUIDs in Kafka's base64. A field that is "
-        "left out has its default.\n\n"
+        "Reads the message body as JSON from FILE or standard input and writes the frame with "
+        "its size and header; a record is prefixed with its type and version. The JSON is that "
+        "of Apache Kafka's converters: camelCase field names, and base64 for bytes, records "
+        "and UUIDs. Omitted fields have their default values.\n\n"
         "  dohle wire show HeartbeatRequest -f json | dohle wire encode HeartbeatRequest -f hex",
     .options = options,
     .words_min = 1,

@@ -159,18 +159,18 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_CHOICE("format", 'f', "FORMAT", "table|tsv|json", "How to print it; the default is table."),
+    CLI_CHOICE("format", 'f', "FORMAT", "table|tsv|json", "Output format (default: table)."),
     CLI_OPTIONS_END,
 };
 
 const struct cli_command command_wire_list = {
     .name = "wire list",
     .group = CLI_LOOK,
-    .summary = "every API: key, name, versions, header versions, listeners",
+    .summary = "list APIs with their keys, versions, header versions and listeners",
     .arguments = "[--format table|tsv|json]",
-    .about = "Known versions are those that this program reads and writes: all of Apache Kafka 4.4 "
-             "and of 3.9. The column \"kafka 4.4\" has those that a 4.4 server takes; keys 4 to 7 "
-             "are only reserved there.",
+    .about = "Known versions are those that this program can decode and encode: all of Apache "
+             "Kafka 4.4 and 3.9. The column \"kafka 4.4\" lists those that a 4.4 server "
+             "supports; keys 4 to 7 are reserved there.",
     .options = options,
     .run = run,
 };

@@ -37,18 +37,17 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     CLI_OPTION("version", 'V', "N", "Version of the messages; the newest if not given."),
-    CLI_CHOICE("format", 'f', "FORMAT", "text|html", "How to print it; the default is text."),
+    CLI_CHOICE("format", 'f', "FORMAT", "text|html", "Output format (default: text)."),
     CLI_OPTIONS_END,
 };
 
 const struct cli_command command_wire_page = {
     .name = "wire page",
     .group = CLI_LOOK,
-    .summary = "the reference page of an API or record: facts, bytes, tree, schema",
+    .summary = "print the reference page of an API or record type",
     .arguments = "API|RECORD [--version N] [--format text|html]",
-    .about =
-        "The page of one version shows the API or record as it stood when that version was the newest: "
-        "what came later is left out. `dohle wire site` writes the pages of all.",
+    .about = "Shows the API or record type as of one version, without later additions. `dohle wire "
+             "site` writes all pages.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -177,7 +177,7 @@ static void take_packets(struct capture *capture, pcap_t *pcap, const char *path
         if (skip_link(&in, link)) take_ip(capture, &in, time_us);
     }
     if (got == PCAP_ERROR)
-        wire_print_damage(capture->shown.printer, path, "the capture ends in the middle: %s",
+        wire_print_damage(capture->shown.printer, path, "the capture is truncated: %s",
                           capture->library.error(pcap));
 }
 
@@ -189,11 +189,11 @@ static void summary(const struct capture *capture)
     fprintf(errors, "%" PRIu64 " frames on %" PRIu64 " connections",
             capture->shown.printer->frame_count, streams->connection_count);
     if (streams->encrypted_count > 0)
-        fprintf(errors, ", %" PRIu64 " speak TLS", streams->encrypted_count);
+        fprintf(errors, ", %" PRIu64 " use TLS", streams->encrypted_count);
     if (streams->foreign_count > 0)
-        fprintf(errors, ", %" PRIu64 " speak something else", streams->foreign_count);
+        fprintf(errors, ", %" PRIu64 " are not Kafka", streams->foreign_count);
     if (capture->fragments > 0)
-        fprintf(errors, ", %" PRIu64 " IP fragments left out", capture->fragments);
+        fprintf(errors, ", %" PRIu64 " IP fragments skipped", capture->fragments);
     fprintf(errors, "; %" PRIu64 " damaged\n", capture->shown.printer->damaged_count);
 }
 
@@ -252,8 +252,7 @@ enum cli_exit wire_pcap_from(struct wire_printer *printer,
     }
     if (!is_known_link(library->link(pcap))) {
         const char *link = library->link_name(library->link(pcap));
-        cli_fail(printer->cli, CLI_FAILED,
-                 "\"%s\" was captured on a link of type %s, which is not known here", path,
+        cli_fail(printer->cli, CLI_FAILED, "\"%s\" has the unsupported link type %s", path,
                  link == NULL ? "?" : link);
         library->close(pcap);
         return CLI_FAILED;

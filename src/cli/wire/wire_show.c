@@ -98,22 +98,21 @@ static const struct cli_option options[] = {
                'f',
                "FORMAT",
                "tree|rows|hex|tsv|json|schema",
-               "How to print it; the default is tree."),
+               "Output format (default: tree)."),
     CLI_OPTIONS_END,
 };
 
 const struct cli_command command_wire_show = {
     .name = "wire show",
     .group = CLI_LOOK,
-    .summary = "one message: object tree, bytes, table, JSON or schema",
+    .summary = "show a message as a tree, bytes, table, JSON or schema",
     .arguments = "MESSAGE [--version N] [--format tree|rows|hex|tsv|json|schema]",
-    .about =
-        "MESSAGE is an API (Heartbeat, or its key 12: request and response), one message "
-        "(HeartbeatRequest), or a record that Kafka keeps in its logs (TopicRecord).\n\n"
-        "What is shown is the smallest legal instance with one element in each array: numbers are "
-        "zero, strings and bytes empty, no tagged fields, and a records field holds one empty "
-        "record batch of 61 bytes. Requests and responses stand in their frame with their header, "
-        "records behind the bytes that say their type and version.",
+    .about = "MESSAGE is an API (Heartbeat, or its key 12: request and response), a message "
+             "(HeartbeatRequest), or a record type of Kafka's internal logs (TopicRecord).\n\n"
+             "Shows the smallest valid instance with one element in each array: numbers are zero, "
+             "strings and bytes are empty, there are no tagged fields, and a records field holds "
+             "one empty batch of 61 bytes. Requests and responses include their size and header, "
+             "records their type and version.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -148,12 +148,12 @@ static int run(struct cli *cli)
 const struct cli_command command_wire_site = {
     .name = "wire site",
     .group = CLI_LOOK,
-    .summary = "the pages of all APIs and records as a folder for a browser",
+    .summary = "write the protocol reference as a static web site",
     .arguments = "DIR",
     .about =
-        "Writes one page for each API, record and version, the error codes, an index, a search "
-        "over all names and meanings, and the changes from version to version. It works from the disk, without a "
-        "server. Files that are there already are written over.",
+        "Writes a page for each API, record type and version, plus error codes, an index, a "
+        "search page and the changes between versions. No web server is needed. Existing files "
+        "are overwritten.",
     .words_min = 1,
     .words_max = 1,
     .run = run,

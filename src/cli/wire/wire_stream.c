@@ -248,7 +248,7 @@ static void take_frames(struct streams *streams, struct connection *c, int side,
         if (bytes.size < 4) break;
         uint32_t size = load_be32(bytes.data);
         if (!is_frame_size(size)) {
-            tell_lost(streams, c, side, "a size that no frame has; looking for the next one",
+            tell_lost(streams, c, side, "invalid frame size; searching for the next frame",
                       time_us);
             d->aligned = false;
             drop_pending(d);
@@ -430,7 +430,7 @@ static void connection_end(struct streams *streams, struct connection *c, int64_
         give_up_gap(streams, c, side, time_us);
         size_t left = d->pending.size_bytes - d->at;
         if (left == 0 || c->ignored || !d->aligned || !c->counted) continue;
-        snprintf(text, sizeof(text), "the last frame is cut: %zu bytes of it are there", left);
+        snprintf(text, sizeof(text), "the last frame is truncated after %zu bytes", left);
         tell_lost(streams, c, side, text, time_us);
     }
     connection_free(streams, c);

@@ -74,7 +74,7 @@ bool wire_stream_print(void *context, const struct stream_event *event)
         return true;
     case STREAM_LOST: wire_print_damage(shown->printer, name, "%s", event->text); return true;
     case STREAM_ENCRYPTED:
-        fprintf(shown->printer->cli->errors, "%s: speaks TLS and cannot be shown\n", name);
+        fprintf(shown->printer->cli->errors, "%s: uses TLS and cannot be decoded\n", name);
         return true;
     }
     return true;

@@ -45,7 +45,7 @@ def test_topic_errors():
     dohle("topic", "create", "t-there")
     dohle("topic", "create", "t-there", code=1)
     assert "TOPIC_ALREADY_EXISTS" in dohle.errors, dohle.errors
-    assert "is there already" in dohle("topic", "create", "t-there", "--if-not-exists")
+    assert "already exists" in dohle("topic", "create", "t-there", "--if-not-exists")
     dohle("topic", "create", "not good", code=1)
     assert "INVALID_TOPIC_EXCEPTION" in dohle.errors, dohle.errors
     dohle("topic", "create", "t-other", "--config", "no.such.setting=1", code=1)
@@ -53,7 +53,7 @@ def test_topic_errors():
     dohle("topic", "delete", "t-there", "t-thera", code=1)
     assert 'did you mean "t-there"?' in dohle.errors, dohle.errors
     dohle("topic", "alter", "t-there", code=2)
-    assert "nothing is to be altered" in dohle.errors, dohle.errors
+    assert "no change specified" in dohle.errors, dohle.errors
     dohle("topic", "delete", "t-there")
 
 
@@ -65,7 +65,7 @@ def test_cluster_brokers_and_quorum():
     assert quorum["leader"] == 1 and [voter["id"] for voter in quorum["voters"]] == [1], quorum
     assert 0 < quorum["highWatermark"] <= quorum["voters"][0]["logEndOffset"], quorum
     said = dohle("cluster", "quorum")
-    assert said.startswith(f"leader 1 in epoch {quorum['epoch']}, committed up to ") and ", leads\n" in said, said
+    assert said.startswith(f"leader 1 in epoch {quorum['epoch']}, high watermark ") and ", leads\n" in said, said
 
 
 def test_cluster():
@@ -82,7 +82,7 @@ def test_nobody_there():
         dohle("topic", "list", "--timeout", "1", code=1)
     finally:
         BROKER["address"] = address
-    assert "no answer from 127.0.0.1:1 in 1 s: " in dohle.errors and "Connection refused" in dohle.errors, dohle.errors
+    assert "no response from 127.0.0.1:1 in 1 s: " in dohle.errors and "Connection refused" in dohle.errors, dohle.errors
     assert "`dohle doctor 127.0.0.1:1`" in dohle.errors, dohle.errors
 
 
@@ -171,7 +171,7 @@ def test_from_a_time():
     assert values("r-time", "--from", "@2023-11-14T22:20:20Z") == ["7", "8", "9"]
     assert values("r-time", "--from", "@-1h") == []
     dohle("consume", "r-time", "--from", "soon", code=2)
-    assert '--from does not know "soon"' in dohle.errors, dohle.errors
+    assert 'invalid --from "soon"' in dohle.errors, dohle.errors
 
 
 def test_whole_file():
@@ -217,7 +217,7 @@ def test_progress_is_told_on_a_terminal():
 
 def test_record_errors():
     dohle("produce", "r-none", data=b"x\n", code=1)
-    assert 'there is no topic "r-none"' in dohle.errors, dohle.errors
+    assert 'topic "r-none" does not exist' in dohle.errors, dohle.errors
     dohle("produce", "r-made", "--create", data=b"x\n")
     dohle("consume", "r-made", "--partition", "x", code=2)
     dohle("consume", "r-made", "--partition", "99", code=1)
@@ -289,16 +289,16 @@ def test_groups():
     assert "  4  4  0\n" in dohle("group", "describe", "g-read")
     assert dohle("group", "delete", "g-read") == 'deleted group "g-read"\n'
     dohle("group", "describe", "g-read", code=1)
-    assert "there is no classic or consumer group" in dohle.errors, dohle.errors
+    assert 'consumer group "g-read" does not exist' in dohle.errors, dohle.errors
 
 
 def test_group_errors():
     dohle("group", "reset-offsets", "g-none", code=2)
     dohle("group", "reset-offsets", "g-none", "--to-earliest", "--to-latest", code=2)
     dohle("group", "reset-offsets", "g-none", "--to-latest", code=1)
-    assert "name its topics by --topic" in dohle.errors, dohle.errors
+    assert "specify topics with --topic" in dohle.errors, dohle.errors
     dohle("group", "reset-offsets", "g-none", "--to-latest", "--topic", "g-nothing", code=1)
-    assert 'there is no topic "g-nothing"' in dohle.errors, dohle.errors
+    assert 'topic "g-nothing" does not exist' in dohle.errors, dohle.errors
     dohle("group", "delete", "g-none", code=1)
     assert "GROUP_ID_NOT_FOUND" in dohle.errors, dohle.errors
 

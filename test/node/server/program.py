@@ -220,7 +220,7 @@ def test_health_and_readiness():
         node.stop()
         assert not os.path.exists(node.directory + "/dohle.sock")
         done = run("ready", "--data", node.directory)
-        assert done.returncode == 1 and done.stdout.startswith("not ready: nobody answers"), done
+        assert done.returncode == 1 and done.stdout.startswith("not ready: could not connect"), done
         node.start()
         node.kill()  # Its socket is left behind; the next node takes the place.
         assert run("ready", "--data", node.directory).returncode == 1
