@@ -97,6 +97,8 @@ class Process:
             if time.monotonic() > self.deadline:
                 self.interrupt()
             return None
+        if self.interrupted:
+            time.sleep(1)  # Its children may still be cleaning up: make deletes half-written targets.
         self.send(signal.SIGKILL)  # Before the job is reaped, so its process group ID cannot have been reused.
         _, status, usage = os.wait4(self.child.pid, 0)
         self.child.returncode = 124 if self.interrupted else os.waitstatus_to_exitcode(status)
