@@ -36,8 +36,10 @@ static void moves_say(const struct node *node,
                       uint32_t directory)
 {
     static const char *const words[] = {
-        [LOG_MOVE_BEGUN] = "is being moved to",      [LOG_MOVE_READY] = "",
-        [LOG_MOVE_DONE] = "has been moved to",       [LOG_MOVE_ENDED] = "is not moved any more to",
+        [LOG_MOVE_BEGUN] = "is being moved to",
+        [LOG_MOVE_READY] = "",
+        [LOG_MOVE_DONE] = "has been moved to",
+        [LOG_MOVE_ENDED] = "is no longer being moved to",
         [LOG_MOVE_FAILED] = "could not be moved to",
     };
     char name[TOPIC_NAME_MAX + 8];
@@ -182,6 +184,7 @@ static int16_t move_one(struct request *request, struct view path, struct view t
     if (info.error != 0) return KAFKA_KAFKA_STORAGE_ERROR;
     int result = logs_move(node->logs, replica->log, directory);
     if (result == LOG_OK) return KAFKA_NONE;
+    if (result == LOG_E_BUSY) return KAFKA_REPLICA_NOT_AVAILABLE;
     return result == LOG_E_MEMORY ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_KAFKA_STORAGE_ERROR;
 }
 

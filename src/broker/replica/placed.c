@@ -93,6 +93,7 @@ void placed_note(struct replica *replica)
 {
     struct placed *placed = replica->node->placed;
     struct uuid directory;
+    if (replica->move_ready) placed->again_ms = 0; /* Its appends are waiting. */
     if (logs_dir_count(replica->node->logs) < 2 || !list_empty(&replica->placed)) return;
     if (replica->move_ready || placed_differs(replica, &directory))
         list_append(&placed->replicas, &replica->placed);
@@ -111,18 +112,22 @@ static void placed_take(struct node *node, struct placed_call *told)
         struct replica *replica =
             replica_find(node, directory->topics.items[0].topic_id,
                          directory->topics.items[0].partitions.items[0].partition_index);
-        struct uuid wanted;
         if (replica == NULL || replica->log == NULL) continue;
-        if (placed_differs(replica, &wanted)) {
-            all = false;
-            placed_note(replica);
-        } else if (replica->move_ready) {
+        /* A move that was cancelled meanwhile needs another request, but this one has not failed.
+         */
+        const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
+        bool recorded = uuid_equal(placed_recorded(node, topic, replica->partition), directory->id);
+        all = all && recorded;
+        if (!recorded && replica->move_ready) { /* Appends do not wait for the retry. */
             replica->move_ready = false;
-            logs_move_go(replica->log, true);
+            logs_move_go(replica->log, false);
         }
+        placed_note(replica);
     }
     placed->wait_ms = all ? PLACED_WAIT_MS : MIN(2 * placed->wait_ms, PLACED_LONG_MS);
     placed->again_ms = all ? 0 : now_ms + placed->wait_ms / 2;
+    list_foreach (link, &placed->replicas)
+        if (container_of(link, struct replica, placed)->move_ready) placed->again_ms = 0;
     arena_free(&told->arena);
     mem_put(node->mem, told, sizeof(*told));
 }
@@ -140,7 +145,7 @@ static void placed_done(struct controller_call *call, int16_t error)
     told->error = error != KAFKA_NONE ? error : told->out.error_code;
     if (told->error != KAFKA_NONE && told->error != KAFKA_NOT_CONTROLLER)
         say(told->first->say, SAY_WARN, SAY_IN_BROKER,
-            "the control part was not told where replicas lie: error %d", told->error);
+            "AssignReplicasToDirs failed with error %d; retrying", told->error);
     told->letter.open = placed_returned;
     if (told->owner == told->first)
         placed_take(told->owner, told);
@@ -242,7 +247,8 @@ int64_t placed_turn(struct node *node)
     if (told->in.directories.count == 0) {
         arena_free(&told->arena);
         mem_put(node->mem, told, sizeof(*told));
-        return room ? INT64_MAX : io_now_ms(node->io) + PLACED_WAIT_MS;
+        /* A move that may go on now needs another iteration of the logs. */
+        return room ? 0 : io_now_ms(node->io) + PLACED_WAIT_MS;
     }
     placed->asking = true;
     if (node->index == 0)
