@@ -167,8 +167,8 @@ void log_change_done(struct log *log, int result)
     struct log_task *task = log->change_task;
     log->change_task = NULL;
     if (task == NULL) return;
-    task->result = result == LOG_OK && log->change_full ? LOG_E_FULL : result;
-    log->change_full = false;
+    task->result = result == LOG_OK ? log->change_error : result;
+    log->change_error = LOG_OK;
     task->done(task);
 }
 
@@ -176,19 +176,18 @@ static void change_finish(struct log_work *work, int64_t result)
 {
     struct change *change = container_of(work, struct change, work);
     struct log *log = work->log;
-    log->directory->checkpoint_busy[CHECKPOINT_OF_RECOVERY] = false;
+    log->directory->checkpointer.files[CHECKPOINT_OF_RECOVERY].busy = false;
     int64_t offset = change->offset;
     bool restart = change->restart;
-    bool full = disk_is_full(result);
-    if (result < 0 && !(full && change->begun)) { /* Nothing has changed, or the disk fails. */
-        bool begun = change->begun;
+    int error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
+    if (disk_is_full(result)) error = LOG_E_FULL;
+    if (result < 0 && !(disk_is_temporary(result) && change->begun)) {
+        /* Nothing has changed, or the log goes offline. */
+        if (change->begun) log->recovery_cap = change->recovery_point;
         change_free(change);
         log->state = log->state == LOG_GONE ? LOG_GONE : LOG_READY;
-        if (full)
-            log_directory_full(log->directory);
-        else if (begun || result != -ENOMEM)
-            log_directory_fail(log->directory, result);
-        log_change_done(log, full ? LOG_E_FULL : result == -ENOMEM ? LOG_E_MEMORY : (int)result);
+        log_error(log, result, "truncate", NULL);
+        log_change_done(log, error);
         return;
     }
     log->checkpoint_start = restart ? -1 : MIN(log->start, offset);
@@ -206,10 +205,10 @@ static void change_finish(struct log_work *work, int64_t result)
     log_unload(log);
     log->state = LOG_CLOSED;
     log->touched = true;
-    if (full) { /* Some files have changed: find out which. The caller asks again. */
-        log_directory_full(log->directory);
+    if (result < 0) { /* Some files have changed: find out which. The caller asks again. */
+        log_error(log, result, "truncate", NULL);
         log_recover_later(log);
-        log->change_full = true;
+        log->change_error = error;
     }
     log->logs->watermarks_moved = log->logs->starts_moved = true;
     int loading = log_load_start(log); /* It ends the task. */
@@ -220,7 +219,7 @@ static int change_index(struct change *change, struct segment *segment)
 {
     struct mem *mem = segment->log->logs->mem;
     struct look_index *look = &change->index;
-    int result = segment_file(segment, !segment->made);
+    int result = segment_file_now(segment, !segment->made);
     if (result != LOG_OK) return result;
     segment->made = true;
     look_index_of(look, segment);
@@ -261,7 +260,7 @@ static int change_prepare(struct log *log, struct change *change)
     /* The batch boundary below the offset is known to the job only; the segment's base is below. */
     change->recovery_point = change->restart ? change->offset : change->bases[floor];
     log->recovery_cap = change->recovery_point;
-    tasks_checkpoint_text(log->directory, CHECKPOINT_OF_RECOVERY, &change->recovery);
+    log_checkpoint_text(log->directory, CHECKPOINT_OF_RECOVERY, &change->recovery);
     log->recovery_cap = INT64_MAX;
     bool enough = change->recovery.fault == SINK_OK && change->epochs.fault == SINK_OK;
     return enough ? LOG_OK : LOG_E_MEMORY;
@@ -272,7 +271,7 @@ static bool change_may_start(const struct log *log)
 {
     return log->cleaning == NULL && list_empty(&log->writes) && log->durable == log->end &&
            list_empty(&log->works) && !log->looking && list_empty(&log->names) &&
-           !log->directory->checkpoint_busy[CHECKPOINT_OF_RECOVERY];
+           !log->directory->checkpointer.files[CHECKPOINT_OF_RECOVERY].busy;
 }
 
 static void change_start(struct log *log)
@@ -302,7 +301,7 @@ static void change_start(struct log *log)
     }
     /* Only followers truncate; another shard would have to wait for the first to write its line. */
     assert(parts_first(log->logs));
-    log->directory->checkpoint_busy[CHECKPOINT_OF_RECOVERY] = true;
+    log->directory->checkpointer.files[CHECKPOINT_OF_RECOVERY].busy = true;
     change->work.run = change_run;
     change->work.finish = change_finish;
     log_work_add(log, &change->work);
@@ -314,7 +313,7 @@ void logs_changes_turn(struct logs *logs)
         struct log *log = container_of(node, struct log, changing);
         if (log->directory->error != 0 || log->state != LOG_CHANGING) {
             list_remove(node);
-            int error = log->directory->error;
+            int error = log->state == LOG_BROKEN ? log->error : log->directory->error;
             if (log->state == LOG_CHANGING) log->state = LOG_READY;
             log_change_done(log, error != 0 ? error : LOG_E_DELETED);
         } else if (!log->has_folder && log->end == log->segments[0]->base) {

@@ -33,14 +33,12 @@ static int close_segment(struct log *log, struct segment *segment)
 static int close_snapshot(struct log *log)
 {
     if (log->producers.snapshot_end == log->end) return 0;
-    struct sink out;
-    sink_init(&out, log->logs->mem, UINT32_MAX);
-    producers_write(&log->producers, &out);
-    int error = out.fault == SINK_OK ? 0 : -ENOMEM;
-    struct segment_name name = segment_file_name(log->end, ".snapshot");
-    if (error == 0)
-        error = disk_write_synced(log->logs->io, log_path(log, name.text).text, sink_view(&out));
-    sink_free(&out);
+    struct producers_snapshot snapshot;
+    producers_snapshot_begin(&log->producers, &snapshot);
+    struct view bytes = producers_snapshot_bytes(&snapshot);
+    struct disk_path path = log_path(log, segment_file_name(log->end, ".snapshot").text);
+    int error = bytes.size == 0 ? -ENOMEM : disk_write_synced(log->logs->io, path.text, bytes);
+    producers_snapshot_free(&snapshot);
     return error;
 }
 
@@ -88,14 +86,19 @@ struct closing {
 static bool close_log(void *context, struct log *log)
 {
     struct closing *closing = context;
-    if (log->directory != closing->directory) return true;
+    if (log->directory != closing->directory || !log->has_folder) return true;
     if (log->state != LOG_READY && log->state != LOG_CLOSED) closing->broken = true;
-    if (log->state != LOG_READY || !log->has_folder || !log->touched) return true;
+    if (log->state != LOG_READY || !log->touched) return true;
     if (log->durable < log->end || !list_empty(&log->writes)) {
         closing->broken = true;
         return true;
     }
-    closing->error = log_close_files(log);
+    int error = log_close_files(log);
+    if (error == 0) return true;
+    log_report(log, "will be recovered at the next start: could not write to \"%s\": %s",
+               log_folder(log).text, say_errno(error));
+    closing->broken = true;
+    if (!disk_is_bad_path(error)) closing->error = error;
     return closing->error == 0;
 }
 
@@ -104,7 +107,8 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     struct logs *logs = directory->logs;
     if (!close_earned(directory)) return;
     log_ballast_free(directory); /* Its blocks may be needed for what follows. */
-    struct closing closing = {.directory = directory};
+    log_files_shed(logs);
+    struct closing closing = {.directory = directory, .broken = log_missing_unrecovered(directory)};
     logs_each(logs, close_log, &closing);
     int error = closing.error;
     if (!parts_first(logs)) {
@@ -115,14 +119,16 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
      */
     if (directory->others_told != parts_others(logs)) return;
     for (int kind = 0; kind < 4 && error == 0; kind++)
-        error = tasks_checkpoint_write(directory, (enum checkpoint_kind)kind);
+        error = log_checkpoint_write(directory, (enum checkpoint_kind)kind);
     if (error == 0) error = io_disk_sync_dir(logs->io, directory->path);
     if (error == 0 && !closing.broken && directory->error == 0 &&
         directory->others_clean == parts_others(logs))
         error = log_mark_write(logs->io, directory->path, broker_epoch);
     if (error < 0)
-        logs_say(logs, "log directory \"%s\" is not marked clean: %s", directory->path,
-                 say_errno(error));
+        logs_say(
+            logs,
+            "could not write the clean shutdown file in \"%s\": %s; the next start recovers its logs",
+            directory->path, say_errno(error));
 }
 
 void logs_stop(struct logs *logs)
@@ -150,7 +156,7 @@ void logs_close_part(struct logs *logs)
     bool given = parts_give(logs);
     for (uint32_t i = 0; i < logs->directory_count; i++) {
         const struct log_directory *directory = &logs->directories[i];
-        first->directories[i].others_told += given;
+        first->directories[i].others_told += given && directory->error == 0;
         first->directories[i].others_clean += given && directory->closed && directory->error == 0;
     }
     logs_abandon(logs);
@@ -169,9 +175,9 @@ static bool abandon_log(void *context, struct log *log)
 static void abandon_directory(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
-    struct list *node;
-    while ((node = list_pop(&directory->doomed)) != NULL)
-        mem_put(logs->mem, container_of(node, struct log_doomed, link), sizeof(struct log_doomed));
+    log_removal_free(directory);
+    log_missing_free(directory);
+    log_checkpoint_free(directory);
     struct log_commit *commit = &directory->commit;
     mem_put(logs->mem, commit->files, commit->file_capacity * sizeof(commit->files[0]));
     mem_put(logs->mem, commit->folders, commit->folders_size);
@@ -192,15 +198,10 @@ void logs_abandon(struct logs *logs)
     logs_each(logs, abandon_log, logs);
     while ((node = list_pop(&logs->spare_writes)) != NULL)
         mem_put(mem, container_of(node, struct log_write, link), sizeof(struct log_write));
-    struct map_node *lost;
-    while ((lost = map_next(&logs->lost, NULL)) != NULL) {
-        map_remove(&logs->lost, lost);
-        mem_put(mem, container_of(lost, struct log_lost, node), sizeof(struct log_lost));
-    }
     for (uint32_t i = 0; i < logs->directory_count; i++)
         abandon_directory(&logs->directories[i]);
     map_free(&logs->map);
-    map_free(&logs->lost);
+    map_free(&logs->leaving);
     compress_work_free(&logs->compress);
     mem_put(mem, logs->directories, logs->directory_count * sizeof(logs->directories[0]));
     mem_put(mem, logs, sizeof(*logs));

@@ -8,7 +8,8 @@
  * byte is written.
  *
  * A failed commit takes the directory offline for good: after a failed fsync the kernel may have
- * dropped the pages and say yes the next time. */
+ * dropped the pages and say yes the next time. A commit that only lacked a descriptor to open a
+ * directory has lost nothing: it closes the files that it has synced and is repeated. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -17,6 +18,8 @@
 
 /* With acks that rest on the written end, commits come this often at the latest. */
 #define COMMIT_LAZY_MS 1000
+
+#define COMMIT_RETRY_MS 20
 
 /* Folders that are synced side by side. */
 #define COMMIT_NAMES_AT_ONCE 64u
@@ -33,29 +36,21 @@ void log_unsynced_drop(struct segment *segment)
     uint32_t unsynced = segment->size_bytes - segment->durable_bytes;
     assert(directory->unsynced_bytes >= unsynced);
     directory->unsynced_bytes -= unsynced;
+    if (segment->file != NULL) log_file_set_dirty(segment->file, false);
     list_remove(&segment->dirty);
 }
 
-static bool fail_log(void *context, struct log *log)
-{
-    struct log_directory *directory = context;
-    if (log->directory != directory) return true;
-    log_writes_drop(log);
-    log_tell(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
-    return true;
-}
-
-void log_directory_fail(struct log_directory *directory, int64_t error)
-{
-    assert(error < 0);
-    if (directory->error != 0) return;
-    directory->error = (int)error;
-    logs_say(directory->logs, "log directory \"%s\" is offline: %s", directory->path,
-             say_errno((int)error));
-    logs_each(directory->logs, fail_log, directory);
-}
-
 /* ---- completion ------------------------------------------------------------------------------ */
+
+/* The segment's file has been synced: free its write slot unless more was written meanwhile. */
+static void commit_release(struct segment *segment)
+{
+    const struct list *writes = &segment->log->writes;
+    if (segment->file == NULL || segment->written_bytes > segment->commit_bytes) return;
+    if (list_empty(writes) ||
+        container_of(writes->next, struct log_write, link)->file != segment->file)
+        log_file_set_dirty(segment->file, false);
+}
 
 static void commit_segment(struct log_directory *directory, struct segment *segment)
 {
@@ -66,9 +61,10 @@ static void commit_segment(struct log_directory *directory, struct segment *segm
     directory->unmarked_bytes += segment->commit_bytes - segment->durable_bytes;
     segment->durable_bytes = segment->commit_bytes;
     segment->durable_end = segment->commit_end;
+    commit_release(segment);
     if (segment->written_bytes > segment->durable_bytes)
         list_prepend(&directory->dirty, &segment->dirty);
-    if (segment->durable_end > log->durable) {
+    if (segment->durable_end > log->durable && !log->unsyncable) {
         log->durable = segment->durable_end;
         assert(log->durable <= log->written);
         log_tell(log, LOG_EVENT_DURABLE);
@@ -83,22 +79,75 @@ static void commit_names(struct log_directory *directory, struct log *log)
         list_prepend(&directory->names, &log->names);
         return;
     }
-    if (log->metadata_file != NULL) io_disk_close(directory->logs->io, log->metadata_file);
-    log->metadata_file = NULL;
+    log_metadata_close(log);
 }
 
-static void commit_done(struct log_commit *commit, int64_t result)
+/* The files are synced but their names are not: nothing is acknowledged until the next commit. */
+static void commit_postpone(struct log_commit *commit)
+{
+    struct log_directory *directory = commit->directory;
+    struct list *node;
+    while ((node = list_pop(&commit->segments)) != NULL) {
+        commit_release(container_of(node, struct segment, dirty));
+        list_append(&directory->dirty, node);
+    }
+    while ((node = list_pop(&commit->logs)) != NULL) {
+        struct log *log = container_of(node, struct log, names);
+        log_metadata_close(log);
+        log_names_dirty(log);
+    }
+    commit->retry_ms = io_now_ms(directory->logs->io) + COMMIT_RETRY_MS;
+    directory->commit_wanted = true;
+    if (io_is_shortage(commit->names.result))
+        log_directory_error(directory, commit->names.result, "sync", directory->path);
+}
+
+/* A partition directory cannot be opened: its partition goes offline with nothing acknowledged. */
+static void commit_exclude(struct log_commit *commit, struct log *log)
+{
+    log_error(log, commit->names.result, "sync", NULL);
+    log->unsyncable = true;
+    log->names_dirty = false;
+    list_remove(&log->names);
+    log_metadata_close(log);
+}
+
+static void commit_fail(struct log_commit *commit)
+{
+    struct log_directory *directory = commit->directory;
+    if (commit->durable.result == 0)
+        log_directory_fail(directory, commit->names.result, "sync the directories in",
+                           directory->path);
+    else if (commit->file_count == 1 && !list_empty(&commit->segments))
+        log_directory_fail(
+            directory, commit->durable.result, "sync",
+            segment_path(container_of(commit->segments.next, struct segment, dirty)).text);
+    else
+        log_directory_fail(directory, commit->durable.result, "sync the segments in",
+                           directory->path);
+}
+
+static void commit_done(struct log_commit *commit)
 {
     struct log_directory *directory = commit->directory;
     struct logs *logs = directory->logs;
     logs->in_flight--;
-    if (result < 0 && commit->result == 0) commit->result = result;
     if (--commit->waiting > 0) return;
 
     commit->running = false;
+    commit->stalled = io_is_shortage(commit->names.result) || commit->failed_path != NULL;
+    list_foreach (node, &commit->logs) {
+        struct log *log = container_of(node, struct log, names);
+        if (commit->failed_path != NULL && strcmp(log_folder(log).text, commit->failed_path) == 0)
+            commit_exclude(commit, log);
+    }
     commit->folders = mem_put(logs->mem, commit->folders, commit->folders_size);
-    if (commit->result < 0) {
-        log_directory_fail(directory, commit->result);
+    if (commit->durable.result < 0 || (commit->names.result < 0 && !commit->stalled)) {
+        commit_fail(commit);
+        return;
+    }
+    if (commit->stalled) {
+        commit_postpone(commit);
         return;
     }
     directory->commits++;
@@ -114,12 +163,12 @@ static void commit_done(struct log_commit *commit, int64_t result)
 
 static void commit_files_done(struct io_op *op)
 {
-    commit_done(container_of(op, struct log_commit, durable), op->result);
+    commit_done(container_of(op, struct log_commit, durable));
 }
 
 static void commit_names_done(struct io_op *op)
 {
-    commit_done(container_of(op, struct log_commit, names), op->result);
+    commit_done(container_of(op, struct log_commit, names));
 }
 
 /* ---- start ----------------------------------------------------------------------------------- */
@@ -127,15 +176,18 @@ static void commit_names_done(struct io_op *op)
 /* Job: sync the folders and the directory that holds them. */
 static int64_t commit_names_run(struct io *io, void *argument)
 {
-    const struct log_commit *commit = argument;
+    struct log_commit *commit = argument;
     const char *folder = commit->folders;
     const char *end = folder + commit->folders_size;
     struct io_sync parts[COMMIT_NAMES_AT_ONCE] = {{.folder = commit->directory->path}};
-    uint32_t count = 1;
+    uint32_t count = 1, at_once = commit->stalled ? 1 : COMMIT_NAMES_AT_ONCE;
     for (;;) {
         bool more = folder < end && *folder != '\0';
-        if (count == COMMIT_NAMES_AT_ONCE || !more) {
+        if (count == at_once || !more) {
             int error = io_disk_sync_all(io, parts, count);
+            for (uint32_t i = 0; i < count && disk_is_bad_path(error); i++)
+                if (parts[i].gone_ok && io_disk_sync_all(io, &parts[i], 1) == error)
+                    commit->failed_path = parts[i].folder;
             if (error < 0 || !more) return error;
             count = 0;
         }
@@ -185,10 +237,11 @@ static void commit_take_segments(struct log_directory *directory)
     list_foreach (node, &directory->dirty) {
         if (taken++ == LOG_COMMIT_FILES_MAX) break;
         struct segment *segment = container_of(node, struct segment, dirty);
-        assert(segment->file != NULL); /* Files with unsynced bytes are not closed. */
+        /* Only a postponed commit, which has synced the file, lets it be closed. */
+        assert(segment->file != NULL || segment->commit_bytes == segment->written_bytes);
         segment->commit_bytes = segment->written_bytes;
         segment->commit_end = segment->written_end;
-        commit->files[commit->file_count++] = segment->file->file;
+        if (segment->file != NULL) commit->files[commit->file_count++] = segment->file->file;
         list_remove(node);
         list_append(&commit->segments, node);
     }
@@ -218,7 +271,8 @@ static void commit_start(struct log_directory *directory)
     }
     commit->running = true;
     directory->commit_wanted = false;
-    commit->result = 0;
+    commit->durable.result = commit->names.result = 0;
+    commit->failed_path = NULL;
     commit->waiting = 0;
     commit->file_count = 0;
     commit_take_names(directory);
@@ -236,7 +290,11 @@ static void commit_start(struct log_directory *directory)
         commit->names.done = commit_names_done;
         io_job(logs->io, &commit->names, commit_names_run, commit);
     }
-    assert(commit->waiting > 0);
+    if (commit->waiting > 0) return;
+    /* A postponed commit has synced every file, and the logs with new names are gone. */
+    commit->waiting = 1;
+    logs->in_flight++;
+    commit_done(commit);
 }
 
 void log_commit_eagerly(struct log *log)
@@ -262,9 +320,15 @@ int64_t log_directory_turn(struct log_directory *directory, int64_t now_ms)
 {
     struct logs *logs = directory->logs;
     if (directory->error != 0 || directory->commit.running) return INT64_MAX;
-    if (list_empty(&directory->dirty) && list_empty(&directory->names)) return INT64_MAX;
+    if (list_empty(&directory->dirty) && list_empty(&directory->names)) {
+        directory->commit.stalled = false;
+        return INT64_MAX;
+    }
+    logs->retry |= directory->commit.stalled;
+    if (now_ms < directory->commit.retry_ms) return directory->commit.retry_ms;
     bool lazy = logs->options.ack == LOG_ACK_REPLICATED && !logs->stopping &&
                 !directory->commit_wanted && list_empty(&logs->changing) &&
+                list_empty(&logs->write_queue) &&
                 directory->unsynced_bytes < directory->unsynced_max / 2;
     if (lazy && now_ms - directory->dirty_since_ms < COMMIT_LAZY_MS)
         return directory->dirty_since_ms + COMMIT_LAZY_MS;

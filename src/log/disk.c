@@ -7,6 +7,8 @@
 _Static_assert(ENOSPC == 28, "disk_is_full() names it by number to need no header");
 _Static_assert(EDQUOT == 122, "disk_is_full() names it by number to need no header");
 
+#define STRAY_NAMES_MAX 100u
+
 struct disk_path disk_join(const char *folder, const char *name)
 {
     struct disk_path path;
@@ -59,6 +61,44 @@ void disk_free(struct mem *mem, struct disk_bytes *bytes)
     *bytes = (struct disk_bytes){0};
 }
 
+bool disk_is_bad_path(int64_t error)
+{
+    static const int errors[] = {EACCES,    EPERM, ENOENT, EEXIST, EISDIR,      ENOTDIR,
+                                 ENOTEMPTY, ELOOP, ENXIO,  EBUSY,  ENAMETOOLONG};
+    for (size_t i = 0; i < ARRAY_SIZE(errors); i++)
+        if (error == -errors[i]) return true;
+    return false;
+}
+
+int disk_set_aside(struct io *io, const char *path)
+{
+    for (uint32_t i = 0; i < STRAY_NAMES_MAX; i++) {
+        struct disk_path to;
+        struct io_stat stat;
+        int length = snprintf(to.text, sizeof(to.text), "%s.stray%.0u", path, i);
+        if (length < 0 || (size_t)length >= sizeof(to.text)) return -ENAMETOOLONG;
+        int error = io_disk_stat(io, to.text, &stat);
+        if (error == -ENOENT) return io_disk_rename(io, path, to.text);
+        if (error < 0 && error != -ELOOP) return error;
+    }
+    return -EEXIST;
+}
+
+int disk_create(struct io *io, const char *path, int flags, struct io_file **out)
+{
+    flags |= IO_OPEN_WRITE | IO_OPEN_CREATE;
+    int error = io_disk_open(io, path, flags, out);
+    if (!disk_is_bad_path(error) || disk_set_aside(io, path) < 0) return error;
+    return io_disk_open(io, path, flags, out);
+}
+
+int disk_rename(struct io *io, const char *from, const char *to)
+{
+    int error = io_disk_rename(io, from, to);
+    if (error != -EISDIR || disk_set_aside(io, to) < 0) return error;
+    return io_disk_rename(io, from, to);
+}
+
 /* A new file, durable together with what `needed` names. */
 static int disk_write_with(struct io *io,
                            const char *path,
@@ -66,8 +106,7 @@ static int disk_write_with(struct io *io,
                            struct disk_needed needed)
 {
     struct io_file *file;
-    int flags = IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_TRUNCATE;
-    int error = io_disk_open(io, path, flags, &file);
+    int error = disk_create(io, path, IO_OPEN_TRUNCATE, &file);
     if (error < 0) return error;
 
     if (bytes.size > 0) {
@@ -110,7 +149,7 @@ int disk_replace_after(struct io *io,
     struct disk_path temporary = disk_join(folder, temporary_name);
 
     int error = disk_write_with(io, temporary.text, bytes, needed);
-    if (error == 0) error = io_disk_rename(io, temporary.text, path.text);
+    if (error == 0) error = disk_rename(io, temporary.text, path.text);
     if (error < 0) {
         int ignored = disk_unlink_if_there(io, temporary.text); /* The first failure counts. */
         (void)ignored;
@@ -122,5 +161,6 @@ int disk_replace_after(struct io *io,
 int disk_unlink_if_there(struct io *io, const char *path)
 {
     int error = io_disk_unlink(io, path);
+    if (error == -EISDIR) return disk_set_aside(io, path);
     return error == -ENOENT ? 0 : error;
 }

@@ -60,11 +60,30 @@ MUST_USE int disk_replace_after(struct io *io,
  */
 MUST_USE int disk_write_synced(struct io *io, const char *path, struct view bytes);
 
-/* Unlink; a file that is not there is fine. 0 or -errno. */
+/* Rename something that occupies a name the log needs to NAME.stray or NAME.strayN. 0 or -errno. */
+MUST_USE int disk_set_aside(struct io *io, const char *path);
+
+/* Open for writing, with IO_OPEN_CREATE and `flags`, a file whose content can be rebuilt. A
+ * directory, special file or inaccessible file of that name is set aside. 0 or -errno. */
+MUST_USE int disk_create(struct io *io, const char *path, int flags, struct io_file **out);
+
+/* Rename a file; a directory at `to` is set aside. 0 or -errno. */
+MUST_USE int disk_rename(struct io *io, const char *from, const char *to);
+
+/* Is `error` about one path (missing, wrong type, permissions) rather than about the disk? */
+bool disk_is_bad_path(int64_t error);
+
+/* Unlink; a file that is not there is fine, a directory is set aside. 0 or -errno. */
 MUST_USE int disk_unlink_if_there(struct io *io, const char *path);
 
 /* Is `error` one that says "no space left for now" rather than "the disk fails"? */
 static inline bool disk_is_full(int64_t error)
 {
     return error == -28 /* ENOSPC */ || error == -122 /* EDQUOT */;
+}
+
+/* Can an operation that failed with `error` succeed later without a restart? */
+static inline bool disk_is_temporary(int64_t error)
+{
+    return disk_is_full(error) || io_is_shortage(error);
 }

@@ -1,9 +1,52 @@
-/* file.c - counted open files of segments, and closing the longest unused.
+/* file.c - the cache of open segment files, sized from the descriptor limit.
  *
- * A segment keeps its file open between uses; above the options' cap the ones longest unused are
- * closed, but never one with bytes that are not durable yet (a sync must see the handle that wrote
- * them), nor one that a range or a write still holds. */
+ * The least recently used idle file is closed to make room. Three kinds of files cannot be closed,
+ * and each is bounded so that any number of partitions fits any limit:
+ *
+ *   dirty           a sync must use the handle that wrote. Half of the cache; further logs wait in
+ *                   the write queue, in order, for a commit to free a slot.
+ *   held by ranges  a quarter; then only reads that must return a batch (min_one) get a new file.
+ *                   Nothing waits for these, because a client decides how long they are held.
+ *   held by jobs    the rest; further readers and writers wait for a job to end. */
 #include "log/state.h"
+
+#define FILES_MIN 4u
+#define FILES_MAX 65536u
+
+/* Queued logs that are resumed in one event-loop iteration. */
+#define RESUMED_MAX 256u
+
+void log_files_resize(struct logs *logs)
+{
+    uint32_t max = logs->options.open_files_max;
+    if (max == 0) max = MIN(io_disk_files_max(logs->io), FILES_MAX);
+    logs->files_max = MAX(max, FILES_MIN);
+}
+
+/* Close idle files until at most `max` are open. False: too many remain and a job holds one. */
+static bool files_trim(struct logs *logs, uint32_t max)
+{
+    bool jobs = false;
+    for (uint32_t left = logs->file_count; logs->file_count + logs->metadata_files > max; left--) {
+        if (left == 0) return !jobs;
+        struct log_file *file = container_of(logs->files.next, struct log_file, lru);
+        if (file->segment != NULL && file->references == 1 && !file->dirty) {
+            log_file_drop(file->segment);
+            continue;
+        }
+        /* A compaction can hold its files for as long as the disk is full. */
+        bool swapping = file->segment != NULL && file->segment->swapping;
+        jobs |= !file->dirty && file->ranges == 0 && !swapping;
+        log_file_used(file);
+    }
+    return true;
+}
+
+void log_files_shed(struct logs *logs)
+{
+    log_files_resize(logs);
+    (void)files_trim(logs, 0);
+}
 
 int log_file_open(struct logs *logs, struct segment *segment, const char *path, bool create)
 {
@@ -11,7 +54,12 @@ int log_file_open(struct logs *logs, struct segment *segment, const char *path, 
     struct log_file *file = mem_get(logs->mem, sizeof(*file));
     if (file == NULL) return LOG_E_MEMORY;
     int flags = IO_OPEN_WRITE | (create ? IO_OPEN_CREATE | IO_OPEN_TRUNCATE : 0);
+    (void)files_trim(logs, logs->files_max - 1);
     int error = io_disk_open(logs->io, path, flags, &file->file);
+    if (io_is_shortage(error)) {
+        log_files_shed(logs);
+        error = io_disk_open(logs->io, path, flags, &file->file);
+    }
     if (error < 0) {
         mem_put(logs->mem, file, sizeof(*file));
         return error;
@@ -47,6 +95,7 @@ void log_file_drop(struct segment *segment)
 {
     struct log_file *file = segment->file;
     if (file == NULL) return;
+    log_file_set_dirty(file, false);
     segment->file = NULL;
     file->segment = NULL;
     log_file_release(file);
@@ -58,16 +107,76 @@ void log_file_used(struct log_file *file)
     list_append(&file->logs->files, &file->lru);
 }
 
-void log_files_trim(struct logs *logs)
+void log_file_set_dirty(struct log_file *file, bool dirty)
 {
-    uint32_t max = logs->options.open_files_max;
-    if (logs->file_count <= max) return;
-    list_foreach (node, &logs->files) {
-        struct log_file *file = container_of(node, struct log_file, lru);
-        struct segment *segment = file->segment;
-        if (segment == NULL || file->references > 1) continue;
-        if (segment->durable_bytes < segment->size_bytes) continue;
-        log_file_drop(segment);
-        if (logs->file_count <= max) return;
+    if (file->dirty == dirty) return;
+    file->dirty = dirty;
+    if (dirty)
+        file->logs->dirty_files++;
+    else
+        file->logs->dirty_files--;
+}
+
+void log_metadata_close(struct log *log)
+{
+    if (log->metadata_file == NULL) return;
+    io_disk_close(log->logs->io, log->metadata_file);
+    log->metadata_file = NULL;
+    assert(log->logs->metadata_files > 0);
+    log->logs->metadata_files--;
+}
+
+/* ---- admission ------------------------------------------------------------------------------- */
+
+bool log_files_admit_read(struct log *log)
+{
+    struct logs *logs = log->logs;
+    if (log->unlisted || files_trim(logs, logs->files_max - 1)) return true;
+    if (list_empty(&log->read_queue)) list_append(&logs->read_queue, &log->read_queue);
+    return false;
+}
+
+bool log_files_admit_range(const struct logs *logs)
+{
+    return logs->range_files < logs->files_max / 4;
+}
+
+static bool write_slot_free(const struct log *log)
+{
+    struct logs *logs = log->logs;
+    if (log->directory->commit.stalled && log->directory->error == 0) return false;
+    return logs->dirty_files + logs->metadata_files < logs->files_max / 2 &&
+           files_trim(logs, logs->files_max - 1);
+}
+
+bool log_files_admit_write(struct log *log, const struct log_file *file)
+{
+    struct logs *logs = log->logs;
+    if (log->unlisted || logs->write_granted == log) return true;
+    /* A dirty file queues behind the others too, or a busy partition would keep its slot. */
+    bool has_slot = file != NULL && file->dirty && !log->directory->commit.stalled;
+    if (list_empty(&logs->write_queue) && (has_slot || write_slot_free(log))) return true;
+    if (log->write_queued) return false;
+    log->write_queued = true;
+    list_remove(&log->ready);
+    list_append(&logs->write_queue, &log->ready);
+    return false;
+}
+
+void log_files_turn(struct logs *logs)
+{
+    for (uint32_t i = 0; i < RESUMED_MAX && !list_empty(&logs->write_queue); i++) {
+        struct log *log = container_of(logs->write_queue.next, struct log, ready);
+        if (!write_slot_free(log)) break;
+        log->write_queued = false;
+        logs->write_granted = log;
+        log_writes_submit(log);
+        if (log->future) log_make_start(log); /* It gets its directory before any write. */
+        logs->write_granted = NULL;
     }
+    bool room = files_trim(logs, logs->files_max - !list_empty(&logs->read_queue));
+    uint32_t readers = room ? MIN(RESUMED_MAX, logs->files_max / 4) : 0;
+    for (; readers > 0 && !list_empty(&logs->read_queue); readers--)
+        log_tell(container_of(list_pop(&logs->read_queue), struct log, read_queue),
+                 LOG_EVENT_READY);
 }

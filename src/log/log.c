@@ -99,6 +99,13 @@ int log_open(struct log *log)
 void log_fail(struct log *log, int error)
 {
     assert(error != LOG_OK);
+    log_checkpoint_remember(log);
+    list_foreach (node, &log->writes) {
+        const struct log_write *write = container_of(node, struct log_write, link);
+        if (write->in_flight) continue;
+        write->segment->size_bytes -= write->size_bytes;
+        log->directory->unsynced_bytes -= write->size_bytes;
+    }
     log->state = LOG_BROKEN;
     log->error = error;
     log_writes_drop(log);
@@ -141,6 +148,7 @@ int64_t log_last_stable(const struct log *log)
 
 void log_set_high_watermark(struct log *log, int64_t offset)
 {
+    if (log->state == LOG_BROKEN) return; /* A commit may complete after the failure. */
     assert(log->state == LOG_READY || log->state == LOG_CHANGING);
     int64_t watermark = MIN(MAX(offset, log->start), log->end);
     if (watermark == log->watermark) return;
@@ -236,6 +244,7 @@ uint32_t log_segments(const struct log *log)
 void log_configure(struct log *log, const struct log_config *config)
 {
     log->config = *config;
+    log->configured = true;
 }
 
 /* ---- epochs and producers -------------------------------------------------------------------- */

@@ -70,7 +70,8 @@ static bool judge_healed(struct crash_run *run, struct verdict *verdict)
     struct log_dir_info info;
     if (run->rig->logs == NULL) return true; /* It did not start, which is an answer. */
     logs_dir_info(run->rig->logs, 0, &info);
-    if (info.error != 0) return wrong(verdict, "offline: %s", run->rig->said);
+    if (info.error != 0 || strstr(run->rig->said, "is offline") != NULL)
+        return wrong(verdict, "offline: %s", run->rig->said);
     if (run->model->may_be_gone) return true;
     /* The trouble of the last try is told once. */
     bool opened = open_log(run, run->model->durable == 0);
@@ -200,6 +201,23 @@ static void disk_is_full_until_healed(void **state)
                                          .calls = WRITING, .for_good = true, .heals = true});
 }
 
+#define OPENING (SIM_CALL_OPEN | SIM_CALL_LIST | SIM_CALL_SYNC_DIR)
+
+static void descriptors_run_out_once(void **state)
+{
+    (void)state;
+    trouble_everywhere(&(struct trouble){"EMFILE once", SIM_FAULT_ERROR, .error = -EMFILE,
+                                         .calls = OPENING, .heals = true});
+}
+
+static void kernel_memory_runs_out_until_healed(void **state)
+{
+    (void)state;
+    trouble_everywhere(&(struct trouble){"ENOMEM until healed", SIM_FAULT_ERROR, .error = -ENOMEM,
+                                         .calls = OPENING | WRITING | SIM_CALL_UNLINK,
+                                         .for_good = true, .heals = true});
+}
+
 static void memory_fails_once(void **state)
 {
     (void)state;
@@ -216,9 +234,14 @@ static void memory_fails_until_healed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(call_fails_once),   cmocka_unit_test(calls_fail_for_good),
-        cmocka_unit_test(disk_is_full_once), cmocka_unit_test(disk_is_full_until_healed),
-        cmocka_unit_test(memory_fails_once), cmocka_unit_test(memory_fails_until_healed),
+        cmocka_unit_test(call_fails_once),
+        cmocka_unit_test(calls_fail_for_good),
+        cmocka_unit_test(disk_is_full_once),
+        cmocka_unit_test(disk_is_full_until_healed),
+        cmocka_unit_test(memory_fails_once),
+        cmocka_unit_test(memory_fails_until_healed),
+        cmocka_unit_test(descriptors_run_out_once),
+        cmocka_unit_test(kernel_memory_runs_out_until_healed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,13 +32,14 @@ struct logs_lines {
     uint32_t directory;
     uint32_t kind; /* Which file: log's own. */
     uint32_t count;
+    uint64_t barrier; /* The sender's latest checkpoint barrier that the lines cover. */
     struct view text; /* Of the teller, for the call. */
 };
 
 struct logs_part {
     uint32_t index; /* 0 .. count - 1; 0 is the first one. */
     uint32_t count;
-    struct logs *first; /* Of the others: the first one. Touched while opening and closing only. */
+    struct logs *first; /* Of the others: the first one, which must outlive them. */
     /* Is it this shard's partition? The answer must not change. */
     bool (*owns)(void *context, struct view topic, int32_t partition);
     /* Not the first one: bring these lines to logs_take_lines() of the first, in order. Told from
@@ -52,7 +53,7 @@ struct logs_options {
     uint32_t path_count;      /* 1 .. LOG_DIRS_MAX. */
     int32_t node_id;
     enum log_ack ack;
-    uint32_t open_files_max;     /* Idle files above this are closed. 0: the default. */
+    uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */
     uint32_t unsynced_max_bytes; /* Per directory. 0: LOG_UNSYNCED_MAX. */
     uint64_t disk_max_bytes;     /* dohle.disk.max.bytes: of all segments together. 0: no bound. */
     int64_t retention_interval_ms;  /* log.retention.check.interval.ms. 0: 300000. */
@@ -79,9 +80,9 @@ enum logs_result {
     LOGS_E_LOCKED,      /* Another process holds the directory. */
     LOGS_E_FORMAT,      /* No directory has a meta.properties. */
     LOGS_E_META,        /* A meta.properties is not valid, or of another node, or they disagree. */
-    LOGS_E_NAMES,       /* A folder that is no partition, or one partition in two directories. */
+    LOGS_E_NAMES,       /* Unused. */
     LOGS_E_DIRECTORIES, /* No directory is usable. */
-    LOGS_E_MEMORY,
+    LOGS_E_MEMORY,      /* Or no file descriptor. */
 };
 
 /* Open all directories. A directory that cannot be read is offline and the others go on; one that
@@ -185,6 +186,10 @@ struct logs_replica {
  *   < 0             its directory (or every directory) is offline. */
 MUST_USE int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **out);
 
+/* A partition for which logs_replica() returned LOG_E_DAMAGED has been deleted: drop it from the
+ * checkpoints. Does nothing for any other partition. */
+void logs_forget_missing(struct logs *logs, struct view topic, int32_t partition);
+
 /* The log of a partition that is there, or NULL. O(1). */
 struct log *logs_find(const struct logs *logs, struct view topic, int32_t partition);
 
@@ -195,8 +200,8 @@ struct log *logs_find_future(const struct logs *logs, struct view topic, int32_t
 void logs_each(struct logs *logs, bool (*each)(void *context, struct log *log), void *context);
 
 /* Delete a replica: its folder is renamed to -delete, out of the checkpoints, and unlinked after
- * file.delete.delay.ms. Its watches get LOG_EVENT_FAILED; the pointer is invalid when `task` is
- * done (NULL: nobody waits) and the name may be used again at once. */
+ * file.delete.delay.ms (at once on a full disk). Its watches get LOG_EVENT_FAILED; the pointer is
+ * invalid when `task` is done (NULL: nobody waits) and the name may be used again at once. */
 void logs_delete(struct logs *logs, struct log *log, struct log_task *task);
 
 /* The folder is not this node's: renamed to -stray and left for the operator. As logs_delete. */
@@ -235,6 +240,7 @@ void logs_moves_follow(struct logs *logs, const struct logs_moves *moves);
  *
  *   LOG_OK  it has begun, or there is nothing to do.
  *   LOG_E_INVALID  the name of the copy's folder would exceed 255 bytes.
+ *   LOG_E_BUSY  a deleted topic of the same name is still finishing its move.
  *   LOG_E_MEMORY, or < 0: that directory is offline. */
 MUST_USE int logs_move(struct logs *logs, struct log *log, uint32_t directory);
 

@@ -19,7 +19,7 @@
 void logs_say(struct logs *logs, const char *format, ...)
 {
     if (logs->options.say == NULL) return;
-    char text[DISK_PATH_MAX + 256];
+    char text[2 * DISK_PATH_MAX];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
@@ -43,11 +43,20 @@ void log_debug(const struct log *log, const char *format, ...)
 /* ---- start: identity --------------------------------------------------------------------------
  */
 
-/* The directory is offline, and the others go on; but no memory says nothing of a disk. */
-static int open_failed(struct log_directory *directory, int error)
+/* The directory is offline, and the others go on; but a shortage says nothing of a disk. `name` is
+ * the file in the directory, or NULL. */
+static int open_failed(struct log_directory *directory,
+                       int error,
+                       const char *action,
+                       const char *name)
 {
-    if (error == -ENOMEM) return LOGS_E_MEMORY;
-    log_directory_fail(directory, error);
+    struct disk_path path =
+        name == NULL ? disk_path_of(directory->path) : disk_join(directory->path, name);
+    if (io_is_shortage(error)) {
+        logs_say(directory->logs, "could not %s \"%s\": %s", action, path.text, say_errno(error));
+        return LOGS_E_MEMORY;
+    }
+    log_directory_fail(directory, error, action, path.text);
     return LOGS_OK;
 }
 
@@ -60,7 +69,7 @@ static int open_lock(struct log_directory *directory)
         logs_say(logs, "log directory \"%s\" is in use by another process", directory->path);
         return LOGS_E_LOCKED;
     }
-    return error < 0 ? open_failed(directory, error) : LOGS_OK;
+    return error < 0 ? open_failed(directory, error, "lock", ".lock") : LOGS_OK;
 }
 
 /* Kafka before 3.7 gave directories no id: it gets one now, as Kafka 4 does it. */
@@ -72,7 +81,7 @@ static int open_name(struct log_directory *directory, const struct log_meta *met
     named.directory_id = io_random_uuid(logs->io);
     int error = log_meta_write(logs->io, directory->path, &named);
     directory->id = named.directory_id;
-    return error < 0 ? open_failed(directory, error) : LOGS_OK;
+    return error < 0 ? open_failed(directory, error, "write", "meta.properties") : LOGS_OK;
 }
 
 /* Does this directory's identity fit the node and the other directories? */
@@ -93,7 +102,7 @@ static int open_check_meta(struct log_directory *directory,
     if (strcmp(common->cluster_id, meta->cluster_id) != 0) {
         logs_say(
             logs,
-            "log directory \"%s\" belongs to cluster %s, another one to %s; one of them does not belong here",
+            "log directory \"%s\" belongs to cluster %s, another one to %s; remove one of them from log.dirs",
             directory->path, meta->cluster_id, common->cluster_id);
         return LOGS_E_META;
     }
@@ -113,7 +122,7 @@ static int open_meta(struct log_directory *directory, struct log_meta *common, b
     struct log_meta meta;
     *missing = false;
     int result = log_meta_read(directory->logs->io, directory->path, &meta);
-    if (result < 0) return open_failed(directory, result);
+    if (result < 0) return open_failed(directory, result, "read", "meta.properties");
     if (result == LOG_META_MISSING) {
         *missing = true;
         return LOGS_OK;
@@ -136,9 +145,9 @@ static int open_format(struct log_directory *directory, const struct log_meta *c
     meta.version = 1;
     meta.directory_id = io_random_uuid(logs->io);
     int error = log_meta_write(logs->io, directory->path, &meta);
-    if (error < 0) return open_failed(directory, error);
+    if (error < 0) return open_failed(directory, error, "write", "meta.properties");
     directory->id = meta.directory_id;
-    logs_say(logs, "log directory \"%s\" was empty and is formatted", directory->path);
+    logs_say(logs, "formatted the new log directory \"%s\"", directory->path);
     return LOGS_OK;
 }
 
@@ -181,11 +190,13 @@ static bool list_partition(struct listing *listing, const struct names_folder *f
     struct logs *logs = directory->logs;
     struct log *there = logs_find(logs, folder->topic, folder->partition);
     if (there != NULL) {
-        logs_say(logs, "partition %.*s-%d lies in \"%s\" and in \"%s\"", (int)folder->topic.size,
-                 (const char *)folder->topic.data, folder->partition, there->directory->path,
-                 directory->path);
-        listing->result = LOGS_E_NAMES;
-        return false;
+        log_report(
+            there,
+            "is offline: it exists in both \"%s\" and \"%s\"; move the outdated copy away and restart the node",
+            there->directory->path, directory->path);
+        there->duplicate = directory->missing.offline = true;
+        log_fail(there, -EEXIST);
+        return true;
     }
     struct log *log = log_new(directory, folder->topic, folder->partition);
     if (log == NULL) {
@@ -205,7 +216,7 @@ static bool list_future(struct listing *listing,
     struct log_directory *directory = listing->directory;
     struct logs *logs = directory->logs;
     if (logs_find_future(logs, folder->topic, folder->partition) != NULL) {
-        if (!log_doom(directory, name, io_now_ms(logs->io))) listing->result = LOGS_E_MEMORY;
+        if (!log_removal_add(directory, name, io_now_ms(logs->io))) listing->result = LOGS_E_MEMORY;
         return listing->result == LOGS_OK;
     }
     struct log *log = log_new_future(directory, folder->topic, folder->partition);
@@ -218,32 +229,6 @@ static bool list_future(struct listing *listing,
     return true; /* Recovered when somebody wants it, whatever the mark says. */
 }
 
-/* A partition that a checkpoint names, without a folder, or (`deleted`) one whose folder waits for
- * its unlinking. What was known of it first stands, but a lost one is lost. */
-static bool lost_add(struct log_directory *directory,
-                     struct view topic,
-                     int32_t partition,
-                     bool deleted)
-{
-    struct logs *logs = directory->logs;
-    struct log_lost *lost = mem_get(logs->mem, sizeof(*lost));
-    if (lost == NULL) return false;
-    memcpy(lost->key, topic.data, topic.size);
-    store_be32(lost->key + topic.size, (uint32_t)partition);
-    lost->node.key = view_of(lost->key, topic.size + 4);
-    lost->deleted = deleted ? directory : NULL;
-    struct map_node *known = map_find(&logs->lost, lost->node.key);
-    if (known == NULL && map_insert(&logs->lost, &lost->node)) return true;
-    mem_put(logs->mem, lost, sizeof(*lost));
-    if (known == NULL || deleted) return true;
-    struct log_lost *before = container_of(known, struct log_lost, node);
-    if (before->deleted == directory)
-        logs->recovery_moved = true; /* The name goes before the folder does. */
-    else
-        before->deleted = NULL;
-    return true;
-}
-
 static bool list_name(void *context, const char *name)
 {
     struct listing *listing = context;
@@ -251,15 +236,18 @@ static bool list_name(void *context, const char *name)
     struct logs *logs = directory->logs;
     struct io_stat stat;
     int error = io_disk_stat(logs->io, disk_join(directory->path, name).text, &stat);
-    if (error < 0) {
-        log_directory_fail(directory, error);
-        return false;
-    }
-    if (!stat.is_directory) return !parts_first(logs) || log_ballast_left(directory, name);
+    if (error == 0 && !stat.is_directory)
+        return !parts_first(logs) || log_ballast_left(directory, name);
+    /* A broken link with a partition's name is that partition: it fails when it is opened. */
     struct names_folder folder = names_parse(name);
     bool replica = folder.kind == NAMES_PARTITION || folder.kind == NAMES_FUTURE;
-    if (folder.kind == NAMES_DELETE && parts_owns(logs, folder.topic, folder.partition) &&
-        !lost_add(directory, folder.topic, folder.partition, true)) {
+    if (error < 0 && replica && !disk_is_bad_path(error)) {
+        listing->result = open_failed(directory, error, "read", name);
+        return false;
+    }
+    /* On every shard: a topic name that was cut does not tell which shard owns the partition. */
+    if (folder.kind == NAMES_DELETE &&
+        !log_missing_removed(directory, folder.topic, folder.partition)) {
         listing->result = LOGS_E_MEMORY;
         return false;
     }
@@ -269,7 +257,7 @@ static bool list_name(void *context, const char *name)
         return !parts_owns(logs, folder.topic, folder.partition) ||
                list_partition(listing, &folder);
     case NAMES_DELETE:
-        if (!log_doom(directory, name, io_now_ms(logs->io))) listing->result = LOGS_E_MEMORY;
+        if (!log_removal_add(directory, name, io_now_ms(logs->io))) listing->result = LOGS_E_MEMORY;
         return listing->result == LOGS_OK;
     case NAMES_FUTURE:
         return !parts_owns(logs, folder.topic, folder.partition) ||
@@ -280,10 +268,10 @@ static bool list_name(void *context, const char *name)
     case NAMES_STRAY: return true;
     case NAMES_BAD: break;
     }
-    logs_say(logs, "\"%s/%s\" is no partition's folder: it does not belong here; move it away",
-             directory->path, name);
-    listing->result = LOGS_E_NAMES;
-    return false;
+    char printable[256];
+    logs_say(logs, "ignoring \"%s/%s\": it is not a partition directory", directory->path,
+             say_bytes(view_of_string(name), printable, sizeof(printable)));
+    return true;
 }
 
 static bool checkpoint_take(struct log_directory *directory,
@@ -293,7 +281,8 @@ static bool checkpoint_take(struct log_directory *directory,
     struct logs *logs = directory->logs;
     struct log *log = logs_find(logs, entry->topic, entry->number);
     struct log *future = logs_find_future(logs, entry->topic, entry->number);
-    if (future != NULL && future->directory == directory) log = future;
+    bool here = log != NULL && log->directory == directory;
+    if (!here && future != NULL && future->directory == directory) log = future;
     if (log != NULL && log->directory == directory) {
         if (kind == CHECKPOINT_OF_RECOVERY) log->checkpoint_recovery = entry->offset;
         if (kind == CHECKPOINT_OF_STARTS) log->checkpoint_start = entry->offset;
@@ -301,27 +290,26 @@ static bool checkpoint_take(struct log_directory *directory,
         if (kind == CHECKPOINT_OF_CLEANER) log->checkpoint_cleaner = entry->offset;
         return true;
     }
-    if (log != NULL || kind != CHECKPOINT_OF_RECOVERY || entry->offset <= 0) return true;
-    if (entry->topic.size > TOPIC_NAME_MAX || view_is(entry->topic, "__cluster_metadata") ||
+    if (entry->number < 0 || entry->topic.size > TOPIC_NAME_MAX ||
+        view_is(entry->topic, "__cluster_metadata") ||
         !parts_owns(logs, entry->topic, entry->number))
         return true;
-    return lost_add(directory, entry->topic, entry->number, false);
+    return log_missing_take(directory, kind, entry);
 }
 
-static int open_checkpoint(struct log_directory *directory,
-                           enum checkpoint_kind kind,
-                           const char *name)
+static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind kind)
 {
+    const char *name = log_checkpoint_name(kind);
     struct logs *logs = directory->logs;
     struct disk_bytes bytes;
     struct disk_path path = disk_join(directory->path, name);
     int error = disk_read_whole(logs->io, logs->mem, path.text, CHECKPOINT_BYTES_MAX, &bytes);
-    if (error == -ENOENT) return LOGS_OK;
-    if (error < 0) return open_failed(directory, error);
+    if (error == -ENOENT || error == -EISDIR || error == -ENXIO || error == -ELOOP) return LOGS_OK;
+    if (error < 0) return open_failed(directory, error, "read", name);
     struct view text = view_of(bytes.data, bytes.size_bytes);
     bool enough = true;
     if (text.size > 0 && !checkpoint_valid(text, true)) { /* Nothing at all is no entries. */
-        logs_say(logs, "\"%s\" is not valid and is not used", path.text);
+        logs_say(logs, "ignoring the malformed checkpoint file \"%s\"", path.text);
     } else {
         struct checkpoint_reader reader = checkpoint_read(text, true);
         struct checkpoint_entry entry;
@@ -332,8 +320,6 @@ static int open_checkpoint(struct log_directory *directory,
     return enough ? LOGS_OK : LOGS_E_MEMORY;
 }
 
-/* A directory with partitions in it has lost none of them when the name says so: those that wait
- * for their unlinking are not lost but deleted. */
 static int open_contents(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
@@ -341,20 +327,22 @@ static int open_contents(struct log_directory *directory)
     if (parts_first(logs))
         error =
             log_mark_take(logs->io, directory->path, &directory->clean, &directory->previous_epoch);
-    if (error < 0) return open_failed(directory, error);
+    if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
     struct listing listing = {directory, LOGS_OK};
     error = io_disk_list(logs->io, directory->path, list_name, &listing);
-    if (error < 0 && listing.result == LOGS_OK) listing.result = open_failed(directory, error);
-    if (listing.result != LOGS_OK || directory->error != 0) return listing.result;
+    if (error < 0 && listing.result == LOGS_OK)
+        listing.result = open_failed(directory, error, "list", NULL);
+    return listing.result;
+}
 
-    static const char *const names[] = {CHECKPOINT_RECOVERY, CHECKPOINT_START, CHECKPOINT_WATERMARK,
-                                        CHECKPOINT_CLEANER};
-    for (int kind = 0; kind < 4; kind++) {
-        int result = open_checkpoint(directory, (enum checkpoint_kind)kind, names[kind]);
-        if (result != LOGS_OK) return result;
+static int open_offsets(struct log_directory *directory)
+{
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
+        int result = open_checkpoint(directory, (enum checkpoint_kind)kind);
+        if (result != LOGS_OK || directory->error != 0) return result;
     }
-    log_ballast_take(directory);
-    return LOGS_OK;
+    int error = log_ballast_take(directory);
+    return error < 0 ? open_failed(directory, error, "reserve space in", NULL) : LOGS_OK;
 }
 
 static int open_all(struct logs *logs)
@@ -362,9 +350,11 @@ static int open_all(struct logs *logs)
     int result = parts_first(logs) ? open_identity(logs) : LOGS_OK;
     uint32_t online = 0;
     if (!parts_first(logs)) parts_inherit(logs);
+    for (uint32_t i = 0; i < logs->directory_count && result == LOGS_OK; i++)
+        if (logs->directories[i].error == 0) result = open_contents(&logs->directories[i]);
     for (uint32_t i = 0; i < logs->directory_count && result == LOGS_OK; i++) {
         struct log_directory *directory = &logs->directories[i];
-        if (directory->error == 0) result = open_contents(directory);
+        if (directory->error == 0) result = open_offsets(directory);
         online += directory->error == 0;
     }
     if (result != LOGS_OK) return result;
@@ -378,7 +368,6 @@ static int open_all(struct logs *logs)
 static void open_defaults(struct logs_options *options)
 {
     uint32_t parts = options->part == NULL ? 1 : options->part->count;
-    if (options->open_files_max == 0) options->open_files_max = LOG_OPEN_FILES_MAX / parts;
     if (options->unsynced_max_bytes == 0) options->unsynced_max_bytes = LOG_UNSYNCED_MAX / parts;
     if (options->retention_interval_ms == 0) options->retention_interval_ms = 300000;
     if (options->checkpoint_interval_ms == 0) options->checkpoint_interval_ms = 60000;
@@ -396,13 +385,19 @@ static void open_directory(struct logs *logs, uint32_t index, const char *path)
     directory->index = index;
     directory->previous_epoch = -1;
     directory->commit.directory = directory;
-    struct list *const lists[] = {&directory->dirty, &directory->names, &directory->doomed,
-                                  &directory->commit.segments, &directory->commit.logs};
+    log_checkpoint_init(directory);
+    log_missing_init(directory);
+    struct list *const lists[] = {&directory->dirty,
+                                  &directory->names,
+                                  &directory->removals.delayed,
+                                  &directory->removals.emptied,
+                                  &directory->commit.segments,
+                                  &directory->commit.logs};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     int length = snprintf(directory->path, sizeof(directory->path), "%s", path);
     if (length < 0 || (size_t)length >= sizeof(directory->path))
-        log_directory_fail(directory, -ENAMETOOLONG);
+        log_directory_fail(directory, -ENAMETOOLONG, "open", path);
 }
 
 static struct logs *logs_new(struct io *io, const struct logs_options *options)
@@ -415,14 +410,15 @@ static struct logs *logs_new(struct io *io, const struct logs_options *options)
     logs->options = *options;
     open_defaults(&logs->options);
     logs_space_open(logs);
-    struct list *const lists[] = {&logs->gone,       &logs->retaining,    &logs->changing,
-                                  &logs->ready,      &logs->telling,      &logs->watches,
-                                  &logs->files,      &logs->spare_writes, &logs->indexed,
-                                  &logs->recovering, &logs->moves};
+    log_files_resize(logs);
+    struct list *const lists[] = {
+        &logs->gone,    &logs->retaining, &logs->changing,     &logs->ready,      &logs->telling,
+        &logs->watches, &logs->files,     &logs->spare_writes, &logs->indexed,    &logs->recovering,
+        &logs->moves,   &logs->deferred,  &logs->write_queue,  &logs->read_queue, &logs->expiring};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     map_init(&logs->map, mem, io_random(io, IO_RANDOM_HASH));
-    map_init(&logs->lost, mem, io_random(io, IO_RANDOM_HASH));
+    map_init(&logs->leaving, mem, io_random(io, IO_RANDOM_HASH));
     compress_work_init(&logs->compress, mem);
     logs->directories = mem_get(mem, options->path_count * sizeof(logs->directories[0]));
     if (logs->directories == NULL) {
@@ -498,7 +494,8 @@ static void turn_gives_up(struct logs *logs, int64_t now_ms)
     if (logs->stop_retry_ms == 0) logs->stop_retry_ms = now_ms + STOP_RETRY_MS;
     if (now_ms < logs->stop_retry_ms) return;
     for (uint32_t i = 0; i < logs->directory_count; i++)
-        log_directory_fail(&logs->directories[i], -EAGAIN);
+        log_directory_fail(&logs->directories[i], -EAGAIN, "finish writing to",
+                           logs->directories[i].path);
 }
 
 int64_t logs_turn(struct logs *logs)
@@ -509,6 +506,7 @@ int64_t logs_turn(struct logs *logs)
     turn_gives_up(logs, now_ms);
     logs->retry = false;
     bool gathered = !list_empty(&logs->ready);
+    log_files_turn(logs);
     turn_writes(logs);
     if (gathered && io_writes_now(logs->io) > 0) { /* Who waited is answered in this turn. */
         turn_tell(logs);
@@ -519,13 +517,18 @@ int64_t logs_turn(struct logs *logs)
         turn_offline(directory);
         next_ms = sooner_ms(next_ms, log_directory_turn(directory, now_ms));
         next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
-        next_ms = sooner_ms(next_ms, log_doomed_turn(directory, now_ms));
+        next_ms = sooner_ms(next_ms, log_removal_turn(directory, now_ms));
+        log_missing_turn(directory);
     }
     logs_changes_turn(logs);
-    logs_gone_turn(logs);
+    if (logs_gone_turn(logs)) next_ms = now_ms;
     next_ms = sooner_ms(next_ms, logs_moves_turn(logs, now_ms));
     next_ms = sooner_ms(next_ms, logs_tasks_turn(logs, now_ms));
-    log_files_trim(logs);
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        next_ms = sooner_ms(next_ms, log_checkpoint_turn(&logs->directories[i], now_ms));
+    next_ms = sooner_ms(next_ms, log_works_turn(logs, now_ms));
+    if (!list_empty(&logs->write_queue) || !list_empty(&logs->read_queue))
+        next_ms = MIN(next_ms, now_ms + RETRY_MS);
     if (!list_empty(&logs->telling)) next_ms = now_ms;
     return logs->retry ? MIN(next_ms, now_ms + RETRY_MS) : next_ms;
 }

@@ -26,8 +26,11 @@ static void txns_free(struct producers *producers, struct list *txns)
                 sizeof(struct producer_txn));
 }
 
+static void snapshot_visit(void *context, struct map_node *node);
+
 static void producer_forget(struct producers *producers, struct producer *producer)
 {
+    snapshot_visit(producers, &producer->node);
     map_remove(&producers->map, &producer->node);
     mem_put(producers->mem, producer, sizeof(*producer));
 }
@@ -158,6 +161,7 @@ bool producers_reserve(struct producers *producers, int64_t producer_id)
     struct producer *producer = mem_get(producers->mem, sizeof(*producer));
     if (producer == NULL) return false;
     producer->id = producer_id;
+    producer->mark = producers->mark;
     producer->epoch = -1;
     producer->coordinator_epoch = -1;
     producer->txn_offset_first = -1;
@@ -251,6 +255,7 @@ void producers_apply(struct producers *producers,
 
     struct producer *producer = producer_get(producers, header->producer_id);
     assert(producer != NULL);
+    snapshot_visit(producers, &producer->node);
     if (control) {
         marker_apply(producers, producer, header, marker, out);
         return;
@@ -291,15 +296,35 @@ void producers_log_start(struct producers *producers, int64_t offset)
     producers_watermark(producers, offset);
 }
 
+struct expiry {
+    struct producers *producers;
+    int64_t wall_ms;
+    int64_t expiration_ms;
+};
+
+static void expire_visit(void *context, struct map_node *node)
+{
+    const struct expiry *expiry = context;
+    struct producer *producer = container_of(node, struct producer, node);
+    bool silent =
+        expiry->wall_ms - producer->timestamp_ms >= expiry->expiration_ms || producer->epoch < 0;
+    if (silent && producer->txn_offset_first < 0) producer_forget(expiry->producers, producer);
+}
+
+bool producers_expire_step(struct producers *producers,
+                           struct log_sweep *sweep,
+                           int64_t wall_ms,
+                           int64_t expiration_ms)
+{
+    struct expiry expiry = {producers, wall_ms, expiration_ms};
+    return log_sweep_step(sweep, &producers->map, expire_visit, &expiry);
+}
+
 void producers_expire(struct producers *producers, int64_t wall_ms, int64_t expiration_ms)
 {
-    struct map_node *next;
-    for (struct map_node *node = map_next(&producers->map, NULL); node != NULL; node = next) {
-        next = map_next(&producers->map, node);
-        struct producer *producer = container_of(node, struct producer, node);
-        bool silent = wall_ms - producer->timestamp_ms >= expiration_ms || producer->epoch < 0;
-        if (silent && producer->txn_offset_first < 0) producer_forget(producers, producer);
-    }
+    struct log_sweep sweep = LOG_SWEEP_START;
+    while (producers_expire_step(producers, &sweep, wall_ms, expiration_ms))
+        continue;
 }
 
 /* ---- the snapshot file ----------------------------------------------------------------------- */
@@ -319,23 +344,66 @@ static void snapshot_entry(const struct producer *producer, struct sink *out)
     sink_put_be64(out, (uint64_t)producer->txn_offset_first);
 }
 
-void producers_write(const struct producers *producers, struct sink *out)
+static void snapshot_visit(void *context, struct map_node *node)
 {
-    uint32_t start = out->size_bytes;
-    uint32_t count = 0;
+    struct producers *producers = context;
+    struct producer *producer = container_of(node, struct producer, node);
+    if (producer->mark == producers->mark) return;
+    assert(producers->snapshot != NULL);
+    producer->mark = producers->mark;
+    if (producer->epoch >= 0) snapshot_entry(producer, &producers->snapshot->bytes);
+}
+
+bool producers_snapshot_step(struct producers_snapshot *snapshot)
+{
+    struct producers *producers = snapshot->of;
+    if (producers == NULL) return false;
+    if (log_sweep_step(&snapshot->sweep, &producers->map, snapshot_visit, producers)) return true;
+    producers->snapshot = NULL;
+    snapshot->of = NULL;
+    return false;
+}
+
+static void snapshot_complete(struct producers_snapshot *snapshot)
+{
+    while (producers_snapshot_step(snapshot))
+        continue;
+}
+
+void producers_snapshot_begin(struct producers *producers, struct producers_snapshot *snapshot)
+{
+    if (producers->snapshot != NULL) snapshot_complete(producers->snapshot);
+    *snapshot = (struct producers_snapshot){0};
+    struct sink *out = &snapshot->bytes;
+    sink_init(out, producers->mem, UINT32_MAX);
+    uint64_t size = SNAPSHOT_HEAD_BYTES + (uint64_t)producers->map.count * SNAPSHOT_ENTRY_BYTES;
+    if (sink_room(out, (uint32_t)MIN(size, (uint64_t)UINT32_MAX)) == NULL) return;
     sink_put_be16(out, SNAPSHOT_VERSION);
     sink_put_be32(out, 0);
     sink_put_be32(out, 0);
-    map_foreach (node, &producers->map) {
-        const struct producer *producer = container_of(node, struct producer, node);
-        if (producer->epoch < 0) continue;
-        snapshot_entry(producer, out);
-        count++;
-    }
-    if (out->fault != SINK_OK) return;
-    store_be32(out->data + start + 6, count);
-    store_be32(out->data + start + 2, crc_32c(out->data + start + SNAPSHOT_CRC_FROM,
-                                              out->size_bytes - start - SNAPSHOT_CRC_FROM));
+    snapshot->of = producers;
+    snapshot->sweep = LOG_SWEEP_START;
+    producers->snapshot = snapshot;
+    producers->mark = !producers->mark;
+}
+
+struct view producers_snapshot_bytes(struct producers_snapshot *snapshot)
+{
+    struct sink *out = &snapshot->bytes;
+    snapshot_complete(snapshot);
+    if (out->fault != SINK_OK || out->size_bytes == 0) return VIEW_EMPTY;
+    store_be32(out->data + SNAPSHOT_CRC_FROM,
+               (out->size_bytes - SNAPSHOT_HEAD_BYTES) / SNAPSHOT_ENTRY_BYTES);
+    store_be32(out->data + 2,
+               crc_32c(out->data + SNAPSHOT_CRC_FROM, out->size_bytes - SNAPSHOT_CRC_FROM));
+    return sink_view(out);
+}
+
+void producers_snapshot_free(struct producers_snapshot *snapshot)
+{
+    snapshot_complete(snapshot); /* Every mark must match before the next snapshot. */
+    sink_free(&snapshot->bytes);
+    *snapshot = (struct producers_snapshot){0};
 }
 
 /* One entry into the map. False: no memory. */

@@ -21,6 +21,7 @@
 #include "base/map.h"
 #include "base/reader.h"
 #include "log/log.h"
+#include "log/sweep.h"
 #include "record/batch.h"
 #include "record/sink.h"
 
@@ -39,6 +40,7 @@ struct producer {
     int32_t coordinator_epoch;
     int16_t epoch;       /* -1: unknown. */
     uint8_t batch_count; /* Of `batches`, the oldest first. */
+    bool mark;           /* Differs from producers.mark while the snapshot in progress lacks it. */
     struct producer_batch batches[LOG_PRODUCER_BATCHES];
 };
 
@@ -55,9 +57,19 @@ struct producers {
     struct map map;
     struct list open;
     struct list ended;
-    struct list spare;    /* Reserved transactions. */
-    int64_t offset_end;   /* All batches below have been taken in. */
-    int64_t snapshot_end; /* Of the newest snapshot file; -1: none. */
+    struct list spare;                   /* Reserved transactions. */
+    int64_t offset_end;                  /* All batches below have been taken in. */
+    int64_t snapshot_end;                /* Of the newest snapshot file; -1: none. */
+    struct producers_snapshot *snapshot; /* In progress; or NULL. */
+    bool mark;
+};
+
+/* The state at one offset, serialized in slices while appends continue: a producer that is about to
+ * change is written out first. Zeroed, it is empty and complete. */
+struct producers_snapshot {
+    struct producers *of; /* NULL once it is complete. */
+    struct log_sweep sweep;
+    struct sink bytes; /* `fault` tells whether memory ran out. */
 };
 
 /* What a control batch says, if it ends a transaction. */
@@ -125,8 +137,23 @@ void producers_log_start(struct producers *producers, int64_t offset);
 /* Forget producers without an open transaction that were silent for `expiration_ms`. O(n). */
 void producers_expire(struct producers *producers, int64_t wall_ms, int64_t expiration_ms);
 
-/* Append the snapshot file's bytes to `out`. O(n). */
-void producers_write(const struct producers *producers, struct sink *out);
+/* One step of the same. Returns whether the sweep is still active. */
+bool producers_expire_step(struct producers *producers,
+                           struct log_sweep *sweep,
+                           int64_t wall_ms,
+                           int64_t expiration_ms);
+
+/* Begin a snapshot of the present state in `snapshot`, which must not move until it is complete.
+ * Completes an earlier one that is still in progress. */
+void producers_snapshot_begin(struct producers *producers, struct producers_snapshot *snapshot);
+
+/* Serialize one slice. Returns whether more remain. */
+bool producers_snapshot_step(struct producers_snapshot *snapshot);
+
+/* The file's bytes, owned by the snapshot; empty if it was not begun or memory ran out. O(n).
+ * Completes the snapshot if necessary; a job may call this on a complete one. */
+struct view producers_snapshot_bytes(struct producers_snapshot *snapshot);
+void producers_snapshot_free(struct producers_snapshot *snapshot);
 
 /* Take in a snapshot's producers (into an empty state); those expired and without an open
  * transaction are left out. LOG_OK; LOG_E_DAMAGED: the bytes are not valid; LOG_E_MEMORY: then some

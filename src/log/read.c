@@ -11,7 +11,10 @@
 
 void log_range_release(struct log_range *range)
 {
-    if (range->hold != NULL) log_file_release(range->hold);
+    if (range->hold != NULL) {
+        if (--range->hold->ranges == 0) range->hold->logs->range_files--;
+        log_file_release(range->hold);
+    }
     *range = (struct log_range){0};
 }
 
@@ -113,6 +116,9 @@ static int read_walk_cached(struct segment *segment,
         segment->index_bad = true;
         result = LOG_LATER;
     }
+    if (result < 0 || result == LOG_E_DAMAGED || result == READ_BAD_INDEX)
+        log_warn(log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
+                 segment_path(segment).text);
     if (result == READ_BAD_INDEX) return LOG_E_DAMAGED;
     if (result != LOG_LATER) return result;
     find->at_bytes = from->at_bytes;
@@ -214,6 +220,8 @@ static int read_segment(struct log *log,
 {
     struct read_find first = {.offset = in->offset};
     struct read_limit limit;
+    bool held = segment->file != NULL && segment->file->ranges > 0;
+    if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
     if (result == LOG_OK) result = read_find_offset(log, segment, &first);
     if (result != LOG_OK) return result;
@@ -230,6 +238,7 @@ static int read_segment(struct log *log,
         return LOG_OK;
     }
     log_file_hold(segment->file);
+    if (segment->file->ranges++ == 0) log->logs->range_files++;
     out->hold = segment->file;
     out->file = segment->file->file;
     out->at_bytes = first.at_bytes;

@@ -62,7 +62,7 @@ static void remade_begins_empty(struct rig *rig, enum when when)
     struct log *log = remade_ask(rig, anew);
     remade_opened(rig, log);
     assert_int_equal(log_end_assigned(log), 0);
-    assert_non_null(strstr(rig->said, "its folder was another topic's and is now *-stray"));
+    assert_non_null(strstr(rig->said, "has a directory with a different topic id"));
     rig_fill(rig, log, 2, 100);
     assert_int_equal(remade_strays(rig), 1);
     struct disk_bytes metadata = rig_file(rig, "partition.metadata");

@@ -6,12 +6,11 @@
 #include "log/recovery/load.h"
 #include "log/state.h"
 
-/* Where several shards share a directory the first one writes the checkpoint, when it has been
- * told: the stand-in for a stray's name stays for as long, generously. */
-#define STAND_IN_MS 60000
+/* Deleted logs that one event-loop iteration looks at. Also bounds their jobs in flight. */
+#define GONE_SLICE 64u
 
 /* The map's key: the topic's bytes, then the partition. */
-static struct view replica_key(uint8_t *key, struct view topic, int32_t partition)
+struct view log_key(uint8_t *key, struct view topic, int32_t partition)
 {
     assert(topic.size <= TOPIC_NAME_MAX);
     memcpy(key, topic.data, topic.size);
@@ -28,7 +27,7 @@ static size_t log_bytes(struct view topic)
 /* Of the copy that a move makes: one byte more. */
 static struct view future_key(uint8_t *key, struct view topic, int32_t partition)
 {
-    struct view plain = replica_key(key, topic, partition);
+    struct view plain = log_key(key, topic, partition);
     key[plain.size] = 'f';
     return view_of(key, plain.size + 1);
 }
@@ -42,7 +41,7 @@ static struct log *replica_make(struct log_directory *directory,
     struct log *log = mem_get(logs->mem, log_bytes(topic));
     if (log == NULL) return NULL;
     log->node.key =
-        future ? future_key(log->key, topic, partition) : replica_key(log->key, topic, partition);
+        future ? future_key(log->key, topic, partition) : log_key(log->key, topic, partition);
     log->future = future;
     log->logs = logs;
     log->directory = directory;
@@ -53,9 +52,10 @@ static struct log *replica_make(struct log_directory *directory,
     log->checkpoint_start = -1;
     log->checkpoint_cleaner = -1;
     log->recovery_cap = INT64_MAX;
-    struct list *const lists[] = {&log->writes,   &log->ready,     &log->watches,   &log->telling,
-                                  &log->works,    &log->queries,   &log->names,     &log->gone,
-                                  &log->changing, &log->retaining, &log->recovering};
+    struct list *const lists[] = {
+        &log->writes,     &log->ready,      &log->watches, &log->telling,  &log->works,
+        &log->queries,    &log->names,      &log->gone,    &log->changing, &log->retaining,
+        &log->recovering, &log->read_queue, &log->expiring};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     producers_init(&log->producers, logs->mem, 0);
@@ -91,9 +91,11 @@ void log_free(struct log *log)
     list_remove(&log->changing);
     list_remove(&log->retaining);
     list_remove(&log->recovering);
+    list_remove(&log->read_queue);
+    list_remove(&log->expiring);
     while (list_pop(&log->watches) != NULL)
         continue;
-    if (log->metadata_file != NULL) io_disk_close(logs->io, log->metadata_file);
+    log_metadata_close(log);
     log_unload(log);
     log_hints_drop(log, NULL);
     mem_put(logs->mem, log, log_bytes(log->topic));
@@ -103,7 +105,7 @@ struct log *logs_find(const struct logs *logs, struct view topic, int32_t partit
 {
     uint8_t key[TOPIC_NAME_MAX + 5];
     if (topic.null || topic.size > TOPIC_NAME_MAX || partition < 0) return NULL;
-    struct map_node *node = map_find(&logs->map, replica_key(key, topic, partition));
+    struct map_node *node = map_find(&logs->map, log_key(key, topic, partition));
     return node == NULL ? NULL : container_of(node, struct log, node);
 }
 
@@ -169,16 +171,19 @@ static int replica_promote(struct logs *logs, const struct logs_replica *in, str
 {
     struct log *log = logs_find_future(logs, in->topic, in->partition);
     *out = NULL;
-    if (log == NULL || log->state != LOG_CLOSED) return LOG_OK;
+    if (log == NULL || log->state != LOG_CLOSED || !log->has_folder || log->move_target)
+        return LOG_OK;
     if (log->directory != replica_assigned(logs, in->assigned)) return LOG_OK;
     int error = replica_offline(logs);
     if (error != 0) return error;
     map_remove(&logs->map, &log->node);
     log->future = false;
     log->promoted = true;
-    log->node.key = replica_key(log->key, log->topic, log->partition);
+    log->node.key = log_key(log->key, log->topic, log->partition);
     bool there = map_insert(&logs->map, &log->node); /* Into the room of what was removed. */
     assert(there);
+    log_checkpoint_restart(log->directory);
+    logs_forget_missing(logs, in->topic, in->partition);
     log_recover_later(log);
     *out = log;
     return LOG_OK;
@@ -197,28 +202,13 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     if (directory == NULL) directory = replica_place(logs, &error);
     if (directory == NULL) return error;
     if (directory->error != 0) return directory->error;
-    uint8_t key[TOPIC_NAME_MAX + 5];
-    struct map_node *lost = map_find(&logs->lost, replica_key(key, in->topic, in->partition));
-    struct log_lost *entry = lost == NULL ? NULL : container_of(lost, struct log_lost, node);
-    if (entry != NULL && entry->deleted == NULL && !in->is_new) {
-        if (!entry->said)
-            logs_say(logs,
-                     "partition %.*s-%d has lost its folder: a checkpoint names it, the log "
-                     "directory has none",
-                     (int)in->topic.size, (const char *)in->topic.data, in->partition);
-        entry->said = true;
-        return LOG_E_DAMAGED;
-    }
+    if (in->is_new) logs_forget_missing(logs, in->topic, in->partition);
+    if (log_missing_is_lost(logs, in->topic, in->partition)) return LOG_E_DAMAGED;
     struct log *log = log_new(directory, in->topic, in->partition);
     if (log == NULL) return LOG_E_MEMORY;
     log->has_folder = log->unlisted = in->on_disk;
     if (in->on_disk && !directory->clean) log_recover_later(log);
     if (in->on_disk) directory->unasked = false;
-    if (entry != NULL) {
-        logs->recovery_moved = true; /* The checkpoint's name is another's. */
-        map_remove(&logs->lost, lost);
-        mem_put(logs->mem, entry, sizeof(*entry));
-    }
     *out = log;
     return LOG_OK;
 }
@@ -234,8 +224,7 @@ static bool replica_is_others(struct log *log, struct uuid topic_id)
         load_ids_near(topic_id, log->topic_id))
         return false;
     assert(list_empty(&log->watches)); /* Who used it has deleted it. */
-    logs_say(log->logs, "partition %.*s-%d: its folder was another topic's and is now *-stray",
-             (int)log->topic.size, (const char *)log->topic.data, log->partition);
+    log_report_stray(log);
     logs_stray(log->logs, log, NULL);
     return true;
 }
@@ -253,14 +242,23 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     if (result != LOG_OK) return result;
     if (log->directory->error != 0) return log->directory->error;
     if (!uuid_is_zero(in->topic_id)) log->topic_id = in->topic_id;
+    bool uncounted = !log->configured && logs_counts_space(logs) && log->has_folder;
+    if (uncounted) list_append(&logs->retaining, &log->retaining); /* That opens it. */
     if (in->config != NULL) log_configure(log, in->config);
+    log->configured = true;
     struct log *future = logs_find_future(logs, in->topic, in->partition);
-    if (future != NULL && log->move == NULL) log_move_resume(log, future);
+    if (future != NULL && !future->move_target && log->move == NULL) log_move_resume(log, future);
     *out = log;
     return LOG_OK;
 }
 
 /* ---- going ----------------------------------------------------------------------------------- */
+
+void log_report_stray(const struct log *log)
+{
+    log_report(log, "has a directory with a different topic id; it is kept as \"%s\"",
+               log_aside(log, "stray").text);
+}
 
 void log_put_aside_fill(struct log_put_aside *aside, const struct log *log, bool stray)
 {
@@ -278,6 +276,7 @@ int log_put_aside_run(struct io *io, const struct log_put_aside *aside)
         if (error == 0 || error == -EEXIST) error = io_disk_sync_dir(io, aside->directory.text);
     }
     if (error == 0) error = io_disk_rename(io, aside->from.text, aside->to.text);
+    if (error == -ENOENT) error = 0; /* An earlier attempt has renamed it. */
     return error < 0 ? error : io_disk_sync_dir(io, aside->directory.text);
 }
 
@@ -285,8 +284,9 @@ bool log_put_aside_doom(const struct log *log, const struct log_put_aside *aside
 {
     bool stray = aside->stand_in.text[0] != '\0';
     const char *name = strrchr(stray ? aside->stand_in.text : aside->to.text, '/') + 1;
-    int64_t delay_ms = stray ? STAND_IN_MS : log->config.file_delete_delay_ms;
-    return log_doom(log->directory, name, io_now_ms(log->logs->io) + delay_ms);
+    int64_t delay_ms = stray ? 0 : log->config.file_delete_delay_ms;
+    (void)log_missing_removed(log->directory, log->topic, log->partition);
+    return log_removal_add(log->directory, name, io_now_ms(log->logs->io) + delay_ms);
 }
 
 struct gone {
@@ -298,9 +298,7 @@ struct gone {
 static int64_t gone_run(struct io *io, void *argument)
 {
     struct gone *gone = argument;
-    if (!gone->rename) return 0;
-    int error = log_put_aside_run(io, &gone->aside);
-    return error == -ENOENT ? 0 : error;
+    return gone->rename ? log_put_aside_run(io, &gone->aside) : 0;
 }
 
 /* Freed by logs_gone_turn(): a work may still be the log's. */
@@ -308,6 +306,12 @@ static void gone_end(struct log *log, int result)
 {
     struct log_task *task = log->gone_task;
     log->gone_finished = true;
+    if (log->leaving)
+        map_remove(&log->logs->leaving, &log->node);
+    else
+        log->logs->leaving_unmapped--;
+    if (log->producers.map.bucket_count > LOG_SWEEP_BUCKETS && list_empty(&log->expiring))
+        list_append(&log->logs->expiring, &log->expiring);
     if (task == NULL) return;
     task->result = result;
     task->done(task);
@@ -327,12 +331,13 @@ static void gone_finish(struct log_work *work, int64_t result)
         mem_put(logs->mem, gone, sizeof(*gone));
         return;
     }
-    if (result < 0) log_directory_fail(directory, result);
+    if (result < 0) {
+        log_error(log, result, "rename", NULL);
+        (void)log_missing_removed(directory, log->topic, log->partition);
+    }
     if (result == 0 && gone->rename && !log_put_aside_doom(log, &gone->aside))
         logs->retry = true; /* The next start finds it. */
     mem_put(logs->mem, gone, sizeof(*gone));
-    logs->starts_moved = logs->watermarks_moved = true; /* Out of the checkpoints. */
-    logs->recovery_moved = true;
     gone_end(log, result < 0 ? (int)result : LOG_OK);
 }
 
@@ -343,6 +348,7 @@ static bool gone_start(struct log *log)
     log_put_aside_fill(&gone->aside, log, log->gone_stray);
     gone->rename = log->has_folder && log->directory->error == 0;
     gone->work.run = gone_run;
+    gone->work.retry_shortage = true;
     gone->work.finish = gone_finish;
     log->gone_running = true;
     log_work_add(log, &gone->work);
@@ -369,37 +375,48 @@ static void gone_try(struct log *log)
     if (directory->ballast_busy || !gone_start(log)) log->logs->retry = true;
 }
 
-void logs_gone_turn(struct logs *logs)
+static bool gone_is_busy(const struct log *log)
 {
+    if (log->cleaning != NULL || log->move != NULL || log->change_task != NULL) return true;
+    if (!list_empty(&log->works) || log->looking || writes_in_flight(log)) return true;
+    bool expiring = !list_empty(&log->expiring) && !log->logs->stopping;
+    return log->gone_finished && (log->holds > 0 || expiring || !list_empty(&log->telling));
+}
+
+bool logs_gone_turn(struct logs *logs)
+{
+    uint32_t seen = 0;
+    bool freed = false;
     list_foreach (node, &logs->gone) {
         struct log *log = container_of(node, struct log, gone);
-        if (log->cleaning != NULL || log->move != NULL) continue;
-        if (!list_empty(&log->works) || log->looking || writes_in_flight(log)) continue;
-        if (log->gone_finished && log->holds == 0)
+        if (seen++ == GONE_SLICE) return freed;
+        if (gone_is_busy(log)) continue;
+        freed |= log->gone_finished;
+        if (log->gone_finished)
             log_free(log);
-        else if (!log->gone_finished && !log->gone_running)
+        else if (!log->gone_running)
             gone_try(log);
     }
+    return false;
 }
 
 bool log_name_taken(const struct log *log)
 {
-    list_foreach (node, &log->logs->gone) {
-        const struct log *other = container_of(node, struct log, gone);
-        if (!other->gone_finished && view_equal(other->node.key, log->node.key)) return true;
-    }
-    return false;
+    return log->logs->leaving_unmapped > 0 || map_find(&log->logs->leaving, log->node.key) != NULL;
 }
 
 static void replica_end(struct log *log, struct log_task *task, bool stray)
 {
     struct logs *logs = log->logs;
     assert(log->state != LOG_GONE);
-    if (log->move != NULL) (void)log_move_abort(log);
+    if (log->move != NULL) log->move->next_directory = LOG_DIRECTORY_ANY;
+    (void)log_move_abort(log);
+    if (logs->clean_best == log) logs->clean_best = NULL;
     if (log->recover) log_recover_over(log);
     if (log->state != LOG_OPENING)
         for (uint32_t i = 0; i < log->segment_count; i++)
             log_unsynced_drop(log->segments[i]);
+    log_metadata_close(log);
     log->state = LOG_GONE;
     log->gone_task = task;
     log->gone_stray = stray;
@@ -408,6 +425,9 @@ static void replica_end(struct log *log, struct log_task *task, bool stray)
     list_remove(&log->retaining);
     map_remove(&logs->map, &log->node);
     log->directory->partitions--;
+    log->leaving =
+        map_find(&logs->leaving, log->node.key) == NULL && map_insert(&logs->leaving, &log->node);
+    logs->leaving_unmapped += !log->leaving;
     list_append(&logs->gone, &log->gone);
     log_tell(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
 }
@@ -422,107 +442,4 @@ void logs_stray(struct logs *logs, struct log *log, struct log_task *task)
 {
     assert(log->logs == logs);
     replica_end(log, task, true);
-}
-
-/* ---- doomed folders -------------------------------------------------------------------------- */
-
-bool log_doom(struct log_directory *directory, const char *name, int64_t at_ms)
-{
-    struct log_doomed *doomed = mem_get(directory->logs->mem, sizeof(*doomed));
-    if (doomed == NULL) return false;
-    doomed->at_ms = at_ms;
-    doomed->base = -1;
-    doomed->path = disk_join(directory->path, name);
-    list_init(&doomed->link);
-    list_append(&directory->doomed, &doomed->link);
-    return true;
-}
-
-bool log_doom_segment(struct log *log, int64_t base, int64_t at_ms)
-{
-    struct log_doomed *doomed = mem_get(log->logs->mem, sizeof(*doomed));
-    if (doomed == NULL) return false;
-    doomed->at_ms = at_ms;
-    doomed->base = base;
-    doomed->path = log_folder(log);
-    list_init(&doomed->link);
-    list_append(&log->directory->doomed, &doomed->link);
-    return true;
-}
-
-struct doom_job {
-    struct io_op op;
-    struct log_directory *directory;
-    struct log_doomed *doomed;
-    struct io *io;
-    int error;
-};
-
-static bool doom_unlink(void *context, const char *name)
-{
-    struct doom_job *job = context;
-    job->error = io_disk_unlink(job->io, disk_join(job->doomed->path.text, name).text);
-    return job->error == 0;
-}
-
-/* The .deleted files of one base. */
-static int doom_segment(struct io *io, const struct log_doomed *doomed)
-{
-    static const char *const suffixes[] = {".log.deleted", ".index.deleted", ".timeindex.deleted",
-                                           ".txnindex.deleted", ".snapshot.deleted"};
-    for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
-        struct segment_name name = segment_file_name(doomed->base, suffixes[i]);
-        int error = disk_unlink_if_there(io, disk_join(doomed->path.text, name.text).text);
-        if (error < 0 && error != -ENOTDIR) return error;
-    }
-    return 0;
-}
-
-static int64_t doom_run(struct io *io, void *argument)
-{
-    struct doom_job *job = argument;
-    job->io = io;
-    if (job->doomed->base >= 0) return doom_segment(io, job->doomed);
-    int error = io_disk_list(io, job->doomed->path.text, doom_unlink, job);
-    if (error == 0) error = job->error;
-    if (error == 0) error = io_disk_rmdir(io, job->doomed->path.text);
-    return error == -ENOENT ? 0 : error;
-}
-
-static void doom_done(struct io_op *op)
-{
-    struct doom_job *job = container_of(op, struct doom_job, op);
-    struct log_directory *directory = job->directory;
-    struct logs *logs = directory->logs;
-    logs->in_flight--;
-    directory->doomed_busy = false;
-    if (op->result < 0) log_directory_fail(directory, op->result);
-    list_remove(&job->doomed->link);
-    mem_put(logs->mem, job->doomed, sizeof(*job->doomed));
-    mem_put(logs->mem, job, sizeof(*job));
-}
-
-int64_t log_doomed_turn(struct log_directory *directory, int64_t now_ms)
-{
-    struct logs *logs = directory->logs;
-    if (directory->doomed_busy || directory->error != 0 || list_empty(&directory->doomed))
-        return INT64_MAX;
-    /* While the folder is there, its name in the checkpoint is not taken for a loss. */
-    bool named = logs->recovery_moved || directory->checkpoint_busy[CHECKPOINT_OF_RECOVERY];
-    if (named && !logs->stopping) return now_ms + 100;
-    struct log_doomed *next = NULL;
-    list_foreach (node, &directory->doomed) {
-        struct log_doomed *doomed = container_of(node, struct log_doomed, link);
-        if (next == NULL || doomed->at_ms < next->at_ms) next = doomed;
-    }
-    if (next->at_ms > now_ms) return next->at_ms;
-    struct doom_job *job = mem_get(logs->mem, sizeof(*job));
-    if (job == NULL) return now_ms + 1000;
-    job->directory = directory;
-    job->doomed = next;
-    job->op.done = doom_done;
-    directory->doomed_busy = true;
-    logs->in_flight++;
-    io_job(logs->io, &job->op, doom_run, job);
-    return INT64_MAX;
 }

@@ -57,7 +57,7 @@ static int64_t retain_run(struct io *io, void *argument)
             struct disk_path to = from;
             size_t size = strlen(to.text);
             (void)snprintf(to.text + size, sizeof(to.text) - size, ".deleted");
-            int error = io_disk_rename(io, from.text, to.text);
+            int error = disk_rename(io, from.text, to.text);
             if (error < 0 && error != -ENOENT) return error;
         }
         /* Each for itself: a power cut must not keep an older one and take the next. */
@@ -75,14 +75,14 @@ static void retain_finish(struct log_work *work, int64_t result)
     int64_t delay_ms = retain->at_once ? 0 : log->config.file_delete_delay_ms;
     int64_t at_ms = io_now_ms(logs->io) + delay_ms;
     if (result == -ENOENT && log->state == LOG_GONE) result = 0;
-    if (disk_is_full(result)) { /* The next start finds them, below the log start. */
-        log->retain_failed = true;
-        log_directory_full(log->directory);
-        log_checkpoint_soon(log->directory, CHECKPOINT_OF_STARTS);
+    log->retentions--;
+    if (result < 0) { /* The next start finds them, below the log start. */
+        log->retain_failed = logs->starts_moved = true;
+        log_error(log, result, "delete segments in", NULL);
     }
-    if (result < 0 && !disk_is_full(result)) log_directory_fail(log->directory, result);
     for (uint32_t i = 0; i < retain->count && result == 0 && !retain->skip; i++)
-        if (!log_doom_segment(log, retain->bases[i], at_ms)) break; /* The next start unlinks. */
+        if (!log_removal_add_segment(log, retain->bases[i], at_ms))
+            break; /* The next start unlinks. */
     mem_put(logs->mem, retain->bases, retain->count * sizeof(retain->bases[0]));
     mem_put(logs->mem, retain, sizeof(*retain));
 }
@@ -111,7 +111,7 @@ static bool retain_delete(struct log *log, uint32_t count, bool at_once)
         log_unsynced_drop(segment);
         segment_free(mem, segment);
     }
-    log_debug(log, "%u segments deleted, it begins with offset %lld now", count,
+    log_debug(log, "deleted %u segments; the first segment now starts at offset %lld", count,
               (long long)left->base);
     log->segment_count -= count;
     memmove(log->segments, log->segments + count, log->segment_count * sizeof(log->segments[0]));
@@ -120,6 +120,8 @@ static bool retain_delete(struct log *log, uint32_t count, bool at_once)
     retain->bases = bases;
     retain->count = count;
     retain->at_once = at_once;
+    retain->work.retry_shortage = retain->work.retry_full = true;
+    log->retentions++;
     retain->work.begin = retain_begin;
     retain->work.run = retain_run;
     retain->work.finish = retain_finish;
@@ -213,7 +215,7 @@ int log_retain(struct log *log)
 bool log_first_may_go(const struct log *log)
 {
     if (log->state != LOG_READY || log->cleaning != NULL || log->unlisted) return false;
-    if (log->retain_failed || log->future || log->frozen) return false;
+    if (!log->configured || log->retain_failed || log->future || log->frozen) return false;
     if (!log->config.cleanup_delete || log->segment_count < 2) return false;
     const struct segment *first = log->segments[0];
     return retain_may(log, 0) && first->sealed && !first->sealing;

@@ -14,27 +14,36 @@
 
 struct seal {
     struct log_work work;
-    struct segment *segment; /* `sealing` keeps its indexes as they are. */
-    struct sink snapshot;    /* Of the producers at the next base; empty: none is written. */
+    struct segment *segment;            /* `sealing` keeps its indexes as they are. */
+    struct producers_snapshot snapshot; /* At the next base; empty: none is written. */
     struct disk_path offsets;
     struct disk_path times;
     struct disk_path txns;
     struct disk_path producers;
     int64_t next_base;
+    bool skip;
 };
+
+/* Until the log has created its directory, one of that name may belong to a deleted topic. */
+static void seal_begin(struct log_work *work)
+{
+    container_of(work, struct seal, work)->skip = !work->log->has_folder;
+}
 
 static int64_t seal_run(struct io *io, void *argument)
 {
     struct seal *seal = argument;
     const struct segment *segment = seal->segment;
+    if (seal->skip) return -ECANCELED;
     int error = index_store(io, seal->offsets.text, &segment->offsets);
     if (error == 0) error = index_store(io, seal->times.text, &segment->times);
     if (error == 0 && segment->txns.count > 0)
         error = index_store(io, seal->txns.text, &segment->txns);
     if (error == 0 && segment->txns.count > 0) /* Nothing else tells that it was there. */
         error = io_disk_sync_dir(io, log_folder(seal->work.log).text);
-    if (error == 0 && seal->snapshot.size_bytes > 0)
-        error = disk_write_synced(io, seal->producers.text, sink_view(&seal->snapshot));
+    if (error == 0 && seal->snapshot.bytes.size_bytes > 0)
+        error =
+            disk_write_synced(io, seal->producers.text, producers_snapshot_bytes(&seal->snapshot));
     return error;
 }
 
@@ -50,21 +59,16 @@ static void seal_finish(struct log_work *work, int64_t result)
         segment->offsets.stored = segment->offsets.count;
         segment->times.stored = segment->times.count;
         segment->txns.stored = segment->txns.count;
-        if (seal->snapshot.size_bytes > 0)
+        if (seal->snapshot.bytes.size_bytes > 0)
             log->producers.snapshot_end = MAX(log->producers.snapshot_end, seal->next_base);
         log_names_dirty(log);
         list_append(&logs->indexed, &segment->indexed);
         logs->indexed_bytes += look_bytes(segment);
         look_trim(logs);
-    } else if (result == -ENOENT && !log->has_folder) {
-        /* The folder could not be made yet; the next checkpoint tries again. */
-    } else if (disk_is_full(result)) {
-        log_directory_full(
-            log->directory); /* It stays unsealed; the next checkpoint tries again. */
-    } else {
-        log_directory_fail(log->directory, result);
+    } else if (!seal->skip) { /* It stays unsealed; the next checkpoint tries again. */
+        log_error(log, result, "write the indexes of", segment_path(segment).text);
     }
-    sink_free(&seal->snapshot);
+    producers_snapshot_free(&seal->snapshot);
     mem_put(logs->mem, seal, sizeof(*seal));
     log_tell(log, LOG_EVENT_READY);
 }
@@ -80,7 +84,9 @@ static struct seal *seal_new(struct log *log, struct segment *segment, int64_t n
     seal->times = log_path(log, segment_file_name(segment->base, ".timeindex").text);
     seal->txns = log_path(log, segment_file_name(segment->base, ".txnindex").text);
     seal->producers = log_path(log, segment_file_name(next_base, ".snapshot").text);
-    sink_init(&seal->snapshot, mem, UINT32_MAX);
+    seal->work.snapshot = &seal->snapshot;
+    seal->work.retry_shortage = true;
+    seal->work.begin = seal_begin;
     seal->work.run = seal_run;
     seal->work.finish = seal_finish;
     return seal;
@@ -109,9 +115,9 @@ int log_roll_to(struct log *log, int64_t base)
     if (!index_reserve(mem, &old->times, 1)) return LOG_E_MEMORY;
     struct segment *segment = segment_new(mem, log, base);
     struct seal *seal = segment == NULL ? NULL : seal_new(log, old, base);
-    if (seal != NULL) producers_write(&log->producers, &seal->snapshot);
-    if (seal == NULL || seal->snapshot.fault != SINK_OK || !segment_push(mem, log, segment)) {
-        if (seal != NULL) sink_free(&seal->snapshot);
+    if (seal != NULL) producers_snapshot_begin(&log->producers, &seal->snapshot);
+    if (seal == NULL || seal->snapshot.bytes.fault != SINK_OK || !segment_push(mem, log, segment)) {
+        if (seal != NULL) producers_snapshot_free(&seal->snapshot);
         mem_put(mem, seal, sizeof(*seal));
         segment_free(mem, segment);
         return LOG_E_MEMORY;
@@ -123,7 +129,7 @@ int log_roll_to(struct log *log, int64_t base)
     old->modified_wall_ms = segment->created_wall_ms;
     old->sealing = true;
     log_work_add(log, &seal->work);
-    log_debug(log, "a new segment from offset %lld on", (long long)base);
+    log_debug(log, "rolled a new segment at offset %lld", (long long)base);
     return LOG_OK;
 }
 
@@ -157,19 +163,40 @@ struct make {
     struct io_file *file;
 };
 
+static bool make_find_segment(void *context, const char *name)
+{
+    bool *found = context;
+    int64_t base;
+    const char *suffix = segment_name_read(name, &base);
+    *found = suffix != NULL && strcmp(suffix, ".log") == 0;
+    return !*found;
+}
+
+/* An existing directory without segments is used. Anything else of that name is not this log's. */
+static int make_directory(struct io *io, const char *path)
+{
+    int error = io_disk_mkdir(io, path);
+    if (error != -EEXIST) return error;
+    bool foreign = false;
+    error = io_disk_list(io, path, make_find_segment, &foreign);
+    if (!foreign && !disk_is_bad_path(error)) return error;
+    error = disk_set_aside(io, path);
+    return error < 0 ? error : io_disk_mkdir(io, path);
+}
+
 static int64_t make_run(struct io *io, void *argument)
 {
     struct make *make = argument;
-    int error = io_disk_mkdir(io, make->folder.text);
-    if (error < 0 && error != -EEXIST) return error;
+    int error = make_directory(io, make->folder.text);
+    if (error < 0) return error;
     if (make->text_size == 0) return 0;
-    int flags = IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_TRUNCATE;
-    if (make->file == NULL) {
-        error = io_disk_open(io, make->metadata.text, flags, &make->file);
-        if (error < 0) return error;
-    }
+    error = disk_create(io, make->metadata.text, IO_OPEN_TRUNCATE, &make->file);
+    if (error < 0) return error;
     int64_t put = io_disk_write(io, make->file, make->text, make->text_size, 0);
-    return put < 0 ? put : 0;
+    if (put >= 0) return 0;
+    io_disk_close(io, make->file);
+    make->file = NULL;
+    return put;
 }
 
 static void make_finish(struct log_work *work, int64_t result)
@@ -178,22 +205,18 @@ static void make_finish(struct log_work *work, int64_t result)
     struct log *log = work->log;
     struct logs *logs = log->logs;
     log->making = false;
+    if (make->file == NULL) logs->metadata_files--;
     if (result == 0) {
         log->has_folder = true;
         log->metadata_checked = make->text_size > 0;
         log->metadata_file = make->file; /* The next commit makes it durable. */
-        make->file = NULL;
+        if (log->directory->error != 0) log_metadata_close(log);
         log_names_dirty(log);
         log_writes_submit(log);
-    } else if (disk_is_full(result)) { /* The ballast's next move submits again. */
-        log_directory_full(log->directory);
-    } else if (result == -EMFILE || result == -ENFILE) {
-        logs->retry = true;
-        if (list_empty(&log->ready)) list_append(&logs->ready, &log->ready);
-    } else {
-        log_directory_fail(log->directory, result);
+    } else { /* On a full disk the ballast submits the write again. */
+        log_error(log, result, "create", NULL);
+        if (io_is_shortage(result)) log_writes_retry(log);
     }
-    if (make->file != NULL) io_disk_close(logs->io, make->file);
     mem_put(logs->mem, make, sizeof(*make));
 }
 
@@ -201,17 +224,24 @@ void log_make_start(struct log *log)
 {
     struct logs *logs = log->logs;
     if (log->making || log->has_folder || log->directory->error != 0) return;
-    if (log_name_taken(log)) { /* By a deletion that has not renamed its folder yet. */
-        logs->retry = true;
-        if (list_empty(&log->ready)) list_append(&logs->ready, &log->ready);
+    if (log->state == LOG_GONE || log->state == LOG_BROKEN) return;
+    bool stale = log_missing_is_stale(log);
+    if (stale && logs->stopping) { /* No checkpoint comes before the final one. */
+        log_fail(log, LOG_E_BUSY);
         return;
     }
+    if (stale || log_name_taken(log)) {
+        log_writes_retry(log);
+        return;
+    }
+    if (!log_files_admit_write(log, NULL)) return;
     struct make *make = mem_get(logs->mem, sizeof(*make));
-    if (make == NULL) { /* The write waits; the next turn tries again. */
-        logs->retry = true;
-        if (list_empty(&log->ready)) list_append(&logs->ready, &log->ready);
+    if (make == NULL) {
+        log_writes_retry(log);
         return;
     }
+    logs->metadata_files++;
+    make->work.retry_shortage = true;
     make->folder = log_folder(log);
     make->metadata = log_path(log, "partition.metadata");
     if (!uuid_is_zero(log->topic_id))

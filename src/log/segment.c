@@ -78,13 +78,25 @@ bool segment_push(struct mem *mem, struct log *log, struct segment *segment)
 
 int segment_file(struct segment *segment, bool create)
 {
+    struct log *log = segment->log;
+    if (segment->file == NULL && !log_files_admit_read(log)) return LOG_LATER;
+    int result = segment_file_now(segment, create);
+    if (result < 0) log_warn(log->logs, result, "open", segment_path(segment).text);
+    return result;
+}
+
+struct disk_path segment_path(const struct segment *segment)
+{
+    return log_path(segment->log, segment_file_name(segment->base, ".log").text);
+}
+
+int segment_file_now(struct segment *segment, bool create)
+{
     if (segment->file != NULL) {
         log_file_used(segment->file);
         return LOG_OK;
     }
-    struct segment_name name = segment_file_name(segment->base, ".log");
-    struct disk_path path = log_path(segment->log, name.text);
-    return log_file_open(segment->log->logs, segment, path.text, create);
+    return log_file_open(segment->log->logs, segment, segment_path(segment).text, create);
 }
 
 uint32_t segment_relative(const struct segment *segment, int64_t offset)
@@ -131,9 +143,17 @@ void segment_index_batch(const struct segment_indexes *indexes,
 
 void segment_note(struct segment *segment, const struct batch_header *header, uint32_t at_bytes)
 {
+    segment_note_every(segment, segment->log->config.index_interval_bytes, header, at_bytes);
+}
+
+void segment_note_every(struct segment *segment,
+                        uint32_t interval_bytes,
+                        const struct batch_header *header,
+                        uint32_t at_bytes)
+{
     struct segment_indexes indexes = {segment->base, &segment->offsets, &segment->times,
                                       &segment->most};
-    bool due = segment->since_index_bytes > segment->log->config.index_interval_bytes;
+    bool due = segment->since_index_bytes > interval_bytes;
     if (at_bytes == 0) {
         segment->first_timestamp_ms = header->max_timestamp;
         segment->first_known = true;

@@ -9,12 +9,17 @@
 #pragma once
 
 #include "base/map.h"
+#include "log/directory/checkpointer.h"
+#include "log/directory/missing.h"
+#include "log/directory/removal.h"
 #include "log/disk.h"
 #include "log/epochs.h"
+#include "log/failure.h"
 #include "log/index/index.h"
 #include "log/log_manager.h"
 #include "log/producers.h"
 #include "log/scan.h"
+#include "log/sweep.h"
 #include "record/sink.h"
 #include "sys/memory.h"
 
@@ -25,6 +30,8 @@ struct log_file {
     struct logs *logs;
     struct io_file *file;
     uint32_t references;
+    uint32_t ranges;         /* References held by read ranges. */
+    bool dirty;              /* Has unsynced bytes or a write in progress: occupies a write slot. */
     struct list lru;         /* On logs->files, the longest unused first. */
     struct segment *segment; /* The one that keeps it, or NULL: it lives for its readers only. */
 };
@@ -100,6 +107,11 @@ struct log_work {
     struct io_op op;
     struct log *log;
     struct memory_share memory;
+    struct list deferred; /* On logs->deferred while the job cannot start yet. */
+    int64_t retry_ms;     /* Monotonic: when a failed job runs again; 0: it has not failed. */
+    bool retry_shortage; /* `run` is idempotent: repeat it after a descriptor or memory shortage. */
+    bool retry_full;     /* Repeat it after ENOSPC as well. */
+    struct producers_snapshot *snapshot;  /* Completed in slices before `run`; may be NULL. */
     void (*begin)(struct log_work *work); /* In the shard, before `run`; may be NULL. */
     int64_t (*run)(struct io *io, void *work);
     void (*finish)(struct log_work *work, int64_t result);
@@ -160,12 +172,20 @@ struct log {
     bool looking;          /* A lookup job is in flight. */
     bool unclean;          /* Its batches do not hold: not compacted any more. */
     bool background;       /* Opened for a task only: may be closed again. */
-    bool change_full;      /* It came on a full disk, half done. */
+    bool configured;       /* Has its topic's config. Until then no record may be deleted. */
+    bool duplicate;        /* Another log directory has a directory of the same name. */
+    bool unsyncable;       /* Its directory could not be synced: `durable` stays. */
+    bool write_queued;     /* `ready` is on logs->write_queue. */
+    bool move_target;      /* A future replica that a move points to. */
+    bool leaving;          /* `node` is in logs->leaving. */
     bool gone_stray;       /* Its folder is kept, as -stray. */
     bool gone_running;     /* The deletion. */
     bool gone_finished;
     bool gone_waits; /* Its folder's new name found no room on the disk, until gone_round. */
 
+    int change_error;            /* Why a truncation stopped half done: the caller repeats it. */
+    uint32_t retentions;         /* Retention jobs whose renames are not durable yet. */
+    struct list read_queue;      /* On logs->read_queue. */
     struct log_move *move;       /* To another directory (move.c); or NULL. */
     int64_t checkpoint_recovery; /* From the checkpoints, until opened. */
     int64_t checkpoint_start;    /* -1: none. */
@@ -200,6 +220,7 @@ struct log {
     struct list changing;   /* On logs->changing, until its change can start. */
     struct list retaining;  /* On logs->retaining. */
     struct list recovering; /* On logs->recovering, as long as `recover`. */
+    struct list expiring;   /* On logs->expiring. */
     struct clean *cleaning; /* A compaction works on it; or NULL. */
     struct log_task *change_task;  /* Being truncated or restarted; or NULL. */
     int64_t recovery_cap;          /* The recovery point is told no higher. */
@@ -241,10 +262,13 @@ struct log_move {
     struct log_range range;
     struct buf *buf; /* A slice that was read, or is being read. */
     struct iovec iov;
-    int64_t pause_until_ms;  /* For the rate, or after something that may get better. */
-    int64_t cleaner_from;    /* What was compacted when the copy began; -1: not known. */
-    uint32_t next_directory; /* What was asked for meanwhile; LOG_DIRECTORY_ANY: nothing. */
-    struct sink snapshot;    /* Of the producers at the end, and the epochs: for the job. */
+    int64_t pause_until_ms;   /* For the rate, or after something that may get better. */
+    int64_t cleaner_from;     /* What was compacted when the copy began; -1: not known. */
+    uint32_t next_directory;  /* What was asked for meanwhile; LOG_DIRECTORY_ANY: nothing. */
+    int64_t checkpoint_start; /* The future replica's log start offset that `barrier` covers. */
+    uint64_t barrier;         /* Checkpoint barrier in the target directory; 0: none. */
+    int64_t barrier_ms;       /* Monotonic: when it was requested. */
+    struct producers_snapshot snapshot; /* At the log end offset, and the epochs: for the job. */
     struct sink epochs;
     struct move_paths *paths;
 };
@@ -256,7 +280,9 @@ struct log_commit {
     struct io_op names;
     uint32_t waiting; /* Of the two, how many are in flight. */
     bool running;
-    int64_t result; /* First failure. */
+    bool stalled;            /* The last commit could not open a directory to sync it. */
+    int64_t retry_ms;        /* Monotonic: when a stalled commit is repeated. */
+    const char *failed_path; /* Set by the job: the directory that it could not open; or NULL. */
     struct io_file **files;
     uint32_t file_capacity;
     uint32_t file_count;
@@ -291,21 +317,24 @@ struct log_directory {
     struct list dirty;      /* struct segment. */
     struct list names;      /* struct log with names_dirty. */
     struct log_commit commit;
-    uint64_t ballast_bytes; /* Reserved blocks, given up when the disk is full. */
+    uint64_t ballast_bytes;       /* Reserved blocks, given up when the disk is full. */
+    uint64_t reserve_bytes;       /* While full: space known to be available to internal logs. */
+    bool ballast_sized;           /* unsynced_max has been reserved once, so it fits this disk. */
+    _Atomic uint32_t full_shards; /* On the first shard: how many shards have `full` set. */
     bool ballast_busy;
     struct io_op ballast_op;
-    int64_t ballast_next_ms;    /* When to try for it again: no failure moves it, only a try. */
-    uint32_t ballast_round;     /* Grows when it was given up or tried for. */
-    uint32_t ballast_tries;     /* While stopping. */
-    bool checkpoint_busy[4];    /* By enum checkpoint_kind: a job writes that file. */
+    int64_t ballast_next_ms; /* When to try for it again: no failure moves it, only a try. */
+    uint32_t ballast_round;  /* Grows when it was given up or tried for. */
+    uint32_t ballast_tries;  /* While stopping. */
+    struct checkpointer checkpointer;
+    struct log_missing missing;
     struct parts_lines *others; /* Of the first of several parts: 4 kinds of each part. Or NULL. */
     bool unasked;          /* The metadata log, which is not listed, lies there since an unclean
                               stop, and nobody has asked for it. */
     uint32_t others_told;  /* Other parts that have told their last lines at their end, */
     uint32_t others_clean; /* and have closed it cleanly. */
     bool closed;           /* Not of the first part: by logs_close_part(), cleanly. */
-    struct list doomed;    /* Folders to be unlinked: struct log_doomed. */
-    bool doomed_busy;
+    struct log_removals removals;
 };
 
 struct logs {
@@ -315,7 +344,11 @@ struct logs {
     struct log_directory *directories;
     uint32_t directory_count;
     struct map map;                 /* struct log. */
-    struct map lost;                /* struct log_lost: named by a checkpoint, without a folder. */
+    struct map leaving;             /* Deleted logs whose directory has not been renamed yet. */
+    uint32_t leaving_unmapped;      /* Such logs that are not in the map. */
+    struct list deferred;           /* struct log_work. */
+    struct list write_queue;        /* Logs waiting for a write slot, by `ready` (file.c). */
+    struct list read_queue;         /* Logs waiting to open a segment for reading. */
     struct list changing;           /* Logs that wait for their change to start. */
     struct list retaining;          /* Logs whose retention is due. */
     struct list recovering;         /* Logs not yet recovered. */
@@ -329,13 +362,17 @@ struct logs {
     struct list indexed; /* struct segment with loaded indexes in files, longest unused first. */
     uint64_t indexed_bytes;
     uint32_t file_count;
+    uint32_t files_max;      /* Limit for file_count + metadata_files. */
+    uint32_t dirty_files;    /* Of file_count. */
+    uint32_t range_files;    /* Of file_count: held by a read range. */
+    uint32_t metadata_files; /* partition.metadata files being created or not yet synced. */
     struct list spare_writes;
     uint32_t spare_write_count;
     struct compress_work compress;
     uint32_t in_flight;        /* Operations of any kind. */
     uint32_t loading;          /* Of them, logs that are being opened. */
     struct clean *cleaning;    /* The compaction that runs; or NULL. */
-    struct clean *clean_again; /* It met a full disk half done. */
+    struct clean *clean_again; /* Its swap met a full disk or a shortage, and is repeated. */
     uint64_t cleaned;          /* Passes that ended well. */
     uint64_t space_max;        /* Of this shard's segments (space.c); 0: no bound. */
     uint64_t space_used;       /* As last counted, and what was appended since. */
@@ -345,18 +382,28 @@ struct logs {
     uint32_t space_wanted_bytes; /* Of the largest append that waits for room. */
     bool space_full;             /* Said, and not yet taken back. */
     bool stopping;
-    bool watermarks_moved; /* Since replication-offset-checkpoint was written. */
-    bool recovery_moved;   /* Write recovery-point-offset-checkpoint soon. */
-    bool resumes_wanted;   /* For its bytes: let the logs that grew write where to resume. */
-    bool starts_moved;     /* Since log-start-offset-checkpoint was. */
-    bool cleaner_moved;    /* Since cleaner-offset-checkpoint was. */
-    bool retry; /* Something could not be handed over for want of descriptors or memory. */
+    const struct log *write_granted; /* The log just taken from write_queue; or NULL. */
+    bool watermarks_moved;           /* Since replication-offset-checkpoint was written. */
+    bool recovery_moved;             /* Write recovery-point-offset-checkpoint soon. */
+    bool resumes_wanted; /* For its bytes: let the logs that grew write where to resume. */
+    bool starts_moved;   /* Since log-start-offset-checkpoint was. */
+    bool cleaner_moved;  /* Since cleaner-offset-checkpoint was. */
+    bool retry;          /* Something could not be handed over for want of descriptors or memory. */
     int64_t stop_retry_ms; /* While stopping: until when it is tried again; 0: not since. */
     int64_t next_retention_ms;
     int64_t next_checkpoint_ms;
     int64_t next_watermark_ms;
     int64_t next_clean_ms;
     int64_t next_expiry_ms;
+    int64_t next_recovery_ms; /* Background recovery backs off after a failure. */
+    int64_t next_warning_ms;  /* Repeating warnings are rate limited. */
+    struct log_sweep flush_sweep, retention_sweep, expiry_sweep, clean_sweep;
+    uint32_t flushes;                /* Logs for which flush_sweep has started a job. */
+    bool flush_timed;                /* flush_sweep was started by the checkpoint interval. */
+    struct list expiring;            /* Logs whose producer ids are being expired. */
+    struct log_sweep expiring_sweep; /* Over the producers of the first of them. */
+    struct log *clean_best;          /* The dirtiest log that clean_sweep has seen; or NULL. */
+    uint64_t clean_best_permil;
 };
 
 /* ---- shared helpers, by file ------------------------------------------------------------------
@@ -385,7 +432,12 @@ MUST_USE const char *segment_name_read(const char *name, int64_t *base);
 MUST_USE struct segment *segment_new(struct mem *mem, struct log *log, int64_t base);
 void segment_free(struct mem *mem, struct segment *segment); /* Also drops its file. */
 MUST_USE bool segment_push(struct mem *mem, struct log *log, struct segment *segment);
-MUST_USE int segment_file(struct segment *segment, bool create); /* Open: 0 or -errno. */
+struct disk_path segment_path(const struct segment *segment); /* Of its .log file. */
+/* Open the segment's file. LOG_OK, LOG_E_MEMORY, -errno, or LOG_LATER: jobs hold the whole file
+ * cache, and LOG_EVENT_READY follows. */
+MUST_USE int segment_file(struct segment *segment, bool create);
+/* The same for callers that bound their own files: never LOG_LATER. */
+MUST_USE int segment_file_now(struct segment *segment, bool create);
 
 /* What the index rules work on: a segment's own, or a job's. */
 struct segment_indexes {
@@ -401,6 +453,11 @@ void segment_index_batch(const struct segment_indexes *indexes,
                          bool due);
 void segment_index_last_time(const struct segment_indexes *indexes); /* The closing entry. */
 void segment_note(struct segment *segment, const struct batch_header *header, uint32_t at_bytes);
+/* The same for a job, which may not read the log's config. */
+void segment_note_every(struct segment *segment,
+                        uint32_t interval_bytes,
+                        const struct batch_header *header,
+                        uint32_t at_bytes);
 MUST_USE bool segment_note_reserve(struct mem *mem, struct segment *segment, uint32_t batches);
 void segment_finish_times(struct segment *segment);
 int64_t segment_jitter(struct log *log);
@@ -415,10 +472,24 @@ MUST_USE int log_file_open(struct logs *logs,
                            const char *path,
                            bool create);
 void log_file_used(struct log_file *file);
-void log_files_trim(struct logs *logs);
+void log_file_set_dirty(struct log_file *file, bool dirty);
+void log_metadata_close(struct log *log); /* Close `metadata_file` if it is open. */
+/* Reread the descriptor limit. */
+void log_files_resize(struct logs *logs);
+/* After a shortage: close every idle file. */
+void log_files_shed(struct logs *logs);
+/* May the log open a file for reading? If not it gets LOG_EVENT_READY later. */
+MUST_USE bool log_files_admit_read(struct log *log);
+/* May another file be held by a read range that the caller can do without? */
+bool log_files_admit_range(const struct logs *logs);
+/* May the log write to `file` (NULL: one that is not open)? If not it is queued, and
+ * log_writes_submit() is called in its turn. */
+MUST_USE bool log_files_admit_write(struct log *log, const struct log_file *file);
+void log_files_turn(struct logs *logs);
 
 /* work.c */
 void log_work_add(struct log *log, struct log_work *work);
+int64_t log_works_turn(struct logs *logs, int64_t now_ms); /* Returns the next deadline. */
 
 /* load.c */
 MUST_USE int log_load_start(struct log *log);
@@ -496,6 +567,8 @@ struct names_folder {
     struct uuid aside_id; /* Of what is not NAMES_PARTITION. */
 };
 struct names_folder names_parse(const char *name);
+/* The part of `topic` that fits into the name of its -delete directory. */
+struct view names_deleted_topic(struct view topic, int32_t partition);
 struct disk_path log_aside(const struct log *log, const char *suffix); /* folder.UUID-suffix */
 
 /* clean.c */
@@ -524,13 +597,8 @@ static inline bool logs_counts_space(const struct logs *logs)
 }
 
 /* replica.c */
-struct log_lost { /* A partition that a checkpoint names and that has no folder. */
-    struct map_node node;
-    uint8_t key[TOPIC_NAME_MAX + 4];
-    const struct log_directory
-        *deleted; /* Not lost: its folder here is *-delete, or one stands in. */
-    bool said;
-};
+/* A map key in `key`, which has room for TOPIC_NAME_MAX + 4 bytes. */
+struct view log_key(uint8_t *key, struct view topic, int32_t partition);
 /* A partition's folder gets another name: for its deletion, or as a stray's. */
 struct log_put_aside {
     struct disk_path from, to;
@@ -545,12 +613,6 @@ void log_put_aside_fill(struct log_put_aside *aside, const struct log *log, bool
 MUST_USE int log_put_aside_run(struct io *io, const struct log_put_aside *aside);
 /* In the shard, afterwards: let what is to be deleted be deleted. False: no memory. */
 MUST_USE bool log_put_aside_doom(const struct log *log, const struct log_put_aside *aside);
-struct log_doomed {
-    struct list link;
-    int64_t at_ms; /* Monotonic: when to unlink. */
-    int64_t base;  /* If >= 0: only the .deleted files of this base in the folder. */
-    struct disk_path path;
-};
 MUST_USE struct log *log_new(struct log_directory *directory, struct view topic, int32_t partition);
 /* The same for the copy that a move makes. */
 MUST_USE struct log *log_new_future(struct log_directory *directory,
@@ -558,16 +620,18 @@ MUST_USE struct log *log_new_future(struct log_directory *directory,
                                     int32_t partition);
 void log_free(struct log *log);
 bool log_name_taken(const struct log *log);
-void logs_gone_turn(struct logs *logs);
-int64_t log_doomed_turn(struct log_directory *directory, int64_t now_ms);
-MUST_USE bool log_doom_segment(struct log *log, int64_t base, int64_t at_ms);
-MUST_USE bool log_doom(struct log_directory *directory, const char *name, int64_t at_ms);
+bool logs_gone_turn(struct logs *logs); /* Returns whether more can be done now. */
+void log_report_stray(const struct log *log);
 
 /* parts.c: several shards with the same directories. */
 struct parts_lines {
     uint8_t *text; /* NULL: none. */
     uint32_t size_bytes;
     uint32_t count;
+    bool received;            /* The shard has sent lines since the start. */
+    uint64_t barrier;         /* The shard's barrier that `text` covers, */
+    uint64_t writing;         /* that the write in progress covers, */
+    _Atomic uint64_t durable; /* and that is on disk. The shard itself reads this. */
 };
 bool parts_first(const struct logs *logs);      /* Has it what a directory has once? */
 uint32_t parts_others(const struct logs *logs); /* How many parts there are beside this one. */
@@ -576,8 +640,12 @@ MUST_USE bool parts_init(struct logs *logs);
 void parts_free(struct logs *logs);
 /* Not the first one, at start: take over what the first has found of the directories. */
 void parts_inherit(struct logs *logs);
-/* Not the first one: tell the lines of this file. False: no memory. */
-MUST_USE bool parts_tell(struct log_directory *directory, uint32_t kind);
+/* The first shard's copy of the directory. Other shards may use only its atomic fields. */
+struct log_directory *parts_shared(const struct log_directory *directory);
+/* The lines that the first shard keeps for shard `part`. */
+struct parts_lines *parts_lines_of(const struct log_directory *directory,
+                                   uint32_t kind,
+                                   uint32_t part);
 /* Not the first one, while all shards rest: give the first the lines of all files. */
 MUST_USE bool parts_give(struct logs *logs);
 /* Of the first: how many lines the others have in this file, and these. */
@@ -585,24 +653,8 @@ uint32_t parts_count(const struct log_directory *directory, uint32_t kind);
 void parts_add(const struct log_directory *directory, uint32_t kind, struct sink *out);
 
 /* tasks.c */
-enum checkpoint_kind {
-    CHECKPOINT_OF_RECOVERY,
-    CHECKPOINT_OF_STARTS,
-    CHECKPOINT_OF_WATERMARKS,
-    CHECKPOINT_OF_CLEANER,
-};
 void logs_tasks_start(struct logs *logs, int64_t now_ms);
-void log_checkpoint_soon(struct log_directory *directory, enum checkpoint_kind kind);
 int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms);
-void tasks_checkpoint_text(struct log_directory *directory,
-                           enum checkpoint_kind kind,
-                           struct sink *out);
-/* The same without the head; `*count` is the number of lines. */
-void tasks_checkpoint_lines(struct log_directory *directory,
-                            enum checkpoint_kind kind,
-                            uint32_t *count,
-                            struct sink *out);
-MUST_USE int tasks_checkpoint_write(struct log_directory *directory, enum checkpoint_kind kind);
 int64_t log_recovery_point(const struct log *log);
 /* It waits for its recovery, before its first use or in the background; it has it behind it, or is
  * gone. As long as one waits there is no clean mark. */
@@ -645,10 +697,10 @@ void log_write_put(struct log_write *write,
                    int64_t offset_end);
 void log_writes_submit(struct log *log);
 void log_writes_drop(struct log *log);
+void log_writes_retry(struct log *log); /* Submit again in a later iteration. */
 
 /* commit.c */
 int64_t log_directory_turn(struct log_directory *directory, int64_t now_ms);
-void log_directory_fail(struct log_directory *directory, int64_t error);
 void log_names_dirty(struct log *log);
 void log_unsynced_drop(struct segment *segment);
 
@@ -656,7 +708,7 @@ void log_unsynced_drop(struct segment *segment);
 void log_directory_full(struct log_directory *directory);
 /* LOG_OK if the log directory has space for this append. */
 MUST_USE int log_ballast_admit(const struct log *log, const struct log_append *in);
-void log_ballast_take(struct log_directory *directory);
+MUST_USE int log_ballast_take(struct log_directory *directory); /* At start. 0 or -errno. */
 /* A plain file of the directory, at start: a ballast that another shard has left is removed. False:
  * the directory has failed. */
 MUST_USE bool log_ballast_left(struct log_directory *directory,

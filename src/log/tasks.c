@@ -12,8 +12,12 @@
 
 #define EXPIRY_INTERVAL_MS 600000
 
-/* Logs that one turn of the checkpoint task asks to write their epochs or indexes. */
-#define FLUSHES_PER_TURN 256u
+/* Logs that one checkpoint asks to write their epochs or indexes. */
+#define FLUSHES_MAX 256u
+
+/* Per event-loop iteration: logs checked for retention, and producer buckets checked for expiry. */
+#define RETENTION_LOGS_MAX 128u
+#define EXPIRY_BUCKETS_MAX (4u * LOG_SWEEP_BUCKETS)
 
 int64_t log_recovery_point(const struct log *log)
 {
@@ -27,152 +31,6 @@ int64_t log_recovery_point(const struct log *log)
     point = MIN(point, log->recovery_cap);
     bool behind = log->epochs.dirty || log->epochs_flushing;
     return behind ? MIN(point, log->epochs_flushed_end) : point;
-}
-
-/* ---- the text of a checkpoint -----------------------------------------------------------------
- */
-
-static const char *const checkpoint_names[] = {CHECKPOINT_RECOVERY, CHECKPOINT_START,
-                                               CHECKPOINT_WATERMARK, CHECKPOINT_CLEANER};
-
-static bool is_open(const struct log *log)
-{
-    return log->state == LOG_READY || log->state == LOG_CHANGING;
-}
-
-/* The log's number in this checkpoint; -1: it has none there. */
-static int64_t checkpoint_value(const struct log *log, enum checkpoint_kind kind)
-{
-    if (!log->has_folder || log->unlisted) return -1;
-    switch (kind) {
-    case CHECKPOINT_OF_RECOVERY: return log_recovery_point(log);
-    case CHECKPOINT_OF_WATERMARKS: return is_open(log) ? log->watermark : log->checkpoint_watermark;
-    case CHECKPOINT_OF_CLEANER: return log->checkpoint_cleaner;
-    case CHECKPOINT_OF_STARTS: break;
-    }
-    if (!is_open(log)) return log->checkpoint_start;
-    return log->start > log->segments[0]->base || log->retain_failed ? log->start : -1;
-}
-
-static void checkpoint_pass(struct log_directory *directory,
-                            enum checkpoint_kind kind,
-                            uint32_t *count,
-                            struct sink *out)
-{
-    map_foreach (node, &directory->logs->map) {
-        const struct log *log = container_of(node, struct log, node);
-        if (log->directory != directory) continue;
-        int64_t value = checkpoint_value(log, kind);
-        if (value < 0) continue;
-        struct checkpoint_entry entry = {log->topic, log->partition, value};
-        ++*count;
-        if (out != NULL) checkpoint_add(out, &entry);
-    }
-}
-
-void tasks_checkpoint_lines(struct log_directory *directory,
-                            enum checkpoint_kind kind,
-                            uint32_t *count,
-                            struct sink *out)
-{
-    *count = 0;
-    checkpoint_pass(directory, kind, count, out);
-}
-
-void tasks_checkpoint_text(struct log_directory *directory,
-                           enum checkpoint_kind kind,
-                           struct sink *out)
-{
-    uint32_t count = parts_count(directory, kind), ignored = 0;
-    checkpoint_pass(directory, kind, &count, NULL);
-    checkpoint_begin(out, count);
-    checkpoint_pass(directory, kind, &ignored, out);
-    parts_add(directory, kind, out);
-}
-
-int tasks_checkpoint_write(struct log_directory *directory, enum checkpoint_kind kind)
-{
-    struct logs *logs = directory->logs;
-    struct sink out;
-    sink_init(&out, logs->mem, CHECKPOINT_BYTES_MAX);
-    tasks_checkpoint_text(directory, kind, &out);
-    int error = out.fault == SINK_OK ? 0 : -ENOMEM;
-    if (error == 0)
-        error = disk_replace(logs->io, directory->path, checkpoint_names[kind], sink_view(&out));
-    sink_free(&out);
-    return error;
-}
-
-/* ---- writing it in the background -------------------------------------------------------------
- */
-
-struct checkpoint_job {
-    struct io_op op;
-    struct log_directory *directory;
-    enum checkpoint_kind kind;
-    struct sink text;
-};
-
-static int64_t checkpoint_run(struct io *io, void *argument)
-{
-    struct checkpoint_job *job = argument;
-    return disk_replace(io, job->directory->path, checkpoint_names[job->kind],
-                        sink_view(&job->text));
-}
-
-static void checkpoint_done(struct io_op *op)
-{
-    struct checkpoint_job *job = container_of(op, struct checkpoint_job, op);
-    struct log_directory *directory = job->directory;
-    struct logs *logs = directory->logs;
-    logs->in_flight--;
-    directory->checkpoint_busy[job->kind] = false;
-    if (disk_is_full(op->result))
-        log_directory_full(directory); /* The old file stands; the next time. */
-    else if (op->result < 0)
-        log_directory_fail(directory, op->result);
-    sink_free(&job->text);
-    mem_put(logs->mem, job, sizeof(*job));
-}
-
-/* False: it must be tried again. */
-static bool checkpoint_start(struct log_directory *directory, enum checkpoint_kind kind)
-{
-    struct logs *logs = directory->logs;
-    if (directory->error != 0) return true;
-    if (!parts_first(logs)) return parts_tell(directory, kind);
-    if (directory->checkpoint_busy[kind]) return false;
-    struct checkpoint_job *job = mem_get(logs->mem, sizeof(*job));
-    if (job == NULL) return false;
-    sink_init(&job->text, logs->mem, CHECKPOINT_BYTES_MAX);
-    tasks_checkpoint_text(directory, kind, &job->text);
-    if (job->text.fault != SINK_OK) {
-        sink_free(&job->text);
-        mem_put(logs->mem, job, sizeof(*job));
-        return true; /* The next time. */
-    }
-    job->directory = directory;
-    job->kind = kind;
-    if (kind == CHECKPOINT_OF_RECOVERY) directory->unmarked_bytes = 0;
-    job->op.done = checkpoint_done;
-    directory->checkpoint_busy[kind] = true;
-    logs->in_flight++;
-    io_job(logs->io, &job->op, checkpoint_run, job);
-    return true;
-}
-
-/* Returns whether one must be tried again. */
-static bool checkpoint_all(struct logs *logs, enum checkpoint_kind kind)
-{
-    bool again = false;
-    for (uint32_t i = 0; i < logs->directory_count; i++)
-        again = !checkpoint_start(&logs->directories[i], kind) || again;
-    return again;
-}
-
-void log_checkpoint_soon(struct log_directory *directory, enum checkpoint_kind kind)
-{
-    (void)checkpoint_start(directory, kind); /* One that is busy is written when it is due. */
 }
 
 /* ---- epochs -----------------------------------------------------------------------------------
@@ -210,10 +68,8 @@ static void epochs_finish(struct log_work *work, int64_t result)
         log->epochs_flushed_end = MAX(log->epochs_flushed_end, flush->end);
     } else {
         log->epochs.dirty = true;
-        if (disk_is_full(result))
-            log_directory_full(log->directory);
-        else if (result != -ECANCELED)
-            log_directory_fail(log->directory, result);
+        if (result != -ECANCELED)
+            log_error(log, result, "write", log_path(log, CHECKPOINT_EPOCHS).text);
     }
     log->epochs_flushing = false;
     sink_free(&flush->text);
@@ -234,46 +90,63 @@ void log_epochs_flush(struct log *log)
     log_work_add(log, &flush->work);
 }
 
-/* Have written what keeps the recovery point back. Returns the number of works started. */
-static uint32_t flush_log(struct log *log)
+/* Write what keeps the recovery point back. */
+static void flush_log(struct log *log)
 {
-    if (log->state != LOG_READY || !log->has_folder || log->directory->error != 0) return 0;
-    uint32_t started = 0;
     int32_t latest = epochs_latest(&log->epochs);
     bool used = latest >= 0 && log->epochs.entries[log->epochs.count - 1].start < log->end;
-    if (log->epochs.dirty && used && !log->epochs_flushing) {
-        log_epochs_flush(log);
-        started++;
-    }
-    for (uint32_t i = 0; i + 1 < log->segment_count; i++) {
-        const struct segment *segment = log->segments[i];
-        if (segment->sealed || segment->sealing) continue;
-        if (log_seal_again(log, i) == LOG_OK) started++;
-    }
-    return started;
+    if (log->epochs.dirty && used) log_epochs_flush(log);
+    for (uint32_t i = 0; i + 1 < log->segment_count; i++)
+        if (!log->segments[i]->sealed && log_seal_again(log, i) != LOG_OK) break;
 }
 
-static void flush_some(struct logs *logs, bool timed)
+static void flush_visit(void *context, struct map_node *node)
 {
-    uint32_t started = 0;
-    map_foreach (node, &logs->map) {
-        struct log *log = container_of(node, struct log, node);
-        if (started >= FLUSHES_PER_TURN) break;
-        if (timed) started += flush_log(log);
-        bool may = log->state == LOG_READY && log->has_folder && log->directory->error == 0;
-        if (may && log_resume_write(log, timed)) started++;
-    }
+    struct logs *logs = context;
+    struct log *log = container_of(node, struct log, node);
+    if (log->state != LOG_READY || !log->has_folder || log->directory->error != 0) return;
+    /* The end of a move renames both directories and frees the future replica. */
+    const struct log *current = log->future ? logs_find(logs, log->topic, log->partition) : log;
+    if (current == NULL || current->frozen) return;
+    if (log->future && (current->move == NULL || current->move->future != log)) return;
+    if (logs->flushes >= FLUSHES_MAX) return;
+    bool working = log->working;
+    if (logs->flush_timed) flush_log(log);
+    (void)log_resume_write(log, logs->flush_timed);
+    logs->flushes += log->working && !working;
 }
 
-/* ---- the rest ---------------------------------------------------------------------------------
- */
+/* ---- producer id expiry ---------------------------------------------------------------------- */
 
-static bool expire_log(void *context, struct log *log)
+static void expiry_visit(void *context, struct map_node *node)
 {
-    const int64_t *wall_ms = context;
-    if (log->state == LOG_READY)
-        producers_expire(&log->producers, *wall_ms, log->config.producer_id_expiration_ms);
-    return true;
+    struct logs *logs = context;
+    struct log *log = container_of(node, struct log, node);
+    if (log->state != LOG_READY || !log->configured || log->producers.map.count == 0) return;
+    if (list_empty(&log->expiring)) list_append(&logs->expiring, &log->expiring);
+}
+
+/* Returns whether more remains. A deleted log's producers all go this way, before it is freed. */
+static bool expiry_turn(struct logs *logs)
+{
+    bool more = log_sweep_step(&logs->expiry_sweep, &logs->map, expiry_visit, logs);
+    for (uint32_t spent = 0; !list_empty(&logs->expiring); spent++) {
+        struct log *log = container_of(logs->expiring.next, struct log, expiring);
+        if (spent >= EXPIRY_BUCKETS_MAX) return true;
+        if (!logs->expiring_sweep.active) logs->expiring_sweep = LOG_SWEEP_START;
+        if (log->state == LOG_READY || log->gone_finished) {
+            int64_t after_ms =
+                log->gone_finished ? INT64_MIN : log->config.producer_id_expiration_ms;
+            spent += MIN(log->producers.map.bucket_count, LOG_SWEEP_BUCKETS);
+            if (producers_expire_step(&log->producers, &logs->expiring_sweep, io_wall_ms(logs->io),
+                                      after_ms))
+                continue;
+        }
+        more |= log->gone_finished;
+        logs->expiring_sweep.active = false;
+        list_remove(&log->expiring);
+    }
+    return more;
 }
 
 /* ---- retention ------------------------------------------------------------------------------- */
@@ -287,33 +160,35 @@ static void park(struct log *log)
                 !list_empty(&log->works) || !list_empty(&log->queries) ||
                 !list_empty(&log->writes) || !log->has_folder;
     if (used) return;
+    log_checkpoint_remember(log);
     log->checkpoint_recovery = log->durable;
-    log->checkpoint_start = checkpoint_value(log, CHECKPOINT_OF_STARTS);
-    log->checkpoint_watermark = log->watermark;
     log_unload(log);
     log->state = LOG_CLOSED;
 }
 
-static bool retain_one(void *context, struct log *log)
+static void retain_visit(void *context, struct map_node *node)
 {
     struct logs *logs = context;
-    bool idle = (log->state == LOG_CLOSED && !log->has_folder) || log->future;
+    struct log *log = container_of(node, struct log, node);
+    bool idle = (log->state == LOG_CLOSED && !log->has_folder) || log->future || !log->configured;
     if (!idle && list_empty(&log->retaining)) list_append(&logs->retaining, &log->retaining);
-    return true;
 }
 
-/* The logs whose retention is due, one after the other. */
-static void retain_turn(struct logs *logs)
+/* The logs whose retention is due, one after the other. Returns whether more can be done now. */
+static bool retain_turn(struct logs *logs)
 {
-    while (!list_empty(&logs->retaining)) {
+    bool more = log_sweep_step(&logs->retention_sweep, &logs->map, retain_visit, logs);
+    for (uint32_t count = 0; !list_empty(&logs->retaining); count++) {
+        if (count == RETENTION_LOGS_MAX) return true;
         struct log *log = container_of(logs->retaining.next, struct log, retaining);
         bool background = log->state == LOG_CLOSED || log->background;
         int result = log_retain(log);
         log->background = background;
-        if (result == LOG_LATER) return; /* READY comes, and with it a turn. */
+        if (result == LOG_LATER) break; /* READY comes, and with it a turn. */
         list_remove(&log->retaining);
         park(log);
     }
+    return more;
 }
 
 void log_recover_later(struct log *log)
@@ -337,7 +212,7 @@ void log_recover_over(struct log *log)
  */
 static void recover_one(struct logs *logs)
 {
-    if (logs->stopping || logs->loading > 0) return;
+    if (logs->stopping || logs->loading > 0 || io_now_ms(logs->io) < logs->next_recovery_ms) return;
     list_foreach (node, &logs->recovering) {
         struct log *log = container_of(node, struct log, recovering);
         if (log->state != LOG_CLOSED || log->directory->error != 0) continue;
@@ -361,7 +236,6 @@ void logs_tasks_start(struct logs *logs, int64_t now_ms)
     logs->next_checkpoint_ms = now_ms + options->checkpoint_interval_ms;
     logs->next_watermark_ms = now_ms + options->high_watermark_interval_ms;
     logs->next_retention_ms = now_ms + options->retention_interval_ms;
-    if (logs_counts_space(logs)) logs->next_retention_ms = now_ms; /* All are opened for it. */
     logs->next_clean_ms = now_ms + options->cleaner_backoff_ms;
     logs->next_expiry_ms = now_ms + EXPIRY_INTERVAL_MS;
 }
@@ -375,43 +249,55 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms)
     logs->options.cleaner_backoff_ms = backoff_ms;
 }
 
-static void tasks_checkpoints(struct logs *logs, int64_t now_ms)
+static void checkpoints_due(struct logs *logs, enum checkpoint_kind kind, bool *moved)
+{
+    for (uint32_t i = 0; i < logs->directory_count && *moved; i++)
+        logs->directories[i].checkpointer.files[kind].due = true;
+    *moved = false;
+}
+
+/* Returns whether more can be done now. */
+static bool tasks_checkpoints(struct logs *logs, int64_t now_ms)
 {
     bool due = now_ms >= logs->next_checkpoint_ms;
-    if (due) {
-        logs->next_checkpoint_ms = now_ms + logs->options.checkpoint_interval_ms;
-        flush_some(logs, true);
-    } else if (logs->resumes_wanted) {
-        flush_some(logs, false);
+    if ((due || logs->resumes_wanted) && !logs->flush_sweep.active) {
+        logs->flush_sweep = LOG_SWEEP_START;
+        logs->flush_timed = due;
+        logs->flushes = 0;
+        logs->resumes_wanted = false;
+        if (due) {
+            logs->next_checkpoint_ms = now_ms + logs->options.checkpoint_interval_ms;
+            logs->recovery_moved = logs->starts_moved = true;
+            log_files_resize(logs);
+        }
     }
-    logs->resumes_wanted = false;
-    if (due || logs->recovery_moved)
-        logs->recovery_moved = checkpoint_all(logs, CHECKPOINT_OF_RECOVERY);
-    if (due || logs->starts_moved) logs->starts_moved = checkpoint_all(logs, CHECKPOINT_OF_STARTS);
-    if (logs->cleaner_moved) logs->cleaner_moved = checkpoint_all(logs, CHECKPOINT_OF_CLEANER);
-    if (now_ms < logs->next_watermark_ms) return;
-    logs->next_watermark_ms = now_ms + logs->options.high_watermark_interval_ms;
-    if (logs->watermarks_moved)
-        logs->watermarks_moved = checkpoint_all(logs, CHECKPOINT_OF_WATERMARKS);
+    checkpoints_due(logs, CHECKPOINT_OF_RECOVERY, &logs->recovery_moved);
+    checkpoints_due(logs, CHECKPOINT_OF_STARTS, &logs->starts_moved);
+    checkpoints_due(logs, CHECKPOINT_OF_CLEANER, &logs->cleaner_moved);
+    if (now_ms >= logs->next_watermark_ms) {
+        logs->next_watermark_ms = now_ms + logs->options.high_watermark_interval_ms;
+        checkpoints_due(logs, CHECKPOINT_OF_WATERMARKS, &logs->watermarks_moved);
+    }
+    return log_sweep_step(&logs->flush_sweep, &logs->map, flush_visit, logs);
 }
 
 int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
 {
     int64_t clean_ms = logs_clean_turn(logs, now_ms);
     if (logs->stopping) return INT64_MAX;
-    tasks_checkpoints(logs, now_ms);
-    if (now_ms >= logs->next_retention_ms) {
+    bool more = tasks_checkpoints(logs, now_ms);
+    if (now_ms >= logs->next_retention_ms && !logs->retention_sweep.active) {
         logs->next_retention_ms = now_ms + logs->options.retention_interval_ms;
-        logs_each(logs, retain_one, logs);
+        logs->retention_sweep = LOG_SWEEP_START;
     }
-    retain_turn(logs);
+    more |= retain_turn(logs);
     int64_t space_ms = logs_space_turn(logs, now_ms);
     if (now_ms >= logs->next_expiry_ms) {
-        int64_t wall_ms = io_wall_ms(logs->io);
         logs->next_expiry_ms = now_ms + EXPIRY_INTERVAL_MS;
-        logs_each(logs, expire_log, &wall_ms);
+        logs->expiry_sweep = LOG_SWEEP_START;
     }
-    int64_t next_ms = MIN(logs->next_checkpoint_ms, logs->next_expiry_ms);
+    more |= expiry_turn(logs);
+    int64_t next_ms = more ? now_ms : MIN(logs->next_checkpoint_ms, logs->next_expiry_ms);
     next_ms = MIN(next_ms, logs->next_retention_ms);
     if (logs->watermarks_moved) next_ms = MIN(next_ms, logs->next_watermark_ms);
     next_ms = MIN(next_ms, MIN(clean_ms, space_ms));

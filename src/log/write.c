@@ -106,13 +106,15 @@ static void write_done(struct io_op *op)
     if (op->result >= 0) {
         assert((uint64_t)op->result == write->size_bytes);
         write_finished(write);
-    } else if (disk_is_full(op->result) && directory->error == 0) {
-        write->in_flight = false;
-        log_directory_full(directory); /* It submits the same write again once there is room. */
-        return;
     } else {
         write->in_flight = false;
-        log_directory_fail(directory, op->result);
+        if (list_empty(&write->segment->dirty)) log_file_set_dirty(write->file, false);
+        log_file_release(write->file);
+        write->file = NULL;
+        log_directory_error(directory, op->result, "write", segment_path(write->segment).text);
+        /* On a full disk the ballast submits the same write again. */
+        if (io_is_shortage(op->result)) log_writes_retry(log);
+        return;
     }
     log_writes_submit(log);
 }
@@ -121,20 +123,15 @@ static void write_submit(struct log_write *write)
 {
     struct log *log = write->log;
     struct segment *segment = write->segment;
-    int error = segment_file(segment, !segment->made);
-    if (error == LOG_E_MEMORY || error == -EMFILE || error == -ENFILE || error == -ENOMEM) {
-        if (list_empty(&log->ready)) list_append(&log->logs->ready, &log->ready);
-        log->logs->retry = true; /* In the next turn: something will have been closed. */
-        return;
-    }
-    if (disk_is_full(error)) {
-        log_directory_full(log->directory);
-        return;
-    }
+    if (!log_files_admit_write(log, segment->file)) return;
+    int error = segment_file_now(segment, !segment->made);
+    if (error == LOG_E_MEMORY) error = -ENOMEM;
     if (error < 0) {
-        log_directory_fail(log->directory, error);
+        log_error(log, error, "open", segment_path(segment).text);
+        if (io_is_shortage(error)) log_writes_retry(log);
         return;
     }
+    log_file_set_dirty(segment->file, true);
     if (!segment->made) log_names_dirty(log); /* Its name is made durable with its first bytes. */
     segment->made = true;
     write->file = segment->file;
@@ -157,10 +154,17 @@ static bool write_must_wait(const struct log_write *write)
     return at > 0 && log->segments[at - 1]->durable_bytes < log->segments[at - 1]->size_bytes;
 }
 
+void log_writes_retry(struct log *log)
+{
+    if (list_empty(&log->ready)) list_append(&log->logs->ready, &log->ready);
+    log->logs->retry = true;
+}
+
 void log_writes_submit(struct log *log)
 {
+    if (log->write_queued) return;
     list_remove(&log->ready);
-    if (list_empty(&log->writes) || log->directory->error != 0) return;
+    if (list_empty(&log->writes) || log->directory->error != 0 || log->state == LOG_GONE) return;
     if (log->making || log->directory->ballast_busy) return; /* Who ends that submits. */
     if (!log->has_folder) {
         log_make_start(log);
@@ -171,10 +175,6 @@ void log_writes_submit(struct log *log)
     if (write_must_wait(write)) {
         log->directory->commit_wanted = true; /* The commit's end submits. */
         return;
-    }
-    if (write->file != NULL) { /* A second try. */
-        log_file_release(write->file);
-        write->file = NULL;
     }
     write_submit(write);
 }

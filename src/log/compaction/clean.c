@@ -9,6 +9,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#define CLEAN_RETRY_MS INT64_C(250)
+
 /* ---- which log --------------------------------------------------------------------------------
  */
 
@@ -72,33 +74,39 @@ static bool clean_worth(const struct log *log, const struct clean_range *range)
 
 static bool clean_eligible(const struct log *log)
 {
-    return log->config.cleanup_compact && log->state == LOG_READY && !log->unclean &&
-           log->cleaning == NULL && log->directory->error == 0 && !log->directory->full &&
-           log->has_folder && log->change_task == NULL && !log->times_loading && !log->future &&
-           !log->frozen;
+    return log->configured && log->config.cleanup_compact && log->state == LOG_READY &&
+           !log->unclean && log->cleaning == NULL && log->directory->error == 0 &&
+           !log->directory->full && log->has_folder && log->change_task == NULL &&
+           !log->times_loading && !log->future && !log->frozen;
 }
 
 /* The dirtiest of the logs that are worth it; one whose timestamps are not known yet has them
  * loaded, and is looked at the next time. */
+static void clean_consider(void *context, struct map_node *node)
+{
+    struct logs *logs = context;
+    struct log *log = container_of(node, struct log, node);
+    if (!clean_eligible(log)) return;
+    if (log->config.min_compaction_lag_ms > 0 || log->config.max_compaction_lag_ms < INT64_MAX)
+        if (log_times_load(log) != LOG_OK) return;
+    struct clean_range range = clean_look(log, io_wall_ms(logs->io));
+    if (!clean_worth(log, &range)) return;
+    uint64_t permil = range.dirty_bytes * 1000 / (range.clean_bytes + range.dirty_bytes);
+    if (logs->clean_best != NULL && permil <= logs->clean_best_permil) return;
+    logs->clean_best = log;
+    logs->clean_best_permil = permil;
+}
+
+/* The result of the sweep, checked again because the log may have changed since it was visited. */
 static struct log *clean_choose(struct logs *logs, struct clean_range *range)
 {
-    int64_t wall_ms = io_wall_ms(logs->io);
-    struct log *best = NULL;
-    uint64_t best_permil = 0;
-    map_foreach (node, &logs->map) {
-        struct log *log = container_of(node, struct log, node);
-        if (!clean_eligible(log)) continue;
-        if (log->config.min_compaction_lag_ms > 0 || log->config.max_compaction_lag_ms < INT64_MAX)
-            if (log_times_load(log) != LOG_OK) continue;
-        struct clean_range at = clean_look(log, wall_ms);
-        if (!clean_worth(log, &at)) continue;
-        uint64_t permil = at.dirty_bytes * 1000 / (at.clean_bytes + at.dirty_bytes);
-        if (best != NULL && permil <= best_permil) continue;
-        best = log;
-        best_permil = permil;
-        *range = at;
-    }
-    return best;
+    struct log *log = logs->clean_best;
+    logs->clean_best = NULL;
+    if (log != NULL) clean_consider(logs, &log->node);
+    log = logs->clean_best;
+    logs->clean_best = NULL;
+    if (log != NULL) *range = clean_look(log, io_wall_ms(logs->io));
+    return log;
 }
 
 /* ---- what the job is told ----------------------------------------------------------------------
@@ -157,13 +165,6 @@ static int clean_gather_aborted(struct clean *clean)
     return 0;
 }
 
-static int clean_compare_active(const void *a, const void *b)
-{
-    int64_t x = ((const struct clean_active *)a)->producer_id;
-    int64_t y = ((const struct clean_active *)b)->producer_id;
-    return (x > y) - (x < y);
-}
-
 static int clean_gather_active(struct clean *clean)
 {
     const struct producers *producers = &clean->log->producers;
@@ -182,7 +183,6 @@ static int clean_gather_active(struct clean *clean)
             .epoch = producer->epoch,
         };
     }
-    qsort(clean->active, clean->active_count, sizeof(clean->active[0]), clean_compare_active);
     return 0;
 }
 
@@ -200,8 +200,9 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     clean->dirty_from = range->dirty_from;
     clean->dirty_end = range->dirty_end;
     clean->map_bytes = logs->options.cleaner_map_bytes;
-    clean->map.seeds[0] = io_random(logs->io, IO_RANDOM_HASH);
-    clean->map.seeds[1] = io_random(logs->io, IO_RANDOM_HASH);
+    clean->group_max = MAX(logs->files_max / 8, 2u);
+    clean->map.hash_key[0] = io_random(logs->io, IO_RANDOM_HASH);
+    clean->map.hash_key[1] = io_random(logs->io, IO_RANDOM_HASH);
     int error = clean_gather_sources(clean);
     if (error == 0) error = clean_gather_aborted(clean);
     if (error == 0) error = clean_gather_active(clean);
@@ -245,7 +246,7 @@ static int clean_hold_sources(struct clean *clean)
     for (uint32_t i = clean->group_from; i < clean->group_to; i++) {
         struct segment *segment = log->segments[clean_index_of(log, clean->sources[i].base)];
         if (segment->swapping) continue;
-        int result = segment_file(segment, false);
+        int result = segment_file_now(segment, false);
         if (result != LOG_OK) return result;
         log_file_hold(segment->file);
         segment->swapping = true;
@@ -268,7 +269,8 @@ static void clean_take_group(struct clean *clean)
     for (uint32_t i = from; i < from + count; i++) {
         struct segment *segment = log->segments[i];
         log->size_bytes -= segment->size_bytes;
-        if (!log_doom_segment(log, segment->base, at_ms)) logs->retry = true; /* The next start. */
+        if (!log_removal_add_segment(log, segment->base, at_ms))
+            logs->retry = true; /* The next start. */
         struct log_file *file = segment->file;
         segment->swapping = false;
         if (i > from)
@@ -316,19 +318,22 @@ static void clean_end(struct clean *clean, int64_t result)
         segment->swapping = false; /* Given up before the swap. */
         log_file_release(segment->file);
     }
-    if (result == -EBADMSG || result == -EFBIG) {
+    if (result < 0)
+        logs->next_clean_ms =
+            io_now_ms(logs->io) + MIN(logs->options.cleaner_backoff_ms, CLEAN_RETRY_MS);
+    bool corrupt = result == -EBADMSG || result == -EFBIG;
+    bool swapping = clean->phase == CLEAN_SWAP && clean->begun;
+    if (corrupt || (disk_is_bad_path(result) && !swapping)) {
         log->unclean = true; /* As Kafka: until the next start. */
-        logs_say(logs, "partition %.*s-%d is not compacted any more: its batches do not hold",
-                 (int)log->topic.size, (const char *)log->topic.data, log->partition);
-    } else if (disk_is_full(result)) {
-        log_directory_full(log->directory);
+        log_report(log, "is uncleanable until the next start: could not compact \"%s\": %s",
+                   log_folder(log).text, corrupt ? "corrupt record batch" : say_errno((int)result));
     } else if (result == 0 && clean->phase == CLEAN_DONE) {
         log->checkpoint_cleaner = clean->map.offset_end;
         logs->cleaner_moved = true;
         logs->cleaned++;
         log_debug(log, "compacted up to offset %lld", (long long)clean->map.offset_end);
-    } else if (result < 0 && result != -ENOMEM && result != -ECANCELED) {
-        log_directory_fail(log->directory, result);
+    } else if (result < 0 && result != -ECANCELED) {
+        log_error(log, result, "compact", NULL);
     }
     log->cleaning = NULL;
     logs->cleaning = NULL;
@@ -371,8 +376,8 @@ static void clean_go_on(struct clean *clean)
         clean_end(clean, 0);
         return;
     }
-    bool stop = clean->abort || log->state != LOG_READY || log->change_task != NULL ||
-                log->logs->stopping || log->directory->error != 0;
+    bool stop = clean->abort || log->frozen || log->state != LOG_READY ||
+                log->change_task != NULL || log->logs->stopping || log->directory->error != 0;
     if (stop && !(clean->phase == CLEAN_SWAP && clean->counts)) {
         if (clean->group_from < clean->source_count && clean->phase != CLEAN_MAP)
             clean_give_up(clean, -ECANCELED);
@@ -400,9 +405,10 @@ static void clean_ran(struct io_op *op)
     }
     bool counts = clean->phase == CLEAN_SWAP && clean->begun;
     struct log_directory *directory = clean->log->directory;
-    if (counts && disk_is_full(op->result) && directory->error == 0) {
-        log_directory_full(directory); /* It counts already, or may: try until it is done. */
-        clean->again_round = directory->ballast_round;
+    if (counts && disk_is_temporary(op->result) && directory->error == 0) {
+        /* It counts already, or may: try until it is done. */
+        log_error(clean->log, op->result, "compact", NULL);
+        clean->log->logs->next_clean_ms = io_now_ms(clean->log->logs->io) + CLEAN_RETRY_MS;
         clean->log->logs->clean_again = clean;
         return;
     }
@@ -435,22 +441,18 @@ void logs_clean_abandon(struct logs *logs)
     logs->cleaning = NULL;
 }
 
-/* After a full disk: when the ballast has moved. */
-static bool clean_may_again(const struct clean *clean)
-{
-    const struct log_directory *directory = clean->log->directory;
-    return directory->error != 0 || clean->again_round != directory->ballast_round;
-}
-
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
 {
-    if (logs->clean_again != NULL && clean_may_again(logs->clean_again)) {
+    if (logs->clean_again != NULL) {
+        if (now_ms < logs->next_clean_ms) return logs->next_clean_ms;
         struct clean *clean = logs->clean_again;
         logs->clean_again = NULL;
         clean_submit(clean, clean_run);
     }
     if (logs->options.cleaner_off || logs->cleaning != NULL || logs->stopping) return INT64_MAX;
     if (now_ms < logs->next_clean_ms) return logs->next_clean_ms;
+    if (!logs->clean_sweep.active) logs->clean_sweep = LOG_SWEEP_START;
+    if (log_sweep_step(&logs->clean_sweep, &logs->map, clean_consider, logs)) return now_ms;
     struct clean_range range;
     struct log *log = clean_choose(logs, &range);
     struct clean *clean = log == NULL ? NULL : clean_new(log, &range);

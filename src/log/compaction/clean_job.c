@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static struct disk_path clean_path(const struct clean *clean, int64_t base, const char *suffix)
 {
@@ -60,8 +61,17 @@ static enum scan_result clean_next(struct clean *clean, struct io *io, uint32_t 
 /* ---- the map -----------------------------------------------------------------------------------
  */
 
+static int clean_compare_active(const void *a, const void *b)
+{
+    int64_t x = ((const struct clean_active *)a)->producer_id;
+    int64_t y = ((const struct clean_active *)b)->producer_id;
+    return (x > y) - (x < y);
+}
+
 static int clean_map_first(struct clean *clean)
 {
+    if (clean->active_count > 0)
+        qsort(clean->active, clean->active_count, sizeof(clean->active[0]), clean_compare_active);
     struct mem *mem = &clean->memory.mem;
     uint64_t dirty_bytes = 0;
     clean->source = clean->source_count;
@@ -140,7 +150,7 @@ static void clean_group(struct clean *clean)
     uint64_t bytes = 0;
     uint64_t index_bytes = 0;
     uint32_t to = clean->group_from;
-    while (to < clean->mapped_to) {
+    while (to < clean->mapped_to && to - clean->group_from < clean->group_max) {
         const struct clean_source *source = &clean->sources[to];
         int64_t end = to + 1 < clean->source_count ? clean->sources[to + 1].base : clean->dirty_end;
         bytes += source->bytes;
@@ -168,8 +178,7 @@ static int clean_copy_first(struct clean *clean, struct io *io)
     };
     sink_init(&out->buffer, &clean->memory.mem, UINT32_MAX);
     struct disk_path path = clean_path(clean, clean_group_base(clean), ".log.cleaned");
-    return io_disk_open(io, path.text, IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_TRUNCATE,
-                        &out->file);
+    return disk_create(io, path.text, IO_OPEN_TRUNCATE, &out->file);
 }
 
 static int clean_flush(struct clean *clean, struct io *io)
@@ -250,7 +259,7 @@ struct clean_walk {
 static int clean_rename(struct clean_walk *walk, struct disk_path from, struct disk_path to)
 {
     if (walk->at++ < walk->clean->renamed) return 0;
-    int error = io_disk_rename(walk->io, from.text, to.text);
+    int error = disk_rename(walk->io, from.text, to.text);
     if (error < 0 && error != -ENOENT) return error; /* -ENOENT: there is no such file. */
     walk->clean->renamed = walk->at;
     return 0;
@@ -348,13 +357,13 @@ int64_t clean_run(struct io *io, void *argument)
 {
     struct clean *clean = argument;
     clean->scan.io = io;
-    switch (clean->phase) {
-    case CLEAN_MAP: return clean_slice_map(clean, io);
-    case CLEAN_COPY: return clean_slice_copy(clean, io);
-    case CLEAN_SWAP: return clean_slice_swap(clean, io);
-    case CLEAN_DONE: break;
-    }
-    return 0;
+    assert(clean->phase != CLEAN_DONE);
+    if (clean->phase == CLEAN_SWAP) return clean_slice_swap(clean, io);
+    if (!clean_map_hash_begin(&clean->map)) return -ENOMEM;
+    int error =
+        clean->phase == CLEAN_MAP ? clean_slice_map(clean, io) : clean_slice_copy(clean, io);
+    clean_map_hash_end(&clean->map);
+    return error;
 }
 
 void clean_output_free(struct clean *clean, struct io *io)

@@ -1,6 +1,35 @@
 /* clean_map.c - an open-addressed table of hashes, and a small map of producers. */
 #include "log/compaction/clean_map.h"
 
+#include <openssl/evp.h>
+
+bool clean_map_hash_begin(struct clean_map *map)
+{
+    /* The hash protects no data, so a system-wide FIPS preference does not apply. */
+    EVP_MAC *siphash = EVP_MAC_fetch(NULL, "SIPHASH", "-fips");
+    map->hash = siphash == NULL ? NULL : EVP_MAC_CTX_new(siphash);
+    EVP_MAC_free(siphash);
+    return map->hash != NULL;
+}
+
+void clean_map_hash_end(struct clean_map *map)
+{
+    EVP_MAC_CTX_free(map->hash);
+    map->hash = NULL;
+}
+
+/* These calls do not allocate and fail only on wrong sizes. */
+static void hash_key(const struct clean_map *map, struct view key, uint64_t hash[2])
+{
+    size_t size = 0;
+    bool hashed =
+        EVP_MAC_init(map->hash, (const uint8_t *)map->hash_key, sizeof(map->hash_key), NULL) == 1 &&
+        EVP_MAC_update(map->hash, key.data, key.size) == 1 &&
+        EVP_MAC_final(map->hash, (uint8_t *)hash, &size, 2 * sizeof(hash[0])) == 1;
+    assert(hashed);
+    assert(size == 2 * sizeof(hash[0]));
+}
+
 bool clean_map_begin(struct clean_map *map, struct mem *mem, uint64_t keys, uint64_t max_bytes)
 {
     uint64_t slots = 1024;
@@ -24,8 +53,8 @@ void clean_map_end(struct clean_map *map, struct mem *mem)
 /* The slot of this key, or the empty one where it would go. */
 static struct clean_slot *clean_slot(const struct clean_map *map, struct view key, uint64_t hash[2])
 {
-    hash[0] = map_hash(map->seeds[0], key);
-    hash[1] = map_hash(map->seeds[1], key) | 1; /* Never the empty slot's zeros. */
+    hash_key(map, key, hash);
+    if (hash[1] == 0) hash[1] = 1; /* Never the empty slot's zeros. */
     uint32_t at = (uint32_t)hash[0] & (map->slot_count - 1);
     for (;;) {
         struct clean_slot *slot = &map->slots[at];

@@ -1,9 +1,10 @@
 /* clean_map.h - compaction's memory of the newest offset of each key, and of transactions.
  *
- * Keys are kept as 128 bits of two seeded hashes, so that a pass costs 24 bytes a key whatever keys
- * are; the seeds are random per pass, so no client can make keys collide. Nothing of it is stored.
- */
+ * Keys are kept as their 128-bit SipHash-2-4, so that a pass costs 24 bytes a key whatever keys
+ * are; the hash key is random per pass, so no client can make keys collide. Nothing is stored. */
 #pragma once
+
+#include <openssl/types.h>
 
 #include "base/map.h"
 #include "base/mem.h"
@@ -20,7 +21,8 @@ struct clean_map {
     uint32_t slot_count; /* A power of two. */
     uint32_t used;
     uint32_t used_max; /* Kafka's load factor, 0.9. */
-    uint64_t seeds[2];
+    uint64_t hash_key[2];
+    EVP_MAC_CTX *hash;
     int64_t offset_end; /* All records below have been taken in. */
 };
 
@@ -30,6 +32,11 @@ MUST_USE bool clean_map_begin(struct clean_map *map,
                               uint64_t keys,
                               uint64_t max_bytes);
 void clean_map_end(struct clean_map *map, struct mem *mem);
+
+/* Bracket the calls below within one job, so that no uncounted memory outlives it. False: OpenSSL
+ * has no memory or no SipHash. */
+MUST_USE bool clean_map_hash_begin(struct clean_map *map);
+void clean_map_hash_end(struct clean_map *map);
 
 /* This key's newest offset is `offset` (they rise). False: the map is full, nothing changed. */
 MUST_USE bool clean_map_put(struct clean_map *map, struct view key, int64_t offset);

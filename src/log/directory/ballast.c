@@ -4,8 +4,8 @@
  * thousand logs, each directory keeps one ballast file whose blocks are at least as many as its
  * logs may have unsynced. When a write meets a full disk the ballast is given up and the same write
  * is made again; from then on appends answer LOG_E_FULL, until the ballast could be taken again.
- * Meanwhile a small one is kept, the last room, for what may give room back (log_append.last_room):
- * who deletes a topic must be able to say so.
+ * Meanwhile a small one is kept for the internal logs: groups must still commit, and a topic
+ * deletion must still be recorded (log_append.last_room). The last part is for the metadata log.
  *
  * `.dohle-ballast` is a plain file without bytes (its blocks lie behind its end); Apache Kafka
  * ignores plain files, and a clean stop removes it. Filesystems that cannot reserve have none. Of
@@ -19,7 +19,8 @@
 
 #define BALLAST_NAME       ".dohle-ballast"
 #define BALLAST_MIN        (1024u * 1024u)
-#define BALLAST_LAST_ROOM  (256u * 1024u)
+#define BALLAST_LAST_ROOM  (1024u * 1024u)
+#define BALLAST_LAST_MIN   (16u * 1024u) /* Coordinators leave this much to the metadata log. */
 #define BALLAST_AGAIN_MS   1000
 #define BALLAST_LAST_TRIES 3 /* Of a log that is being stopped. */
 
@@ -36,19 +37,24 @@ bool log_ballast_left(struct log_directory *directory, const char *name)
 {
     if (strncmp(name, BALLAST_NAME "-", sizeof(BALLAST_NAME)) != 0) return true;
     int error = disk_unlink_if_there(directory->logs->io, disk_join(directory->path, name).text);
-    if (error < 0) log_directory_fail(directory, error);
-    return error == 0;
+    if (error < 0 && !disk_is_bad_path(error))
+        log_directory_error(directory, error, "remove", disk_join(directory->path, name).text);
+    return directory->error == 0;
 }
 
 /* Bytes that could be reserved (at least `min`), 0 where reserving does not exist, or -errno. */
 static int64_t ballast_reserve(struct io *io, const char *path, uint64_t wanted, uint64_t min)
 {
     struct io_file *file;
-    int error = io_disk_open(io, path, IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_TRUNCATE, &file);
+    int error = disk_create(io, path, IO_OPEN_TRUNCATE, &file);
     if (error < 0) return error;
+    /* A reservation that fails can keep every free block, so none is tried that cannot fit. */
+    struct io_space space;
+    bool known = io_disk_space(io, path, &space) == 0 && space.total_bytes > 0;
     uint64_t bytes = wanted;
     for (;;) {
-        error = io_disk_reserve(io, file, 0, bytes);
+        bool hopeless = known && bytes > space.free_bytes && bytes > BALLAST_LAST_MIN * 2;
+        error = hopeless ? -ENOSPC : io_disk_reserve(io, file, 0, bytes);
         if (!disk_is_full(error) || bytes / 2 < min) break;
         bytes /= 2;
     }
@@ -59,49 +65,77 @@ static int64_t ballast_reserve(struct io *io, const char *path, uint64_t wanted,
     return error == -EOPNOTSUPP || error == -ENOSYS || error == -EINVAL ? 0 : error;
 }
 
-static uint64_t ballast_last_room(const struct log_directory *directory)
+/* The smallest ballast with which clients may append. */
+static uint64_t ballast_min(const struct log_directory *directory)
 {
-    return MIN((uint64_t)BALLAST_LAST_ROOM, directory->unsynced_max / 4);
+    if (directory->ballast_sized) return directory->unsynced_max;
+    return MIN(directory->unsynced_max, (uint64_t)BALLAST_MIN);
 }
 
-void log_ballast_take(struct log_directory *directory)
+/* The whole ballast, else a small one for the internal logs; results as ballast_reserve. */
+static int64_t ballast_take_run(struct io *io, void *argument)
 {
-    struct logs *logs = directory->logs;
-    uint64_t wanted = logs->options.unsynced_max_bytes;
-    directory->unsynced_max = wanted;
-    int64_t got = ballast_reserve(logs->io, ballast_path(directory).text, wanted,
-                                  MIN(wanted, (uint64_t)BALLAST_MIN));
-    if (got > 0) {
-        directory->ballast_bytes = (uint64_t)got;
-        directory->unsynced_max = (uint64_t)got;
-    } else if (disk_is_full(got)) {
-        uint64_t last = ballast_last_room(directory);
-        got = ballast_reserve(logs->io, ballast_path(directory).text, last, last);
-        directory->ballast_bytes = got > 0 ? (uint64_t)got : 0;
-        directory->full = true;
-        logs_say(logs, "log directory \"%s\" is full: appends are refused until there is space",
+    const struct log_directory *directory = argument;
+    struct disk_path path = ballast_path(directory);
+    int64_t got = ballast_reserve(io, path.text, directory->unsynced_max, ballast_min(directory));
+    uint64_t last = MIN((uint64_t)BALLAST_LAST_ROOM, ballast_min(directory) / 4);
+    return disk_is_full(got) ? ballast_reserve(io, path.text, last, BALLAST_LAST_MIN) : got;
+}
+
+static void ballast_set_full(struct log_directory *directory, bool full)
+{
+    if (directory->full == full) return;
+    directory->full = full;
+    if (full) {
+        parts_shared(directory)->full_shards++;
+        directory->ballast_next_ms = io_now_ms(directory->logs->io) + BALLAST_AGAIN_MS;
+        logs_say(directory->logs,
+                 "log directory \"%s\" is full: appends are refused until there is space",
                  directory->path);
-    } else if (got < 0) {
-        log_directory_fail(directory, got);
+    } else {
+        parts_shared(directory)->full_shards--;
+        logs_say(directory->logs, "log directory \"%s\" has space again", directory->path);
     }
+}
+
+/* Apply the result of ballast_take_run. 0, or an error other than a full disk. */
+static int ballast_taken(struct log_directory *directory, int64_t got)
+{
+    if (got < 0 && !disk_is_full(got)) return (int)got;
+    directory->reserve_bytes = directory->ballast_bytes = got > 0 ? (uint64_t)got : 0;
+    bool whole = directory->ballast_bytes >= ballast_min(directory);
+    if (whole) {
+        directory->unsynced_max = directory->ballast_bytes;
+        directory->ballast_sized = true;
+    }
+    ballast_set_full(directory, got != 0 && !whole);
+    return 0;
+}
+
+int log_ballast_take(struct log_directory *directory)
+{
+    directory->unsynced_max = directory->logs->options.unsynced_max_bytes;
+    return ballast_taken(directory, ballast_take_run(directory->logs->io, directory));
 }
 
 void log_ballast_free(struct log_directory *directory)
 {
     if (directory->ballast_bytes == 0) return;
     directory->ballast_bytes = 0;
-    int error = disk_unlink_if_there(directory->logs->io, ballast_path(directory).text);
-    if (error < 0) log_directory_fail(directory, error);
+    struct disk_path path = ballast_path(directory);
+    int error = disk_unlink_if_there(directory->logs->io, path.text);
+    if (error < 0) log_directory_error(directory, error, "remove", path.text);
 }
 
 int log_ballast_admit(const struct log *log, const struct log_append *in)
 {
     const struct log_directory *directory = log->directory;
     if (!directory->full) return LOG_OK;
-    if (!in->last_room) return LOG_E_FULL;
-    if (directory->ballast_busy) return LOG_E_BUSY;
-    bool fits = directory->unsynced_bytes + in->size_bytes <= directory->ballast_bytes;
-    return fits ? LOG_OK : LOG_E_FULL;
+    bool coordinator = in->origin == LOG_COORDINATOR && !log->unlisted;
+    if (!in->last_room && !coordinator) return LOG_E_FULL;
+    uint64_t needed =
+        directory->unsynced_bytes + in->size_bytes + (coordinator ? BALLAST_LAST_MIN : 0);
+    return needed <= directory->reserve_bytes ? LOG_OK : LOG_E_FULL;
 }
 
 static bool resubmit(void *context, struct log *log)
@@ -126,7 +160,7 @@ static void ballast_drop_done(struct io_op *op)
     directory->ballast_bytes = 0;
     directory->ballast_round++;
     if (op->result < 0)
-        log_directory_fail(directory, op->result);
+        log_directory_error(directory, op->result, "remove", ballast_path(directory).text);
     else
         logs_each(directory->logs, resubmit, directory);
 }
@@ -134,12 +168,7 @@ static void ballast_drop_done(struct io_op *op)
 void log_directory_full(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
-    if (!directory->full) {
-        logs_say(logs, "log directory \"%s\" is full: appends are refused until there is space",
-                 directory->path);
-        directory->ballast_next_ms = io_now_ms(logs->io) + BALLAST_AGAIN_MS;
-    }
-    directory->full = true;
+    ballast_set_full(directory, true);
     if (directory->ballast_busy || directory->ballast_bytes == 0) return;
     directory->ballast_busy = true;
     directory->ballast_op.done = ballast_drop_done;
@@ -149,16 +178,6 @@ void log_directory_full(struct log_directory *directory)
 
 /* ---- taking again ---------------------------------------------------------------------------- */
 
-/* All that is wanted, else the last room, else -ENOSPC. */
-static int64_t ballast_again_run(struct io *io, void *argument)
-{
-    const struct log_directory *directory = argument;
-    struct disk_path path = ballast_path(directory);
-    uint64_t wanted = directory->unsynced_max, last = ballast_last_room(directory);
-    int64_t got = ballast_reserve(io, path.text, wanted, wanted);
-    return disk_is_full(got) ? ballast_reserve(io, path.text, last, last) : got;
-}
-
 static void ballast_again_done(struct io_op *op)
 {
     struct log_directory *directory = container_of(op, struct log_directory, ballast_op);
@@ -167,14 +186,9 @@ static void ballast_again_done(struct io_op *op)
     directory->ballast_busy = false;
     directory->ballast_round++;
     directory->ballast_next_ms = io_now_ms(logs->io) + BALLAST_AGAIN_MS;
-    directory->ballast_bytes = op->result > 0 ? (uint64_t)op->result : 0;
-    if (op->result == 0 || directory->ballast_bytes == directory->unsynced_max) {
-        directory->full = false;
-        logs_say(logs, "log directory \"%s\" has space again", directory->path);
-    } else if (op->result < 0 && !disk_is_full(op->result)) {
-        log_directory_fail(directory, op->result);
-        return;
-    }
+    int error = ballast_taken(directory, op->result);
+    if (error < 0)
+        log_directory_error(directory, error, "reserve space in", ballast_path(directory).text);
     logs_each(logs, resubmit, directory);
 }
 
@@ -210,12 +224,12 @@ int64_t log_ballast_turn(struct log_directory *directory, int64_t now_ms)
     if (!directory->full || directory->ballast_busy || directory->error != 0) return INT64_MAX;
     if (now_ms < directory->ballast_next_ms) return directory->ballast_next_ms;
     if (stop_gives_up(directory)) {
-        log_directory_fail(directory, -ENOSPC);
+        log_directory_fail(directory, -ENOSPC, "finish writing to", directory->path);
         return INT64_MAX;
     }
     directory->ballast_busy = true;
     directory->ballast_op.done = ballast_again_done;
     logs->in_flight++;
-    io_job(logs->io, &directory->ballast_op, ballast_again_run, directory);
+    io_job(logs->io, &directory->ballast_op, ballast_take_run, directory);
     return INT64_MAX;
 }

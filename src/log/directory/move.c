@@ -40,7 +40,7 @@ void log_move_free(struct log_move *move)
     assert(!move->busy);
     log_range_release(&move->range);
     if (move->buf != NULL) buf_release(move->buf);
-    sink_free(&move->snapshot);
+    producers_snapshot_free(&move->snapshot);
     sink_free(&move->epochs);
     move_paths_free(move);
     mem_put(mem, move, sizeof(*move));
@@ -69,8 +69,8 @@ static void move_over(struct log_move *move, enum log_move_event event, uint32_t
     if (next == LOG_DIRECTORY_ANY || next == log->directory->index) return;
     int result = logs_move(log->logs, log, next);
     if (result != LOG_OK)
-        logs_say(log->logs, "partition %.*s-%d is not moved again: its directory cannot take it",
-                 (int)log->topic.size, (const char *)log->topic.data, log->partition);
+        log_report(log, "cannot be moved to \"%s\": %s", log->logs->directories[next].path,
+                   say_errno(result < 0 ? result : -ENOMEM));
 }
 
 void log_move_done(struct log_move *move)
@@ -83,22 +83,16 @@ void log_move_end(struct log_move *move, enum log_move_event event)
 {
     struct log *future = move->future;
     uint32_t target = future->directory->index;
+    future->move_target = false;
     if (event == LOG_MOVE_ENDED && future->state != LOG_GONE)
         logs_delete(future->logs, future, NULL);
     move_over(move, event, target);
 }
 
-static void move_say(const struct log_move *move, const char *what, const char *why)
-{
-    const struct log *log = move->log;
-    logs_say(log->logs, "the move of partition %.*s-%d to \"%s\" %s%s%s", (int)log->topic.size,
-             (const char *)log->topic.data, log->partition, move->future->directory->path, what,
-             why == NULL ? "" : ": ", why == NULL ? "" : why);
-}
-
 static void move_fail(struct log_move *move, const char *why)
 {
-    move_say(move, "has failed", why);
+    log_report(move->log, "cannot be moved from \"%s\" to \"%s\": %s", move->log->directory->path,
+               move->future->directory->path, why);
     log_move_end(move, LOG_MOVE_FAILED);
 }
 
@@ -112,11 +106,11 @@ static struct log_move *move_new(struct log *log, struct log *future)
     move->future = future;
     move->next_directory = LOG_DIRECTORY_ANY;
     move->cleaner_from = -1;
-    sink_init(&move->snapshot, logs->mem, UINT32_MAX);
     sink_init(&move->epochs, logs->mem, UINT32_MAX);
     list_init(&move->link);
     list_append(&logs->moves, &move->link);
     log->move = move;
+    future->move_target = true;
     future->topic_id = log->topic_id;
     future->config = log->config;
     return move;
@@ -173,6 +167,7 @@ int logs_move(struct logs *logs, struct log *log, uint32_t index)
     if (log->directory == directory) return LOG_OK;
     if (log->directory->error != 0) return log->directory->error;
     struct log *left = logs_find_future(logs, log->topic, log->partition);
+    if (left != NULL && left->move_target) return LOG_E_BUSY;
     if (left != NULL) logs_delete(logs, left, NULL); /* Of a move that failed. */
     if (move_begin(log, directory) == NULL) return LOG_E_MEMORY;
     move_tell(log, LOG_MOVE_BEGUN, index);
@@ -237,15 +232,24 @@ static void move_pause(struct log_move *move, int64_t ms)
     move->pause_until_ms = io_now_ms(move->log->logs->io) + ms;
 }
 
+/* Appends continue during a long pause. */
+static void move_back_off(struct log_move *move)
+{
+    move_pause(move, MOVE_PAUSE_MS);
+    if (move->state != MOVE_FROZEN) return;
+    move->state = MOVE_COPYING;
+    log_thaw(move->log);
+}
+
 /* One that will not come right by waiting ends the move. */
 static void move_refused(struct log_move *move, int result)
 {
     if (result == LOG_E_BUSY)
         move_pause(move, MOVE_AGAIN_MS);
-    else if (result == LOG_E_MEMORY || result == LOG_E_FULL || result == -EMFILE)
-        move_pause(move, MOVE_PAUSE_MS);
+    else if (result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result))
+        move_back_off(move);
     else if (result != LOG_LATER)
-        move_fail(move, result < 0 ? say_errno(result) : "its bytes do not hold");
+        move_fail(move, result < 0 ? say_errno(result) : "corrupt record batch");
 }
 
 /* The copy begins anew. */
@@ -257,12 +261,13 @@ static void move_anew(struct log_move *move)
     struct log *future = move_make(move->log, directory);
     if (future == NULL) {
         move->future = old;
-        move_fail(move, "no memory");
+        move_fail(move, "out of memory");
         return;
     }
     future->config = move->log->config;
     move->future = future;
     move->cleaner_from = move->log->checkpoint_cleaner;
+    future->move_target = true;
     move->state = MOVE_OPENING;
 }
 
@@ -345,8 +350,11 @@ static void move_read_done(struct io_op *op)
     }
     if (move->dropped)
         log_move_free(move);
+    else if (io_is_shortage(op->result))
+        move_back_off(move);
     else if (!whole)
-        move_fail(move, op->result < 0 ? say_errno((int)op->result) : "a file is too short");
+        move_fail(move,
+                  op->result < 0 ? say_errno((int)op->result) : "a segment file is truncated");
 }
 
 static uint32_t move_slice(const struct log_move *move, int64_t *rate)
@@ -390,7 +398,8 @@ static int move_read(struct log_move *move)
     move->busy = true;
     log->logs->in_flight++;
     io_read(log->logs->io, &move->op, move->range.file, &move->iov, 1, move->range.at_bytes);
-    if (rate < INT64_MAX / 1000) /* What it takes at this rate comes before the next. */
+    if (rate < INT64_MAX / 1000 &&
+        !log->frozen) /* What it takes at this rate comes before the next. */
         move_pause(move, (int64_t)move->range.size_bytes * 1000 / rate);
     return LOG_OK;
 }
@@ -436,12 +445,35 @@ static void move_freeze(struct log_move *move)
     move->future->directory->commit_wanted = true;
 }
 
+/* Deleted records must not return after a crash: is the log start offset durable in the target's
+ * checkpoint? The partition stays frozen for this only if the offset moved at the last moment. */
+static bool move_start_is_durable(struct log_move *move)
+{
+    struct log *future = move->future;
+    int64_t now_ms = io_now_ms(move->logs->io);
+    if (future->start > move->checkpoint_start && (move->barrier == 0 || move->log->frozen)) {
+        move->checkpoint_start = future->start;
+        move->barrier = log_checkpoint_barrier(future->directory);
+        move->barrier_ms = now_ms;
+    }
+    if (log_checkpoint_passed(future->directory, move->barrier)) return true;
+    if (now_ms - move->barrier_ms >= MOVE_PAUSE_MS) move_back_off(move);
+    return false;
+}
+
 /* All that is durable has been copied. */
 static void move_caught_up(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
     if (log->state != LOG_READY || log->change_task != NULL) return;
-    if (move->state == MOVE_COPYING) move_freeze(move);
+    if (future->directory->full) {
+        move_back_off(move);
+        return;
+    }
+    if (move->state == MOVE_COPYING) {
+        if (!move_start_is_durable(move)) return;
+        move_freeze(move);
+    }
     if (!move_quiet(log)) return;
     if (move->skips || future->end < log->start) {
         if (!move_skip(move)) return;
@@ -450,14 +482,16 @@ static void move_caught_up(struct log_move *move)
     move_follow(move);
     future->directory->commit_wanted = true;
     if (!move_quiet(future)) return;
-    /* What was deleted from the log must not come back: its start is in the target's checkpoint. */
-    if (log->logs->starts_moved || future->directory->checkpoint_busy[CHECKPOINT_OF_STARTS]) return;
-    move_prepare(move);
+    if (move_start_is_durable(move)) move_prepare(move);
 }
 
 static void move_copy(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
+    if (move->snapshot.of != NULL) {
+        move_prepare(move);
+        return;
+    }
     if (log->state == LOG_CHANGING) return; /* Being cut: log_move_abort() has been called. */
     if (move->buf != NULL) {
         move_append(move);
@@ -498,7 +532,7 @@ static void move_step(struct log_move *move)
     case MOVE_FROZEN: move_copy(move); break;
     case MOVE_TELLING: break;
     case MOVE_GOING:
-        if (move_rests(move->log)) move_swap(move);
+        if (move_rests(move->log) && move_rests(move->future)) move_swap(move);
         break;
     }
 }
@@ -517,7 +551,7 @@ int64_t logs_moves_turn(struct logs *logs, int64_t now_ms)
     move_step(move);
     if (list_empty(&logs->moves)) return INT64_MAX;
     const struct log_move *next = container_of(logs->moves.next, struct log_move, link);
-    if (next != move) return now_ms;
+    if (next != move || next->snapshot.of != NULL) return now_ms;
     /* Its own read, an opening or a commit calls back; a slice to append is there at once. */
     if (next->buf != NULL && !next->busy) return MAX(now_ms, next->pause_until_ms);
     return next->pause_until_ms > now_ms ? next->pause_until_ms : now_ms + MOVE_AGAIN_MS;

@@ -60,11 +60,13 @@ static void swap_again(struct log_move *move, enum log_move_state state)
 static int64_t prepare_run(struct io *io, void *argument)
 {
     const struct move_paths *paths = argument;
-    const struct log_move *move = paths->move;
+    struct log_move *move = paths->move;
     int error = 0;
     if (paths->segment.text[0] != '\0')
         error = disk_write_synced(io, paths->segment.text, VIEW_EMPTY);
-    if (error == 0) error = disk_write_synced(io, paths->snapshot.text, sink_view(&move->snapshot));
+    if (error == 0)
+        error =
+            disk_write_synced(io, paths->snapshot.text, producers_snapshot_bytes(&move->snapshot));
     if (error == 0) /* Syncs the folder. */
         error = disk_replace(io, paths->copy.text, CHECKPOINT_EPOCHS, sink_view(&move->epochs));
     return error == 0 ? io_disk_sync_dir(io, paths->to_directory.text) : error;
@@ -87,14 +89,10 @@ static void prepare_done(struct io_op *op)
     int64_t result = op->result;
     if (job_dropped(move)) return;
     struct log *log = move->log, *future = move->future;
-    if (disk_is_full(result)) {
-        log_directory_full(future->directory);
+    if (result < 0) { /* Unless the error is temporary, the next step ends the move. */
+        log_error(future, result, "write to", NULL);
         log_thaw(log);
-        swap_again(move, MOVE_COPYING);
-        return;
-    }
-    if (result < 0) {
-        log_directory_fail(future->directory, result); /* The next turn ends the move. */
+        if (disk_is_temporary(result)) swap_again(move, MOVE_COPYING);
         return;
     }
     log_active(future)->made = true;
@@ -111,12 +109,15 @@ void move_prepare(struct log_move *move)
     struct log *log = move->log;
     struct mem *mem = log->logs->mem;
     if (move->paths == NULL) move->paths = mem_get(mem, sizeof(*move->paths));
-    sink_reset(&move->snapshot);
+    if (move->snapshot.of == NULL) {
+        producers_snapshot_free(&move->snapshot);
+        producers_snapshot_begin(&log->producers, &move->snapshot);
+    }
+    if (producers_snapshot_step(&move->snapshot)) return; /* Called again for the next slice. */
     sink_reset(&move->epochs);
-    producers_write(&log->producers, &move->snapshot);
     epochs_write(&log->epochs, log->end, &move->epochs);
-    bool enough =
-        move->paths != NULL && move->snapshot.fault == SINK_OK && move->epochs.fault == SINK_OK;
+    bool enough = move->paths != NULL && move->snapshot.bytes.fault == SINK_OK &&
+                  move->epochs.fault == SINK_OK;
     if (!enough) {
         log_thaw(log);
         swap_again(move, MOVE_COPYING);
@@ -153,8 +154,8 @@ static int rename_once(struct io *io,
     return error < 0 ? error : io_disk_sync_dir(io, directory->text);
 }
 
-/* On a full disk all of it is done again. If the log's directory fails, the copy keeps its name:
- * the log's may come back with that disk. If the copy's fails, both get their names back. */
+/* After a temporary error all of it is done again. If the log's directory fails, the copy keeps its
+ * name: the log's may come back with that disk. If the copy's fails, both get their names back. */
 static int64_t swap_run(struct io *io, void *argument)
 {
     struct move_paths *paths = argument;
@@ -162,7 +163,10 @@ static int64_t swap_run(struct io *io, void *argument)
         paths->from_error = rename_once(io, &paths->from, &paths->aside, &paths->from_directory);
     if (paths->from_error < 0) return paths->from_error;
     int error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
-    if (error == 0 || disk_is_full(error)) return error;
+    bool occupied = error == -ENOTEMPTY || error == -EEXIST || error == -ENOTDIR;
+    if (occupied && disk_set_aside(io, paths->to.text) == 0)
+        error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
+    if (error == 0 || disk_is_temporary(error)) return error;
     paths->to_error = error;
     int back = rename_synced(io, &paths->to, &paths->copy, &paths->to_directory);
     (void)back; /* That directory is offline in any case. */
@@ -216,6 +220,8 @@ static void swap_take(struct log_move *move)
     map_remove(&logs->map, &future->node);
     future->state = LOG_GONE;
     log_free(future);
+    log_checkpoint_restart(log->directory);
+    (void)log_missing_removed(old, log->topic, log->partition);
 }
 
 static void swap_done(struct io_op *op)
@@ -229,20 +235,29 @@ static void swap_done(struct io_op *op)
     struct log_directory *target = move->future->directory;
     logs->in_flight--;
     move->busy = false;
-    if (disk_is_full(result)) {
-        log_directory_full(paths->from_error < 0 ? old : target);
+    if (disk_is_temporary(result)) {
+        bool source = paths->from_error < 0;
+        log_directory_error(source ? old : target, result, "rename",
+                            source ? paths->from.text : paths->copy.text);
         swap_again(move, MOVE_GOING);
         return;
     }
-    if (paths->from_error < 0) log_directory_fail(old, paths->from_error);
-    if (paths->to_error < 0) log_directory_fail(target, paths->to_error);
+    if (paths->from_error < 0 && paths->to_error < 0) /* The log did not get its name back. */
+        log_directory_fail(old, paths->from_error, "rename", paths->aside.text);
+    else if (paths->from_error == -EBUSY ||
+             paths->from_error == -EPERM) /* A mount point, say: the log stays usable. */
+        log_warn(logs, paths->from_error, "rename", paths->from.text);
+    else if (paths->from_error < 0)
+        log_directory_fail(old, paths->from_error, "rename", paths->from.text);
+    if (paths->to_error < 0)
+        log_directory_fail(target, paths->to_error, "rename", paths->copy.text);
     if (result < 0) {
         log_move_end(move, log->state == LOG_GONE ? LOG_MOVE_ENDED : LOG_MOVE_FAILED);
         return;
     }
     const char *name = strrchr(paths->aside.text, '/') + 1;
     int64_t at_ms = io_now_ms(logs->io) + log->config.file_delete_delay_ms;
-    if (!paths->bare && !log_doom(old, name, at_ms))
+    if (!paths->bare && !log_removal_add(old, name, at_ms))
         logs->retry = true; /* The next start finds it. */
     swap_take(move);
     log_move_done(move);

@@ -6,15 +6,17 @@
  *   TOPIC-PARTITION.UUID-future   the copy that a move between directories makes; not cut
  *   __cluster_metadata-0          the metadata log, not one of ours
  *   remote-log-index-cache        of tiered storage
+ *   lost+found, .snapshot, ...    created by the file system
  *
- * UUID is 32 hexadecimal digits. Any other folder is an error, as in Apache Kafka: a server that
- * skipped it could miss a replica. */
+ * UUID is 32 hexadecimal digits. Only names that the node itself could have written count: a legal
+ * topic name and no leading zeros. Any other directory is ignored with a warning. */
 #include <stdio.h>
 #include <string.h>
 
 #include "log/state.h"
 
-#define UUID_HEX_SIZE 32u
+#define UUID_HEX_SIZE    32u
+#define TOPIC_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static bool names_hex(const char *text, size_t size)
 {
@@ -42,6 +44,8 @@ static bool names_split(const char *name, size_t size, struct names_folder *out)
     while (dash > 0 && name[dash - 1] != '-')
         dash--;
     if (dash < 2 || dash == size || size - dash > 10) return false;
+    if (name[dash] == '0' && size - dash > 1) return false;
+    if (strspn(name, TOPIC_CHARACTERS) < dash) return false;
     int64_t partition = 0;
     for (size_t i = dash; i < size; i++) {
         if (name[i] < '0' || name[i] > '9') return false;
@@ -64,8 +68,11 @@ struct names_folder names_parse(const char *name)
         {"-future", NAMES_FUTURE}
     };
     struct names_folder out = {.kind = NAMES_SKIP};
-    if (strcmp(name, "__cluster_metadata-0") == 0) return out;
-    if (strcmp(name, "remote-log-index-cache") == 0) return out;
+    static const char *const skipped[] = {"__cluster_metadata-0", "remote-log-index-cache",
+                                          "lost+found",           ".snapshot",
+                                          ".snapshots",           ".zfs"};
+    for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
+        if (strcmp(name, skipped[i]) == 0) return out;
 
     size_t size = strlen(name);
     out.kind = NAMES_BAD;
@@ -81,6 +88,13 @@ struct names_folder names_parse(const char *name)
     }
     if (names_split(name, size, &out)) out.kind = NAMES_PARTITION;
     return out;
+}
+
+struct view names_deleted_topic(struct view topic, int32_t partition)
+{
+    int tail = snprintf(NULL, 0, "-%d.%32s-delete", partition, "");
+    assert(tail > 0);
+    return view_of(topic.data, MIN(topic.size, 255u - (uint32_t)tail));
 }
 
 bool logs_move_name_fits(struct view topic, int32_t partition)

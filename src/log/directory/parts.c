@@ -50,9 +50,15 @@ void parts_free(struct logs *logs)
     }
 }
 
-static struct parts_lines *lines_of(const struct log_directory *directory,
-                                    uint32_t kind,
-                                    uint32_t part)
+struct log_directory *parts_shared(const struct log_directory *directory)
+{
+    struct logs *logs = directory->logs;
+    return &(parts_first(logs) ? logs : logs->options.part->first)->directories[directory->index];
+}
+
+struct parts_lines *parts_lines_of(const struct log_directory *directory,
+                                   uint32_t kind,
+                                   uint32_t part)
 {
     assert(kind < 4);
     assert(part < directory->logs->options.part->count);
@@ -62,7 +68,7 @@ static struct parts_lines *lines_of(const struct log_directory *directory,
 static bool lines_keep(struct logs *logs, const struct logs_lines *lines)
 {
     struct log_directory *directory = &logs->directories[lines->directory];
-    struct parts_lines *place = lines_of(directory, lines->kind, lines->part);
+    struct parts_lines *place = parts_lines_of(directory, lines->kind, lines->part);
     uint8_t *text = NULL;
     if (lines->text.size > 0) {
         text = mem_get(logs->mem, lines->text.size);
@@ -70,7 +76,11 @@ static bool lines_keep(struct logs *logs, const struct logs_lines *lines)
         memcpy(text, lines->text.data, lines->text.size);
     }
     mem_put(logs->mem, place->text, place->size_bytes);
-    *place = (struct parts_lines){text, lines->text.size, lines->count};
+    place->text = text;
+    place->size_bytes = lines->text.size;
+    place->count = lines->count;
+    place->barrier = lines->barrier;
+    place->received = true;
     return true;
 }
 
@@ -79,12 +89,10 @@ bool logs_take_lines(struct logs *logs, const struct logs_lines *lines)
     assert(parts_first(logs));
     assert(lines->directory < logs->directory_count);
     if (!lines_keep(logs, lines)) return false;
-    switch ((enum checkpoint_kind)lines->kind) {
-    case CHECKPOINT_OF_RECOVERY: logs->recovery_moved = true; break;
-    case CHECKPOINT_OF_STARTS: logs->starts_moved = true; break;
-    case CHECKPOINT_OF_WATERMARKS: logs->watermarks_moved = true; break;
-    case CHECKPOINT_OF_CLEANER: logs->cleaner_moved = true; break;
-    }
+    if (lines->kind == CHECKPOINT_OF_WATERMARKS)
+        logs->watermarks_moved = true;
+    else
+        logs->directories[lines->directory].checkpointer.files[lines->kind].due = true;
     return true;
 }
 
@@ -93,7 +101,7 @@ uint32_t parts_count(const struct log_directory *directory, uint32_t kind)
     uint32_t count = 0;
     if (directory->others == NULL) return 0;
     for (uint32_t i = 1; i < directory->logs->options.part->count; i++)
-        count += lines_of(directory, kind, i)->count;
+        count += parts_lines_of(directory, kind, i)->count;
     return count;
 }
 
@@ -101,7 +109,7 @@ void parts_add(const struct log_directory *directory, uint32_t kind, struct sink
 {
     if (directory->others == NULL) return;
     for (uint32_t i = 1; i < directory->logs->options.part->count; i++) {
-        const struct parts_lines *lines = lines_of(directory, kind, i);
+        const struct parts_lines *lines = parts_lines_of(directory, kind, i);
         if (lines->text != NULL) sink_put(out, lines->text, lines->size_bytes);
     }
 }
@@ -129,23 +137,11 @@ static bool lines_make(struct log_directory *directory,
                        struct logs_lines *lines)
 {
     struct logs *logs = directory->logs;
-    uint32_t count = 0;
     sink_init(out, logs->mem, CHECKPOINT_BYTES_MAX);
-    tasks_checkpoint_lines(directory, (enum checkpoint_kind)kind, &count, out);
-    *lines = (struct logs_lines){logs->options.part->index, directory->index, kind, count,
-                                 sink_view(out)};
+    uint32_t count = log_checkpoint_lines(directory, (enum checkpoint_kind)kind, out);
+    *lines = (struct logs_lines){logs->options.part->index,       directory->index, kind, count,
+                                 directory->checkpointer.barrier, sink_view(out)};
     return out->fault == SINK_OK;
-}
-
-bool parts_tell(struct log_directory *directory, uint32_t kind)
-{
-    const struct logs_part *part = directory->logs->options.part;
-    struct sink out;
-    struct logs_lines lines;
-    bool made = lines_make(directory, kind, &out, &lines);
-    if (made) part->tell(part->context, &lines);
-    sink_free(&out);
-    return made;
 }
 
 bool parts_give(struct logs *logs)
@@ -154,6 +150,7 @@ bool parts_give(struct logs *logs)
     bool given = true;
     for (uint32_t i = 0; i < logs->directory_count; i++) {
         for (uint32_t kind = 0; kind < 4 && given; kind++) {
+            if (logs->directories[i].error != 0) break; /* Its list of logs may be incomplete. */
             struct sink out;
             struct logs_lines lines;
             given = lines_make(&logs->directories[i], kind, &out, &lines) &&
@@ -168,5 +165,5 @@ void logs_dir_fail(struct logs *logs, uint32_t index, int error)
 {
     assert(index < logs->directory_count);
     assert(error < 0);
-    log_directory_fail(&logs->directories[index], error);
+    log_directory_fail(&logs->directories[index], error, "use", logs->directories[index].path);
 }

@@ -17,6 +17,10 @@
 #define SPACE_PATIENCE_MS 1000
 #define SPACE_SEGMENT_MIN (64u * 1024u)
 
+/* Logs examined in one event-loop iteration, and how many a deletion counts for. */
+#define SPACE_SLICE_LOGS    16384u
+#define SPACE_DELETION_COST 128u
+
 void logs_space_open(struct logs *logs)
 {
     const struct logs_part *part = logs->options.part;
@@ -65,23 +69,27 @@ static void space_say(struct logs *logs, bool full)
     if (full == logs->space_full) return;
     logs->space_full = full;
     if (full)
-        logs_say(logs, "the segments fill dohle.disk.max.bytes and none may be deleted: "
-                       "produced records are refused until there is room");
+        logs_say(logs,
+                 "the log segments have reached dohle.disk.max.bytes and none can be deleted: "
+                 "Produce requests are rejected until space is freed");
     else
-        logs_say(logs, "there is room below dohle.disk.max.bytes again");
+        logs_say(logs, "disk usage is below dohle.disk.max.bytes again");
 }
 
-/* Delete until `target` is reached, or nothing more may go now. */
-static void space_make(struct logs *logs, uint64_t target)
+/* Delete until `target` is reached, or nothing more may go now. False: the slice is used up. */
+static bool space_make(struct logs *logs, uint64_t target)
 {
-    while (logs->space_used > target) {
+    for (uint32_t seen = 0; logs->space_used > target;
+         seen += logs->map.count + SPACE_DELETION_COST) {
+        if (seen >= SPACE_SLICE_LOGS) return false;
         struct space_oldest oldest = {0};
         logs_each(logs, space_look, &oldest);
-        if (oldest.log == NULL) return;
+        if (oldest.log == NULL) break;
         uint64_t bytes = oldest.log->segments[0]->size_bytes;
-        if (!log_first_goes(oldest.log)) return;
+        if (!log_first_goes(oldest.log)) break;
         logs->space_used -= bytes;
     }
+    return true;
 }
 
 int64_t logs_space_turn(struct logs *logs, int64_t now_ms)
@@ -93,7 +101,10 @@ int64_t logs_space_turn(struct logs *logs, int64_t now_ms)
     if (now_ms < logs->next_space_ms && (!short_of || logs->space_stuck_ms != 0))
         return logs->next_space_ms;
     space_count(logs);
-    space_make(logs, target);
+    if (!space_make(logs, target)) {
+        logs->next_space_ms = now_ms;
+        return now_ms;
+    }
     short_of = logs->space_used > target;
     if (short_of && logs->space_stuck_ms == 0) logs->space_stuck_ms = now_ms;
     if (!short_of) logs->space_stuck_ms = 0;

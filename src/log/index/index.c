@@ -3,6 +3,8 @@
 
 #include <errno.h>
 
+#include "log/disk.h"
+
 #define INDEX_FIRST_ENTRIES 32u
 
 bool index_reserve(struct mem *mem, struct index *index, uint32_t more)
@@ -280,7 +282,7 @@ static int index_put(struct io *io,
 int index_extend(struct io *io, const char *path, uint32_t at, const struct index *more)
 {
     struct io_file *file;
-    int error = io_disk_open(io, path, IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
+    int error = disk_create(io, path, 0, &file);
     if (error < 0) return error;
     uint64_t from = (uint64_t)at * more->width;
     int64_t size = io_disk_size(io, file);
@@ -300,7 +302,7 @@ int index_store(struct io *io, const char *path, const struct index *index)
     assert(index->loaded);
     assert(index->stored <= index->count);
     struct io_file *file;
-    int error = io_disk_open(io, path, IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
+    int error = disk_create(io, path, 0, &file);
     if (error < 0) return error;
 
     uint64_t from = (uint64_t)index->stored * index->width;

@@ -49,6 +49,10 @@ struct segment *look_ended(struct look_job *job)
     log->looking = false;
     log->holds--;
     log->look_error = (int)job->op.result;
+    if (io_is_shortage(job->op.result)) log_files_shed(log->logs);
+    if (job->op.result < 0)
+        log_warn(log->logs, job->op.result, "read or index",
+                 log_path(log, segment_file_name(job->base, ".log").text).text);
     uint32_t at = log_segment_floor(log, job->base);
     struct segment *segment = at == UINT32_MAX ? NULL : log->segments[at];
     bool same = segment != NULL && segment == job->segment && segment->base == job->base;

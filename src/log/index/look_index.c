@@ -64,7 +64,7 @@ static int look_rebuild(struct look_index *look, struct scan *scan)
     if (error == 0) error = index_store(scan->io, look->times_path.text, &look->times);
     look->offsets.stored = look->offsets.count;
     look->times.stored = look->times.count;
-    return disk_is_full(error) ? 0 : error;
+    return disk_is_temporary(error) || disk_is_bad_path(error) ? 0 : error;
 }
 
 int look_times_hold(struct look_index *look, struct io_file *file, struct scan *scan, bool *hold)
@@ -105,7 +105,7 @@ int look_index_load(struct look_index *look, struct scan *scan)
     if (error == 0)
         error =
             index_load(scan->io, scan->mem, look->times_path.text, LOOK_INDEX_MAX, &look->times);
-    if (error == -ENOENT || error == -EFBIG) return look_rebuild(look, scan);
+    if (disk_is_bad_path(error) || error == -EFBIG) return look_rebuild(look, scan);
     if (error < 0) return error;
     bool hold = index_valid(&look->offsets, look->base, look->bytes) &&
                 index_valid(&look->times, look->base, look->bytes);

@@ -35,7 +35,7 @@ static int txns_begin(const struct look_txns *look, struct io *io, struct produc
     if (look->job.base == 0) return LOG_OK;
     struct disk_bytes bytes;
     int error = disk_read_whole(io, producers->mem, look->snapshot_path.text, SNAPSHOT_MAX, &bytes);
-    if (error == -ENOENT || error == -EFBIG) return LOG_NOT_FOUND;
+    if (disk_is_bad_path(error) || error == -EFBIG) return LOG_NOT_FOUND;
     if (error < 0) return error;
     int result = producers_read(producers, view_of(bytes.data, bytes.size_bytes), 0, INT64_MAX);
     disk_free(producers->mem, &bytes);

@@ -11,6 +11,8 @@
 #include "log/directory/checkpoint.h"
 #include "sys/say.h"
 
+#define LOAD_RETRY_MS 100
+
 /* ---- in the job ------------------------------------------------------------------------------ */
 
 static int load_epochs(struct load *load)
@@ -18,8 +20,9 @@ static int load_epochs(struct load *load)
     struct log *log = load->log;
     struct disk_bytes bytes;
     struct disk_path path = log_path(log, CHECKPOINT_EPOCHS);
+    load->path = path;
     int error = disk_read_whole(load->io, load->mem, path.text, CHECKPOINT_BYTES_MAX, &bytes);
-    if (error < 0 && error != -ENOENT && error != -EFBIG) return error;
+    if (error < 0 && !disk_is_bad_path(error) && error != -EFBIG) return error;
     int result = LOG_E_DAMAGED; /* A file that ends before its second line is torn. */
     if (error == 0 && bytes.size_bytes >= strlen("0\n0\n"))
         result = epochs_read(load->mem, &log->epochs, view_of(bytes.data, bytes.size_bytes));
@@ -69,7 +72,7 @@ static int load_drop_orphans(struct load *load)
         for (size_t k = 0; k < ARRAY_SIZE(files) && (at->kinds & LOAD_LOG) == 0; k++) {
             if ((at->kinds & files[k].kind) == 0) continue;
             struct segment_name name = segment_file_name(at->base, files[k].suffix);
-            int error = disk_unlink_if_there(load->io, log_path(load->log, name.text).text);
+            int error = disk_unlink_if_there(load->io, load_path(load, name.text));
             if (error < 0) return error;
             at->kinds &= ~files[k].kind;
         }
@@ -93,6 +96,8 @@ static int load_drop_segments(struct load *load, uint32_t from)
     return 0;
 }
 
+/* The active segment's indexes are in memory. Files that it did not have before the crash are not
+ * created now, which saves two syncs per partition and needs no free space. */
 static int load_store_indexes(struct load *load, struct segment *segment)
 {
     struct log *log = load->log;
@@ -101,6 +106,11 @@ static int load_store_indexes(struct load *load, struct segment *segment)
     segment_finish_times(segment);
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
         struct disk_path path = log_path(log, segment_file_name(segment->base, suffixes[i]).text);
+        load->path = path;
+        struct io_stat stat;
+        bool optional =
+            load->unclean && segment == log_active(log) && indexes[i]->width != INDEX_TXN_BYTES;
+        if (optional && io_disk_stat(load->io, path.text, &stat) == -ENOENT) continue;
         int error = 0;
         if (indexes[i]->width == INDEX_TXN_BYTES && indexes[i]->count == 0)
             error = disk_unlink_if_there(load->io, path.text);
@@ -161,7 +171,7 @@ static int load_drop_snapshots(struct load *load)
         if (keep && at->base > log_active(log)->base) log_active(log)->resume_count++;
         if (keep) continue;
         struct segment_name name = segment_file_name(at->base, ".snapshot");
-        int error = disk_unlink_if_there(load->io, log_path(log, name.text).text);
+        int error = disk_unlink_if_there(load->io, load_path(load, name.text));
         if (error < 0) return error;
     }
     log_active(log)->resume_lone = log_active(log)->resume_count == 1;
@@ -233,7 +243,7 @@ static int load_state(struct load *load)
         log_active(log)->resume_bytes = log_active(log)->size_bytes;
     if (error == 0) error = load_drop_snapshots(load);
     if (error < 0 || load->recover_from == INT64_MAX) return error;
-    struct disk_path folder = log_folder(log);
+    struct disk_path folder = disk_path_of(load_path(load, NULL));
     const struct io_sync names[] = {{.folder = folder.text}, {.folder = log->directory->path}};
     return io_disk_sync_all(load->io, names, ARRAY_SIZE(names));
 }
@@ -243,6 +253,7 @@ static int load_promote(struct load *load)
 {
     const struct log *log = load->log;
     int error = io_disk_rename(load->io, log_aside(log, "future").text, log_folder(log).text);
+    if (error == -ENOENT) error = 0; /* An earlier attempt has renamed it. */
     return error < 0 ? error : io_disk_sync_dir(load->io, log->directory->path);
 }
 
@@ -318,25 +329,49 @@ static void load_strayed(struct log *log)
     struct log_put_aside aside;
     log_put_aside_fill(&aside, log, true);
     if (!log_put_aside_doom(log, &aside)) log->logs->retry = true; /* The next start finds it. */
+    log_report_stray(log);
     log->aside_id = io_random_uuid(log->logs->io);
     log->has_folder = false;
-    log->logs->recovery_moved = true; /* The checkpoint names what is gone. */
-    logs_say(log->logs, "partition %.*s-%d: its folder was another topic's and is now *-stray",
-             (int)log->topic.size, (const char *)log->topic.data, log->partition);
+    log->checkpoint_recovery = log->checkpoint_watermark = 0;
+    log->checkpoint_cleaner = -1;
 }
 
 /* The topic's id was told while the folder was being read for any: does it hold for this one? What
  * was read is given up, and the next opening has the folder out of the way if it is another's. */
 static bool load_again(struct log *log, const struct load *load, int64_t result)
 {
-    if (result < 0 || uuid_equal(log->topic_id, load->asked) ||
-        uuid_equal(log->topic_id, load->topic_id))
+    bool same = uuid_equal(log->topic_id, load->asked) || uuid_equal(log->topic_id, load->topic_id);
+    if (disk_is_full(result)) { /* Also repeated if releasing the ballast makes room. */
+        log_directory_full(log->directory);
+        if (!log->directory->ballast_busy) return false;
+    } else if (result < 0 || same) {
         return false;
+    }
     log_unload(log);
     log->state = LOG_CLOSED;
     log->open_error = log_load_start(log);
     if (log->open_error == LOG_LATER) log->open_error = 0;
     return true;
+}
+
+static void load_failed(const struct load *load, int error)
+{
+    struct log *log = load->log;
+    log_unload(log);
+    log->state = LOG_CLOSED;
+    if (load->damaged) {
+        log_report(log, "is offline: \"%s\" is corrupt at offset %lld, below the recovery point",
+                   load->path.text, (long long)load->end);
+        log_fail(log, LOG_E_DAMAGED);
+    } else if (disk_is_temporary(error)) {
+        log->open_error = error == -ENOMEM ? LOG_E_MEMORY : error;
+        if (disk_is_full(error)) log->open_error = LOG_E_FULL;
+        log->logs->next_recovery_ms = io_now_ms(log->logs->io) + LOAD_RETRY_MS;
+        log_error(log, error, "load", load->path.text);
+    } else {
+        log_report(log, "is offline: could not load \"%s\": %s", load->path.text, say_errno(error));
+        log_fail(log, error);
+    }
 }
 
 static void load_finish(struct log_work *work, int64_t result)
@@ -346,7 +381,7 @@ static void load_finish(struct log_work *work, int64_t result)
     struct logs *logs = log->logs;
     log->producers.mem = log->producers.map.mem = logs->mem;
     logs->loading--;
-    if (load->stray && result == 0) load_strayed(log);
+    if (load->stray && !load->folder) load_strayed(log);
     if (log->state == LOG_GONE) { /* Deleted while it was being opened. */
         log_unload(log);
         mem_put(logs->mem, load, sizeof(*load));
@@ -365,22 +400,7 @@ static void load_finish(struct log_work *work, int64_t result)
         load_ready(load);
         log_load_report(log);
     } else {
-        log_unload(log);
-        log->state = LOG_CLOSED;
-        if (load->damaged)
-            log_fail(log, LOG_E_DAMAGED);
-        else if (result == -ENOMEM || result == -EMFILE || result == -ENFILE)
-            log->open_error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
-        else if (disk_is_full(result)) {
-            log->open_error = LOG_E_FULL; /* Giving up the ballast may help the next try. */
-            log_directory_full(log->directory);
-        } else
-            log_fail(log, (int)result);
-        if (log->state == LOG_BROKEN)
-            logs_say(logs, "partition %.*s-%d cannot be served: %s", (int)log->topic.size,
-                     (const char *)log->topic.data, log->partition,
-                     load->damaged ? "bytes that were durable do not hold"
-                                   : say_errno((int)result));
+        load_failed(load, (int)result);
     }
     mem_put(logs->mem, load, sizeof(*load));
     log_tell(log, LOG_EVENT_READY);
@@ -395,10 +415,9 @@ void log_load_report(struct log *log)
 {
     const struct log_recovery *found = &log->recovery;
     if (found->cut_bytes == 0 && found->durable_lost == 0) return;
-    logs_say(log->logs, "partition %.*s-%d: %llu bytes behind offset %lld cut off%s",
-             (int)log->topic.size, (const char *)log->topic.data, log->partition,
-             (unsigned long long)found->cut_bytes, (long long)log->end,
-             found->durable_lost > 0 ? "; offsets that were durable are gone" : "");
+    log_report(log, "was recovered to offset %lld: truncated %llu invalid bytes in \"%s\"%s",
+               (long long)log->end, (unsigned long long)found->cut_bytes, log_folder(log).text,
+               found->durable_lost > 0 ? "; records below the recovery point are lost" : "");
 }
 
 /* Nothing on disk: an empty log is ready at once. */
@@ -427,6 +446,9 @@ int log_load_start(struct log *log)
     if (load == NULL) return LOG_E_MEMORY;
     load->log = log;
     load->folder = true;
+    load->path = log_folder(log);
+    load->config = log->config;
+    load->unclean = log->recover;
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
     load->recovery_point = log->checkpoint_recovery;

@@ -37,11 +37,18 @@ struct load {
     bool folder;         /* It is there. */
     bool epochs_rebuild; /* The epochs' file is missing or does not hold. */
     bool synced;         /* The folder's names have been made durable. */
+    bool unclean;        /* After an unclean shutdown. */
     bool damaged;
-    bool stray;           /* The folder was another topic's and is out of the way. */
-    struct uuid asked;    /* The topic's id that the folder is held against; zero: any. */
-    struct uuid topic_id; /* As found; zero: none. */
+    bool stray;               /* The folder was another topic's and is out of the way. */
+    struct uuid asked;        /* The topic's id that the folder is held against; zero: any. */
+    struct uuid topic_id;     /* As found; zero: none. */
+    struct disk_path path;    /* The file or directory last used, for error messages. */
+    struct log_config config; /* A copy: the shard may reconfigure the log meanwhile. */
 };
+
+/* The path of `name` in the partition directory, or of the directory for NULL. Valid until the next
+ * call, and named in the message if loading fails. */
+const char *load_path(struct load *load, const char *name);
 
 /* load_files.c: names. 0 or -errno. */
 MUST_USE int load_list(struct load *load);

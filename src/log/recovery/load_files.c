@@ -5,7 +5,9 @@
  *   NAME.swap      a compaction's output that counts: it replaces every file whose base lies in the
  *                  range it covers, then loses its suffix. If a .cleaned with a base at or below
  *                  is there too, it was a split that did not finish: unlinked as well
- *   NAME.tmp       a small file that was never put in place: unlinked */
+ *   NAME.tmp       a small file that was never put in place: unlinked
+ *
+ * Other names are left alone, as are directories and special files named like a segment. */
 #include "log/recovery/load.h"
 
 #include <errno.h>
@@ -13,6 +15,12 @@
 #include <string.h>
 
 #define METADATA_NAME "partition.metadata"
+
+const char *load_path(struct load *load, const char *name)
+{
+    load->path = name == NULL ? log_folder(load->log) : log_path(load->log, name);
+    return load->path.text;
+}
 
 /* A file name of the folder: "%020d.KIND" with perhaps a suffix. */
 struct load_name {
@@ -49,10 +57,14 @@ static int name_kind(const char *rest, size_t size)
 static struct load_name name_parse(const char *name)
 {
     struct load_name out = {.state = NAME_OTHER};
-    if (name_ends(name, ".tmp")) out.state = NAME_TMP;
+    static const char *const temporary[] = {METADATA_NAME ".tmp", CHECKPOINT_EPOCHS ".tmp",
+                                            "quorum-state.tmp"};
+    for (size_t i = 0; i < ARRAY_SIZE(temporary); i++)
+        if (strcmp(name, temporary[i]) == 0) out.state = NAME_TMP;
     int64_t base;
     const char *rest = segment_name_read(name, &base);
-    if (rest == NULL) return out;
+    if (rest == NULL || strlen(name) >= sizeof(struct segment_name)) return out;
+    if (name_ends(rest, ".tmp")) out.state = NAME_TMP;
     size_t size = strlen(rest);
     int state = NAME_PLAIN;
     if (name_ends(rest, ".deleted")) {
@@ -70,6 +82,17 @@ static struct load_name name_parse(const char *name)
     out.base = base;
     out.state = state;
     return out;
+}
+
+/* A segment that cannot be examined still counts: skipping it would hide its records. */
+static struct load_name name_examine(struct load *load, const char *name)
+{
+    struct load_name parsed = name_parse(name);
+    struct io_stat stat;
+    if (parsed.kind == LOAD_LOG && io_disk_stat(load->io, load_path(load, name), &stat) == 0 &&
+        (stat.is_directory || stat.is_special))
+        parsed.state = NAME_OTHER;
+    return parsed;
 }
 
 /* ---- the folder as it is ----------------------------------------------------------------------
@@ -105,7 +128,7 @@ struct load_listing {
 static bool list_name(void *context, const char *name)
 {
     struct load_listing *listing = context;
-    struct load_name parsed = name_parse(name);
+    struct load_name parsed = name_examine(listing->load, name);
     if (parsed.state != NAME_PLAIN) return true;
     struct load_base *base = base_get(listing->load, parsed.base);
     if (base == NULL) {
@@ -120,7 +143,7 @@ int load_list(struct load *load)
 {
     struct load_listing listing = {.load = load};
     load->base_count = 0;
-    struct disk_path folder = log_folder(load->log);
+    struct disk_path folder = disk_path_of(load_path(load, NULL));
     int error = io_disk_list(load->io, folder.text, list_name, &listing);
     return error < 0 ? error : listing.error;
 }
@@ -139,6 +162,7 @@ static bool settle_look(void *context, const char *name)
 {
     struct settle *settle = context;
     struct load_name parsed = name_parse(name);
+    if (parsed.state != NAME_PLAIN) parsed = name_examine(settle->load, name);
     if (parsed.state == NAME_CLEANED) settle->cleaned_min = MIN(settle->cleaned_min, parsed.base);
     if (parsed.state == NAME_SWAP && parsed.kind == LOAD_LOG)
         settle->swap_min = MIN(settle->swap_min, parsed.base);
@@ -154,7 +178,7 @@ static bool settle_unlink(void *context, const char *name)
     bool gone = parsed.state == NAME_DELETED || parsed.state == NAME_CLEANED ||
                 parsed.state == NAME_TMP || split;
     if (!gone) return true;
-    settle->error = io_disk_unlink(settle->load->io, log_path(settle->load->log, name).text);
+    settle->error = disk_unlink_if_there(settle->load->io, load_path(settle->load, name));
     return settle->error == 0;
 }
 
@@ -163,10 +187,10 @@ static bool settle_measure(void *context, const char *name)
 {
     struct settle *settle = context;
     struct load *load = settle->load;
-    struct load_name parsed = name_parse(name);
+    struct load_name parsed = name_examine(load, name);
     if (parsed.state != NAME_SWAP || parsed.kind != LOAD_LOG) return true;
     struct io_file *file;
-    settle->error = io_disk_open(load->io, log_path(load->log, name).text, IO_OPEN_READ, &file);
+    settle->error = io_disk_open(load->io, load_path(load, name), IO_OPEN_READ, &file);
     if (settle->error < 0) return false;
     int64_t size = io_disk_size(load->io, file);
     settle->swap_end = MAX(settle->swap_end, parsed.base);
@@ -188,7 +212,7 @@ static bool settle_replace(void *context, const char *name)
     struct load_name parsed = name_parse(name);
     if (parsed.state != NAME_PLAIN || parsed.kind == LOAD_SNAPSHOT) return true;
     if (parsed.base < settle->swap_min || parsed.base >= settle->swap_end) return true;
-    settle->error = io_disk_unlink(settle->load->io, log_path(settle->load->log, name).text);
+    settle->error = disk_unlink_if_there(settle->load->io, load_path(settle->load, name));
     return settle->error == 0;
 }
 
@@ -197,7 +221,7 @@ static bool settle_rename(void *context, const char *name)
 {
     struct settle *settle = context;
     struct load *load = settle->load;
-    if (name_parse(name).state != NAME_SWAP) return true;
+    if (name_examine(load, name).state != NAME_SWAP) return true;
     struct disk_path from = log_path(load->log, name);
     struct disk_path to = from;
     to.text[strlen(to.text) - strlen(".swap")] = '\0';
@@ -209,7 +233,7 @@ int load_settle_swaps(struct load *load)
 {
     struct settle settle = {
         .load = load, .cleaned_min = INT64_MAX, .swap_min = INT64_MAX, .swap_end = -1};
-    struct disk_path folder = log_folder(load->log);
+    struct disk_path folder = disk_path_of(load_path(load, NULL));
     bool (*const passes[])(void *, const char *) = {settle_look, settle_unlink, settle_measure,
                                                     settle_replace, settle_rename};
     for (size_t i = 0; i < ARRAY_SIZE(passes); i++) {
@@ -227,7 +251,7 @@ int load_delete_segment(struct load *load, int64_t base)
                                            ".snapshot"};
     for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
         struct segment_name name = segment_file_name(base, suffixes[i]);
-        int error = disk_unlink_if_there(load->io, log_path(load->log, name.text).text);
+        int error = disk_unlink_if_there(load->io, load_path(load, name.text));
         if (error < 0) return error;
     }
     return 0;
@@ -274,9 +298,9 @@ int load_metadata(struct load *load, bool *stray)
     struct log *log = load->log;
     struct disk_bytes bytes;
     *stray = false;
-    int error =
-        disk_read_whole(load->io, load->mem, log_path(log, METADATA_NAME).text, 4096, &bytes);
-    if (error == -ENOENT || error == -EFBIG) return metadata_again(load);
+    int error = disk_read_whole(load->io, load->mem, load_path(load, METADATA_NAME), 4096, &bytes);
+    if (error == -ENOENT || error == -EFBIG || error == -EISDIR || error == -ENXIO)
+        return metadata_again(load);
     if (error < 0) return error;
     bool valid = metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);
     disk_free(load->mem, &bytes);
@@ -286,5 +310,9 @@ int load_metadata(struct load *load, bool *stray)
     *stray = true; /* Another topic's of the same name: out of the way, for the operator. */
     struct log_put_aside aside;
     log_put_aside_fill(&aside, log, true);
-    return log_put_aside_run(load->io, &aside);
+    error = log_put_aside_run(load->io, &aside);
+    struct io_stat stat;
+    /* If only the sync is missing, the checkpoint that precedes the new directory makes up for it.
+     */
+    return io_is_shortage(error) && io_disk_stat(load->io, aside.to.text, &stat) == 0 ? 0 : error;
 }

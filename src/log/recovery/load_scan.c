@@ -17,7 +17,7 @@
 int load_open_file(struct load *load, int64_t base, int flags, struct io_file **file)
 {
     struct segment_name name = segment_file_name(base, ".log");
-    return io_disk_open(load->io, log_path(load->log, name.text).text, flags, file);
+    return io_disk_open(load->io, load_path(load, name.text), flags, file);
 }
 
 void load_close_file(struct load *load, struct io_file *file)
@@ -94,7 +94,7 @@ static int recover_scan(struct load *load,
         uint32_t at_bytes = (uint32_t)(load->scan.at - batch_size(header));
         if (!segment_note_reserve(load->mem, segment, 1)) return -ENOMEM;
         if (batch_last_offset(header) < load->recovery_point) *durable = (uint32_t)load->scan.at;
-        segment_note(segment, header, at_bytes);
+        segment_note_every(segment, load->config.index_interval_bytes, header, at_bytes);
         segment->size_bytes = (uint32_t)load->scan.at;
         load->end = batch_last_offset(header) + 1;
         int error = load_feed_epoch(load);
@@ -186,9 +186,8 @@ int load_index(struct load *load, struct segment *segment, struct index *index)
                          : index->width == INDEX_TIME_BYTES ? ".timeindex"
                                                             : ".txnindex";
     struct segment_name name = segment_file_name(segment->base, suffix);
-    int error =
-        index_load(load->io, load->mem, log_path(load->log, name.text).text, LOAD_INDEX_MAX, index);
-    if (error == -EFBIG || error == -ENOENT) return LOG_NOT_FOUND;
+    int error = index_load(load->io, load->mem, load_path(load, name.text), LOAD_INDEX_MAX, index);
+    if (error == -EFBIG || disk_is_bad_path(error)) return LOG_NOT_FOUND;
     return error < 0 ? error : LOG_OK;
 }
 
@@ -274,7 +273,7 @@ int load_segment_open(struct load *load, struct segment *segment, const struct l
 {
     struct segment_name name = segment_file_name(segment->base, ".log");
     struct io_stat stat;
-    int error = io_disk_stat(load->io, log_path(load->log, name.text).text, &stat);
+    int error = io_disk_stat(load->io, load_path(load, name.text), &stat);
     if (error < 0) return error;
     segment->modified_wall_ms = segment->created_wall_ms = stat.modified_wall_ms;
     segment->made = true;
@@ -356,13 +355,14 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         if (at->base > at_most || (at->kinds & LOAD_SNAPSHOT) == 0) continue;
         struct segment_name name = segment_file_name(at->base, ".snapshot");
         struct disk_path path = log_path(log, name.text);
+        load->path = path;
         struct disk_bytes bytes;
         int error = disk_read_whole(load->io, load->mem, path.text, LOAD_INDEX_MAX, &bytes);
-        if (error < 0 && error != -EFBIG) return error;
+        if (error < 0 && error != -EFBIG && !disk_is_bad_path(error)) return error;
         int result = LOG_E_DAMAGED;
         if (error == 0)
             result = producers_read(&log->producers, view_of(bytes.data, bytes.size_bytes),
-                                    load->wall_ms, log->config.producer_id_expiration_ms);
+                                    load->wall_ms, load->config.producer_id_expiration_ms);
         disk_free(load->mem, &bytes);
         if (result == LOG_E_MEMORY) return -ENOMEM;
         if (result == LOG_OK) {

@@ -33,7 +33,7 @@ struct resume {
     uint32_t size;                          /* The segment's. */
     struct index offsets, times, txns;      /* What the files lack, */
     uint32_t offsets_at, times_at, txns_at; /* and how many entries they have. */
-    struct sink snapshot;
+    struct producers_snapshot snapshot;
 };
 
 /* ---- the job --------------------------------------------------------------------------------- */
@@ -92,7 +92,7 @@ static struct disk_path resume_path(const struct resume *resume, int64_t base, c
 
 static int64_t resume_run(struct io *io, void *argument)
 {
-    const struct resume *resume = argument;
+    struct resume *resume = argument;
     if (!resume->begun) return -ECANCELED;
     int64_t base = resume->base;
     int error = index_extend(io, resume_path(resume, base, ".timeindex").text, resume->times_at,
@@ -104,7 +104,7 @@ static int64_t resume_run(struct io *io, void *argument)
         error = io_disk_sync_dir(io, log_folder(resume->work.log).text);
     if (error == 0)
         error = disk_write_synced(io, resume_path(resume, resume->end, ".snapshot").text,
-                                  sink_view(&resume->snapshot));
+                                  producers_snapshot_bytes(&resume->snapshot));
     if (error == 0 && !resume->first)
         error = index_extend(io, resume_path(resume, base, ".index").text, resume->offsets_at,
                              &resume->offsets);
@@ -139,8 +139,8 @@ static void resume_begin(struct log_work *work)
     resume->end = log->end;
     resume->size = segment->size_bytes;
     resume->first = segment->resume_count == 0;
-    producers_write(&log->producers, &resume->snapshot);
-    resume->begun = resume->snapshot.fault == SINK_OK &&
+    producers_snapshot_begin(&log->producers, &resume->snapshot);
+    resume->begun = resume->snapshot.bytes.fault == SINK_OK &&
                     resume_copy(mem, &segment->offsets, &resume->offsets, &resume->offsets_at) &&
                     resume_copy(mem, &segment->times, &resume->times, &resume->times_at) &&
                     resume_copy(mem, &segment->txns, &resume->txns, &resume->txns_at);
@@ -186,14 +186,12 @@ static void resume_finish(struct log_work *work, int64_t result)
     }
     if (result == 0 || result == -ENODATA)
         resume_stored(resume, result);
-    else if (disk_is_full(result))
-        log_directory_full(log->directory); /* With the next checkpoint. */
-    else if (result != -ECANCELED)
-        log_directory_fail(log->directory, result);
+    else if (result != -ECANCELED) /* The next checkpoint tries again. */
+        log_error(log, result, "write indexes and a producer snapshot in", NULL);
     index_unload(mem, &resume->offsets);
     index_unload(mem, &resume->times);
     index_unload(mem, &resume->txns);
-    sink_free(&resume->snapshot);
+    producers_snapshot_free(&resume->snapshot);
     mem_put(mem, resume, sizeof(*resume));
 }
 
@@ -216,7 +214,7 @@ bool log_resume_write(struct log *log, bool timed)
     if (!resume_is_due(log, timed)) return false;
     struct resume *resume = mem_get(log->logs->mem, sizeof(*resume));
     if (resume == NULL) return false; /* The next time. */
-    sink_init(&resume->snapshot, log->logs->mem, UINT32_MAX);
+    resume->work.snapshot = &resume->snapshot;
     resume->work.begin = resume_begin;
     resume->work.run = resume_run;
     resume->work.finish = resume_finish;

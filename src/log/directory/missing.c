@@ -1,0 +1,181 @@
+/* missing.c - see missing.h. */
+#include "log/state.h"
+
+struct entry {
+    struct map_node node;
+    int32_t partition;
+    struct list order;                 /* Removed: on removed_order. */
+    uint64_t barrier;                  /* Removed. */
+    int64_t offsets[CHECKPOINT_KINDS]; /* Lost; -1: no line. */
+    bool reported;                     /* Lost. */
+    uint8_t key[];
+};
+
+static struct entry *entry_find(const struct map *map, struct view topic, int32_t partition)
+{
+    uint8_t key[TOPIC_NAME_MAX + 4];
+    struct map_node *node = map_find(map, log_key(key, topic, partition));
+    return node == NULL ? NULL : container_of(node, struct entry, node);
+}
+
+static struct entry *entry_get(struct map *map, struct view topic, int32_t partition)
+{
+    struct entry *entry = entry_find(map, topic, partition);
+    if (entry != NULL) return entry;
+    size_t size = sizeof(*entry) + topic.size + 4;
+    entry = mem_get(map->mem, size);
+    if (entry == NULL) return NULL;
+    entry->node.key = log_key(entry->key, topic, partition);
+    entry->partition = partition;
+    list_init(&entry->order);
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
+        entry->offsets[kind] = -1;
+    return map_insert(map, &entry->node) ? entry : mem_put(map->mem, entry, size);
+}
+
+static void entry_free(void *context, struct map_node *node)
+{
+    struct map *map = context;
+    struct entry *entry = container_of(node, struct entry, node);
+    map_remove(map, node);
+    list_remove(&entry->order);
+    mem_put(map->mem, entry, sizeof(*entry) + node->key.size);
+}
+
+void log_missing_init(struct log_directory *directory)
+{
+    struct logs *logs = directory->logs;
+    map_init(&directory->missing.lost, logs->mem, logs->map.seed);
+    map_init(&directory->missing.removed, logs->mem, logs->map.seed);
+    list_init(&directory->missing.removed_order);
+}
+
+void log_missing_free(struct log_directory *directory)
+{
+    struct map *const maps[] = {&directory->missing.lost, &directory->missing.removed};
+    for (size_t i = 0; i < ARRAY_SIZE(maps); i++) {
+        struct log_sweep sweep = LOG_SWEEP_START;
+        while (log_sweep_step(&sweep, maps[i], entry_free, maps[i]))
+            continue;
+        map_free(maps[i]);
+    }
+}
+
+/* ---- removed partitions ---------------------------------------------------------------------- */
+
+static struct entry *removed_find(const struct log_directory *directory,
+                                  struct view topic,
+                                  int32_t partition)
+{
+    return entry_find(&directory->missing.removed, names_deleted_topic(topic, partition),
+                      partition);
+}
+
+bool log_missing_removed(struct log_directory *directory, struct view topic, int32_t partition)
+{
+    struct log_missing *missing = &directory->missing;
+    uint64_t barrier = log_checkpoint_barrier(directory);
+    directory->logs->watermarks_moved = true;
+    directory->checkpointer.files[CHECKPOINT_OF_CLEANER].due = true;
+    struct entry *entry =
+        entry_get(&missing->removed, names_deleted_topic(topic, partition), partition);
+    if (entry == NULL) {
+        missing->unnamed_barrier = barrier;
+        return false;
+    }
+    entry->barrier = barrier;
+    list_remove(&entry->order);
+    list_append(&missing->removed_order, &entry->order);
+    return true;
+}
+
+bool log_missing_is_stale(const struct log *log)
+{
+    const struct log_directory *directory = log->directory;
+    const struct entry *entry = removed_find(directory, log->topic, log->partition);
+    return !log_checkpoint_passed(directory, directory->missing.unnamed_barrier) ||
+           (entry != NULL && !log_checkpoint_passed(directory, entry->barrier));
+}
+
+void log_missing_turn(struct log_directory *directory)
+{
+    list_foreach (node, &directory->missing.removed_order) {
+        struct entry *entry = container_of(node, struct entry, order);
+        if (!log_checkpoint_passed(directory, entry->barrier)) return;
+        entry_free(&directory->missing.removed, &entry->node);
+    }
+}
+
+/* ---- lost partitions ------------------------------------------------------------------------- */
+
+bool log_missing_take(struct log_directory *directory,
+                      enum checkpoint_kind kind,
+                      const struct checkpoint_entry *line)
+{
+    struct map *lost = &directory->missing.lost;
+    struct entry *entry = entry_find(lost, line->topic, line->number);
+    if (entry == NULL) {
+        const struct log *elsewhere = logs_find(directory->logs, line->topic, line->number);
+        bool keep = kind == CHECKPOINT_OF_RECOVERY && line->offset > 0 &&
+                    removed_find(directory, line->topic, line->number) == NULL;
+        if (elsewhere != NULL) keep = elsewhere->duplicate;
+        if (!keep) { /* Not by name: a cut name could match a partition that is lost. */
+            directory->missing.unnamed_barrier = log_checkpoint_barrier(directory);
+            return true;
+        }
+        entry = entry_get(lost, line->topic, line->number);
+        if (entry == NULL) return false;
+    }
+    entry->offsets[kind] = line->offset;
+    return true;
+}
+
+bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition)
+{
+    for (uint32_t i = 0; i < logs->directory_count; i++) {
+        struct log_directory *directory = &logs->directories[i];
+        struct entry *entry = entry_find(&directory->missing.lost, topic, partition);
+        if (entry == NULL) continue;
+        if (!entry->reported)
+            logs_say(
+                logs,
+                "partition directory \"%s/%.*s-%d\" is missing, so the partition is offline; "
+                "stop the node and restore the directory, or create it empty to accept the loss",
+                directory->path, (int)topic.size, (const char *)topic.data, partition);
+        entry->reported = directory->missing.offline = true;
+        return true;
+    }
+    return false;
+}
+
+void logs_forget_missing(struct logs *logs, struct view topic, int32_t partition)
+{
+    for (uint32_t i = 0; i < logs->directory_count; i++) {
+        struct log_directory *directory = &logs->directories[i];
+        struct entry *entry = entry_find(&directory->missing.lost, topic, partition);
+        if (entry == NULL) continue;
+        entry_free(&directory->missing.lost, &entry->node);
+        (void)log_missing_removed(directory, topic, partition);
+    }
+}
+
+uint32_t log_missing_lines(const struct log_directory *directory,
+                           enum checkpoint_kind kind,
+                           struct sink *out)
+{
+    uint32_t count = 0;
+    map_foreach (node, &directory->missing.lost) {
+        const struct entry *entry = container_of(node, struct entry, node);
+        struct checkpoint_entry line = {view_of(entry->key, node->key.size - 4), entry->partition,
+                                        entry->offsets[kind]};
+        if (line.offset < 0) continue;
+        if (out != NULL) checkpoint_add(out, &line);
+        count++;
+    }
+    return count;
+}
+
+bool log_missing_unrecovered(const struct log_directory *directory)
+{
+    return directory->missing.offline && !directory->clean;
+}

@@ -1,0 +1,183 @@
+/* removal.c - see removal.h. */
+#include <errno.h>
+#include <string.h>
+
+#include "log/state.h"
+
+#define RETRY_MS     250
+#define FULL_POLL_MS 1000 /* Another shard may find the disk full. */
+#define DEPTH_MAX    16u
+
+struct removal {
+    struct list link;
+    struct io_op op;
+    struct log_directory *directory;
+    int64_t at_ms;
+    int64_t base; /* Of a segment in `path`; -1: the directory itself. */
+    uint64_t barrier;
+    bool emptied;
+    char path[];
+};
+
+static bool removal_add(struct log_directory *directory,
+                        const char *path,
+                        const struct removal *fields)
+{
+    size_t size = strlen(path) + 1;
+    struct removal *removal = mem_get(directory->logs->mem, sizeof(*removal) + size);
+    if (removal == NULL) return false;
+    *removal = *fields;
+    removal->directory = directory;
+    memcpy(removal->path, path, size);
+    struct list *head = &directory->removals.delayed, *place = head;
+    while (place->previous != head &&
+           container_of(place->previous, struct removal, link)->at_ms > removal->at_ms)
+        place = place->previous;
+    list_add_before(place, &removal->link);
+    return true;
+}
+
+static void removal_free(struct removal *removal)
+{
+    list_remove(&removal->link);
+    mem_put(removal->directory->logs->mem, removal, sizeof(*removal) + strlen(removal->path) + 1);
+}
+
+bool log_removal_add(struct log_directory *directory, const char *name, int64_t at_ms)
+{
+    struct removal fields = {
+        .at_ms = at_ms, .base = -1, .barrier = log_checkpoint_barrier(directory)};
+    return removal_add(directory, disk_join(directory->path, name).text, &fields);
+}
+
+bool log_removal_add_segment(struct log *log, int64_t base, int64_t at_ms)
+{
+    return removal_add(log->directory, log_folder(log).text,
+                       &(struct removal){.at_ms = at_ms, .base = base});
+}
+
+void log_removal_free(struct log_directory *directory)
+{
+    list_foreach (node, &directory->removals.delayed)
+        removal_free(container_of(node, struct removal, link));
+    list_foreach (node, &directory->removals.emptied)
+        removal_free(container_of(node, struct removal, link));
+}
+
+/* ---- the job --------------------------------------------------------------------------------- */
+
+struct walk {
+    struct io *io;
+    const char *path;
+    uint32_t depth;
+    int error;
+};
+
+static int remove_tree(struct io *io, const char *path, uint32_t depth);
+
+static bool remove_entry(void *context, const char *name)
+{
+    struct walk *walk = context;
+    int error = -ENAMETOOLONG;
+    if (strlen(walk->path) + strlen(name) + 2 <= DISK_PATH_MAX)
+        error = remove_tree(walk->io, disk_join(walk->path, name).text, walk->depth + 1);
+    if (error < 0) walk->error = error;
+    return error == 0 || disk_is_bad_path(error);
+}
+
+/* Never follows a symbolic link: unlinking removes the link itself. */
+static int remove_tree(struct io *io, const char *path, uint32_t depth)
+{
+    int error = io_disk_unlink(io, path);
+    if (error == -EISDIR && depth < DEPTH_MAX) {
+        struct walk walk = {io, path, depth, 0};
+        error = io_disk_list(io, path, remove_entry, &walk);
+        if (error == 0) error = walk.error;
+        if (error == 0) error = io_disk_rmdir(io, path);
+    }
+    return error == -ENOENT ? 0 : error;
+}
+
+/* Only the log's own files: the partition directory may be a link to a place that holds others. */
+static bool remove_log_file(void *context, const char *name)
+{
+    struct walk *walk = context;
+    int64_t base;
+    bool ours = segment_name_read(name, &base) != NULL || strcmp(name, CHECKPOINT_EPOCHS) == 0 ||
+                strcmp(name, "partition.metadata") == 0;
+    if (!ours || strlen(name) >= sizeof(struct segment_name)) return true;
+    int error = io_disk_unlink(walk->io, disk_join(walk->path, name).text);
+    if (!disk_is_bad_path(error)) walk->error = error;
+    return walk->error == 0;
+}
+
+static int remove_segment(struct io *io, const struct removal *removal)
+{
+    static const char *const suffixes[] = {".log.deleted", ".index.deleted", ".timeindex.deleted",
+                                           ".txnindex.deleted", ".snapshot.deleted"};
+    for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
+        struct segment_name name = segment_file_name(removal->base, suffixes[i]);
+        int error = disk_unlink_if_there(io, disk_join(removal->path, name.text).text);
+        if (error < 0) return error;
+    }
+    return 0;
+}
+
+static int64_t removal_run(struct io *io, void *argument)
+{
+    const struct removal *removal = argument;
+    if (removal->base >= 0) return remove_segment(io, removal);
+    if (removal->emptied) return remove_tree(io, removal->path, 0);
+    struct walk walk = {.io = io, .path = removal->path};
+    int error = io_disk_list(io, removal->path, remove_log_file, &walk);
+    return error < 0 && !disk_is_bad_path(error) ? error : walk.error;
+}
+
+/* ---- in the shard ---------------------------------------------------------------------------- */
+
+static void removal_done(struct io_op *op)
+{
+    struct removal *removal = container_of(op, struct removal, op);
+    struct log_directory *directory = removal->directory;
+    struct logs *logs = directory->logs;
+    logs->in_flight--;
+    directory->removals.busy = false;
+    if (disk_is_bad_path(op->result)) {
+        logs_say(logs, "could not remove deleted files from \"%s\": %s; remove them manually",
+                 removal->path, say_errno((int)op->result));
+    } else if (op->result < 0) {
+        directory->removals.retry_ms = io_now_ms(logs->io) + RETRY_MS;
+        log_directory_error(directory, op->result, "remove deleted files from", removal->path);
+        return;
+    }
+    if (removal->base >= 0 || removal->emptied) {
+        removal_free(removal);
+        return;
+    }
+    removal->emptied = true;
+    list_remove(&removal->link);
+    list_append(&directory->removals.emptied, &removal->link);
+}
+
+int64_t log_removal_turn(struct log_directory *directory, int64_t now_ms)
+{
+    struct logs *logs = directory->logs;
+    struct log_removals *removals = &directory->removals;
+    if (removals->busy || directory->error != 0) return INT64_MAX;
+    if (now_ms < removals->retry_ms) return removals->retry_ms;
+    struct removal *next = list_empty(&removals->emptied)
+                               ? NULL
+                               : container_of(removals->emptied.next, struct removal, link);
+    if (next == NULL || !log_checkpoint_passed(directory, next->barrier)) {
+        if (list_empty(&removals->delayed)) return INT64_MAX;
+        next = container_of(removals->delayed.next, struct removal, link);
+        bool urgent = logs_counts_space(logs) || parts_shared(directory)->full_shards > 0;
+        if (!urgent && next->at_ms > now_ms)
+            return parts_others(logs) == 0 ? next->at_ms : MIN(next->at_ms, now_ms + FULL_POLL_MS);
+    }
+    next->op.done = removal_done;
+    removals->busy = true;
+    logs->in_flight++;
+    io_job(logs->io, &next->op, removal_run, next);
+    return INT64_MAX;
+}
