@@ -369,6 +369,10 @@ static void gone_try(struct log *log)
         gone_end(log, directory->error);
         return;
     }
+    if (!log->has_folder && log->gone_task == NULL) {
+        gone_end(log, LOG_OK);
+        return;
+    }
     if (log->gone_waits && log->gone_round == directory->ballast_round && directory->error == 0)
         return;
     log->gone_waits = false;
@@ -391,11 +395,10 @@ bool logs_gone_turn(struct logs *logs)
         struct log *log = container_of(node, struct log, gone);
         if (seen++ == GONE_SLICE) return freed;
         if (gone_is_busy(log)) continue;
-        freed |= log->gone_finished;
-        if (log->gone_finished)
-            log_free(log);
-        else if (!log->gone_running)
-            gone_try(log);
+        if (!log->gone_finished && !log->gone_running) gone_try(log);
+        if (!log->gone_finished || gone_is_busy(log)) continue;
+        log_free(log);
+        freed = true;
     }
     return false;
 }

@@ -319,6 +319,7 @@ struct log_directory {
     struct log_commit commit;
     uint64_t ballast_bytes;       /* Reserved blocks, given up when the disk is full. */
     uint64_t reserve_bytes;       /* While full: space known to be available to internal logs. */
+    bool ballast_starting;        /* The first reservation is being made. */
     bool ballast_sized;           /* unsynced_max has been reserved once, so it fits this disk. */
     _Atomic uint32_t full_shards; /* On the first shard: how many shards have `full` set. */
     bool ballast_busy;

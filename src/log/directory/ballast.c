@@ -21,6 +21,7 @@
 #define BALLAST_MIN        (1024u * 1024u)
 #define BALLAST_LAST_ROOM  (1024u * 1024u)
 #define BALLAST_LAST_MIN   (16u * 1024u) /* Coordinators leave this much to the metadata log. */
+#define BALLAST_START_ROOM (256u * 1024u)
 #define BALLAST_AGAIN_MS   1000
 #define BALLAST_LAST_TRIES 3 /* Of a log that is being stopped. */
 
@@ -43,17 +44,25 @@ bool log_ballast_left(struct log_directory *directory, const char *name)
 }
 
 /* Bytes that could be reserved (at least `min`), 0 where reserving does not exist, or -errno. */
-static int64_t ballast_reserve(struct io *io, const char *path, uint64_t wanted, uint64_t min)
+static int64_t ballast_reserve(struct io *io,
+                               const struct log_directory *directory,
+                               uint64_t wanted,
+                               uint64_t min)
 {
+    struct disk_path name = ballast_path(directory);
+    const char *path = name.text;
     struct io_file *file;
     int error = disk_create(io, path, IO_OPEN_TRUNCATE, &file);
     if (error < 0) return error;
     /* A reservation that fails can keep every free block, so none is tried that cannot fit. */
     struct io_space space;
     bool known = io_disk_space(io, path, &space) == 0 && space.total_bytes > 0;
+    /* A start writes small files that cannot wait for the ballast to be released. */
+    if (known && directory->ballast_starting)
+        space.free_bytes -= MIN(space.free_bytes / 2, (uint64_t)BALLAST_START_ROOM);
     uint64_t bytes = wanted;
     for (;;) {
-        bool hopeless = known && bytes > space.free_bytes && bytes > BALLAST_LAST_MIN * 2;
+        bool hopeless = known && bytes > space.free_bytes;
         error = hopeless ? -ENOSPC : io_disk_reserve(io, file, 0, bytes);
         if (!disk_is_full(error) || bytes / 2 < min) break;
         bytes /= 2;
@@ -72,14 +81,18 @@ static uint64_t ballast_min(const struct log_directory *directory)
     return MIN(directory->unsynced_max, (uint64_t)BALLAST_MIN);
 }
 
+static uint64_t ballast_last_room(const struct log_directory *directory)
+{
+    return MIN((uint64_t)BALLAST_LAST_ROOM, ballast_min(directory) / 4);
+}
+
 /* The whole ballast, else a small one for the internal logs; results as ballast_reserve. */
 static int64_t ballast_take_run(struct io *io, void *argument)
 {
     const struct log_directory *directory = argument;
-    struct disk_path path = ballast_path(directory);
-    int64_t got = ballast_reserve(io, path.text, directory->unsynced_max, ballast_min(directory));
-    uint64_t last = MIN((uint64_t)BALLAST_LAST_ROOM, ballast_min(directory) / 4);
-    return disk_is_full(got) ? ballast_reserve(io, path.text, last, BALLAST_LAST_MIN) : got;
+    int64_t got = ballast_reserve(io, directory, directory->unsynced_max, ballast_min(directory));
+    uint64_t last = ballast_last_room(directory);
+    return disk_is_full(got) ? ballast_reserve(io, directory, last, BALLAST_LAST_MIN) : got;
 }
 
 static void ballast_set_full(struct log_directory *directory, bool full)
@@ -115,7 +128,10 @@ static int ballast_taken(struct log_directory *directory, int64_t got)
 int log_ballast_take(struct log_directory *directory)
 {
     directory->unsynced_max = directory->logs->options.unsynced_max_bytes;
-    return ballast_taken(directory, ballast_take_run(directory->logs->io, directory));
+    directory->ballast_starting = true;
+    int64_t got = ballast_take_run(directory->logs->io, directory);
+    directory->ballast_starting = false;
+    return ballast_taken(directory, got);
 }
 
 void log_ballast_free(struct log_directory *directory)
@@ -146,10 +162,17 @@ static bool resubmit(void *context, struct log *log)
 
 /* ---- giving up ------------------------------------------------------------------------------- */
 
+/* Returns the bytes kept, or -errno. Some are kept because whoever filled the disk may take all
+ * that is released; a write that still fails releases more. */
 static int64_t ballast_drop_run(struct io *io, void *argument)
 {
     const struct log_directory *directory = argument;
-    return disk_unlink_if_there(io, ballast_path(directory).text);
+    struct disk_path path = ballast_path(directory);
+    uint64_t keep = MIN(ballast_last_room(directory), directory->ballast_bytes / 2);
+    int error = disk_unlink_if_there(io, path.text);
+    if (error < 0 || keep < BALLAST_LAST_MIN) return error;
+    int64_t kept = ballast_reserve(io, directory, keep, BALLAST_LAST_MIN);
+    return MAX(kept, 0);
 }
 
 static void ballast_drop_done(struct io_op *op)
@@ -157,7 +180,7 @@ static void ballast_drop_done(struct io_op *op)
     struct log_directory *directory = container_of(op, struct log_directory, ballast_op);
     directory->logs->in_flight--;
     directory->ballast_busy = false;
-    directory->ballast_bytes = 0;
+    directory->ballast_bytes = (uint64_t)MAX(op->result, 0);
     directory->ballast_round++;
     if (op->result < 0)
         log_directory_error(directory, op->result, "remove", ballast_path(directory).text);

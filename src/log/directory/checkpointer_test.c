@@ -75,6 +75,7 @@ static int set_up(void **state)
     format(f->rig);
     f->replica = (struct logs_replica){.topic = VIEW("t"), .topic_id = io_random_uuid(f->rig->io)};
     boot(f);
+    f->rig->said[0] = '\0';
     *state = f;
     return 0;
 }

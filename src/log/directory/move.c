@@ -471,6 +471,8 @@ static void move_caught_up(struct log_move *move)
         return;
     }
     if (move->state == MOVE_COPYING) {
+        /* A deleted topic of this name may still have a directory or offsets in the target. */
+        if (log_name_taken(log) || log_missing_is_stale(future)) return;
         if (!move_start_is_durable(move)) return;
         move_freeze(move);
     }
