@@ -15,16 +15,15 @@
 /* Where a partition that is not here yet is wanted. */
 struct move_wish {
     struct list link;
-    int32_t partition;
+    struct map_node node;
     uint32_t directory;
-    uint32_t topic_size;
-    uint8_t topic[TOPIC_NAME_MAX];
+    uint8_t key[sizeof(int32_t) + TOPIC_NAME_MAX];
 };
 
 struct moves {
     struct logs_moves follow;
     struct list wishes;
-    uint32_t wish_count;
+    struct map wishes_by_key;
     struct setting_number rate;
 };
 
@@ -56,6 +55,7 @@ static void moves_told(void *context,
                        uint32_t directory)
 {
     struct node *node = context;
+    if (node->shard == NULL) return; /* Shutting down: only the logs still run. */
     struct metrics *metrics = &node->shard->metrics;
     const struct image_topic *topic = image_topic(node->image, log_topic(log));
     struct replica *replica =
@@ -89,6 +89,7 @@ bool moves_open(struct node *node)
     moves->follow = (struct logs_moves){moves_told, moves_rate, node};
     moves->rate.name = "replica.alter.log.dirs.io.max.bytes.per.second";
     list_init(&moves->wishes);
+    map_init(&moves->wishes_by_key, node->mem, io_random(node->io, IO_RANDOM_HASH));
     logs_moves_follow(node->logs, &moves->follow);
     return true;
 }
@@ -96,7 +97,7 @@ bool moves_open(struct node *node)
 static void wish_drop(struct node *node, struct move_wish *wish)
 {
     list_remove(&wish->link);
-    node->moves->wish_count--;
+    map_remove(&node->moves->wishes_by_key, &wish->node);
     mem_put(node->mem, wish, sizeof(*wish));
 }
 
@@ -105,36 +106,42 @@ void moves_close(struct node *node)
     if (node->moves == NULL) return;
     list_foreach (link, &node->moves->wishes)
         wish_drop(node, container_of(link, struct move_wish, link));
+    map_free(&node->moves->wishes_by_key);
     placed_close(node);
     node->moves = mem_put(node->mem, node->moves, sizeof(*node->moves));
 }
 
 /* ---- wishes ---------------------------------------------------------------------------------- */
 
+static struct view wish_key(uint8_t *key, struct view topic, int32_t partition)
+{
+    store_be32(key, (uint32_t)partition);
+    if (topic.size > 0) memcpy(key + sizeof(partition), topic.data, topic.size);
+    return view_of(key, sizeof(partition) + topic.size);
+}
+
 static struct move_wish *wish_find(const struct node *node, struct view topic, int32_t partition)
 {
-    list_foreach (link, &node->moves->wishes) {
-        struct move_wish *wish = container_of(link, struct move_wish, link);
-        if (wish->partition == partition &&
-            view_equal(view_of(wish->topic, wish->topic_size), topic))
-            return wish;
-    }
-    return NULL;
+    uint8_t key[sizeof(partition) + TOPIC_NAME_MAX];
+    if (topic.size > TOPIC_NAME_MAX) return NULL;
+    struct map_node *found = map_find(&node->moves->wishes_by_key, wish_key(key, topic, partition));
+    return found == NULL ? NULL : container_of(found, struct move_wish, node);
 }
 
 static void wish_add(struct node *node, struct view topic, int32_t partition, uint32_t directory)
 {
     struct move_wish *wish = wish_find(node, topic, partition);
     if (wish == NULL) {
-        if (topic.size > TOPIC_NAME_MAX || node->moves->wish_count == WISHES_MAX) return;
+        if (topic.size > TOPIC_NAME_MAX || node->moves->wishes_by_key.count == WISHES_MAX) return;
         wish = mem_get(node->mem, sizeof(*wish));
         if (wish == NULL) return; /* It is a wish. */
-        wish->partition = partition;
-        wish->topic_size = topic.size;
-        memcpy(wish->topic, topic.data, topic.size);
+        wish->node.key = wish_key(wish->key, topic, partition);
+        if (!map_insert(&node->moves->wishes_by_key, &wish->node)) {
+            mem_put(node->mem, wish, sizeof(*wish));
+            return;
+        }
         list_init(&wish->link);
         list_append(&node->moves->wishes, &wish->link);
-        node->moves->wish_count++;
     }
     wish->directory = directory;
 }
@@ -188,38 +195,55 @@ static int16_t move_one(struct request *request, struct view path, struct view t
     return result == LOG_E_MEMORY ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_KAFKA_STORAGE_ERROR;
 }
 
-/* The topic's entry in the answer, which has room for `most` partitions; NULL: no memory. */
+/* A topic of the request, which may name it under several directories. In the request's arena. */
+struct requested_topic {
+    struct map_node node;
+    size_t partitions;
+    struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result
+        *result; /* Or NULL. */
+};
+
+/* The topic's entry in the response; NULL: no memory. */
 static struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result *result_topic(
     struct request *request,
     struct alter_replica_log_dirs_response *out,
-    struct view name,
-    size_t most)
+    struct requested_topic *requested)
 {
-    for (int32_t i = 0; i < out->results.count; i++)
-        if (view_equal(out->results.items[i].topic_name, name)) return &out->results.items[i];
+    if (requested->result != NULL) return requested->result;
     struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result *topic =
         &out->results.items[out->results.count];
     wire_struct_defaults(
         &wire_alter_replica_log_dirs_response_alter_replica_log_dir_topic_result_shape, topic);
-    topic->topic_name = name;
-    topic->partitions.items = broker_array(request, most, sizeof(*topic->partitions.items));
+    topic->topic_name = requested->node.key;
+    topic->partitions.items =
+        broker_array(request, requested->partitions, sizeof(*topic->partitions.items));
     if (topic->partitions.items == NULL) return NULL;
     out->results.count++;
+    requested->result = topic;
     return topic;
 }
 
-/* How many partitions are asked for of this topic, in all directories. */
-static size_t partitions_of(const struct alter_replica_log_dirs_request *in, struct view name)
+/* Count the entry's partitions for its topic. False: no memory. */
+static bool requested_add(
+    struct request *request,
+    struct map *topics,
+    const struct alter_replica_log_dirs_request_alter_replica_log_dir_topic *in)
 {
-    size_t count = 0;
-    for (int32_t d = 0; d < in->dirs.count; d++)
-        for (int32_t t = 0; t < in->dirs.items[d].topics.count; t++)
-            if (view_equal(in->dirs.items[d].topics.items[t].name, name))
-                count += (size_t)MAX(in->dirs.items[d].topics.items[t].partitions.count, 0);
-    return count;
+    struct map_node *node = map_find(topics, in->name);
+    if (node == NULL) {
+        struct requested_topic *added = broker_array(request, 1, sizeof(*added));
+        if (added == NULL) return false;
+        *added = (struct requested_topic){.node.key = in->name};
+        node = &added->node;
+        if (!map_insert(topics, node)) return false;
+    }
+    container_of(node, struct requested_topic, node)->partitions +=
+        (size_t)MAX(in->partitions.count, 0);
+    return true;
 }
 
 static bool move_topic(struct request *request,
+                       const struct map *topics,
                        struct view path,
                        const struct alter_replica_log_dirs_request_alter_replica_log_dir_topic *in,
                        struct alter_replica_log_dirs_response *out)
@@ -229,7 +253,8 @@ static bool move_topic(struct request *request,
         int32_t index = in->partitions.items[p];
         if (shards_owner(node, in->name, index) != node->index) continue; /* Its shard answers. */
         struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result *topic =
-            result_topic(request, out, in->name, partitions_of(request->message, in->name));
+            result_topic(request, out,
+                         container_of(map_find(topics, in->name), struct requested_topic, node));
         if (topic == NULL) return false;
         struct alter_replica_log_dirs_response_alter_replica_log_dir_partition_result *part =
             &topic->partitions.items[topic->partitions.count++];
@@ -247,16 +272,19 @@ void handle_alter_replica_log_dirs(struct shard *shard, struct request *request)
 {
     const struct alter_replica_log_dirs_request *in = request->message;
     struct alter_replica_log_dirs_response *out = request_response(request);
-    size_t topics = 1;
-    (void)shard;
-    for (int32_t d = 0; d < in->dirs.count; d++)
-        topics += (size_t)MAX(in->dirs.items[d].topics.count, 0);
-    if (out != NULL)
-        out->results.items = broker_array(request, topics, sizeof(*out->results.items));
-    bool enough = out != NULL && out->results.items != NULL;
+    struct map topics;
+    map_init(&topics, node_of(shard)->mem, node_of(shard)->moves->wishes_by_key.seed);
+    bool enough = out != NULL;
     for (int32_t d = 0; enough && d < in->dirs.count; d++)
         for (int32_t t = 0; enough && t < in->dirs.items[d].topics.count; t++)
-            enough = move_topic(request, in->dirs.items[d].path, &in->dirs.items[d].topics.items[t],
-                                out);
+            enough = requested_add(request, &topics, &in->dirs.items[d].topics.items[t]);
+    if (enough)
+        out->results.items = broker_array(request, topics.count + 1, sizeof(*out->results.items));
+    enough = enough && out->results.items != NULL;
+    for (int32_t d = 0; enough && d < in->dirs.count; d++)
+        for (int32_t t = 0; enough && t < in->dirs.items[d].topics.count; t++)
+            enough = move_topic(request, &topics, in->dirs.items[d].path,
+                                &in->dirs.items[d].topics.items[t], out);
+    map_free(&topics);
     broker_answer(request, out, enough);
 }

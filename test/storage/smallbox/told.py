@@ -13,7 +13,7 @@ from pathlib import Path
 from dohle import DOHLE, Node, free_port
 
 MIB = 1 << 20
-TOLD = ("is full", "has space again", "changes of the metadata", "takes changes again")  # Not: slow requests and the like.
+TOLD = ("is full", "has space again", "metadata changes", "accepts changes again")  # Not: slow requests and the like.
 PLACES = (("HOST", "127.0.0.1:9092"), ("HTTP", "127.0.0.1:9644"), ("DATA", "/var/lib/dohle"))
 
 
@@ -87,7 +87,7 @@ def fill(disk, left):
 def full_disk(disk):
     """`disk` is a file system of 256 MiB. Returns the transcript."""
     http = free_port()
-    settings = {"dohle.http.listener": f"127.0.0.1:{http}", "log.segment.delete.delay.ms": "500", "dohle.shards": "1"}
+    settings = {"dohle.http.listener": f"127.0.0.1:{http}", "dohle.shards": "1"}
     with Node(settings, data=os.path.join(disk, "data")) as node:
         story = Story(node, http)
         node.kcat("-P", "-t", "old", data=records(90000), seconds=60)
@@ -109,14 +109,14 @@ def full_disk(disk):
         story.log("is full")
         story.note("so is what changes the metadata; reading goes on, and the node is ready for it")
         story.dohle("topic create invoices -b HOST")
-        story.log("changes of the metadata are refused")
+        story.log("metadata changes are rejected")
         story.dohle("consume orders -b HOST --count 1")
         story.get("readyz")
         story.get("metrics", keep=("dohle_log_directories_full", "dohle_metadata_refused_total"))
         story.dohle("doctor HOST --write")
-        story.note("a topic can be deleted: 256 KiB are kept for saying so; when its files are gone (log.segment.delete.delay.ms, here half a second) it goes on by itself, in the same process")
+        story.note("a topic can still be deleted; its files are removed at once, and the node resumes without a restart")
         story.dohle("topic delete old -b HOST")
-        story.log("takes changes again")
+        story.log("accepts changes again")
         story.dohle("topic create invoices -b HOST")
         story.dohle("produce orders -b HOST", data=records(1000))
         story.get("metrics", keep=("dohle_log_directories_full", "dohle_metadata_refused_total"))
@@ -142,7 +142,7 @@ def memory_cap():
             if i > 1:
                 del story.lines[before:]
         assert code != 0
-        story.log("changes of the metadata are refused")
+        story.log("metadata changes are rejected")
         story.get("metrics", keep=kept)
         story.note("everything else goes on")
         story.get("readyz")
@@ -157,7 +157,7 @@ def memory_cap():
                 break
             del story.lines[before:]
             time.sleep(0.2)
-        story.log("takes changes again")
+        story.log("accepts changes again")
         story.get("metrics", keep=kept)
         assert node.stop() == 0
         return story.lines
