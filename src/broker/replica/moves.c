@@ -180,7 +180,7 @@ static int16_t move_one(struct request *request, struct view path, struct view t
     if (info.error != 0) return KAFKA_KAFKA_STORAGE_ERROR;
     if (info.cordoned) return KAFKA_INVALID_REPLICA_ASSIGNMENT;
     const struct image_topic *known = image_topic(node->image, topic);
-    struct replica *replica = known == NULL ? NULL : replica_find(node, known->id, index);
+    struct replica *replica = known == NULL ? NULL : replica_get(node, known, index);
     if (replica == NULL) {
         wish_add(node, topic, index, directory);
         bool elsewhere = known != NULL && image_partition(known, index) != NULL;
