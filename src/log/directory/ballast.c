@@ -172,7 +172,11 @@ static int64_t ballast_drop_run(struct io *io, void *argument)
     int error = disk_unlink_if_there(io, path.text);
     if (error < 0 || keep < BALLAST_LAST_MIN) return error;
     int64_t kept = ballast_reserve(io, directory, keep, BALLAST_LAST_MIN);
-    return MAX(kept, 0);
+    if (disk_is_full(kept)) { /* The blocks may be free only once the unlink is durable. */
+        error = io_disk_sync_dir(io, directory->path);
+        kept = error < 0 ? error : ballast_reserve(io, directory, keep, BALLAST_LAST_MIN);
+    }
+    return disk_is_temporary(kept) ? 0 : kept;
 }
 
 static void ballast_drop_done(struct io_op *op)
@@ -181,6 +185,7 @@ static void ballast_drop_done(struct io_op *op)
     directory->logs->in_flight--;
     directory->ballast_busy = false;
     directory->ballast_bytes = (uint64_t)MAX(op->result, 0);
+    if (directory->ballast_bytes == 0) directory->reserve_bytes = 0;
     directory->ballast_round++;
     if (op->result < 0)
         log_directory_error(directory, op->result, "remove", ballast_path(directory).text);
