@@ -75,7 +75,8 @@ static void read_row(const struct row *row, struct out *out)
         count += size;
         size_t gap = strspn(at + digits, " ");
         at += digits + gap;
-        if (gap != 1 && !(gap == 2 && count == 8 && digits == 2)) return;
+        bool wide = !row->colon && digits > 2 && gap == row->gap; /* hexdump -x */
+        if (gap != 1 && !wide && !(gap == 2 && count == 8 && digits == 2)) return;
     }
 }
 
