@@ -120,6 +120,8 @@ static bool trouble_at(const struct script *script,
     sim_node_heal(node);
     bool came = trouble->error == 0 ? sim_node_allocations(node) - allocations >= nth
                                     : sim_node_io_count(node) - calls >= nth;
+    /* `nth` counts only the matching calls: the last run is the first in which none failed. */
+    if (trouble->calls != 0) came = io_counts(rig->io).failures > 0;
     if (!run_out(&run)) (void)wrong(verdict, "something is in flight for ever");
     if (verdict->text[0] == '\0' && trouble->heals) (void)judge_healed(&run, verdict);
     const enum sim_crash kinds[] = {SIM_CRASH_KILL, SIM_CRASH_WORST, SIM_CRASH_ALL};
