@@ -233,7 +233,7 @@ bool log_has_files(const struct log *log)
 
 uint64_t log_size_bytes(const struct log *log)
 {
-    return log->size_bytes;
+    return log->state == LOG_OPENING ? 0 : log->size_bytes;
 }
 
 uint32_t log_segments(const struct log *log)

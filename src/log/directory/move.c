@@ -221,6 +221,7 @@ int64_t log_future_lag(const struct log *future)
     const struct log *log = logs_find(future->logs, future->topic, future->partition);
     assert(future->future);
     if (log == NULL) return -1;
+    if (log->state == LOG_OPENING) return MAX(log->checkpoint_recovery, 0);
     bool known = log->state == LOG_READY && future->state == LOG_READY;
     return known ? log->end - future->end : MAX(log->end, 0);
 }

@@ -36,7 +36,7 @@ void logs_space_open(struct logs *logs)
 static bool space_add(void *context, struct log *log)
 {
     uint64_t *used = context;
-    *used += log->size_bytes;
+    *used += log_size_bytes(log);
     return true;
 }
 

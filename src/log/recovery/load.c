@@ -196,7 +196,7 @@ static int load_begin_at(struct load *load, int64_t base)
 static int load_ends(struct load *load)
 {
     struct log *log = load->log;
-    int64_t start = MAX(log->checkpoint_start, 0);
+    int64_t start = load->stray ? 0 : MAX(log->checkpoint_start, 0);
     int error = 0;
     if (log->segment_count > 0 && load->end < start) {
         error = load_drop_segments(load, 0);
@@ -267,7 +267,6 @@ static int load_folder(struct load *load)
     if (load->stray) {
         load->folder = false;
         load->topic_id = (struct uuid){{0}};
-        load->log->checkpoint_start = -1;
         load->recovery_point = 0;
         return load_ends(load);
     }
@@ -333,7 +332,7 @@ static void load_strayed(struct log *log)
     log->aside_id = io_random_uuid(log->logs->io);
     log->has_folder = false;
     log->checkpoint_recovery = log->checkpoint_watermark = 0;
-    log->checkpoint_cleaner = -1;
+    log->checkpoint_start = log->checkpoint_cleaner = -1;
 }
 
 /* The topic's id was told while the folder was being read for any: does it hold for this one? What
