@@ -78,7 +78,7 @@ static void handle(struct shard *shard, struct request *request)
     (void)shard;
     struct api_versions_response *response = request_response(request);
     if (response == NULL || !fill_ranges(request, response)) {
-        request_close(request, "no memory for an answer");
+        request_close(request, "not enough memory for the response");
         return;
     }
     response->error_code = check(request, response);

@@ -138,7 +138,7 @@ static void begin(struct connection *connection, struct buf *buf, struct view fr
     }
     struct buf *copy = buf_new(connection->shard->mem, frame.size);
     if (copy == NULL) {
-        connection_close(connection, "no memory for a request");
+        connection_close(connection, "not enough memory for the request");
         return;
     }
     memcpy(copy->data, frame.data, frame.size);
@@ -182,7 +182,8 @@ static void handle_frames(struct connection *connection, struct window *in)
     if (connection->closed) return;
     if (next == FRAME_BAD && connection->doomed == NULL) {
         metric_add(&connection->shard->metrics, METRIC_MALFORMED_FRAME, 1);
-        connection_doom(connection, "a frame's length is negative or too large");
+        connection_doom(connection, "the request size is negative or too large; check the client's "
+                                    "security.protocol and socket.request.max.bytes");
         if (connection->closed) return;
     }
     if (connection->doomed != NULL) in->at = in->end; /* Nobody will look at it. */
@@ -239,7 +240,7 @@ static bool keep(struct connection *connection, const struct window *in)
     assert(left > 0);
     struct buf *buf = buf_new(connection->shard->mem, room_for(connection, in));
     if (buf == NULL) {
-        connection_close(connection, "no memory to receive");
+        connection_close(connection, "not enough memory for a receive buffer");
         return false;
     }
     memcpy(buf->data, in->buf->data + in->at, left);
@@ -399,7 +400,7 @@ static bool receive_room(struct connection *connection, struct window *in)
         state->receive = buf_release(state->receive); /* A request keeps it. */
     if (state->receive == NULL) state->receive = buf_new(shard->mem, NET_RECEIVE_BYTES);
     if (state->receive == NULL) {
-        connection_close(connection, "no memory to receive");
+        connection_close(connection, "not enough memory for a receive buffer");
         return false;
     }
     *in = (struct window){state->receive, 0, 0};

@@ -52,7 +52,7 @@ static bool make_place(struct shard *shard)
         if (idlest == NULL || connection->active_ms < idlest->active_ms) idlest = connection;
     }
     if (idlest == NULL) return false;
-    connection_close(idlest, "its place is needed for a broker");
+    connection_close(idlest, "evicted for an inter-broker connection at max.connections");
     return true;
 }
 
@@ -102,7 +102,8 @@ static void accepted(void *context, struct io_stream *stream, const struct io_ad
         if (hooks->admit != NULL) admission = hooks->admit(shard, listener, peer);
         struct connection_from from = {stream, peer, now_ms + admission.wait_ms};
         struct shard *owner = admission.close ? shard : choose_owner(listener);
-        if (connection_open(listener, owner, &from, &connection) != 0) why = "no memory";
+        if (connection_open(listener, owner, &from, &connection) != 0)
+            why = "not enough memory; see dohle.memory.max";
     }
     if (why == NULL) {
         metric_add(&shard->metrics, METRIC_CONNECTIONS_ACCEPTED, 1);
@@ -191,7 +192,7 @@ struct listener_drain {
     struct listener *listener;
 };
 
-static const char drain_why[] = "its listener was taken away";
+static const char drain_why[] = "its listener was removed";
 
 static void drain_free(struct shard *shard, struct listener_drain *drain)
 {

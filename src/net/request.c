@@ -351,7 +351,7 @@ void request_reply(struct request *request, void *response)
     bool whole = !request->arena.failed;
     if (request->errand != NULL) {
         errand_answered(request->errand, whole ? response : NULL,
-                        whole ? NULL : "no memory for an answer");
+                        whole ? NULL : "not enough memory for the response");
         return;
     }
     struct connection *connection = request->connection;
@@ -582,7 +582,7 @@ static bool decode_header(struct request *request,
     int16_t header_version = wire_request_header_version(request->api, request->version);
     if (!wire_decode(in, wire_form(&wire_request_header, header_version), &request->arena,
                      &header)) {
-        refuse(connection, METRIC_MALFORMED_HEADER, "a request header does not parse");
+        refuse(connection, METRIC_MALFORMED_HEADER, "malformed request header");
         return false;
     }
     request->correlation_id = header.correlation_id;
@@ -591,7 +591,7 @@ static bool decode_header(struct request *request,
     if (!version_served(request, handler)) {
         metric_add(metrics, METRIC_UNSUPPORTED_VERSION, 1);
         if (request->api->key == API_VERSIONS_KEY) return true; /* Answered as version 0. */
-        connection_doom(connection, "a version that is not served");
+        connection_doom(connection, "unsupported API version");
         return false;
     }
     return true;
@@ -621,8 +621,8 @@ static void body_decoded(struct request *request)
         leave_queue(request);
         refuse(connection, METRIC_MALFORMED_BODY,
                request->arena.failed || in->fault == READER_MEMORY
-                   ? "a request body takes more memory than there is for it"
-                   : "a request body does not parse");
+                   ? "not enough memory to decode the request body"
+                   : "malformed request body");
         request_free(request);
         return;
     }
@@ -671,19 +671,19 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
     struct shard *shard = connection->shard;
     metric_add(&shard->metrics, METRIC_FRAMES, 1);
     if (frame.size < FRAME_MIN_BYTES) {
-        refuse(connection, METRIC_MALFORMED_FRAME, "a frame too short for a header");
+        refuse(connection, METRIC_MALFORMED_FRAME, "the request is too short for a header");
         return;
     }
     int16_t key = (int16_t)load_be16(frame.data);
     const struct net_handler *handler = handler_of(connection, key);
     const struct wire_api *api = handler != NULL ? wire_api(key) : NULL;
     if (api == NULL) {
-        refuse(connection, METRIC_UNKNOWN_API, "an api that is not served here");
+        refuse(connection, METRIC_UNKNOWN_API, "unsupported API key on this listener");
         return;
     }
     struct request *request = request_new(connection);
     if (request == NULL) {
-        connection_close(connection, "no memory for a request");
+        connection_close(connection, "not enough memory for the request");
         return;
     }
     shard->state->request_count++;

@@ -368,7 +368,7 @@ static int16_t cluster_check(struct request *request, int8_t wanted, struct view
     if (controller && !auth_allows(request, AUTH_ALTER, AUTH_CLUSTER, VIEW("kafka-cluster")))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     if (wanted != ENDPOINT_BROKERS && wanted != ENDPOINT_CONTROLLERS) {
-        *message = broker_text(request, "endpoint type %d is not known", wanted);
+        *message = broker_text(request, "unknown endpoint type %d", wanted);
         return KAFKA_UNSUPPORTED_ENDPOINT_TYPE;
     }
     if (wanted != (controller ? ENDPOINT_CONTROLLERS : ENDPOINT_BROKERS)) {
@@ -379,7 +379,7 @@ static int16_t cluster_check(struct request *request, int8_t wanted, struct view
         return request->version == 0 ? KAFKA_INVALID_REQUEST : KAFKA_MISMATCHED_ENDPOINT_TYPE;
     }
     if (controller && image_metadata_version(node_of(request->shard)->image) < LEVEL_CONTROLLERS) {
-        *message = VIEW("controllers are registered from metadata.version 3.7-IV0 on");
+        *message = VIEW("controller registration requires metadata.version 3.7-IV0 or later");
         return KAFKA_UNSUPPORTED_VERSION;
     }
     return KAFKA_NONE;

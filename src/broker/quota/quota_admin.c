@@ -36,25 +36,27 @@ static int16_t filter_check(struct request *request, struct describe_client_quot
         const struct describe_client_quotas_request_component_data *c = &in->components.items[i];
         bool ip = view_is(c->entity_type, "ip");
         if (c->entity_type.size == 0)
-            return filter_fail(request, out, KAFKA_INVALID_REQUEST, "an entity type is empty");
+            return filter_fail(request, out, KAFKA_INVALID_REQUEST,
+                               "empty entity type in the quota filter");
         for (int32_t j = 0; j < i; j++) /* Short: only three types are valid. */
             if (view_equal(in->components.items[j].entity_type, c->entity_type))
                 return filter_fail(request, out, KAFKA_INVALID_REQUEST,
-                                   "an entity type comes twice");
+                                   "duplicate entity type in the quota filter");
         if (!ip && !view_is(c->entity_type, "user") && !view_is(c->entity_type, "client-id"))
             return filter_fail(request, out, KAFKA_UNSUPPORTED_VERSION,
-                               "entities have users, client ids and addresses only");
+                               "the quota entity type must be user, client-id or ip");
         if (c->match_type < MATCH_EXACT || c->match_type > MATCH_ANY)
-            return filter_fail(request, out, KAFKA_INVALID_REQUEST, "an unknown match type");
+            return filter_fail(request, out, KAFKA_INVALID_REQUEST,
+                               "unknown match type in the quota filter");
         if ((c->match_type == MATCH_EXACT) == c->match.null)
             return filter_fail(request, out, KAFKA_INVALID_REQUEST,
-                               "a name goes with an exact match, and only with that");
+                               "an exact match requires a name; other match types require null");
         ips += ip;
         others += !ip;
     }
     if (ips > 0 && others > 0)
         return filter_fail(request, out, KAFKA_INVALID_REQUEST,
-                           "an address stands alone in an entity");
+                           "an ip quota filter cannot be combined with user or client-id");
     return KAFKA_NONE;
 }
 
@@ -152,7 +154,7 @@ static void query_reply(struct request *request)
     if (query->complete)
         request_reply_owned(request, query->out);
     else
-        request_close(request, "no memory for a response");
+        request_close(request, "not enough memory for the response");
 }
 
 static void query_listed(struct request *request)

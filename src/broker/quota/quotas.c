@@ -81,7 +81,9 @@ void quotas_follow(struct node *node, const struct image_change *change)
                 quota_unset(node->quota, (enum quota_kind)key->kind, &entity);
         }
     }
-    if (!done) say(node->say, SAY_ERROR, SAY_IN_QUOTA, "a quota does not hold: no memory for it");
+    if (!done)
+        say(node->say, SAY_ERROR, SAY_IN_QUOTA,
+            "not enough memory to enforce a quota; see dohle.memory.max");
     arena_free(&arena);
     quotas_charging(node);
 }
@@ -114,12 +116,13 @@ static void count_wait(struct node *node,
     metric_add(metrics, metric, 1);
     metric_add(metrics, METRIC_THROTTLE_MS, (uint64_t)wait_ms);
     if (say_on(node->say, SAY_DEBUG, SAY_IN_QUOTA))
-        say(node->say, SAY_DEBUG, SAY_IN_QUOTA, "user %s, client \"%s\" waits %lld ms for its %s",
+        say(node->say, SAY_DEBUG, SAY_IN_QUOTA,
+            "user %s, client \"%s\" is throttled for %lld ms by its quota on %s",
             say_bytes(client->user, user, sizeof(user)),
             say_bytes(client->client_id, id, sizeof(id)), (long long)wait_ms,
             metric == METRIC_THROTTLED_FETCH      ? "fetches"
-            : metric == METRIC_THROTTLED_REQUEST  ? "processor time"
-            : metric == METRIC_THROTTLED_MUTATION ? "changes of topics"
+            : metric == METRIC_THROTTLED_REQUEST  ? "request time"
+            : metric == METRIC_THROTTLED_MUTATION ? "controller mutations"
                                                   : "produced bytes");
 }
 
@@ -275,8 +278,8 @@ void quotas_print(struct shard *shard, struct out *out, bool first)
     struct node *node = node_of(shard);
     struct telling telling = {out, node};
     if (first)
-        out_text(out, "# HELP dohle_client_quota What clients use of what they are limited in, and "
-                      "what they were told to wait.\n# TYPE dohle_client_quota untyped\n");
+        out_text(out, "# HELP dohle_client_quota Quota usage and throttle time per client.\n# "
+                      "TYPE dohle_client_quota untyped\n");
     quota_each(node->quota, io_now_ms(node->io), TOLD_MAX / node->count, tell_one, &telling);
 }
 

@@ -179,7 +179,7 @@ static void spread_reply(struct request *request)
     if (spread->response != NULL)
         request_reply_owned(request, spread->response);
     else
-        request_close(request, "no memory to join a response");
+        request_close(request, "not enough memory to merge a response");
 }
 
 /* All subrequests have returned. Their responses stay valid as long as the request. */
@@ -262,7 +262,7 @@ void spread_send(struct spread *spread)
 void spread_refuse(struct spread *spread, struct request *request)
 {
     if (spread != NULL && spread->errands != NULL) spread_end(spread);
-    request_close(request, "no memory to ask another shard");
+    request_close(request, "not enough memory for a cross-shard request");
 }
 
 /* ---- whole requests -------------------------------------------------------------------------- */
