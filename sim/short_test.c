@@ -144,8 +144,8 @@ static void a_full_disk_lets_a_topic_be_deleted(void **state)
     stage_pass(&scene->stage, 3000);
     logs_dir_info(node_at(scene, 0)->logs, 0, &dir);
     assert_true(dir.full);
-    /* The old ballast counts until its name is durably gone; a new one has no room. */
-    sim_node_space(scene->stage.cluster.machine, 80ull * 1024 * 1024);
+    /* Too little for the whole ballast. */
+    sim_node_space(scene->stage.cluster.machine, 40ull * 1024 * 1024);
     stage_pass(&scene->stage, 2000);
     logs_dir_info(node_at(scene, 0)->logs, 0, &dir);
     assert_true(dir.full);

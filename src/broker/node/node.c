@@ -46,11 +46,8 @@ static int node_logs(struct node *node)
             "one is locked by another process; stop it, or choose another with --data DIR",
         [LOGS_E_FORMAT] = "none is formatted",
         [LOGS_E_META] = "a meta.properties file is invalid or belongs to another node",
-        [LOGS_E_NAMES] =
-            "a subdirectory is not a partition directory, or a partition is in two log "
-            "directories",
         [LOGS_E_DIRECTORIES] = "all are offline; see the errors above",
-        [LOGS_E_MEMORY] = "not enough memory; see dohle.memory.max",
+        [LOGS_E_MEMORY] = "out of memory or file descriptors; see dohle.memory.max and ulimit -n",
     };
     struct logs_options options = {
         .paths = node->options.log_dirs,

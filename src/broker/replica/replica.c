@@ -342,6 +342,7 @@ static void replica_apply(struct node *node, const struct image_change *change)
         if (replica != NULL)
             replica_delete(replica, now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
                                                 : KAFKA_NOT_LEADER_OR_FOLLOWER);
+        logs_forget_missing(node->logs, change->topic->name, change->partition);
         return;
     }
     if (replica == NULL) {
