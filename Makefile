@@ -95,21 +95,19 @@ $(B)/schemac: $(wildcard tools/schemac*.c tools/schemac*.h) tools/output.c tools
 	@mkdir -p $(@D)
 	$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ -ljson-c
 
-$(B)/metricc: tools/metricc.c tools/output.c tools/output.h
-	@mkdir -p $(@D)
-	$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE $(filter %.c,$^) -o $@ -ljson-c
-
-$(B)/configc: tools/configc.c tools/output.c tools/output.h
+TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/apic
+$(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 	@mkdir -p $(@D)
 	$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE $(filter %.c,$^) -o $@ -ljson-c
 
 # The stamp is a piece of makefile that names the generated sources: make reads it, and makes it
 # first if it is old. A generated file that would not change is not touched.
-$(GEN_STAMP): $(B)/schemac $(B)/metricc $(B)/configc $(SCHEMAS) $(wildcard schema/*.json)
-	@mkdir -p $(B)/gen
+$(GEN_STAMP): $(B)/schemac $(TABLE_TOOLS) $(SCHEMAS) $(wildcard schema/*.json)
+	@mkdir -p $(B)/gen/api
 	$(B)/schemac schema $(B)/gen
 	$(B)/metricc schema $(B)/gen
 	$(B)/configc schema $(B)/gen
+	$(B)/apic schema $(B)/gen/api
 	@echo "GEN_C =" $(B)/gen/*.c > $@
 
 ifneq ($(MAKECMDGOALS),clean)

@@ -14,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "gen/api/keys.h"
 #include "gen/errors.h"
 #include "gen/find_coordinator_response.h"
 #include "sim/client_caller.h"
@@ -29,7 +30,6 @@
 #define IN_BYTES    4096u
 #define WAIT_US     60000000
 
-enum { API_JOIN = 11, API_HEARTBEAT = 12, API_SYNC = 14 };
 enum person_state { PERSON_OUT, PERSON_JOINING, PERSON_SYNCING, PERSON_IN };
 
 struct crowd;
@@ -104,7 +104,7 @@ static void frame_end(struct person *person)
 
 static void frame_join(struct person *person)
 {
-    frame_begin(person, API_JOIN, 3);
+    frame_begin(person, API_JOIN_GROUP, 3);
     put_i32(person, SESSION_MS);
     put_i32(person, SESSION_MS);
     put_text(person, "");
@@ -117,7 +117,7 @@ static void frame_join(struct person *person)
 
 static void frame_sync(struct person *person)
 {
-    frame_begin(person, API_SYNC, 2);
+    frame_begin(person, API_SYNC_GROUP, 2);
     put_i32(person, person->generation);
     put_text(person, person->member);
     put_i32(person, 1);

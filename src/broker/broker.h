@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/wheel.h"
+#include "broker/api.h"
 #include "broker/config/lookup.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/node/node.h"
@@ -88,10 +89,18 @@ static inline struct node *node_of(struct shard *shard)
     return shard->node;
 }
 
+/* The row of an API, or NULL if it is not served. O(1). */
+static inline const struct api *node_api(const struct node *node, int16_t key)
+{
+    if (key < 0 || key >= API_KEY_END) return NULL;
+    return node->process->apis[key].net.handle == NULL ? NULL : &node->process->apis[key];
+}
+
 /* Does the request's principal have this operation (AclOperation) on this resource (ResourceType)?
  * Every handler asks here, at the place in its order of checks where Kafka asks. There is no
  * authorizer yet: as in Kafka then, everything is allowed. */
 enum auth_operation {
+    AUTH_CHECKED_BY_STEP = 0, /* In the API table: the step authorizes each resource itself. */
     AUTH_READ = 3,
     AUTH_WRITE = 4,
     AUTH_CREATE = 5,
@@ -147,58 +156,3 @@ void broker_answer(struct request *request, void *response, bool made);
 
 /* A NUL-terminated text made in the request's arena, as a view. On failure the empty view. */
 struct view broker_text(struct request *request, const char *format, ...) PRINTF(2, 3);
-
-/* ---- handlers: one for each API, see handlers.c ---------------------------------------------- */
-
-extern const struct net_handler broker_handlers[];
-extern const uint32_t broker_handler_count;
-
-/* Are consumer groups (KIP-848) served: by the cluster's features, and by this node's settings? */
-bool broker_consumer_groups(struct node *node);
-
-void handle_metadata(struct shard *shard, struct request *request);
-void handle_describe_cluster(struct shard *shard, struct request *request);
-void handle_describe_topic_partitions(struct shard *shard, struct request *request);
-void handle_produce(struct shard *shard, struct request *request);
-void handle_fetch(struct shard *shard, struct request *request);
-void handle_list_offsets(struct shard *shard, struct request *request);
-void handle_offset_for_leader_epoch(struct shard *shard, struct request *request);
-void handle_init_producer_id(struct shard *shard, struct request *request);
-void handle_delete_records(struct shard *shard, struct request *request);
-void handle_describe_producers(struct shard *shard, struct request *request);
-void handle_alter_replica_log_dirs(struct shard *shard, struct request *request);
-void handle_describe_log_dirs(struct shard *shard, struct request *request);
-void handle_describe_configs(struct shard *shard, struct request *request);
-void handle_find_coordinator(struct shard *shard, struct request *request);
-void handle_join_group(struct shard *shard, struct request *request);
-void handle_sync_group(struct shard *shard, struct request *request);
-void handle_heartbeat(struct shard *shard, struct request *request);
-void handle_leave_group(struct shard *shard, struct request *request);
-void handle_consumer_group_heartbeat(struct shard *shard, struct request *request);
-void handle_consumer_group_describe(struct shard *shard, struct request *request);
-void handle_offset_commit(struct shard *shard, struct request *request);
-void handle_offset_fetch(struct shard *shard, struct request *request);
-void handle_offset_delete(struct shard *shard, struct request *request);
-void handle_describe_groups(struct shard *shard, struct request *request);
-void handle_list_groups(struct shard *shard, struct request *request);
-void handle_delete_groups(struct shard *shard, struct request *request);
-void handle_list_config_resources(struct shard *shard, struct request *request);
-void handle_get_telemetry_subscriptions(struct shard *shard, struct request *request);
-void handle_push_telemetry(struct shard *shard, struct request *request);
-void handle_describe_client_quotas(struct shard *shard, struct request *request);
-void handle_describe_user_scram_credentials(struct shard *shard, struct request *request);
-void handle_delegation_token(struct shard *shard, struct request *request);
-void handle_forwarded(struct shard *shard, struct request *request); /* controller_steps.c */
-void handle_incremental_alter_configs(struct shard *shard, struct request *request); /* loggers.c */
-void handle_envelope(struct shard *shard, struct request *request);
-
-/* If the image has the replica as recovering and led by us: its log is as it will be, the control
- * part is told so at the turn's end. */
-void recovered_note(struct replica *replica);
-void recovered_turn(struct node *node);
-
-/* Appends that the logs were too busy for are tried again. Called at the turn's end. */
-void produce_turn_end(struct node *node);
-
-/* Fetches that were woken are looked at again. Called at the turn's end. */
-void fetch_turn_end(struct node *node);

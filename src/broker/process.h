@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "broker/api.h"
 
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
@@ -24,7 +25,9 @@ enum process_state {
 struct process {
     /* Constant in SERVING; any shard may read. */
     enum process_state state;
-    struct net_handler *handlers; /* With shard routing applied. */
+    const struct api *apis;                   /* By key. */
+    struct net_handler handlers[API_KEY_END]; /* The served ones, with shard routing applied. */
+    uint32_t handler_count;
 
     /* Owned by the first shard. */
     struct raft *raft;

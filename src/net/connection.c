@@ -7,19 +7,10 @@
 
 #include <errno.h>
 
-#define PRODUCE_KEY                  0
-#define FETCH_KEY                    1
-#define JOIN_GROUP_KEY               11
-#define HEARTBEAT_KEY                12
-#define SYNC_GROUP_KEY               14
-#define OFFSET_COMMIT_KEY            8
-#define BROKER_REGISTRATION_KEY      62
-#define BROKER_HEARTBEAT_KEY         63
-#define CONSUMER_GROUP_HEARTBEAT_KEY 68
-#define CONNECTION_READS_MAX         4u   /* Of one connection in one turn. */
-#define CONNECTION_PIPELINE_US       2000 /* For its pipelined requests, before others are served. */
-#define CONNECTION_BUF_MIN           1024u
-#define CONNECTION_BUF_SLOW          (64u * 1024u) /* Below, a buffer is at most twice what has arrived. */
+#define CONNECTION_READS_MAX   4u   /* Of one connection in one turn. */
+#define CONNECTION_PIPELINE_US 2000 /* For its pipelined requests, before others are served. */
+#define CONNECTION_BUF_MIN     1024u
+#define CONNECTION_BUF_SLOW    (64u * 1024u) /* Below, a buffer is at most twice what has arrived. */
 
 /* Bytes of a buffer that were received and not handled. */
 struct window {
@@ -58,31 +49,22 @@ bool connection_has_frame(const struct connection *connection)
     return next_frame(connection, &in, &frame) != FRAME_PARTIAL;
 }
 
-/* A request that is meant to wait. Input behind it does not hold the watermark: a JoinGroup would
- * otherwise delay the rebalance timeout that it waits for. */
-static bool is_long_poll(int16_t key)
+static bool api_has(const struct connection *connection, int16_t key, enum net_api_flag flag)
 {
-    switch (key) {
-    case FETCH_KEY:
-    case JOIN_GROUP_KEY:
-    case SYNC_GROUP_KEY: return true;
-    default: return false;
-    }
+    if (key < 0 || key >= SHARD_HANDLERS_MAX) return false;
+    const struct net_handler *handler = connection->shard->state->handlers[key];
+    return handler != NULL && (handler->flags & flag) != 0;
 }
 
-static bool renews_session(struct view frame)
+static bool is_long_poll(const struct connection *connection, int16_t key)
 {
-    if (frame.size < 2) return false;
-    switch (load_be16(frame.data)) {
-    case OFFSET_COMMIT_KEY:
-    case JOIN_GROUP_KEY:
-    case HEARTBEAT_KEY:
-    case SYNC_GROUP_KEY:
-    case BROKER_REGISTRATION_KEY:
-    case BROKER_HEARTBEAT_KEY:
-    case CONSUMER_GROUP_HEARTBEAT_KEY: return true;
-    default: return false;
-    }
+    return api_has(connection, key, NET_API_LONG_POLL);
+}
+
+static bool renews_session(const struct connection *connection, struct view frame)
+{
+    return frame.size >= 2 &&
+           api_has(connection, (int16_t)load_be16(frame.data), NET_API_RENEWS_SESSION);
 }
 
 bool connection_may_renew_session(const struct connection *connection)
@@ -93,7 +75,7 @@ bool connection_may_renew_session(const struct connection *connection)
     struct view frame;
     for (uint32_t i = 0; i < NET_FRAMES_PER_TURN; i++, in.at += 4 + frame.size) {
         if (next_frame(connection, &in, &frame) != FRAME_WHOLE) return false;
-        if (renews_session(frame)) return true;
+        if (renews_session(connection, frame)) return true;
     }
     return false;
 }
@@ -109,9 +91,9 @@ static bool may_follow(const struct connection *connection, struct view frame)
         container_of(connection->requests.previous, const struct request, link);
     if (last->offloaded || last->exclusive) return false;
     uint16_t key = load_be16(frame.data);
-    bool together =
-        key == PRODUCE_KEY ||
-        (key == HEARTBEAT_KEY && connection->shard->state->charging == SHARD_CHARGE_NOTHING);
+    bool together = api_has(connection, key, NET_API_PIPELINED) ||
+                    (api_has(connection, key, NET_API_PIPELINED_WITHOUT_QUOTAS) &&
+                     connection->shard->state->charging == SHARD_CHARGE_NOTHING);
     return together && last->api->key == key; /* All in process have one. */
 }
 
@@ -130,7 +112,7 @@ static uint8_t holds_of(const struct connection *connection, struct view frame)
 static void begin(struct connection *connection, struct buf *buf, struct view frame)
 {
     if (connection->stream == NULL && frame.size >= 2 &&
-        is_long_poll((int16_t)load_be16(frame.data)))
+        is_long_poll(connection, (int16_t)load_be16(frame.data)))
         return; /* See hangup.c. */
     if (frame.size >= buf->size_bytes / 4 || frame.size == 0) {
         request_begin(connection, buf, frame);
@@ -176,7 +158,7 @@ static void handle_frames(struct connection *connection, struct window *in)
         }
         in->at += 4 + frame.size;
         connection->frame_start_ms = connection->read_ms; /* Of the frame behind it. */
-        if (!connection->has_session) connection->has_session = renews_session(frame);
+        if (!connection->has_session) connection->has_session = renews_session(connection, frame);
         begin(connection, in->buf, frame);
     }
     if (connection->closed) return;
@@ -254,7 +236,7 @@ bool connection_in_long_poll(const struct connection *connection)
 {
     if (list_empty(&connection->requests)) return false;
     const struct request *first = container_of(connection->requests.next, struct request, link);
-    return !first->offloaded && is_long_poll(first->api->key);
+    return !first->offloaded && is_long_poll(connection, first->api->key);
 }
 
 /* Its newest request has arrived but has not reached its handler, or is back on a worker thread. */

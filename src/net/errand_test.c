@@ -137,10 +137,12 @@ static void ask_close(struct shard *shard, struct request *request)
 }
 
 static const struct net_handler handlers[RIG_HANDLERS] = {
-    {1,  4, 18, 4, WIRE_BROKER, ask_ranges}, /* Fetch */
-    {12, 0, 4,  0, WIRE_BROKER, ask_index }, /* Heartbeat */
-    {13, 0, 5,  0, WIRE_BROKER, ask_wait  }, /* LeaveGroup */
-    {14, 0, 5,  0, WIRE_BROKER, ask_close }, /* SyncGroup */
+    {1,  4, 18, 4, WIRE_BROKER, ask_ranges, NET_API_LONG_POLL }, /* Fetch */
+    {12, 0, 4,  0, WIRE_BROKER, ask_index,
+     NET_API_RENEWS_SESSION | NET_API_PIPELINED_WITHOUT_QUOTAS}, /* Heartbeat */
+    {13, 0, 5,  0, WIRE_BROKER, ask_wait,   0                 }, /* LeaveGroup */
+    {14, 0, 5,  0, WIRE_BROKER, ask_close,
+     NET_API_LONG_POLL | NET_API_RENEWS_SESSION               }, /* SyncGroup */
 };
 
 /* ---- tests ----------------------------------------------------------------------------------- */

@@ -191,13 +191,15 @@ __attribute__((unused)) static void fetch(struct shard *shard, struct request *r
 
 #ifndef RIG_HANDLERS
 static const struct net_handler handlers[] = {
-    {0,  3, 13, 0, WIRE_BROKER,     park     }, /* Produce */
-    {1,  4, 18, 4, WIRE_BROKER,     fetch    }, /* Fetch */
-    {12, 0, 4,  0, WIRE_BROKER,     heartbeat}, /* Heartbeat */
-    {13, 0, 5,  0, WIRE_BROKER,     park     }, /* LeaveGroup */
-    {14, 0, 5,  0, WIRE_BROKER,     violate  }, /* SyncGroup */
-    {11, 0, 9,  0, WIRE_BROKER,     park     }, /* JoinGroup: waits as it is meant to */
-    {52, 0, 2,  0, WIRE_CONTROLLER, park     }, /* Vote */
+    {0,  3, 13, 0, WIRE_BROKER,     park,      NET_API_PIPELINED                         }, /* Produce */
+    {1,  4, 18, 4, WIRE_BROKER,     fetch,     NET_API_LONG_POLL                         }, /* Fetch */
+    {12, 0, 4,  0, WIRE_BROKER,     heartbeat,
+     NET_API_RENEWS_SESSION | NET_API_PIPELINED_WITHOUT_QUOTAS                           }, /* Heartbeat */
+    {13, 0, 5,  0, WIRE_BROKER,     park,      0                                         }, /* LeaveGroup */
+    {14, 0, 5,  0, WIRE_BROKER,     violate,   NET_API_LONG_POLL | NET_API_RENEWS_SESSION}, /* SyncGroup */
+    {11, 0, 9,  0, WIRE_BROKER,     park,
+     NET_API_LONG_POLL | NET_API_RENEWS_SESSION                                          }, /* JoinGroup: waits as it is meant to */
+    {52, 0, 2,  0, WIRE_CONTROLLER, park,      0                                         }, /* Vote */
 };
 #else
 static const struct net_handler handlers[RIG_HANDLERS]; /* The test's own. */

@@ -23,6 +23,15 @@
 #include "sys/mailbox.h"
 #include "sys/say.h"
 
+enum net_api_flag {
+    /* Meant to wait. Input behind it does not hold the watermark: a JoinGroup would otherwise delay
+       the rebalance timeout that it waits for. */
+    NET_API_LONG_POLL = 1,
+    NET_API_RENEWS_SESSION = 2, /* Its connection's unread input delays a session timeout. */
+    NET_API_PIPELINED = 4,      /* May start while earlier ones of the same API are in progress. */
+    NET_API_PIPELINED_WITHOUT_QUOTAS = 8, /* The same, while no quota is configured. */
+};
+
 /* One API that this program serves. What has no entry is not advertised and closes the connection.
  */
 struct net_handler {
@@ -32,6 +41,7 @@ struct net_handler {
     int16_t advertised_min; /* Without the window: Produce says 0 and serves 3. */
     uint8_t listeners;      /* Set of enum wire_listener. */
     void (*handle)(struct shard *shard, struct request *request);
+    uint8_t flags; /* Set of enum net_api_flag. */
 };
 
 /* An address with a maximum of its own. */

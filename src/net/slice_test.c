@@ -45,10 +45,12 @@ static void handle_costly(struct shard *shard, struct request *request)
 }
 
 static const struct net_handler handlers[RIG_HANDLERS] = {
-    {PRODUCE,         3, 13, 0, WIRE_BROKER, handle_costly  },
-    {HEARTBEAT,       0, 4,  0, WIRE_BROKER, heartbeat      },
-    {SLICED,          0, 5,  0, WIRE_BROKER, handle_sliced  },
-    {SLICED_REMOTELY, 0, 5,  0, WIRE_BROKER, handle_remotely},
+    {PRODUCE,         3, 13, 0, WIRE_BROKER, handle_costly,   NET_API_PIPELINED},
+    {HEARTBEAT,       0, 4,  0, WIRE_BROKER, heartbeat,
+     NET_API_RENEWS_SESSION | NET_API_PIPELINED_WITHOUT_QUOTAS                 },
+    {SLICED,          0, 5,  0, WIRE_BROKER, handle_sliced,   0                },
+    {SLICED_REMOTELY, 0, 5,  0, WIRE_BROKER, handle_remotely,
+     NET_API_LONG_POLL | NET_API_RENEWS_SESSION                                },
 };
 
 static int start_sliced(struct rig *rig, int16_t key)

@@ -60,7 +60,7 @@ static bool call_refused(struct controller *c, struct controller_call *call, int
 {
     if (result == LOG_E_BUSY) return false;
     int16_t error = controller_refused_error(result);
-    if (controller_refuse_items(call, error)) {
+    if (controller_refuse_items(c, call, error)) {
         if (call->client != NULL) request_error(call->client, error);
         error = KAFKA_NONE;
     }
@@ -91,7 +91,7 @@ static bool call_decide(struct controller *c, struct controller_call *call)
     struct step step;
     enum step_result result = STEP_MORE;
     int how =
-        call->use_reserve || controller_step_find(call->api_key)->last_room ? APPEND_LAST_ROOM : 0;
+        call->use_reserve || node_api(c->node, call->api_key)->use_reserve ? APPEND_LAST_ROOM : 0;
     int taken = LOG_OK;
     if (call->client != NULL) request_work(call->client);
     while (result == STEP_MORE && taken == LOG_OK && c->unapplied == NULL) {
@@ -125,7 +125,7 @@ void controller_submit(struct node *node, struct controller_call *call)
 {
     struct controller *c = controller_of(node);
     if (call->client == NULL && !call->forwarded) controller_check_own(call);
-    if (call->api_key == wire_broker_heartbeat_request.api_key && controller_step_allowed(call)) {
+    if (call->api_key == API_BROKER_HEARTBEAT && controller_step_allowed(c, call)) {
         /* It counts from when it came, however long it waits here. */
         const struct broker_heartbeat_request *beat = call->in;
         cluster_contact(c->cluster, beat->broker_id, beat->broker_epoch, call->arrived_ms);

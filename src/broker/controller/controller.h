@@ -44,6 +44,9 @@ void controller_close(struct node *node);
 /* After raft_stop(): end all calls with NOT_CONTROLLER. */
 void controller_stop(struct node *node);
 
+/* The state machine that the steps of the API table run on; owned by the controller. */
+struct cluster *controller_machine(struct controller *c);
+
 /* Is this node the active controller? */
 bool controller_active(const struct node *node);
 

@@ -9,15 +9,7 @@
 #include <errno.h>
 
 #include "broker/controller/controller_inside.h"
-#include "gen/alter_client_quotas_response.h"
-#include "gen/alter_configs_response.h"
-#include "gen/alter_user_scram_credentials_response.h"
-#include "gen/create_acls_response.h"
-#include "gen/create_partitions_response.h"
 #include "gen/create_topics_response.h"
-#include "gen/delete_acls_response.h"
-#include "gen/delete_topics_response.h"
-#include "gen/incremental_alter_configs_response.h"
 #include "net/watermark.h"
 
 #define RECORD_BYTES 1024u /* Of memory that a record takes: a replica and its log, */
@@ -190,48 +182,6 @@ static struct view refused_words(int16_t error)
     }
 }
 
-/* Where a response without an error of its own has its items, each with one. */
-struct refused_items {
-    int16_t api_key;
-    uint16_t items_at, size_bytes, error_at, words_at;
-};
-
-#define ITEMS(key, at, item)                                                                       \
-    {                                                                                              \
-        (key), (at), sizeof(struct item), offsetof(struct item, error_code),                       \
-            offsetof(struct item, error_message)                                                   \
-    }
-
-static const struct refused_items refused_rows[] = {
-    ITEMS(19,
-          offsetof(struct create_topics_response, topics),
-          create_topics_response_creatable_topic_result),
-    ITEMS(20,
-          offsetof(struct delete_topics_response, responses),
-          delete_topics_response_deletable_topic_result),
-    ITEMS(30,
-          offsetof(struct create_acls_response, results),
-          create_acls_response_acl_creation_result),
-    ITEMS(31,
-          offsetof(struct delete_acls_response, filter_results),
-          delete_acls_response_delete_acls_filter_result),
-    ITEMS(33,
-          offsetof(struct alter_configs_response, responses),
-          alter_configs_response_alter_configs_resource_response),
-    ITEMS(37,
-          offsetof(struct create_partitions_response, results),
-          create_partitions_response_create_partitions_topic_result),
-    ITEMS(44,
-          offsetof(struct incremental_alter_configs_response, responses),
-          incremental_alter_configs_response_alter_configs_resource_response),
-    ITEMS(49,
-          offsetof(struct alter_client_quotas_response, entries),
-          alter_client_quotas_response_entry_data),
-    ITEMS(51,
-          offsetof(struct alter_user_scram_credentials_response, results),
-          alter_user_scram_credentials_response_alter_user_scram_credentials_result),
-};
-
 /* What only a topic that was created has. */
 static void refused_topics(struct create_topics_response *out)
 {
@@ -245,22 +195,21 @@ static void refused_topics(struct create_topics_response *out)
     }
 }
 
-bool controller_refuse_items(const struct controller_call *call, int16_t error)
+bool controller_refuse_items(const struct controller *c,
+                             const struct controller_call *call,
+                             int16_t error)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(refused_rows); i++) {
-        const struct refused_items *row = &refused_rows[i];
-        if (row->api_key != call->api_key) continue;
-        struct wire_array items;
-        if (call->api_key == 19) refused_topics(call->out);
-        memcpy(&items, (const uint8_t *)call->out + row->items_at, sizeof(items));
-        for (int32_t j = 0; j < items.count; j++) {
-            uint8_t *item = (uint8_t *)items.items + (size_t)j * row->size_bytes;
-            int16_t *code = (int16_t *)(void *)(item + row->error_at);
-            if (*code != KAFKA_NONE) continue;
-            *code = error;
-            *(struct view *)(void *)(item + row->words_at) = refused_words(error);
-        }
-        return items.count > 0;
+    const struct api_errors *errors = &node_api(c->node, call->api_key)->errors;
+    struct wire_array items;
+    if (errors->item_bytes == 0) return false;
+    if (call->api_key == API_CREATE_TOPICS) refused_topics(call->out);
+    memcpy(&items, (const uint8_t *)call->out + errors->items_at, sizeof(items));
+    for (int32_t i = 0; i < items.count; i++) {
+        uint8_t *item = (uint8_t *)items.items + (size_t)i * errors->item_bytes;
+        int16_t *code = (int16_t *)(void *)(item + errors->code_at);
+        if (*code != KAFKA_NONE) continue;
+        *code = error;
+        *(struct view *)(void *)(item + errors->message_at) = refused_words(error);
     }
-    return false;
+    return items.count > 0;
 }

@@ -60,7 +60,9 @@ void controller_refused_turn(struct controller *c);
 /* What such a result is for who asked. / Set it in all items of the call's complete answer that
  * have none. False: it has no such items. */
 int16_t controller_refused_error(int result);
-bool controller_refuse_items(const struct controller_call *call, int16_t error);
+bool controller_refuse_items(const struct controller *c,
+                             const struct controller_call *call,
+                             int16_t error);
 
 /* Apply `unapplied` if its retry is due. / Release it. */
 void controller_retry_unapplied(struct controller *c);

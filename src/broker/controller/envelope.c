@@ -20,16 +20,6 @@ struct envelope {
     int16_t version;
 };
 
-/* APIs that a broker may pass on for its clients. */
-static bool envelope_forwardable(int16_t key)
-{
-    static const int8_t keys[] = {19, 20, 30, 31, 33, 37, 38, 39, 40, 43, 44,
-                                  45, 46, 49, 51, 55, 57, 64, 67, 80, 81, 94};
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (keys[i] == key) return true;
-    return false;
-}
-
 static bool envelope_principal(struct request *request, struct view bytes)
 {
     struct default_principal_data principal;
@@ -38,18 +28,6 @@ static bool envelope_principal(struct request *request, struct view bytes)
     const struct wire_form *form = wire_form(&wire_default_principal_data, version);
     struct reader in = reader_of(view_of(bytes.data + 2, bytes.size - 2));
     return form != NULL && wire_decode(&in, form, &request->arena, &principal);
-}
-
-/* The row of handlers.c that serves this version of the API here, or NULL. */
-static bool envelope_served(int16_t key, int16_t version)
-{
-    for (uint32_t i = 0; i < broker_handler_count; i++) {
-        const struct net_handler *handler = &broker_handlers[i];
-        if (handler->api_key == key)
-            return (handler->listeners & WIRE_CONTROLLER) != 0 && version >= handler->version_min &&
-                   version <= handler->version_max;
-    }
-    return false;
 }
 
 /* Header and body of the request inside. NONE, or what the envelope is answered with. */
@@ -62,8 +40,10 @@ static int16_t envelope_open(struct envelope *envelope, struct view data, void *
     int16_t key = (int16_t)load_be16(data.data);
     envelope->version = (int16_t)load_be16(data.data + 2);
     envelope->api = wire_api(key);
-    if (envelope->api == NULL || !envelope_served(key, envelope->version))
-        return envelope_forwardable(key) ? KAFKA_UNSUPPORTED_VERSION : KAFKA_INVALID_REQUEST;
+    const struct api *api = node_api(node_of(request->shard), key);
+    if (api == NULL || !(api->net.listeners & WIRE_CONTROLLER)) return KAFKA_INVALID_REQUEST;
+    if (envelope->version < api->net.version_min || envelope->version > api->net.version_max)
+        return api->forwardable ? KAFKA_UNSUPPORTED_VERSION : KAFKA_INVALID_REQUEST;
     int16_t header_version = wire_request_header_version(envelope->api, envelope->version);
     *message = broker_array(request, 1, envelope->api->request->size_bytes);
     if (*message == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
@@ -127,8 +107,7 @@ void handle_envelope(struct shard *shard, struct request *request)
     if (error == KAFKA_NONE) error = envelope_open(envelope, in->request_data, &message);
     if (error == KAFKA_NONE && !envelope_principal(request, in->request_principal))
         error = KAFKA_PRINCIPAL_DESERIALIZATION_FAILURE;
-    if (error == KAFKA_NONE && (!envelope_forwardable(envelope->api->key) ||
-                                controller_step_find(envelope->api->key) == NULL))
+    if (error == KAFKA_NONE && !node_api(node_of(shard), envelope->api->key)->forwardable)
         error = KAFKA_INVALID_REQUEST;
     void *out =
         error == KAFKA_NONE ? broker_array(request, 1, envelope->api->response->size_bytes) : NULL;

@@ -211,8 +211,8 @@ static int node_shard(struct node *node)
         .index = node->index,
         .count = node->count,
         .peers = node->shards,
-        .handlers = node->count > 1 ? node->process->handlers : broker_handlers,
-        .handler_count = broker_handler_count,
+        .handlers = node->process->handlers,
+        .handler_count = node->process->handler_count,
         .settings =
             {
                        .request_max_bytes = node_request_max(node),

@@ -3,6 +3,8 @@
 
 #include "broker/broker.h"
 
+extern const struct api api_table[API_KEY_END];
+
 /* Allocate the state of shard `index`; `first` is NULL for the first. NULL without memory. */
 MUST_USE struct node *node_new(const struct node_options *options,
                                struct node *first,

@@ -219,8 +219,7 @@ static void free_all(struct node *first)
         if (peers[i] != NULL) node_free(peers[i]);
     node_free(first);
     mem_put(mem, peers, count * sizeof(struct node *));
-    if (process != NULL)
-        mem_put(mem, process->handlers, broker_handler_count * sizeof(process->handlers[0]));
+
     mem_put(mem, process, sizeof(*process));
 }
 
@@ -231,9 +230,9 @@ static bool allocate_all(const struct node_options *options, struct node *first)
     process->deadline_ms = INT64_MAX;
     first->peers = mem_get(first->mem, first->count * sizeof(struct node *));
     first->shards = mem_get(first->mem, first->count * sizeof(struct shard *));
-    process->handlers = mem_get(first->mem, broker_handler_count * sizeof(process->handlers[0]));
-    if (first->peers == NULL || first->shards == NULL || process->handlers == NULL) return false;
-    spread_handlers(broker_handlers, broker_handler_count, process->handlers);
+    process->apis = api_table;
+    if (first->peers == NULL || first->shards == NULL) return false;
+    process->handler_count = spread_handlers(api_table, first->count, process->handlers);
     first->peers[0] = first;
     for (uint32_t i = 1; i < first->count; i++) {
         first->peers[i] = node_new(options, first, i);

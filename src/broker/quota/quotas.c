@@ -10,10 +10,6 @@
 #include "core/quota/quota.h"
 #include "gen/client_quota_record.h"
 
-#define PRODUCE_KEY           0
-#define CREATE_TOPICS_KEY     19
-#define DELETE_TOPICS_KEY     20
-#define CREATE_PARTITIONS_KEY 37
 #define FETCH_RESPONSE_LENGTH 4u /* Counted with the answer, as Kafka does. */
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -145,7 +141,7 @@ int64_t quotas_charge(struct shard *shard, struct request *request, bool answere
     struct node *node = node_of(shard);
     int64_t wait_ms = 0;
     if (request->charged || request->listener->kind == WIRE_CONTROLLER) return 0;
-    if (request->api->key == PRODUCE_KEY && quota_any(node->quota, QUOTA_PRODUCE)) {
+    if (request->api->key == API_PRODUCE && quota_any(node->quota, QUOTA_PRODUCE)) {
         struct quota_client client = client_of(request);
         struct quota_use use = {QUOTA_PRODUCE, request->frame_bytes, io_now_ms(node->io)};
         wait_ms = quota_charge(node->quota, &client, &use);
@@ -205,9 +201,9 @@ bool quotas_fetch(struct node *node, struct request *request, uint64_t bytes)
 static bool is_strict(const struct controller_call *call)
 {
     switch (call->api_key) {
-    case CREATE_TOPICS_KEY: return call->version >= 6;
-    case DELETE_TOPICS_KEY: return call->version >= 5;
-    case CREATE_PARTITIONS_KEY: return call->version >= 3;
+    case API_CREATE_TOPICS: return call->version >= 6;
+    case API_DELETE_TOPICS: return call->version >= 5;
+    case API_CREATE_PARTITIONS: return call->version >= 3;
     default: return false;
     }
 }

@@ -100,8 +100,5 @@ struct quorum_event *raft_event(struct raft *raft, struct raft_event *storage);
  * the node's options. */
 struct quorum_endpoint raft_endpoint(const struct node *node, uint32_t index);
 
+/* A Fetch on a controller listener. */
 void raft_handle_fetch(struct shard *shard, struct request *request);
-void raft_handle_fetch_snapshot(struct shard *shard, struct request *request);
-void raft_handle_vote(struct shard *shard, struct request *request);
-void raft_handle_begin_epoch(struct shard *shard, struct request *request);
-void raft_handle_end_epoch(struct shard *shard, struct request *request);

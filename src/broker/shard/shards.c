@@ -26,11 +26,6 @@ uint32_t shards_key_owner(const struct node *node, struct view topic_name, struc
     return shards_owner(node, topic->name, (int32_t)partition);
 }
 
-uint32_t shards_group_owner(const struct node *node, struct view group)
-{
-    return shards_key_owner(node, VIEW(GROUP_OFFSETS_TOPIC), group);
-}
-
 /* ---- the image ------------------------------------------------------------------------------- */
 
 struct published {

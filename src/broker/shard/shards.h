@@ -21,10 +21,6 @@ uint32_t shards_owner(const struct node *node, struct view topic, int32_t partit
  */
 uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key);
 
-/* Index of the shard that owns a group's coordinator, as this shard's image has it; its own if
- * there is no topic of offsets yet. */
-uint32_t shards_group_owner(const struct node *node, struct view group);
-
 /* Take the memory for telling the others of batches that are about to be appended. False: none, and
  * nothing was taken. / Give it back, of `first`; or what a shard still had to apply. */
 MUST_USE bool shards_prepare(struct node *first, struct list *letters);

@@ -5,10 +5,16 @@
  * joined in the order of the request. A part for the own shard is done at once. Handlers see either
  * the client's request or an errand's (net/errand.h), with nothing but their own shard's in it.
  *
- * To add an API: a row in spread.c's table, or none if every shard can answer it by itself. */
+ * The rules are the `route` column of schema/apis.json. */
 #pragma once
 
-#include "net/shard.h"
+#include "broker/api.h"
 
-/* The rows of `handlers` with those that need it led through here; `count` of them into `out`. */
-void spread_handlers(const struct net_handler *handlers, uint32_t count, struct net_handler *out);
+/* Fill `out`, which has room for API_KEY_END, with the handlers of the served APIs, routed through
+ * here where needed. Returns their number. */
+uint32_t spread_handlers(const struct api *apis, uint32_t shard_count, struct net_handler *out);
+
+/* Merge the responses of all shards, in the request's arena. NULL without memory. */
+void *spread_join_list(struct spread *spread);  /* ListGroups */
+void *spread_join_moves(struct spread *spread); /* AlterReplicaLogDirs */
+void *spread_join_dirs(struct spread *spread);  /* DescribeLogDirs */

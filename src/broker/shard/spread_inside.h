@@ -2,37 +2,8 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/shard/spread.h"
 #include "net/errand.h"
-
-enum spread_place {
-    PLACE_CONTROL, /* The first shard's: what the control part answers. */
-    PLACE_GROUP,   /* Of one group. */
-    PLACE_KEYS,    /* Of several groups: split by group. */
-    PLACE_TOPICS,  /* Of partitions: split by partition. */
-    PLACE_SESSION, /* Fetch: of the shard that has the session; it asks the others (fetch.c). */
-    PLACE_ALL,     /* Every shard has a part of the answer. */
-};
-
-/* An array in a struct, and in each of its elements the key: a name, an index. */
-struct spread_array {
-    uint32_t at;         /* Offset of the array. */
-    uint32_t size_bytes; /* Of an element. */
-    uint32_t key;        /* Offset in the element. */
-};
-
-struct spread;
-
-struct spread_rule {
-    int16_t api_key;
-    uint8_t place;                      /* enum spread_place */
-    int16_t keys_since;                 /* KEYS: before this version it is of one group. */
-    int16_t by_id_since;                /* TOPICS: topics are named by id from this version on. */
-    uint32_t group;                     /* GROUP: offset of the group's id. */
-    uint32_t topic_id;                  /* TOPICS: offset in the topic. */
-    struct spread_array request, parts; /* Keys or topics; a topic's partitions. */
-    struct spread_array response, answers; /* In the order of the request. */
-    void *(*join)(struct spread *spread);  /* ALL */
-};
 
 /* Above this much decoded data, splitting and joining run on a worker thread. */
 #define SPREAD_INLINE_BYTES (512u * 1024u)
@@ -64,6 +35,3 @@ void spread_whole(struct request *request, uint32_t owner);
 /* spread_split.c */
 void spread_keys(struct request *request, const struct spread_rule *rule);
 void spread_topics(struct request *request, const struct spread_rule *rule);
-void *spread_join_list(struct spread *spread);  /* ListGroups */
-void *spread_join_moves(struct spread *spread); /* AlterReplicaLogDirs */
-void *spread_join_dirs(struct spread *spread);  /* DescribeLogDirs */

@@ -193,7 +193,8 @@ static void keys_route(struct request *request)
     while (spread->item_next < spread->item_count) {
         if (route_yield(request, keys_route)) return;
         struct view group = key_of(element(&keys, what, (int32_t)spread->item_next), what);
-        route_item(spread, shards_group_owner(spread->node, group), group);
+        route_item(spread, shards_key_owner(spread->node, spread->rule->coordinator_topic, group),
+                   group);
     }
     route_end(spread, keys_split);
 }
