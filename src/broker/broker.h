@@ -6,8 +6,8 @@
 
 #include "base/wheel.h"
 #include "broker/api.h"
-#include "broker/config/lookup.h"
 #include "broker/fetch/fetch_session.h"
+#include "broker/lookup.h"
 #include "broker/node/node.h"
 #include "broker/process.h"
 #include "broker/raft/follow.h"

@@ -1,6 +1,6 @@
 /* config_resources.c - ListConfigResources: what can have settings, by kind. */
 #include "broker/broker.h"
-#include "broker/metadata/metadata_listing.h"
+#include "broker/metadata_listing.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
 

@@ -10,9 +10,9 @@
 
 #include <errno.h>
 
-#include "broker/config/dynamic.h"
 #include "broker/controller/controller_inside.h"
 #include "broker/controller/controller_steps.h"
+#include "broker/node/dynamic.h"
 #include "broker/quota/quotas.h"
 #include "gen/broker_heartbeat_request.h"
 

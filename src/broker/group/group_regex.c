@@ -4,7 +4,7 @@
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
-#include "broker/group/regex.h"
+#include "broker/regex/regex.h"
 #include "core/consumer_group/consumer_group.h"
 #include "gen/consumer_group_heartbeat_request.h"
 

@@ -9,7 +9,7 @@
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
-#include "broker/metadata/metadata_listing.h"
+#include "broker/metadata_listing.h"
 #include "core/names.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/monitoring/client_metrics.h"
 #include "broker/quota/quotas.h"
+#include "broker/telemetry/client_metrics.h"
 
 struct shard *stats_shard(const struct node *node)
 {

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "broker/broker.h"
-#include "broker/config/dynamic.h"
+#include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listeners.h"
 #include "core/step.h"

@@ -6,12 +6,11 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/config/dynamic.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/fetch/fetches.h"
 #include "broker/group/group_coordinator.h"
-#include "broker/monitoring/client_metrics.h"
+#include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
 #include "broker/node/node_inside.h"
@@ -22,6 +21,7 @@
 #include "broker/replica/moves.h"
 #include "broker/replica/placed.h"
 #include "broker/shard/shards.h"
+#include "broker/telemetry/client_metrics.h"
 
 /* What a part that would take `usual` bytes in all gets of dohle.memory.max; 0: the usual. */
 static uint32_t node_memory_share(const struct node *node, uint32_t usual)

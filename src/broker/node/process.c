@@ -6,11 +6,11 @@
 
 #include <errno.h>
 
-#include "broker/config/dynamic.h"
-#include "broker/config/ignored_configs.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/node/directories.h"
+#include "broker/node/dynamic.h"
+#include "broker/node/ignored_configs.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
 #include "broker/node/node_inside.h"

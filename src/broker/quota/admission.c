@@ -9,7 +9,7 @@
 #include <errno.h>
 
 #include "broker/broker.h"
-#include "broker/config/dynamic.h"
+#include "broker/node/dynamic.h"
 #include "broker/quota/quotas.h"
 #include "core/quota/quota_rate.h"
 

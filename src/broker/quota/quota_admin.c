@@ -1,7 +1,7 @@
 /* quota_admin.c - DescribeClientQuotas: the quotas of the committed image that a filter lets pass.
  * They are altered by core/controller/cluster_quota.c. */
 #include "broker/broker.h"
-#include "broker/metadata/metadata_listing.h"
+#include "broker/metadata_listing.h"
 #include "gen/client_quota_record.h"
 #include "gen/describe_client_quotas_request.h"
 #include "gen/describe_client_quotas_response.h"

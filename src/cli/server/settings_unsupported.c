@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/config/dynamic.h"
+#include "broker/node/dynamic.h"
 #include "cli/server/settings.h"
 #include "core/config.h"
 

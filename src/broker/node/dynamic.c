@@ -1,17 +1,17 @@
 /* dynamic.c - see dynamic.h. */
-#include "broker/config/dynamic.h"
+#include "broker/node/dynamic.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "broker/broker.h"
-#include "broker/config/ignored_configs.h"
 #include "broker/controller/controller.h"
-#include "broker/monitoring/client_metrics.h"
+#include "broker/node/ignored_configs.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listeners.h"
 #include "broker/node/listening.h"
 #include "broker/quota/admission.h"
+#include "broker/telemetry/client_metrics.h"
 #include "core/config.h"
 
 #define HOST_LIMITS_MAX 1000u /* Entries of max.connections.per.ip.overrides that are followed. */

@@ -1,10 +1,10 @@
 /* ignored_configs.c - see ignored_configs.h. */
-#include "broker/config/ignored_configs.h"
+#include "broker/node/ignored_configs.h"
 
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/config/dynamic.h"
+#include "broker/node/dynamic.h"
 #include "gen/config_table.h"
 
 struct ignored_configs {

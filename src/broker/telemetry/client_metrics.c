@@ -1,12 +1,12 @@
 /* client_metrics.c - see client_metrics.h. */
-#include "broker/monitoring/client_metrics.h"
+#include "broker/telemetry/client_metrics.h"
 
 #include <errno.h>
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/group/regex.h"
 #include "broker/monitoring/stats.h"
+#include "broker/regex/regex.h"
 #include "core/config.h"
 #include "core/telemetry/telemetry.h"
 #include "gen/get_telemetry_subscriptions_request.h"

@@ -1,5 +1,5 @@
 /* metadata_listing.c - see metadata_listing.h. */
-#include "broker/metadata/metadata_listing.h"
+#include "broker/metadata_listing.h"
 
 #include "base/view_sort.h"
 #include "broker/broker.h"
