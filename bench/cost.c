@@ -56,7 +56,7 @@ struct cost {
     struct mem mem; /* The client's. */
     struct say_levels levels;
     struct say say;
-    struct node *node;
+    struct process *node;
     struct client client;
 };
 

@@ -43,7 +43,7 @@ struct cluster {
     uint32_t setting_count;
     struct io *io; /* The first shard's; NULL: no process. */
     struct io *ios[CLUSTER_SHARDS_MAX];
-    struct node *node; /* NULL: not open. */
+    struct process *node; /* NULL: not open. */
     struct say say;
     struct say_levels levels;
     char said[CLUSTER_SAID_MAX][256]; /* Its last lines, a ring. */

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "broker/raft/raft.h"
+#include "broker/security/auth.h"
 #include "gen/broker_heartbeat_response.h"
 #include "gen/broker_registration_response.h"
 #include "sim/client_caller.h"
@@ -51,13 +52,13 @@ static const void *ask(struct scene *scene, const char *what, const char *json)
 /* The authorizer says no, the answer has this in it, and nothing was written. */
 static void refuses(struct scene *scene, const char *what, const char *json, const char *has)
 {
-    int64_t end = log_end_assigned(raft_log(scene->stage.cluster.node->process->raft));
+    int64_t end = log_end_assigned(raft_log(scene->stage.cluster.node->raft));
     refused.times = 0;
     (void)ask(scene, what, json);
     const char *answer = client_caller_answer(scene->stage.caller);
     if (refused.times == 0) fail_msg("nobody asked about %s", what);
     if (strstr(answer, has) == NULL) fail_msg("%s: %s", what, answer);
-    assert_true(log_end_assigned(raft_log(scene->stage.cluster.node->process->raft)) == end);
+    assert_true(log_end_assigned(raft_log(scene->stage.cluster.node->raft)) == end);
 }
 
 #define REGISTER(id, incarnation)                                                                  \
@@ -213,13 +214,13 @@ static void refused_heartbeats_keep_nobody(void **state)
         assert_true(beats_unfenced(scene));
     }
     refuse(AUTH_CLUSTER_ACTION, AUTH_CLUSTER, "kafka-cluster");
-    int64_t end = log_end_assigned(raft_log(scene->stage.cluster.node->process->raft));
+    int64_t end = log_end_assigned(raft_log(scene->stage.cluster.node->raft));
     for (int i = 0; i < 8; i++) {
         stage_pass(&scene->stage, SESSION_MS / 4);
         (void)ask(scene, "BrokerHeartbeat 1", BEAT "false, 'wantShutDown': false}");
     }
-    assert_true(image_broker(scene->stage.cluster.node->image, 2)->fenced);
-    assert_true(log_end_assigned(raft_log(scene->stage.cluster.node->process->raft)) > end);
+    assert_true(image_broker(scene->stage.cluster.node->peers[0]->image, 2)->fenced);
+    assert_true(log_end_assigned(raft_log(scene->stage.cluster.node->raft)) > end);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scene_new, scene_end)

@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/metadata/metadata.h"
 #include "gen/partition_change_record.h"
 #include "sim/stage.h"
 
@@ -116,7 +117,7 @@ static void call(struct stage *stage, const char *api, const char *json)
 
 static void auto_create(struct stage *stage)
 {
-    controller_auto_create(stage->cluster.node, VIEW("counter"), NULL);
+    metadata_auto_create(stage->cluster.node->peers[0], VIEW("counter"), NULL);
     io_wake(stage->cluster.io);
     stage_pass(stage, 1000);
 }
@@ -138,7 +139,7 @@ static int setup(void **state)
                                .host = sim_node_host(stage->cluster.machine)};
     stage->caller = client_caller_new(&seat);
     assert_true(cluster_start(&stage->cluster));
-    assert_int_equal(coordinator_open(stage->cluster.node, &counter_type), 0);
+    assert_int_equal(coordinator_open(stage->cluster.node->peers[0], &counter_type), 0);
     call(stage, "FindCoordinator 3", "{'key': 'g'}");
     auto_create(stage);
     assert_int_equal(probe.machines, 3);
@@ -161,7 +162,8 @@ static int teardown(void **state)
 /* The key is in partition 2 of 3. */
 static enum kafka_error find(struct stage *stage, struct coordinator_part **part)
 {
-    return coordinator_find(coordinator_of(stage->cluster.node, &counter_type), VIEW("g1"), part);
+    return coordinator_find(coordinator_of(stage->cluster.node->peers[0], &counter_type),
+                            VIEW("g1"), part);
 }
 
 static struct coordinator_part *active(struct stage *stage)
@@ -299,7 +301,7 @@ static void topic_is_recreated_smaller_during_a_read(void **state)
                                                                .for_good = true,
                                                                .stall_ms = 4000});
     stage_pass(stage, 500);
-    assert_false(coordinator_idle(stage->cluster.node));
+    assert_false(coordinator_idle(stage->cluster.node->peers[0]));
     sim_node_heal(stage->cluster.machine);
     call(stage, "DeleteTopics 4", "{'topicNames': ['counter'], 'timeoutMs': 5000}");
     assert_int_equal(probe.machines, 0);
@@ -314,7 +316,7 @@ static void topic_is_recreated_smaller_during_a_read(void **state)
 static void refuses_appends_below_minimum_isr(void **state)
 {
     struct stage *stage = *state;
-    struct node *node = stage->cluster.node;
+    struct node *node = stage->cluster.node->peers[0];
     int32_t replicas[] = {node->options.node_id, node->options.node_id + 1};
     struct uuid directories[2] = {0};
     struct partition_change_record change;

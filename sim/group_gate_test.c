@@ -19,6 +19,7 @@
 
 #include "broker/broker.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/security/auth.h"
 #include "gen/consumer_group_heartbeat_response.h"
 #include "gen/find_coordinator_response.h"
 #include "sim/client_caller.h"

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/controller/controller.h"
+#include "broker/metadata/metadata.h"
 #include "broker/raft/raft.h"
 #include "sim/stage.h"
 
@@ -20,8 +21,8 @@ struct scene {
 
 static enum process_state state_of(const struct scene *scene, uint32_t index)
 {
-    const struct node *node = scene->nodes[index].node;
-    return node == NULL ? PROCESS_STOPPED : node->process->state;
+    const struct process *node = scene->nodes[index].node;
+    return node == NULL ? PROCESS_STOPPED : node->state;
 }
 
 static void step(struct scene *scene)
@@ -113,7 +114,7 @@ static void one_serves_while_the_other_starts_and_stops(void **state)
 
         run_until(scene, slow, PROCESS_SERVING);
         stall_disk(scene, slow);
-        controller_auto_create(scene->nodes[slow].node, VIEW("t"), NULL);
+        metadata_auto_create(scene->nodes[slow].node->peers[0], VIEW("t"), NULL);
         expect(scene, other, "Metadata 8", DESCRIBE, "'partitionIndex':2");
         node_shutdown(scene->nodes[slow].node);
         expect(scene, other, "Metadata 8", DESCRIBE, "'partitionIndex':2");
@@ -150,11 +151,11 @@ static void the_controller_follows_every_election(void **state)
 {
     struct scene *scene = scene_new();
     run_until(scene, 1, PROCESS_SERVING);
-    struct node *node = scene->nodes[1].node;
+    struct node *node = scene->nodes[1].node->peers[0];
     struct raft *raft = node->process->raft;
     struct raft_event event;
     int64_t end;
-    controller_auto_create(node, VIEW("t"), NULL);
+    metadata_auto_create(node, VIEW("t"), NULL);
     while (image_topic(controller_image(node, &end), VIEW("t")) == NULL)
         step(scene);
     assert_null(image_topic(node->image, VIEW("t")));

@@ -70,14 +70,15 @@ void population_fill(struct population *population,
 
 void population_compare(struct population *population)
 {
-    const struct node *node = population->cluster->node;
+    const struct process *node = population->cluster->node;
     const struct follower *follower = &population->operator->follower;
     if (node == NULL || follower->applied == population->compared ||
-        node->image_offset != follower->applied || node_error(node) != 0)
+        node->peers[0]->image_offset != follower->applied || node_error(node) != 0)
         return;
     population->compared = follower->applied;
     population->comparisons++;
-    quorum_check_equal(&population->check, node->image, follower->image, "the node's image");
+    quorum_check_equal(&population->check, node->peers[0]->image, follower->image,
+                       "the node's image");
 }
 
 void population_audits(struct population *population)
@@ -88,11 +89,11 @@ void population_audits(struct population *population)
 
 void population_audited(struct population *population)
 {
-    const struct node *node = population->cluster->node;
+    const struct process *node = population->cluster->node;
     const struct follower *follower = &population->operator->follower;
     population_compare(population);
     int64_t end;
-    const struct image *image = controller_image(node, &end);
+    const struct image *image = controller_image(node->peers[0], &end);
     if (end == follower->applied)
         quorum_check_equal(&population->check, image, follower->image, "the controller's image");
     for (uint32_t i = 0; i < population->broker_count; i++) {

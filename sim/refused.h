@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "broker/broker.h"
+#include "broker/security/auth.h"
 
 #define RIGHTS_MAX 4u
 

@@ -13,6 +13,8 @@
 #include <cmocka.h>
 
 #include "broker/controller/controller_inside.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/replica.h"
 #include "sim/client_caller.h"
 #include "sim/cluster.h"
 #include "sim/stage.h"
@@ -100,7 +102,7 @@ static void all_follow(struct scene *scene)
     for (uint32_t i = 0; i < node_at(scene, 0)->count; i++) {
         assert_int_equal(node_at(scene, i)->image_offset, end);
         assert_true(image_equal(node_at(scene, i)->image, first));
-        assert_int_equal(node_at(scene, i)->replicas.unmade.at_ms, 0);
+        assert_int_equal(node_at(scene, i)->replicas->unmade.at_ms, 0);
     }
 }
 
@@ -188,7 +190,7 @@ static void without_memory(uint32_t shards, bool applied, uint64_t more_bytes, u
     int64_t before = first->image_offset, until_us = sim_now_us(scene->stage.world) + ANSWER_US;
     for (uint32_t i = 1; i < first->count; i++)
         sim_shard_pause(node_at(scene, i)->io, 1000);
-    controller_auto_create(first, VIEW("meets"), NULL);
+    metadata_auto_create(first, VIEW("meets"), NULL);
     while (applied ? first->image_offset == before
                    : controller_log_end(controller_of(first)) == before)
         stage_act(&scene->stage, until_us);

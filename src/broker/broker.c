@@ -36,3 +36,14 @@ struct view broker_text(struct request *request, const char *format, ...)
     return arena_copy(&request->arena,
                       view_of(line, (uint32_t)MIN((size_t)size, sizeof(line) - 1)));
 }
+
+void broker_put_label(struct out *out, const char *name, struct view value)
+{
+    out_format(out, ",%s=\"", name);
+    for (uint32_t i = 0; i < value.size; i++) {
+        char c = (char)value.data[i];
+        if (c == '"' || c == '\\') out_char(out, '\\');
+        out_char(out, c >= 0 && c < 0x20 ? '?' : c);
+    }
+    out_char(out, '"');
+}

@@ -7,14 +7,12 @@
 #include "base/view.h"
 #include "log/log_config.h"
 
-struct ignored_configs;
 struct node;
 
-/* This folder's state in one shard. Starts zeroed; dynamic_close() releases it. */
+/* What one shard caches. Starts zeroed. */
 struct config_state {
     struct log_config log_defaults; /* Of a topic without overrides; see topic_defaults_refresh. */
     bool log_defaults_valid;
-    struct ignored_configs *ignored; /* NULL until ignored_configs_open(). */
 };
 
 /* A cached numeric broker config, for hot paths. Initialize as {.name = "..."}. */
@@ -40,3 +38,10 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
 
 /* Recompute the defaults that topic_log_config() starts from, after a broker config changed. */
 void topic_defaults_refresh(struct node *node);
+
+/* A setting that may be given for one listener alone, by its name: "listener.name.x.NAME" as set
+ * at run time or in the file. False: it is not. `listener` as in struct listener. */
+MUST_USE bool broker_listener_number(const struct node *node,
+                                     const char *listener,
+                                     const char *name,
+                                     int64_t *out);

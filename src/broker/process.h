@@ -1,7 +1,7 @@
 /* process.h - the state that a node has once, however many shards it runs.
  *
  *   LOADING -> ELECTING -> REGISTERING -> SERVING
- *      |          |            |             |  process_shutdown(), or a failed startup
+ *      |          |            |             |  node_shutdown(), or a failed startup
  *      +----------+------------+-------------+--> DRAINING -> DISCONNECTING -> SYNCING -> STOPPED
  *
  * Thread: only in SERVING may shards run on threads of their own. In every other state one thread
@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "broker/api.h"
+#include "log/directory/log_dir.h"
 
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
@@ -25,6 +26,11 @@ enum process_state {
 struct process {
     /* Constant in SERVING; any shard may read. */
     enum process_state state;
+    uint32_t shard_count;
+    struct node *peers[NET_SHARDS_MAX];   /* By shard. */
+    struct shard *shards[NET_SHARDS_MAX]; /* Their event loops. */
+    char cluster_id[LOG_CLUSTER_ID_MAX];
+    struct listeners_set *listeners_given;    /* Of the static configuration. */
     const struct api *apis;                   /* By key. */
     struct net_handler handlers[API_KEY_END]; /* The served ones, with shard routing applied. */
     uint32_t handler_count;
@@ -33,9 +39,17 @@ struct process {
     struct raft *raft;
     struct controller *controller;
     struct lifecycle *lifecycle;
-    int64_t deadline_ms; /* Of the registration or the drain, on the monotonic clock. */
+    struct admission *admission;
+    struct ignored_configs *ignored_configs;
+    struct list creating; /* Topics being auto-created. */
+    int64_t deadline_ms;  /* Of the registration or the drain, on the monotonic clock. */
 
     /* Any thread. */
     _Atomic bool stop_requested;
     _Atomic int error; /* Negative errno once the node has failed. */
 };
+
+static inline bool process_closing(const struct process *process)
+{
+    return process->state >= PROCESS_DRAINING;
+}

@@ -1,4 +1,6 @@
 /* topic.c - topic names, and the effective settings of topics and of the broker. */
+#include <stdio.h>
+
 #include "broker/broker.h"
 #include "core/config.h"
 
@@ -69,6 +71,28 @@ int64_t broker_setting_kept(const struct node *node, struct setting_number *sett
         setting->seen = node->config_changes;
     }
     return setting->value;
+}
+
+bool broker_listener_number(const struct node *node,
+                            const char *listener,
+                            const char *name,
+                            int64_t *out)
+{
+    char full[256];
+    int size = snprintf(full, sizeof(full), "listener.name.%s.%s", listener, name);
+    if (size < 0 || (size_t)size >= sizeof(full)) return false;
+    for (char *c = full; *c != '\0'; c++)
+        if (*c >= 'A' && *c <= 'Z') *c = (char)(*c - 'A' + 'a');
+    const struct config_def def = {
+        .name = full, .name_size = (uint8_t)size, .scope = CONFIG_BROKER};
+    struct cluster_config_context context = {
+        .image = node->image,
+        .node_id = node->options.node_id,
+        .static_config = node->options.setting,
+        .static_context = node->options.setting_context,
+    };
+    struct cluster_config_value value = cluster_config_value(&context, VIEW_NULL, &def);
+    return !value.value.null && config_parse_int64(value.value, out);
 }
 
 static int16_t compression_of(struct view name)

@@ -1,6 +1,8 @@
 /* config_resources.c - ListConfigResources: what can have settings, by kind. */
 #include "broker/broker.h"
+#include "broker/metadata/metadata.h"
 #include "broker/metadata_listing.h"
+#include "broker/security/auth.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
 

@@ -2,6 +2,7 @@
  * The table of settings is schema/configs.json; values are core/cluster's. */
 #include "base/view_sort.h"
 #include "broker/config/loggers.h"
+#include "broker/security/auth.h"
 #include "core/config.h"
 #include "core/group/group_config.h"
 #include "core/join.h"

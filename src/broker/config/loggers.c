@@ -1,6 +1,7 @@
 /* loggers.c - see loggers.h. A level applies to this process until it exits; it is not stored. */
 #include "broker/config/loggers.h"
 
+#include "broker/security/auth.h"
 #include "core/config.h"
 #include "core/join.h"
 #include "core/names.h"

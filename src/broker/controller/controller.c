@@ -12,8 +12,9 @@
 
 #include "broker/controller/controller_inside.h"
 #include "broker/controller/controller_steps.h"
-#include "broker/node/dynamic.h"
 #include "broker/quota/quotas.h"
+#include "broker/security/auth.h"
+#include "broker/security/scram_keys.h"
 #include "gen/broker_heartbeat_request.h"
 
 #define BUSY_MS 5 /* Until a call is decided again that the log had no room for at the moment. */
@@ -78,9 +79,9 @@ static enum step_result call_step(struct controller *c,
     step->caller.allows = call->client != NULL ? call_allows : NULL;
     step->caller.allows_context = call;
     step->caller.charge = call->client != NULL ? quotas_mutate : NULL;
-    step->caller.charge_context = call;
-    step->caller.judge = call->client != NULL ? dynamic_judge : NULL;
-    step->caller.judge_all = call->client != NULL ? dynamic_judge_all : NULL;
+    step->caller.charge_context = call->client;
+    step->caller.judge = call->client != NULL ? c->validators.one : NULL;
+    step->caller.judge_all = call->client != NULL ? c->validators.all : NULL;
     step->caller.judge_context = call;
     return controller_step(c, step, call);
 }
@@ -272,15 +273,17 @@ static struct cluster *controller_cluster(struct node *node)
     return cluster_new(node->mem, &options);
 }
 
-int controller_open(struct node *node, struct raft_listener **listener)
+int controller_open(struct node *node,
+                    struct controller_validators validators,
+                    struct raft_listener **listener)
 {
     struct controller *c = mem_get(node->mem, sizeof(*c));
     if (c == NULL) return -ENOMEM;
     c->node = node;
+    c->validators = validators;
     node->process->controller = c;
     list_init(&c->queue);
     list_init(&c->waits);
-    list_init(&c->creating);
     arena_init(&c->arena, node->mem, 0);
     c->cluster = controller_cluster(node);
     if (c->cluster == NULL) return -ENOMEM;

@@ -35,10 +35,23 @@ struct controller_call {
     int64_t wait_offset;
 };
 
+/* Validation of config changes that only the running broker can do: step_caller.judge and
+ * judge_all, with the call as their context. */
+struct cluster_override;
+struct controller_validators {
+    struct view (*one)(void *context, struct view resource, struct view name, struct view value);
+    struct view (*all)(void *context,
+                       struct view resource,
+                       const struct cluster_override *overrides,
+                       uint32_t count);
+};
+
 /* Create the controller, inactive. It becomes active through `listener`, which it owns and which is
  * for raft_new(). Returns 0 or -ENOMEM; controller_close() frees it in either case. */
 struct raft_listener;
-MUST_USE int controller_open(struct node *node, struct raft_listener **listener);
+MUST_USE int controller_open(struct node *node,
+                             struct controller_validators validators,
+                             struct raft_listener **listener);
 void controller_close(struct node *node);
 
 /* After raft_stop(): end all calls with NOT_CONTROLLER. */
@@ -61,10 +74,6 @@ void controller_forward(struct request *request,
 
 /* Periodic work and what the turn gathered. Returns when it wants to be called next. */
 int64_t controller_turn(struct node *node);
-
-/* Create a topic that a Metadata request asked for; nobody waits. Its partitions are taken from the
- * quota of the client that asked; NULL: of nobody. */
-void controller_auto_create(struct node *node, struct view topic, const struct request *client);
 
 /* The committed image has changed: say what became of a broker. */
 struct image_change;

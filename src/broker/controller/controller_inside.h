@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/controller/controller.h"
+#include "broker/raft/follow.h"
 #include "broker/raft/raft.h"
 #include "core/controller/cluster.h"
 
@@ -9,9 +10,9 @@ struct controller {
     struct node *node;
     struct cluster *cluster;
     struct raft_listener listener;
+    struct controller_validators validators;
     struct list queue;          /* Calls to decide. */
     struct list waits;          /* Calls decided, in the order of their offsets. */
-    struct list creating;       /* Topics being auto-created. */
     struct arena arena;         /* Of the controller's own steps. */
     struct buf *unapplied;      /* The last batch, if there was no memory to apply it to the
                                        controller's own image: nothing is decided before it is. */
@@ -74,6 +75,3 @@ void controller_forget_unapplied(struct controller *c);
 void controller_self_register(struct controller *c);
 bool controller_self_waits(const struct controller *c); /* Is that call not answered yet? */
 void controller_self_free(struct controller *c);
-
-/* scram_keys.c: both keys of a salted password. */
-void scram_keys(int8_t mechanism, struct view salted, struct cluster_scram_keys *out);

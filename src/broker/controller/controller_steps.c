@@ -5,6 +5,7 @@
 #include <stddef.h>
 
 #include "broker/controller/controller_inside.h"
+#include "broker/security/auth.h"
 #include "core/raft/quorum_answer.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"

@@ -5,6 +5,7 @@
 #include "broker/controller/controller_steps.h"
 
 #include "broker/broker.h"
+#include "broker/security/auth.h"
 #include "gen/default_principal_data.h"
 #include "gen/envelope_request.h"
 #include "gen/envelope_response.h"

@@ -2,8 +2,8 @@
  */
 #include <errno.h>
 
-#include "base/utf8.h"
 #include "broker/coordinator/coordinator_inside.h"
+#include "broker/shard/shards.h"
 
 /* ---- metadata -------------------------------------------------------------------------------- */
 
@@ -85,27 +85,6 @@ void coordinator_turn(struct node *node)
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
 
-uint32_t coordinator_partition(struct view key, uint32_t partitions)
-{
-    uint32_t hash = 0;
-    assert(partitions > 0);
-    for (uint32_t at = 0; at < key.size;) {
-        if (key.data[at] < 0x80) {
-            hash = 31 * hash + key.data[at++];
-            continue;
-        }
-        uint32_t c = utf8_next(key, &at);
-        if (c >= 0x10000) { /* Java hashes UTF-16 units: two for these. */
-            hash = 31 * hash + (0xd800 + ((c - 0x10000) >> 10));
-            c = 0xdc00 + ((c - 0x10000) & 0x3ff);
-        }
-        hash = 31 * hash + c;
-    }
-    if (hash == 0x80000000u) return 0;
-    if (hash > 0x80000000u) hash = 0 - hash;
-    return hash % partitions;
-}
-
 const struct coordinator_topic *coordinator_topic_find(const struct node *node, struct view name)
 {
     for (const struct coordinator *c = node->coordinator; c != NULL; c = c->next)
@@ -141,7 +120,7 @@ enum kafka_error coordinator_find(struct coordinator *coordinator,
     if (coordinator == NULL || coordinator->stopped) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (UNLIKELY(coordinator->stale)) refresh(coordinator);
     if (coordinator->topic_partitions == 0) return KAFKA_NOT_COORDINATOR;
-    uint32_t index = coordinator_partition(key, coordinator->topic_partitions);
+    uint32_t index = shards_key_partition(key, coordinator->topic_partitions);
     if (index >= coordinator->part_count) return KAFKA_NOT_COORDINATOR;
     *out = coordinator->parts[index];
     return coordinator_status(*out);

@@ -105,9 +105,6 @@ struct coordinator *coordinator_of(const struct node *node, const struct coordin
 /* State that the type keeps for the whole shard: zeroed at the open, freed at the close. */
 void *coordinator_shared(struct coordinator *coordinator);
 
-/* The partition of a key: the absolute value of Java's string hash, modulo `partitions`. */
-uint32_t coordinator_partition(struct view key, uint32_t partitions);
-
 /* The partition of a key, and its coordinator_status(). `coordinator` may be NULL. */
 MUST_USE enum kafka_error coordinator_find(struct coordinator *coordinator,
                                            struct view key,

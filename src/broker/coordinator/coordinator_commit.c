@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "broker/coordinator/coordinator_inside.h"
+#include "broker/replica/replica.h"
 #include "net/watermark.h"
 #include "record/batch_build.h"
 

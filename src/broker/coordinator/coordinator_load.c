@@ -7,6 +7,7 @@
 #include <sys/uio.h>
 
 #include "broker/coordinator/coordinator_inside.h"
+#include "broker/replica/replica.h"
 #include "record/batch_build.h"
 #include "record/control.h"
 

@@ -1,5 +1,6 @@
 /* coordinator_part.c - the states of one coordinator partition, and its background work. */
 #include "broker/coordinator/coordinator_inside.h"
+#include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
 
 static void transition(struct coordinator_part *part, enum part_state state)

@@ -11,24 +11,18 @@
 #include "broker/fetch/fetch.h"
 
 #include "broker/fetch/fetch_old.h"
+#include "broker/fetch/fetch_session.h"
 #include "broker/quota/quotas.h"
+#include "broker/replica/replica.h"
+#include "broker/security/auth.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "net/errand.h"
-
-/* Ranges up to this size are copied from the page cache: cheaper than a sendfile of their own. */
-#define FETCH_COPY_BYTES 16384u
 
 #define FETCH_ABORTED_FIRST 16u
 
 /* Slice units (net/slice.h) of an item with records: it may need a few system calls. */
 #define FETCH_RECORDS_UNITS 5u
-
-static void fetch_range_done(struct net_range *range)
-{
-    struct fetch_range *mine = container_of(range, struct fetch_range, net);
-    log_range_release(&mine->log);
-}
 
 /* request_yield_if_due() that also stops the CPU clock which fetches_resume() has started. */
 static bool fetch_yield(struct request *request, void (*resume)(struct request *request))
@@ -205,32 +199,6 @@ void fetch_item_fail(struct fetch_item *item, int16_t error)
 }
 
 /* ---- the answer ------------------------------------------------------------------------------ */
-
-struct view fetch_records(struct request *request, struct log_range *range)
-{
-    struct io *io = request->shard->io;
-    if (range->size_bytes == 0) return VIEW_EMPTY;
-    if (range->size_bytes <= FETCH_COPY_BYTES) {
-        bool failed = request->arena.failed;
-        uint8_t *copy = broker_array(request, range->size_bytes, 1);
-        request->arena.failed = failed; /* Without a copy it goes from the file. */
-        int64_t got = copy == NULL ? -1
-                                   : io_disk_read_cached(io, range->file, copy, range->size_bytes,
-                                                         range->at_bytes);
-        if (got == (int64_t)range->size_bytes) return view_of(copy, range->size_bytes);
-    }
-    struct fetch_range *out = broker_array(request, 1, sizeof(*out));
-    if (out == NULL) return VIEW_EMPTY;
-    out->log = *range;
-    out->net = (struct net_range){
-        .file = range->file,
-        .offset = range->at_bytes,
-        .size_bytes = range->size_bytes,
-        .release = fetch_range_done,
-    };
-    *range = (struct log_range){0}; /* The answer holds the file now. */
-    return request_ranges(request, &out->net);
-}
 
 static void fetch_aborted(struct fetch *fetch,
                           struct fetch_item *item,

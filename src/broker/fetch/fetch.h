@@ -3,13 +3,10 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/fetch/fetch_session.h"
 #include "broker/fetch/fetches.h"
-
-/* A file range on its way out, with the log's hold on the file. */
-struct fetch_range {
-    struct net_range net;
-    struct log_range log;
-};
+#include "broker/fetch_records.h"
+#include "broker/replica/replica.h"
 
 struct fetch_old;
 struct errand;
@@ -91,10 +88,6 @@ void fetch_item_init(struct fetch *fetch,
 
 /* Replace what the item has found by an error. */
 void fetch_item_fail(struct fetch_item *item, int16_t error);
-
-/* The bytes of a range as the value of the answer's `records`: copied if they are few, else from
- * the file; the answer holds the file then and `range` is empty. */
-struct view fetch_records(struct request *request, struct log_range *range);
 
 /* The client is gone: end. */
 void fetch_gone(struct request *request);

@@ -3,6 +3,7 @@
  * client fetches the rest later. A first batch that exceeds the budget goes to the long lane. */
 #include "broker/fetch/fetch_old.h"
 
+#include "broker/replica/replica.h"
 #include "record/legacy.h"
 
 /* No further partition is converted once the response has this size. */

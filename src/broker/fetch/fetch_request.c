@@ -1,6 +1,7 @@
 /* fetch_request.c - which partitions a Fetch is about: its own list, or its session's (KIP-227). */
 #include "gen/fetch_request.h"
 #include "broker/fetch/fetch.h"
+#include "broker/fetch/fetch_session.h"
 #include "broker/raft/raft.h"
 #include "gen/fetch_response.h"
 

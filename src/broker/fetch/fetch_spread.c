@@ -9,6 +9,7 @@
  * The limits of the whole are kept here: items are taken in their order as long as they fit, the
  * first with data always; what does not fit is asked for again by the client. */
 #include "broker/fetch/fetch.h"
+#include "broker/fetch/fetch_session.h"
 #include "broker/shard/shards.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
@@ -128,7 +129,8 @@ static bool spread_round(struct fetch_spread *spread)
             used = spread->owners[at] == i;
         if (!used) continue;
         message = message_of(spread, i);
-        errands[i] = message == NULL ? NULL : errand_new(fetch->request, node->peers[i]->shard);
+        errands[i] =
+            message == NULL ? NULL : errand_new(fetch->request, node->process->peers[i]->shard);
         if (errands[i] == NULL) return false;
         message->min_bytes = (int32_t)share_of(spread, i);
         message->max_wait_ms = (int32_t)wait_ms;

@@ -1,7 +1,9 @@
 /* leader_epoch.c - OffsetForLeaderEpoch. It uses the log end offset, so it does not wait for a
  * sync. */
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "broker/security/auth.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
 

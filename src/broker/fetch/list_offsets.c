@@ -4,7 +4,9 @@
  * query for each partition, and the request is answered when the last one is back.
  */
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "broker/security/auth.h"
 #include "core/names.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"

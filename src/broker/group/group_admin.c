@@ -5,6 +5,7 @@
  * deferred by its partition, and the last part to be released sends it. */
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/names.h"
 #include "gen/consumer_group_describe_request.h"

@@ -4,6 +4,7 @@
  * topics by id are answered by id, the others by name; the machine knows both. */
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/security/auth.h"
 #include "core/group/offsets.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"

@@ -5,6 +5,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/regex/regex.h"
+#include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
 #include "gen/consumer_group_heartbeat_request.h"
 

@@ -4,10 +4,12 @@
  * Order of checks before the group: authorization, is the coordinator serving, the group's id, the
  * partition's state. */
 #include "broker/broker.h"
-#include "broker/controller/controller.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_regex.h"
+#include "broker/metadata/metadata.h"
 #include "broker/produce/transactions.h"
+#include "broker/security/auth.h"
+#include "broker/shard/shards.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/join.h"
 #include "gen/consumer_group_heartbeat_request.h"
@@ -349,11 +351,11 @@ static enum kafka_error find_group(struct request *request,
     struct node *node = node_of(request->shard);
     const struct image_topic *topic = image_topic(node->image, VIEW(GROUP_OFFSETS_TOPIC));
     if (topic == NULL) {
-        controller_auto_create(node, VIEW(GROUP_OFFSETS_TOPIC), NULL);
+        metadata_auto_create(node, VIEW(GROUP_OFFSETS_TOPIC), NULL);
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     const struct image_partition *state = image_partition(
-        topic, (int32_t)coordinator_partition(key, (uint32_t)topic->partition_count));
+        topic, (int32_t)shards_key_partition(key, (uint32_t)topic->partition_count));
     struct metadata_place place;
     if (state == NULL || state->leader == IMAGE_NO_LEADER) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     const struct image_node *broker = image_broker(node->image, state->leader);

@@ -1,8 +1,8 @@
 /* auto_create.c - creates a topic on its first use. */
-#include "broker/controller/controller_inside.h"
+#include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/metadata/metadata.h"
 #include "broker/quota/quotas.h"
-#include "broker/shard/shards.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
 
@@ -10,7 +10,7 @@
 
 struct creation {
     struct controller_call call;
-    struct list link; /* In the controller's `creating`. */
+    struct list link; /* In process->creating. */
     struct node *node;
     struct arena arena;
     struct create_topics_request in;
@@ -42,7 +42,7 @@ static void creation_done(struct controller_call *call, int16_t error)
 static bool creation_under_way(const struct node *node, struct view topic, uint32_t *count)
 {
     *count = 0;
-    list_foreach (link, &controller_of(node)->creating) {
+    list_foreach (link, &node->process->creating) {
         (*count)++;
         if (view_equal(container_of(link, struct creation, link)->topic.name, topic)) return true;
     }
@@ -78,11 +78,37 @@ static bool creation_of_internal_topic(struct creation *creation,
     return !creation->arena.failed;
 }
 
-void controller_auto_create(struct node *node, struct view topic, const struct request *client)
+struct wanted_topic {
+    struct letter letter;
+    uint32_t size;
+    uint8_t name[TOPIC_NAME_MAX];
+};
+
+static void wanted_opened(void *owner, struct letter *letter)
+{
+    struct wanted_topic *wanted = container_of(letter, struct wanted_topic, letter);
+    struct node *first = node_of(owner);
+    struct view name = view_of(wanted->name, wanted->size);
+    if (image_topic(first->image, name) == NULL) metadata_auto_create(first, name, NULL);
+    mem_put(first->mem, wanted, sizeof(*wanted));
+}
+
+static void send_to_first_shard(struct node *node, struct view topic)
+{
+    struct wanted_topic *wanted = mem_get(node->mem, sizeof(*wanted));
+    assert(topic.size <= TOPIC_NAME_MAX);
+    if (wanted == NULL) return; /* The client asks again. */
+    wanted->letter.open = wanted_opened;
+    wanted->size = topic.size;
+    memcpy(wanted->name, topic.data, topic.size);
+    shard_post(node->process->peers[0]->shard, &wanted->letter);
+}
+
+void metadata_auto_create(struct node *node, struct view topic, const struct request *client)
 {
     uint32_t count;
     if (node->index != 0) {
-        shards_auto_create(node, topic);
+        send_to_first_shard(node, topic);
         return;
     }
     if (creation_under_way(node, topic, &count) || count >= CREATING_MAX) return;
@@ -122,6 +148,6 @@ void controller_auto_create(struct node *node, struct view topic, const struct r
         mem_put(node->mem, creation, sizeof(*creation));
         return;
     }
-    list_append(&controller_of(node)->creating, &creation->link);
+    list_append(&node->process->creating, &creation->link);
     controller_submit(node, &creation->call);
 }

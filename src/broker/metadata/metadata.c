@@ -6,10 +6,12 @@
  *
  * Large responses are built in slices (net/slice.h); each partition is described as it is in its
  * slice. */
+#include "broker/metadata/metadata.h"
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/metadata_listing.h"
+#include "broker/security/auth.h"
 #include "core/names.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
@@ -165,7 +167,7 @@ static int16_t metadata_topic_missing(struct request *request, struct view name)
         !auth_allows(request, AUTH_CREATE, AUTH_TOPIC, name))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     slice_spend(request->shard, 10);
-    controller_auto_create(node, name, request);
+    metadata_auto_create(node, name, request);
     return KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* The client asks again. */
 }
 

@@ -4,21 +4,22 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
+#include "broker/node/node.h"
 #include "broker/quota/quotas.h"
 #include "broker/telemetry/client_metrics.h"
 
-struct shard *stats_shard(const struct node *node)
+struct shard *stats_shard(const struct process *process)
 {
-    return node->shard;
+    return process->shards[0];
 }
 
 void stats_fill(struct shard *shard, struct stats *out)
 {
     const struct node *node = node_of(shard);
-    const char *missing = node_not_ready(node);
+    const char *missing = node_not_ready(node->process);
     *out = (struct stats){.node_id = node->options.node_id};
     if (missing != NULL) (void)snprintf(out->missing, sizeof(out->missing), "%s", missing);
-    (void)snprintf(out->cluster_id, sizeof(out->cluster_id), "%s", node->cluster_id);
+    (void)snprintf(out->cluster_id, sizeof(out->cluster_id), "%s", node->process->cluster_id);
 }
 
 void stats_client_metrics(struct shard *shard, struct out *out)
@@ -29,15 +30,4 @@ void stats_client_metrics(struct shard *shard, struct out *out)
 void stats_client_quotas(struct shard *shard, struct out *out)
 {
     quotas_print(shard, out, shard->index == 0);
-}
-
-void stats_put_label(struct out *out, const char *name, struct view value)
-{
-    out_format(out, ",%s=\"", name);
-    for (uint32_t i = 0; i < value.size; i++) {
-        char c = (char)value.data[i];
-        if (c == '"' || c == '\\') out_char(out, '\\');
-        out_char(out, c >= 0 && c < 0x20 ? '?' : c);
-    }
-    out_char(out, '"');
 }

@@ -4,7 +4,7 @@
 #include "net/shard.h"
 #include "text/out.h"
 
-struct node;
+struct process;
 
 struct stats {
     char missing[160]; /* What is missing to be ready, in words; empty: it is ready. */
@@ -13,10 +13,7 @@ struct stats {
 };
 
 /* The node's first shard: where stats_fill is to be run (shard_post). */
-struct shard *stats_shard(const struct node *node);
-
-/* ,name="value", escaped as in Prometheus text. */
-void stats_put_label(struct out *out, const char *name, struct view value);
+struct shard *stats_shard(const struct process *process);
 
 /* What clients use against their quotas, in the same form. On the shard's thread. */
 void stats_client_quotas(struct shard *shard, struct out *out);

@@ -20,4 +20,5 @@
                         (struct name##_response *)out);                                            \
     }
 
+#include "broker/security/auth.h"
 #include "gen/api/table.h"

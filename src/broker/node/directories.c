@@ -56,7 +56,7 @@ static int directories_format(struct node *node, uint32_t index)
     const char *path = node->options.log_dirs[index];
     struct log_meta meta = {
         .node_id = node->options.node_id, .version = 1, .directory_id = io_random_uuid(node->io)};
-    (void)snprintf(meta.cluster_id, sizeof(meta.cluster_id), "%s", node->cluster_id);
+    (void)snprintf(meta.cluster_id, sizeof(meta.cluster_id), "%s", node->process->cluster_id);
     int result = directories_make_directory(node, path);
     if (result != 0) return result;
 
@@ -97,9 +97,9 @@ static int directories_stranger(struct node *node, const char *path)
 static int directories_cluster(struct node *node)
 {
     const char *asked = node->options.cluster_id;
-    char *id = node->cluster_id;
+    char *id = node->process->cluster_id;
     if (id[0] == '\0' && asked != NULL) {
-        (void)snprintf(id, sizeof(node->cluster_id), "%s", asked);
+        (void)snprintf(id, sizeof(node->process->cluster_id), "%s", asked);
     } else if (id[0] == '\0') {
         char text[23];
         log_uuid_print(io_random_uuid(node->io), text);
@@ -124,7 +124,8 @@ static int directories_read(struct node *node, const char *path, bool *missing)
         return result;
     }
     *missing = result == LOG_META_MISSING || result == -ENOENT;
-    if (result == LOG_META_OK) memcpy(node->cluster_id, meta.cluster_id, sizeof(meta.cluster_id));
+    if (result == LOG_META_OK)
+        memcpy(node->process->cluster_id, meta.cluster_id, sizeof(meta.cluster_id));
     return *missing ? directories_stranger(node, path) : 0;
 }
 
@@ -134,7 +135,7 @@ int directories_open(struct node *node)
     int result = 0;
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++)
         result = directories_read(node, node->options.log_dirs[i], &missing[i]);
-    if (result == 0 && missing[0] && node->cluster_id[0] != '\0') {
+    if (result == 0 && missing[0] && node->process->cluster_id[0] != '\0') {
         /* New, empty metadata would turn every partition of the other directories into a stray. */
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, or add new directories at the end of log.dirs",

@@ -8,6 +8,6 @@
 
 struct node;
 
-/* Read whose directories they are, format what is new; node->cluster_id is known then. 0, or -errno
- * after saying what is wrong. Blocks. */
+/* Read whose directories they are, format what is new; node->process->cluster_id is known then. 0,
+ * or -errno after saying what is wrong. Blocks. */
 MUST_USE int directories_open(struct node *node);

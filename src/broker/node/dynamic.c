@@ -10,6 +10,7 @@
 #include "broker/node/lifecycle.h"
 #include "broker/node/listeners.h"
 #include "broker/node/listening.h"
+#include "broker/node/node_inside.h"
 #include "broker/quota/admission.h"
 #include "broker/telemetry/client_metrics.h"
 #include "core/config.h"
@@ -142,35 +143,13 @@ struct view dynamic_judge_all(void *context,
 
 /* ---- applying -------------------------------------------------------------------------------- */
 
-bool dynamic_listener_number(const struct node *node,
-                             const char *listener,
-                             const char *name,
-                             int64_t *out)
-{
-    char full[256];
-    int size = snprintf(full, sizeof(full), "listener.name.%s.%s", listener, name);
-    if (size < 0 || (size_t)size >= sizeof(full)) return false;
-    for (char *c = full; *c != '\0'; c++)
-        if (*c >= 'A' && *c <= 'Z') *c = (char)(*c - 'A' + 'a');
-    const struct config_def def = {
-        .name = full, .name_size = (uint8_t)size, .scope = CONFIG_BROKER};
-    struct cluster_config_context context = {
-        .image = node->image,
-        .node_id = node->options.node_id,
-        .static_config = node->options.setting,
-        .static_context = node->options.setting_context,
-    };
-    struct cluster_config_value value = cluster_config_value(&context, VIEW_NULL, &def);
-    return !value.value.null && config_parse_int64(value.value, out);
-}
-
 /* The limits of single addresses, in memory of their own; the text is the node's too. */
 static void apply_hosts(struct node *node, struct shard_limits *limits)
 {
     struct view value = broker_setting(node, VIEW("max.connections.per.ip.overrides"));
     struct view rest = config_list(value), item;
     if (rest.null) return;
-    struct arena *arena = &node->host_limits;
+    struct arena *arena = &private_of(node)->host_limits;
     struct view text = arena_copy(arena, value);
     struct shard_host_limit *hosts = arena_get(arena, HOST_LIMITS_MAX * sizeof(*hosts));
     if (text.null || hosts == NULL) {
@@ -205,10 +184,10 @@ void dynamic_apply_listeners(struct node *node)
         struct listener *listener = node->listeners[i];
         int64_t most = INT32_MAX;
         if (listener == NULL) continue;
-        (void)!dynamic_listener_number(node, listener->name, "max.connections", &most);
+        (void)!broker_listener_number(node, listener->name, "max.connections", &most);
         listener->connections_max = (uint32_t)MIN(MAX(most, 0), (int64_t)INT32_MAX);
     }
-    if (node->admission != NULL) admission_configure(node);
+    if (node->index == 0) admission_configure(node);
 }
 
 void dynamic_apply(struct node *node)
@@ -221,17 +200,17 @@ void dynamic_apply(struct node *node)
         .connections_max = (uint32_t)broker_setting_number(node, "max.connections"),
         .connections_per_ip = (uint32_t)broker_setting_number(node, "max.connections.per.ip"),
     };
-    arena_reset(&node->host_limits);
+    arena_reset(&private_of(node)->host_limits);
     apply_hosts(node, &limits);
     shard_limit(node->shard, &limits);
     dynamic_apply_listeners(node);
-    node->listeners_due = true;
+    private_of(node)->listeners_due = true;
     logs_clean_every(node->logs, broker_setting_number(node, "log.cleaner.backoff.ms"));
     apply_cordons(node);
 }
 
 void dynamic_close(struct node *node)
 {
-    ignored_configs_close(node);
-    arena_free(&node->host_limits);
+    if (node->index == 0) ignored_configs_close(node);
+    arena_free(&private_of(node)->host_limits);
 }

@@ -30,10 +30,3 @@ void dynamic_close(struct node *node);
 
 /* The maxima and rates that listeners have of their own. */
 void dynamic_apply_listeners(struct node *node);
-
-/* A setting that may be given for one listener alone, by its name: "listener.name.x.NAME" as set
- * at run time or in the file. False: it is not. `listener` as in struct listener. */
-MUST_USE bool dynamic_listener_number(const struct node *node,
-                                      const char *listener,
-                                      const char *name,
-                                      int64_t *out);

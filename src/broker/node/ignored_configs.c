@@ -84,7 +84,7 @@ static void image_changed(struct image_watch *watch, const struct image_change *
 
 void ignored_configs_open(struct node *node)
 {
-    if (node->index != 0 || node->config.ignored != NULL) return;
+    if (node->index != 0 || node->process->ignored_configs != NULL) return;
     struct ignored_configs *state = mem_get(node->mem, sizeof(*state));
     if (state == NULL) {
         say(node->say, SAY_WARN, SAY_IN_CONFIG, "out of memory; ignored configs are not logged");
@@ -94,7 +94,7 @@ void ignored_configs_open(struct node *node)
     state->watch.changed = image_changed;
     list_init(&state->watch.link);
     image_watch_add(node->image, &state->watch);
-    node->config.ignored = state;
+    node->process->ignored_configs = state;
     const struct image_object *object = NULL;
     while ((object = image_next(node->image, IMAGE_CONFIGS, object)) != NULL)
         report_resource(state, NULL, (const struct image_configs *)object);
@@ -102,9 +102,9 @@ void ignored_configs_open(struct node *node)
 
 void ignored_configs_close(struct node *node)
 {
-    struct ignored_configs *state = node->config.ignored;
+    struct ignored_configs *state = node->process->ignored_configs;
     if (state == NULL) return;
     image_watch_remove(node->image, &state->watch);
     mem_put(node->mem, state, sizeof(*state));
-    node->config.ignored = NULL;
+    node->process->ignored_configs = NULL;
 }

@@ -9,6 +9,7 @@
 #include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listeners.h"
+#include "broker/node/node_inside.h"
 #include "core/step.h"
 #include "net/listener.h"
 
@@ -98,7 +99,7 @@ static bool wish_read(struct wish *wish, struct listeners_set *out)
 {
     if (wish_set(wish, VIEW("listeners")).null &&
         wish_set(wish, VIEW("listener.security.protocol.map")).null) {
-        *out = *wish->node->peers[0]->listeners_given;
+        *out = *wish->node->process->listeners_given;
         return true;
     }
     struct listeners_source source = {
@@ -234,7 +235,7 @@ static void shut(struct node *node, uint32_t place)
     struct listener *open = node->listeners[place];
     if (open == NULL) return;
     node->listeners[place] = NULL;
-    node->listener_changes++;
+    private_of(node)->listener_changes++;
     say(node->say, SAY_INFO, SAY_IN_NODE, "listener %s on %s:%u is closed", open->name,
         open->bound[0].host, open->bound[0].port);
     shard_listener_end(node->shard, open);
@@ -273,8 +274,8 @@ void listening_follow(struct node *node)
 {
     struct wish wish = {.node = node};
     struct listeners_set set;
-    node->listeners_due = false;
-    if (node->peers[0]->closing) return;
+    private_of(node)->listeners_due = false;
+    if (process_closing(node->process)) return;
     bool fine = wish_read(&wish, &set);
     keep_controllers(node, &set);
     if (fine && !between_stays(node, &set)) wish_fault(&wish, "listeners", between_why);
@@ -317,7 +318,7 @@ static bool take_back(struct node *first)
         say(first->say, SAY_INFO, SAY_IN_NODE,
             "the dynamic listener configuration overrides the configuration file");
     for (uint32_t i = 1; i < first->count; i++) {
-        struct node_options *options = &first->peers[i]->options;
+        struct node_options *options = &first->process->peers[i]->options;
         memcpy(options->listeners, first->options.listeners, sizeof(options->listeners));
         options->listener_count = first->options.listener_count;
         options->loopback = first->options.loopback;
@@ -329,7 +330,7 @@ int listening_open(struct node *first)
 {
     struct listeners_set *given = mem_get(first->mem, sizeof(*given));
     if (given == NULL) return -ENOMEM;
-    first->listeners_given = given;
+    first->process->listeners_given = given;
     given->count = first->options.listener_count;
     given->loopback = first->options.loopback;
     memcpy(given->listeners, first->options.listeners, sizeof(given->listeners));
@@ -347,8 +348,8 @@ int listening_open(struct node *first)
 
 void listening_close(struct node *first)
 {
-    first->listeners_given =
-        mem_put(first->mem, first->listeners_given, sizeof(*first->listeners_given));
+    first->process->listeners_given = mem_put(first->mem, first->process->listeners_given,
+                                              sizeof(*first->process->listeners_given));
 }
 
 /* ---- judging --------------------------------------------------------------------------------- */
@@ -426,7 +427,7 @@ struct view listening_judge(struct request *request,
     if (!asked) return VIEW_NULL;
     bool fine = wish_read(&wish, &set);
     if (fine && !between_stays(node, &set)) wish_fault(&wish, "listeners", between_why);
-    if (node->listener_changes >= NODE_LISTENER_CHANGES_MAX)
+    if (private_of(node)->listener_changes >= NODE_LISTENER_CHANGES_MAX)
         wish_fault(&wish, "listeners",
                    "too many dynamic listener changes; restart the node and retry");
     for (uint32_t i = 0; wish.why[0] == '\0' && i < set.count; i++)

@@ -40,7 +40,7 @@ static void node_log_says(void *context, const char *text)
 
 static int node_logs(struct node *node)
 {
-    shards_logs_part(node, &node->logs_part);
+    shards_logs_part(node, &private_of(node)->logs_part);
     static const char *const reasons[] = {
         [LOGS_E_LOCKED] =
             "one is locked by another process; stop it, or choose another with --data DIR",
@@ -65,14 +65,14 @@ static int node_logs(struct node *node)
             broker_setting_number(node, "replica.high.watermark.checkpoint.interval.ms"),
         .cleaner_off = view_is(broker_setting(node, VIEW("log.cleaner.enable")), "false"),
         .cleaner_backoff_ms = broker_setting_number(node, "log.cleaner.backoff.ms"),
-        .part = node->count > 1 ? &node->logs_part : NULL,
+        .part = node->count > 1 ? &private_of(node)->logs_part : NULL,
         .say = node_log_says,
         .context = node,
         .tell = node->say,
     };
     int result = logs_open(node->io, &options, &node->logs);
     if (result == LOGS_OK) {
-        shards_logs_watch(node);
+        shards_logs_watch(node, &private_of(node)->logs_watch);
         return moves_open(node) ? 0 : -ENOMEM;
     }
     const char *reason =
@@ -91,7 +91,7 @@ static void node_broker_configured(struct node *node)
 
 static void node_image_changed(struct image_watch *watch, const struct image_change *change)
 {
-    struct node *node = container_of(watch, struct node, image_watch);
+    struct node *node = &container_of(watch, struct node_private, image_watch)->node;
     replicas_follow(node, change);
     if (change->kind == IMAGE_QUOTA) quotas_follow(node, change);
     controller_follow(node, change);
@@ -162,12 +162,12 @@ static void node_turn_end(struct shard *shard)
     struct raft *raft = node->index == 0 ? node->process->raft : NULL;
     int64_t next = raft != NULL ? raft_turn(raft) : INT64_MAX;
     if (raft != NULL) next = sooner_ms(next, controller_turn(node));
-    if (!node->started) { /* Only the metadata log needs storage yet. */
+    if (!private_of(node)->started) { /* Only the metadata log needs storage yet. */
         if (raft != NULL) next = sooner_ms(next, logs_turn(node->logs));
-        node->next_ms = raft != NULL && raft_log_moved(raft) ? 0 : next;
+        private_of(node)->next_ms = raft != NULL && raft_log_moved(raft) ? 0 : next;
         return;
     }
-    if (node->listeners_due) listening_follow(node);
+    if (private_of(node)->listeners_due) listening_follow(node);
     lifecycle_image_moved(node);
     if (node->coordinator != NULL) coordinator_turn(node);
     replicas_report_recovered(node);
@@ -176,13 +176,13 @@ static void node_turn_end(struct shard *shard)
     shard_hold(shard, node_logs_busy(node));
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
-    next = sooner_ms(next, sooner_ms(shards_turn(node), replicas_turn(node)));
-    node->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
+    next = sooner_ms(next, sooner_ms(subscribers_turn(node), replicas_turn(node)));
+    private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
     if (raft != NULL && raft_log_moved(raft)) moved = true;
     if (replicas_report_due(node)) moved = true;
-    if (moved || fetches_due(node)) node->next_ms = 0;
+    if (moved || fetches_due(node)) private_of(node)->next_ms = 0;
 }
 
 /* Without a setting, bounded all the same: Kafka's default is no bound. */
@@ -210,7 +210,7 @@ static int node_shard(struct node *node)
         .say = node->say,
         .index = node->index,
         .count = node->count,
-        .peers = node->shards,
+        .peers = node->process->shards,
         .handlers = node->process->handlers,
         .handler_count = node->process->handler_count,
         .settings =
@@ -233,7 +233,7 @@ static int node_shard(struct node *node)
                        .admit = admission_admit                         },
     };
     int result = shard_open(&options, &node->shard);
-    node->shards[node->index] = node->shard;
+    node->process->shards[node->index] = node->shard;
     return result;
 }
 
@@ -241,8 +241,7 @@ static int node_shard(struct node *node)
 
 int node_open_shard(struct node *node)
 {
-    if (node->index > 0)
-        memcpy(node->cluster_id, node->peers[0]->cluster_id, sizeof(node->cluster_id));
+
     int result = node_logs(node);
     if (result == 0) result = node_shard(node);
     return result == 0 ? group_coordinator_open(node) : result;
@@ -250,71 +249,59 @@ int node_open_shard(struct node *node)
 
 void node_free(struct node *node)
 {
-    if (!list_empty(&node->image_watch.link)) image_watch_remove(node->image, &node->image_watch);
-    shards_unpublish(node, &node->published);
+    if (!list_empty(&private_of(node)->image_watch.link))
+        image_watch_remove(node->image, &private_of(node)->image_watch);
+    subscribers_unpublish(node, &node->subscriber->published);
     produces_free(node, node->produces);
     fetches_free(node, node->fetches);
-    fetch_sessions_free(&node->sessions);
     quotas_close(node);
-    admission_close(node);
+    if (node->index == 0) admission_close(node);
     moves_close(node);
     client_metrics_close(node);
     dynamic_close(node);
-    listening_close(node);
+    if (node->index == 0) listening_close(node);
     image_free(node->image);
-    mem_put(node->mem, node, sizeof(*node));
+    mem_put(node->mem, private_of(node), sizeof(struct node_private));
 }
 
-struct node *node_new(const struct node_options *options, struct node *first, uint32_t index)
+struct node *node_new(const struct node_options *options, struct process *process, uint32_t index)
 {
     struct io *io = options->ios != NULL ? options->ios[index] : options->io;
-    struct node *node = mem_get(io_mem(io), sizeof(*node));
-    if (node == NULL) return NULL;
+    struct node_private *private = mem_get(io_mem(io), sizeof(*private));
+    if (private == NULL) return NULL;
+    struct node *node = &private->node;
+    node->process = process;
     node->options = *options;
     node->io = io;
     node->mem = io_mem(io);
     node->say = options->say;
     node->index = index;
-    node->count = MAX(options->shard_count, 1u);
-    node->peers = first != NULL ? first->peers : NULL;
-    node->shards = first != NULL ? first->shards : NULL;
+    node->count = process->shard_count;
     node->broker_epoch = -1;
-    node->process = first != NULL ? first->process : NULL;
     node->config_changes = 1;
-    node->fetch_max_bytes.name = "fetch.max.bytes";
-    list_init(&node->producer_id_waits);
-    list_init(&node->fetches_due);
-    list_init(&node->produces_busy);
-    list_init(&node->recovered);
-    list_init(&node->image_watch.link);
-    list_init(&node->published);
+    node->subscriber = &private->subscriber;
+    node->replicas = &private->replicas;
+    list_init(&private->image_watch.link);
+    list_init(&private->subscriber.published);
+    arena_init(&private->host_limits, node->mem, 0);
     replicas_init(node);
     node->image = image_new(node->mem, io_random(io, IO_RANDOM_HASH));
-    arena_init(&node->host_limits, node->mem, 0);
-    if (node->image == NULL || quotas_open(node) != 0 || client_metrics_open(node) != 0 ||
-        (index == 0 && admission_open(node) != 0)) {
-        admission_close(node);
-        client_metrics_close(node);
-        quotas_close(node);
-        image_free(node->image);
-        return mem_put(node->mem, node, sizeof(*node));
+    if (node->image != NULL) {
+        private->image_watch.changed = node_image_changed;
+        image_watch_add(node->image, &private->image_watch);
+        node->produces = produces_new(node);
+        node->fetches = fetches_new(node);
     }
-    int64_t slots = broker_setting_number(node, "max.incremental.fetch.session.cache.slots");
-    fetch_sessions_init(&node->sessions, node->mem, (uint32_t)slots / node->count,
-                        io_random(io, IO_RANDOM_HASH));
-    node->sessions.owner = index;
-    node->sessions.owners = node->count;
-    node->image_watch.changed = node_image_changed;
-    image_watch_add(node->image, &node->image_watch);
-    node->produces = produces_new(node);
-    node->fetches = fetches_new(node);
-    if (node->produces != NULL && node->fetches != NULL) return node;
+    if (node->produces != NULL && node->fetches != NULL && quotas_open(node) == 0 &&
+        client_metrics_open(node) == 0 && (index > 0 || admission_open(node) == 0))
+        return node;
     node_free(node);
     return NULL;
 }
 
-void node_address(const struct node *node, struct io_address *out)
+void node_address(const struct process *process, struct io_address *out)
 {
+    const struct node *node = process->peers[0];
     *out = (struct io_address){0};
     for (uint32_t i = 0; i < node->options.listener_count; i++) {
         if (node->listeners[i] == NULL) continue;
@@ -322,9 +309,4 @@ void node_address(const struct node *node, struct io_address *out)
         *out = node->listeners[i]->bound[0];
         return;
     }
-}
-
-struct view node_cluster_id(const struct node *node)
-{
-    return view_of_string(node->cluster_id);
 }

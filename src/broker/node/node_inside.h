@@ -2,12 +2,35 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/raft/subscriber.h"
+#include "broker/replica/replica.h"
+#include "broker/shard/shards.h"
+
+/* The memory of a shard: what all subfolders see, and what only this one does. */
+struct node_private {
+    struct node node;
+    struct subscriber subscriber;
+    struct replicas replicas;
+    struct logs_part logs_part;
+    struct shards_watch logs_watch;
+    struct image_watch image_watch;
+    struct arena host_limits;  /* Of max.connections.per.ip.overrides. */
+    bool started;              /* The metadata is loaded and the listeners were opened. */
+    bool listeners_due;        /* Configs have changed: see listening.h. */
+    uint32_t listener_changes; /* Listeners closed since startup. */
+    int64_t next_ms;           /* When the event loop must run next, on the monotonic clock. */
+};
+
+static inline struct node_private *private_of(struct node *node)
+{
+    return container_of(node, struct node_private, node);
+}
 
 extern const struct api api_table[API_KEY_END];
 
-/* Allocate the state of shard `index`; `first` is NULL for the first. NULL without memory. */
+/* Allocate the state of shard `index`. NULL without memory. */
 MUST_USE struct node *node_new(const struct node_options *options,
-                               struct node *first,
+                               struct process *process,
                                uint32_t index);
 
 /* Open its logs, event loop and coordinators. 0, -ENOMEM, or another -errno that was logged. */

@@ -13,6 +13,7 @@
 #include "broker/node/ignored_configs.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
+#include "broker/node/node.h"
 #include "broker/node/node_inside.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
@@ -21,36 +22,35 @@
 
 #define DRAIN_MS 200 /* For requests in progress at shutdown; long polls are not waited for. */
 
-static void enter(struct node *first, enum process_state state)
+static void enter(struct process *process, enum process_state state)
 {
-    assert(state > first->process->state);
-    first->process->state = state;
-    for (uint32_t i = 0; i < first->count; i++) {
-        first->peers[i]->next_ms = 0;
-        io_wake(first->peers[i]->io);
+    assert(state > process->state);
+    process->state = state;
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        private_of(process->peers[i])->next_ms = 0;
+        io_wake(process->peers[i]->io);
     }
 }
 
-static bool all_shards(const struct node *first, bool (*holds)(const struct node *node))
+static bool all_shards(const struct process *process, bool (*holds)(const struct node *node))
 {
-    for (uint32_t i = 0; i < first->count; i++)
-        if (!holds(first->peers[i])) return false;
+    for (uint32_t i = 0; i < process->shard_count; i++)
+        if (!holds(process->peers[i])) return false;
     return true;
 }
 
 /* ---- shutdown -------------------------------------------------------------------------------- */
 
-void node_shutdown(struct node *first)
+void node_shutdown(struct process *process)
 {
-    struct process *process = first->process;
+    struct node *first = process->peers[0];
     if (process->state >= PROCESS_DRAINING) return;
-    first->closing = true;
     if (process->state < PROCESS_SERVING) raft_stop(process->raft);
-    for (uint32_t i = 0; i < first->count; i++)
-        coordinator_stop(first->peers[i]);
+    for (uint32_t i = 0; i < process->shard_count; i++)
+        coordinator_stop(process->peers[i]);
     shard_unlisten(first->shard);
     process->deadline_ms = io_now_us(first->io) / 1000 + DRAIN_MS;
-    enter(first, PROCESS_DRAINING);
+    enter(process, PROCESS_DRAINING);
 }
 
 static bool is_drained(const struct node *node)
@@ -58,18 +58,18 @@ static bool is_drained(const struct node *node)
     return shard_request_count(node->shard) == 0;
 }
 
-static void advance_draining(struct node *first)
+static void advance_draining(struct process *process)
 {
-    struct process *process = first->process;
-    if (!all_shards(first, is_drained) && io_now_ms(first->io) < process->deadline_ms) return;
+    struct node *first = process->peers[0];
+    if (!all_shards(process, is_drained) && io_now_ms(first->io) < process->deadline_ms) return;
     process->deadline_ms = INT64_MAX;
     raft_stop(process->raft);
     controller_stop(first);
-    for (uint32_t i = 0; i < first->count; i++) {
-        produces_stop(first->peers[i]);
-        shard_disconnect(first->peers[i]->shard);
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        produces_stop(process->peers[i]);
+        shard_disconnect(process->peers[i]->shard);
     }
-    enter(first, PROCESS_DISCONNECTING);
+    enter(process, PROCESS_DISCONNECTING);
 }
 
 static bool is_quiet(const struct node *node)
@@ -78,29 +78,29 @@ static bool is_quiet(const struct node *node)
 }
 
 /* Free everything that uses the logs. Nothing of it has work in progress, or it never ran. */
-static void begin_syncing(struct node *first)
+static void begin_syncing(struct process *process)
 {
-    struct process *process = first->process;
-    first->closing = first->resting = true;
-    for (uint32_t i = first->count; i-- > 0;) {
-        coordinator_stop(first->peers[i]);
-        coordinator_close(first->peers[i]);
-        first->peers[i]->shard = shard_close(first->peers[i]->shard);
+    struct node *first = process->peers[0];
+    enter(process, PROCESS_SYNCING);
+    for (uint32_t i = process->shard_count; i-- > 0;) {
+        coordinator_stop(process->peers[i]);
+        coordinator_close(process->peers[i]);
+        process->peers[i]->shard = shard_close(process->peers[i]->shard);
     }
     controller_close(first);
     process->raft = raft_free(process->raft);
     lifecycle_stop(first);
-    for (uint32_t i = 0; i < first->count; i++) {
-        replicas_free(first->peers[i]);
-        logs_stop(first->peers[i]->logs);
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        replicas_free(process->peers[i]);
+        logs_stop(process->peers[i]->logs);
     }
-    enter(first, PROCESS_SYNCING);
 }
 
-static void advance_disconnecting(struct node *first)
+static void advance_disconnecting(struct process *process)
 {
+    struct node *first = process->peers[0];
     controller_stop(first); /* Cross-shard messages may have brought more calls. */
-    if (all_shards(first, is_quiet) && raft_idle(first->process->raft)) begin_syncing(first);
+    if (all_shards(process, is_quiet) && raft_idle(process->raft)) begin_syncing(process);
 }
 
 static bool is_synced(const struct node *node)
@@ -111,16 +111,17 @@ static bool is_synced(const struct node *node)
 static uint32_t turn_syncing(struct node *node, int64_t until_ms)
 {
     if (node->logs != NULL) until_ms = sooner_ms(until_ms, logs_turn(node->logs));
-    return all_shards(node, is_synced) ? 0 : io_turn(node->io, until_ms);
+    return all_shards(node->process, is_synced) ? 0 : io_turn(node->io, until_ms);
 }
 
-static void advance_syncing(struct node *first)
+static void advance_syncing(struct process *process)
 {
-    if (!all_shards(first, is_synced)) return;
-    for (uint32_t i = first->count; i-- > 1;)
-        if (first->peers[i]->logs != NULL) logs_close_part(first->peers[i]->logs);
+    struct node *first = process->peers[0];
+    if (!all_shards(process, is_synced)) return;
+    for (uint32_t i = process->shard_count; i-- > 1;)
+        if (process->peers[i]->logs != NULL) logs_close_part(process->peers[i]->logs);
     logs_close(first->logs, first->broker_epoch);
-    enter(first, PROCESS_STOPPED);
+    enter(process, PROCESS_STOPPED);
 }
 
 /* ---- startup --------------------------------------------------------------------------------- */
@@ -131,143 +132,140 @@ static void say_no_memory(const struct say *to)
 }
 
 /* The cause has been logged, unless it is -ENOMEM. */
-static void fail_startup(struct node *first, int error)
+static void fail_startup(struct process *process, int error)
 {
+    struct node *first = process->peers[0];
     assert(error < 0);
     if (error == -ENOMEM) say_no_memory(first->say);
-    first->process->error = error;
-    if (first->process->raft != NULL)
-        node_shutdown(first);
+    process->error = error;
+    if (process->raft != NULL)
+        node_shutdown(process);
     else
-        begin_syncing(first);
+        begin_syncing(process);
 }
 
 static bool has_caught_up(const struct node *node)
 {
-    return node->image_offset == node->peers[0]->image_offset;
+    return node->image_offset == node->process->peers[0]->image_offset;
 }
 
-static int advance_loading(struct node *first)
+static int advance_loading(struct process *process)
 {
-    if (shards_not_following(first) != NULL) return -ENOMEM;
-    if (!raft_loaded(first->process->raft) || !all_shards(first, has_caught_up)) return 0;
-    for (uint32_t i = 0; i < first->count; i++)
-        replicas_loaded(first->peers[i]);
-    raft_join(first->process->raft);
-    enter(first, PROCESS_ELECTING);
+    struct node *first = process->peers[0];
+    if (subscribers_not_following(first) != NULL) return -ENOMEM;
+    if (!raft_loaded(process->raft) || !all_shards(process, has_caught_up)) return 0;
+    for (uint32_t i = 0; i < process->shard_count; i++)
+        replicas_loaded(process->peers[i]);
+    raft_join(process->raft);
+    enter(process, PROCESS_ELECTING);
     return 0;
 }
 
-static int advance_electing(struct node *first)
+static int advance_electing(struct process *process)
 {
+    struct node *first = process->peers[0];
     if (!controller_active(first)) return 0;
     int result = listening_open(first);
     if (result != 0) return result;
-    for (uint32_t i = 0; i < first->count; i++) {
-        dynamic_apply(first->peers[i]);
-        first->peers[i]->started = true;
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        dynamic_apply(process->peers[i]);
+        private_of(process->peers[i])->started = true;
     }
     if (!first->options.controller_only && !lifecycle_start(first)) return -ENOMEM;
-    first->process->deadline_ms =
-        io_now_ms(first->io) +
-        broker_setting_number(first, "initial.broker.registration.timeout.ms");
-    enter(first, PROCESS_REGISTERING);
+    process->deadline_ms = io_now_ms(first->io) +
+                           broker_setting_number(first, "initial.broker.registration.timeout.ms");
+    enter(process, PROCESS_REGISTERING);
     return 0;
 }
 
-static int advance_registering(struct node *first)
+static int advance_registering(struct process *process)
 {
-    const char *reason = node_not_ready(first);
+    struct node *first = process->peers[0];
+    const char *reason = node_not_ready(process);
     if (lifecycle_failure(first) != NULL) {
         say(first->say, SAY_ERROR, SAY_IN_NODE, "could not start: %s", lifecycle_failure(first));
         return -EIO;
     }
     if (reason != NULL) {
-        if (io_now_ms(first->io) < first->process->deadline_ms) return 0;
+        if (io_now_ms(first->io) < process->deadline_ms) return 0;
         say(first->say, SAY_ERROR, SAY_IN_NODE,
             "not ready within initial.broker.registration.timeout.ms: %s", reason);
         return -ETIMEDOUT;
     }
-    for (uint32_t i = 0; i < first->count && !first->options.controller_only; i++)
-        replicas_settle(first->peers[i]);
-    first->process->deadline_ms = INT64_MAX;
+    for (uint32_t i = 0; i < process->shard_count && !first->options.controller_only; i++)
+        replicas_settle(process->peers[i]);
+    process->deadline_ms = INT64_MAX;
     ignored_configs_open(first);
-    enter(first, PROCESS_SERVING);
+    enter(process, PROCESS_SERVING);
     return 0;
 }
 
-static int open_parts(struct node *first)
+static int open_parts(struct process *process)
 {
+    struct node *first = process->peers[0];
     struct raft_listener *listener = NULL;
     int result = directories_open(first);
-    for (uint32_t i = 0; result == 0 && i < first->count; i++)
-        result = node_open_shard(first->peers[i]);
-    if (result == 0) result = controller_open(first, &listener);
+    for (uint32_t i = 0; result == 0 && i < process->shard_count; i++)
+        result = node_open_shard(process->peers[i]);
+    if (result == 0)
+        result = controller_open(
+            first, (struct controller_validators){dynamic_judge, dynamic_judge_all}, &listener);
     if (result != 0) return result;
-    first->process->raft = raft_new(first, listener);
-    return first->process->raft == NULL ? -ENOMEM : 0;
+    process->raft = raft_new(first, listener);
+    return process->raft == NULL ? -ENOMEM : 0;
 }
 
-static void free_all(struct node *first)
+static void free_all(struct mem *mem, struct process *process)
 {
-    struct mem *mem = first->mem;
-    struct process *process = first->process;
-    struct node **peers = first->peers;
-    uint32_t count = first->count;
-    mem_put(mem, first->shards, count * sizeof(struct shard *));
-    for (uint32_t i = 1; peers != NULL && i < count; i++)
-        if (peers[i] != NULL) node_free(peers[i]);
-    node_free(first);
-    mem_put(mem, peers, count * sizeof(struct node *));
-
+    for (uint32_t i = process->shard_count; i-- > 0;)
+        if (process->peers[i] != NULL) node_free(process->peers[i]);
     mem_put(mem, process, sizeof(*process));
 }
 
-static bool allocate_all(const struct node_options *options, struct node *first)
+static struct process *allocate_all(const struct node_options *options)
 {
-    struct process *process = first->process = mem_get(first->mem, sizeof(*process));
-    if (process == NULL) return false;
+    struct process *process = mem_get(io_mem(options->io), sizeof(*process));
+    if (process == NULL) return NULL;
+    process->shard_count = MAX(options->shard_count, 1u);
     process->deadline_ms = INT64_MAX;
-    first->peers = mem_get(first->mem, first->count * sizeof(struct node *));
-    first->shards = mem_get(first->mem, first->count * sizeof(struct shard *));
     process->apis = api_table;
-    if (first->peers == NULL || first->shards == NULL) return false;
-    process->handler_count = spread_handlers(api_table, first->count, process->handlers);
-    first->peers[0] = first;
-    for (uint32_t i = 1; i < first->count; i++) {
-        first->peers[i] = node_new(options, first, i);
-        if (first->peers[i] == NULL) return false;
-    }
-    return true;
-}
-
-struct node *node_start(const struct node_options *options)
-{
-    assert(options->shard_count <= 1 || options->ios != NULL);
-    struct node *first = node_new(options, NULL, 0);
-    if (first == NULL || !allocate_all(options, first)) {
-        say_no_memory(options->say);
-        if (first != NULL) free_all(first);
+    process->handler_count = spread_handlers(api_table, process->shard_count, process->handlers);
+    list_init(&process->creating);
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        process->peers[i] = node_new(options, process, i);
+        if (process->peers[i] != NULL) continue;
+        free_all(io_mem(options->io), process);
         return NULL;
     }
-    int result = open_parts(first);
-    if (result != 0) fail_startup(first, result);
-    return first;
+    return process;
+}
+
+struct process *node_start(const struct node_options *options)
+{
+    assert(options->shard_count <= NET_SHARDS_MAX);
+    assert(options->shard_count <= 1 || options->ios != NULL);
+    struct process *process = allocate_all(options);
+    if (process == NULL) {
+        say_no_memory(options->say);
+        return NULL;
+    }
+    int result = open_parts(process);
+    if (result != 0) fail_startup(process, result);
+    return process;
 }
 
 /* ---- the event loop -------------------------------------------------------------------------- */
 
-static int advance(struct node *first)
+static int advance(struct process *process)
 {
-    struct process *process = first->process;
     if (process->state < PROCESS_SERVING && raft_failure(process->raft) != NULL) return -EIO;
     switch (process->state) {
-    case PROCESS_LOADING: return advance_loading(first);
-    case PROCESS_ELECTING: return advance_electing(first);
-    case PROCESS_REGISTERING: return advance_registering(first);
-    case PROCESS_DRAINING: advance_draining(first); break;
-    case PROCESS_DISCONNECTING: advance_disconnecting(first); break;
-    case PROCESS_SYNCING: advance_syncing(first); break;
+    case PROCESS_LOADING: return advance_loading(process);
+    case PROCESS_ELECTING: return advance_electing(process);
+    case PROCESS_REGISTERING: return advance_registering(process);
+    case PROCESS_DRAINING: advance_draining(process); break;
+    case PROCESS_DISCONNECTING: advance_disconnecting(process); break;
+    case PROCESS_SYNCING: advance_syncing(process); break;
     case PROCESS_SERVING:
     case PROCESS_STOPPED: break;
     }
@@ -279,98 +277,98 @@ static int advance(struct node *first)
 static void exit_if_failed(struct node *node)
 {
     struct process *process = node->process;
-    const char *reason = node->index == 0 ? raft_failure(process->raft) : node->failed;
+    const char *reason = node->index == 0 ? raft_failure(process->raft) : node->subscriber->failed;
     if (reason == NULL || process->error != 0) return;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
         "shutting down: the node cannot run without its metadata log");
     process->error = -EIO;
-    node_stop(node);
+    node_stop(process);
 }
 
-uint32_t node_turn_shard(struct node *first, uint32_t index, int64_t until_ms)
+uint32_t node_turn_shard(struct process *process, uint32_t index, int64_t until_ms)
 {
-    struct process *process = first->process;
-    struct node *node = first->peers[index];
+    struct node *node = process->peers[index];
     assert(process->state != PROCESS_STOPPED);
     if (index == 0) until_ms = MIN(until_ms, process->deadline_ms);
     uint32_t events = process->state == PROCESS_SYNCING
                           ? turn_syncing(node, until_ms)
-                          : shard_turn(node->shard, MIN(until_ms, node->next_ms));
+                          : shard_turn(node->shard, MIN(until_ms, private_of(node)->next_ms));
     if (process->state == PROCESS_SERVING) {
         exit_if_failed(node);
         return events;
     }
-    int result = advance(first);
-    if (result != 0) fail_startup(first, result);
+    int result = advance(process);
+    if (result != 0) fail_startup(process, result);
     return events;
 }
 
 /* One thread cannot wait for several shards at once: it polls them all, and waits for at most a
  * millisecond on the first that has work. */
-uint32_t node_turn(struct node *first, int64_t until_ms)
+uint32_t node_turn(struct process *process, int64_t until_ms)
 {
-    const struct process *process = first->process;
+    struct node *first = process->peers[0];
     uint32_t events = 0;
-    if (first->count == 1) return node_turn_shard(first, 0, until_ms);
+    if (process->shard_count == 1) return node_turn_shard(process, 0, until_ms);
     until_ms = MIN(until_ms, io_now_us(first->io) / 1000 + 1);
-    for (uint32_t i = 0; i < first->count && process->state != PROCESS_STOPPED; i++) {
-        bool idle = process->state == PROCESS_SYNCING && is_synced(first->peers[i]);
-        events += node_turn_shard(first, i, idle ? 0 : until_ms);
+    for (uint32_t i = 0; i < process->shard_count && process->state != PROCESS_STOPPED; i++) {
+        bool idle = process->state == PROCESS_SYNCING && is_synced(process->peers[i]);
+        events += node_turn_shard(process, i, idle ? 0 : until_ms);
         if (!idle) until_ms = 0;
     }
     return events;
 }
 
-int node_open(const struct node_options *options, struct node **out)
+int node_open(const struct node_options *options, struct process **out)
 {
-    struct node *first = node_start(options);
-    if (first == NULL) return -ENOMEM;
-    while (first->process->state < PROCESS_SERVING)
-        (void)node_turn(first, INT64_MAX);
-    int error = node_error(first);
-    *out = error == 0 ? first : node_close(first);
+    struct process *process = node_start(options);
+    if (process == NULL) return -ENOMEM;
+    while (process->state < PROCESS_SERVING)
+        (void)node_turn(process, INT64_MAX);
+    int error = node_error(process);
+    *out = error == 0 ? process : node_close(process);
     return error;
 }
 
-struct node *node_close(struct node *first)
+struct process *node_close(struct process *process)
 {
-    if (first == NULL) return NULL;
-    node_shutdown(first);
-    while (first->process->state != PROCESS_STOPPED)
-        (void)node_turn(first, INT64_MAX);
-    free_all(first);
+    if (process == NULL) return NULL;
+    node_shutdown(process);
+    while (process->state != PROCESS_STOPPED)
+        (void)node_turn(process, INT64_MAX);
+    free_all(process->peers[0]->mem, process);
     return NULL;
 }
 
-void node_stop(struct node *node)
+void node_stop(struct process *process)
 {
-    node->process->stop_requested = true;
-    for (uint32_t i = 0; i < node->count; i++)
-        io_wake(node->peers[i]->io);
+    process->stop_requested = true;
+    for (uint32_t i = 0; i < process->shard_count; i++)
+        io_wake(process->peers[i]->io);
 }
 
-void node_run_shard(struct node *first, uint32_t index)
+void node_run_shard(struct process *process, uint32_t index)
 {
-    assert(first->process->state == PROCESS_SERVING);
-    while (!first->process->stop_requested)
-        (void)node_turn_shard(first, index, INT64_MAX);
+    assert(process->state == PROCESS_SERVING);
+    while (!process->stop_requested)
+        (void)node_turn_shard(process, index, INT64_MAX);
 }
 
-void node_run(struct node *first)
+void node_run(struct process *process)
 {
-    node_run_shard(first, 0);
+    node_run_shard(process, 0);
 }
 
-int node_error(const struct node *node)
+int node_error(const struct process *process)
 {
-    return node->process->error;
+    return process->error;
 }
 
-const char *node_not_ready(const struct node *first)
+const char *node_not_ready(const struct process *process)
 {
-    const char *reason = raft_not_ready(first->process->raft);
+    struct node *first = process->peers[0];
+    const char *reason = raft_not_ready(process->raft);
     if (reason == NULL) reason = controller_not_ready(first);
-    if (reason == NULL) reason = shards_not_following(first);
+    if (reason == NULL) reason = subscribers_not_following(first);
     if (reason != NULL || first->options.controller_only) return reason;
     return lifecycle_not_ready(first);
 }

@@ -3,6 +3,7 @@
  * acks=1 waits for the write. acks=all waits for the high watermark, which counts this node by its
  * flushed offset. */
 #include "broker/produce/produce_internal.h"
+#include "broker/replica/replica.h"
 
 static void produce_become(struct produce_part *part, enum produce_state state)
 {

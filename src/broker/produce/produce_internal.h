@@ -14,6 +14,7 @@
 
 #include "broker/broker.h"
 #include "broker/produce/produce.h"
+#include "broker/replica/replica.h"
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
 #include "record/batch_prepare.h"

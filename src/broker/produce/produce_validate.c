@@ -6,6 +6,8 @@
 #include <stdatomic.h>
 
 #include "broker/produce/produce_internal.h"
+#include "broker/replica/replica.h"
+#include "broker/security/auth.h"
 
 #define PRODUCE_FIRST_OF_BATCHES 3
 #define BUDGET_PER_SLICE_UNIT    1000u

@@ -7,6 +7,7 @@
 #include "broker/controller/controller.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/transactions.h"
+#include "broker/security/auth.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"
 #include "gen/init_producer_id_request.h"

@@ -9,7 +9,6 @@
 #include <errno.h>
 
 #include "broker/broker.h"
-#include "broker/node/dynamic.h"
 #include "broker/quota/quotas.h"
 #include "core/quota/quota_rate.h"
 
@@ -36,7 +35,7 @@ static size_t rate_size(const struct admission *admission)
 static bool gate_open(struct node *node, struct gate *gate)
 {
     gate->limit = UNLIMITED;
-    gate->rate = mem_get(node->mem, rate_size(node->admission));
+    gate->rate = mem_get(node->mem, rate_size(node->process->admission));
     return gate->rate != NULL;
 }
 
@@ -44,7 +43,7 @@ int admission_open(struct node *node)
 {
     struct admission *admission = mem_get(node->mem, sizeof(*admission));
     if (admission == NULL) return -ENOMEM;
-    node->admission = admission;
+    node->process->admission = admission;
     int64_t count = broker_setting_number(node, "quota.window.num");
     admission->window = (struct quota_window){
         .count = (uint32_t)MIN(count, (int64_t)QUOTA_SAMPLES_MAX),
@@ -58,24 +57,24 @@ int admission_open(struct node *node)
 
 void admission_close(struct node *node)
 {
-    struct admission *admission = node->admission;
+    struct admission *admission = node->process->admission;
     if (admission == NULL) return;
     mem_put(node->mem, admission->node.rate, rate_size(admission));
     for (uint32_t i = 0; i < NODE_LISTENERS_MAX; i++)
         mem_put(node->mem, admission->listeners[i].rate, rate_size(admission));
-    node->admission = mem_put(node->mem, admission, sizeof(*admission));
+    node->process->admission = mem_put(node->mem, admission, sizeof(*admission));
 }
 
 void admission_configure(struct node *node)
 {
     static const char name[] = "max.connection.creation.rate";
-    struct admission *admission = node->admission;
+    struct admission *admission = node->process->admission;
     admission->node.limit = broker_setting_number(node, name);
     for (uint32_t i = 0; i < node->options.listener_count; i++) {
         struct gate *gate = &admission->listeners[i];
         gate->limit = UNLIMITED;
         if (node->listeners[i] != NULL)
-            (void)!dynamic_listener_number(node, node->listeners[i]->name, name, &gate->limit);
+            (void)!broker_listener_number(node, node->listeners[i]->name, name, &gate->limit);
     }
 }
 
@@ -93,7 +92,7 @@ static int64_t gate_pass(const struct admission *admission, struct gate *gate, i
 static struct gate *gate_of(struct node *node, const struct listener *listener)
 {
     for (uint32_t i = 0; i < node->options.listener_count; i++)
-        if (node->listeners[i] == listener) return &node->admission->listeners[i];
+        if (node->listeners[i] == listener) return &node->process->admission->listeners[i];
     return NULL;
 }
 
@@ -102,7 +101,7 @@ struct shard_admission admission_admit(struct shard *shard,
                                        const struct io_address *peer)
 {
     struct node *node = node_of(shard);
-    struct admission *admission = node->admission;
+    struct admission *admission = node->process->admission;
     int64_t now_ms = io_now_ms(node->io);
     int64_t peer_ms = quotas_admit(node, peer);
     if (peer_ms > 0) return (struct shard_admission){peer_ms, true};

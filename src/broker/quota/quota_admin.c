@@ -2,6 +2,7 @@
  * They are altered by core/controller/cluster_quota.c. */
 #include "broker/broker.h"
 #include "broker/metadata_listing.h"
+#include "broker/security/auth.h"
 #include "gen/client_quota_record.h"
 #include "gen/describe_client_quotas_request.h"
 #include "gen/describe_client_quotas_response.h"

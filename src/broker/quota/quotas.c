@@ -5,8 +5,6 @@
 #include <errno.h>
 
 #include "broker/broker.h"
-#include "broker/controller/controller.h"
-#include "broker/monitoring/stats.h"
 #include "core/quota/quota.h"
 #include "gen/client_quota_record.h"
 
@@ -198,27 +196,26 @@ bool quotas_fetch(struct node *node, struct request *request, uint64_t bytes)
 /* ---- changes of topics ----------------------------------------------------------------------- */
 
 /* Newer clients know that a topic can be refused for now. */
-static bool is_strict(const struct controller_call *call)
+static bool is_strict(const struct request *request)
 {
-    switch (call->api_key) {
-    case API_CREATE_TOPICS: return call->version >= 6;
-    case API_DELETE_TOPICS: return call->version >= 5;
-    case API_CREATE_PARTITIONS: return call->version >= 3;
+    switch (request->api->key) {
+    case API_CREATE_TOPICS: return request->version >= 6;
+    case API_DELETE_TOPICS: return request->version >= 5;
+    case API_CREATE_PARTITIONS: return request->version >= 3;
     default: return false;
     }
 }
 
 bool quotas_mutate(void *context, uint32_t partitions)
 {
-    struct controller_call *call = context;
-    struct request *request = call->client;
+    struct request *request = context;
     struct node *node = node_of(request->shard);
     bool allowed;
     if (!quota_any(node->quota, QUOTA_MUTATION)) return true;
     if (request->listener->kind == WIRE_CONTROLLER) return true; /* A broker's own connection. */
     struct quota_client client = client_of(request);
     struct quota_use use = {QUOTA_MUTATION, partitions, io_now_ms(node->io)};
-    int64_t wait_ms = quota_mutate(node->quota, &client, &use, is_strict(call), &allowed);
+    int64_t wait_ms = quota_mutate(node->quota, &client, &use, is_strict(request), &allowed);
     count_wait(node, &client, METRIC_THROTTLED_MUTATION, wait_ms);
     request_throttle(request, wait_ms);
     return allowed;
@@ -254,8 +251,8 @@ static void tell_value(const struct telling *telling,
     struct out *out = telling->out;
     out_format(out, "dohle_client_quota{quota=\"%s\",value=\"%s\"", quota_name(told->kind), what);
     if (!told->user.null)
-        stats_put_label(out, told->kind == QUOTA_CONNECTION ? "ip" : "user", told->user);
-    if (!told->client_id.null) stats_put_label(out, "client", told->client_id);
+        broker_put_label(out, told->kind == QUOTA_CONNECTION ? "ip" : "user", told->user);
+    if (!told->client_id.null) broker_put_label(out, "client", told->client_id);
     if (telling->node->count > 1) out_format(out, ",shard=\"%u\"", telling->node->index);
     out_format(out, "} %.17g\n", value);
 }

@@ -10,7 +10,6 @@
 #include "text/out.h"
 
 struct node;
-struct controller_call;
 
 /* No limits yet. 0 or -ENOMEM. */
 MUST_USE int quotas_open(struct node *node);
@@ -34,8 +33,8 @@ uint32_t quotas_fetch_max(struct node *node, const struct request *request, uint
  * then. */
 MUST_USE bool quotas_fetch(struct node *node, struct request *request, uint64_t bytes);
 
-/* step_caller.charge of a client's call of the controller; the context is the call. */
-bool quotas_mutate(void *call, uint32_t partitions);
+/* step_caller.charge of a client's call of the controller; the context is its request. */
+bool quotas_mutate(void *context, uint32_t partitions);
 
 /* Charge changes that nobody is refused: topics made on their first use. */
 void quotas_mutated(struct node *node,

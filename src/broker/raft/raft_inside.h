@@ -3,6 +3,7 @@
  * Invariant, once the snapshot is loaded: node->image_offset <= committed <= log end offset. */
 #pragma once
 
+#include "broker/raft/follow.h"
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/raft.h"
 
@@ -23,7 +24,7 @@ struct raft_batches {
     int64_t offset;
     int64_t offset_end;
     bool listener_applied;
-    struct list letters; /* To the other shards: shards_prepare(). */
+    struct list letters; /* To the other shards: subscribers_prepare(). */
 };
 
 struct raft {

@@ -83,7 +83,8 @@ static bool snapshot_record(void *context,
     enum image_result result =
         step_decode(value, &loading->arena, &record) ? IMAGE_OK : IMAGE_E_FAULT;
     for (uint32_t i = 0; i < raft->node->count && result == IMAGE_OK; i++)
-        result = image_apply(raft->node->peers[i]->image, &record, offset, batch->base_offset);
+        result =
+            image_apply(raft->node->process->peers[i]->image, &record, offset, batch->base_offset);
     if (raft->listener != NULL && result == IMAGE_OK)
         result = image_apply(raft->listener->image, &record, offset, batch->base_offset);
     loading->out_of_memory = result == IMAGE_E_MEMORY || loading->arena.failed;
@@ -126,8 +127,8 @@ static int open_log(struct raft *raft)
     }
     raft->scan_offset = raft->committed = raft->newest.end;
     for (uint32_t i = 0; i < node->count; i++) {
-        node->peers[i]->image_offset = raft->committed;
-        image_keep_undo(node->peers[i]->image); /* Of the batch that is being applied. */
+        node->process->peers[i]->image_offset = raft->committed;
+        image_keep_undo(node->process->peers[i]->image); /* Of the batch that is being applied. */
     }
     if (raft->listener != NULL) image_keep_undo(raft->listener->image);
     log_commit_eagerly(raft->log); /* The high watermark always waits for the sync. */

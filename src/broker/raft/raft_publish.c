@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "broker/raft/raft_inside.h"
-#include "broker/shard/shards.h"
+#include "broker/raft/subscriber.h"
 
 #define READ_BYTES            (1u << 20)
 #define PUBLISH_SLICE_RECORDS 1000 /* No further batch is begun in an iteration after so many. */
@@ -11,7 +11,7 @@
 void raft_batches_free(struct raft *raft, struct raft_batches *batches)
 {
     list_remove(&batches->link);
-    shards_unpublish(raft->node, &batches->letters);
+    subscribers_unpublish(raft->node, &batches->letters);
     buf_release(batches->buf);
     mem_put(raft->node->mem, batches, sizeof(*batches));
 }
@@ -23,7 +23,7 @@ struct raft_batches *raft_batches_new(struct raft *raft, uint32_t size_bytes)
     if (batches == NULL) return NULL;
     list_init(&batches->link);
     batches->buf = buf_new(node->mem, size_bytes);
-    if (shards_prepare(node, &batches->letters) && batches->buf != NULL) return batches;
+    if (subscribers_prepare(node, &batches->letters) && batches->buf != NULL) return batches;
     raft_batches_free(raft, batches);
     return NULL;
 }
@@ -98,7 +98,7 @@ static int publish_next(struct raft *raft)
     if (result != LOG_OK) return result;
     node->image_offset = batches->offset_end;
     node->kraft_version = quorum_kraft_version(raft->quorum);
-    shards_publish(node, &batches->letters, batches->buf, batches->offset_end);
+    subscribers_publish(node, &batches->letters, batches->buf, batches->offset_end);
     if (raft->state == RAFT_JOINED) raft->snapshot_bytes += batches->buf->size_bytes;
     raft_batches_free(raft, batches);
     return LOG_OK;

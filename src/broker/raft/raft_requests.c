@@ -9,8 +9,9 @@
 
 #include <errno.h>
 
-#include "broker/fetch/fetch.h"
+#include "broker/fetch_records.h"
 #include "broker/raft/raft_inside.h"
+#include "broker/security/auth.h"
 #include "core/raft/quorum_answer.h"
 #include "gen/begin_quorum_epoch_response.h"
 #include "gen/end_quorum_epoch_response.h"

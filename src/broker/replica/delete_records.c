@@ -1,6 +1,8 @@
 /* delete_records.c - DeleteRecords: raise the log start offset, at most to the high watermark. */
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "broker/security/auth.h"
 #include "gen/delete_records_request.h"
 #include "gen/delete_records_response.h"
 

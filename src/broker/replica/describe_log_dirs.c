@@ -1,6 +1,8 @@
 /* describe_log_dirs.c - DescribeLogDirs for this shard's replicas, in slices. */
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "broker/security/auth.h"
 #include "core/names.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
@@ -49,7 +51,7 @@ static void add_replica(struct dir_list *list, const struct replica *replica)
 static void hold_next(struct dir_list *list, const struct list *link)
 {
     replica_wait_end(&list->next);
-    if (link->next != &node_of(list->request->shard)->replicas.all)
+    if (link->next != &node_of(list->request->shard)->replicas->all)
         replica_wait_on(container_of(link->next, struct replica, link), &list->next);
 }
 
@@ -65,7 +67,7 @@ static bool step_all(struct dir_list *list)
     if (!list->started) {
         if (replicas_create_deferred(node)) return true;
         list->started = true;
-        hold_next(list, &node->replicas.all);
+        hold_next(list, &node->replicas->all);
     }
     if (list->next.replica == NULL) return false;
     add_replica(list, list->next.replica);

@@ -1,7 +1,9 @@
 /* describe_producers.c - DescribeProducers. Producer state changes with the append, so this does
  * not wait for a sync. */
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "broker/security/auth.h"
 #include "gen/describe_producers_request.h"
 #include "gen/describe_producers_response.h"
 

@@ -6,6 +6,8 @@
 #include "broker/replica/moves.h"
 
 #include "broker/replica/placed.h"
+#include "broker/replica/replica.h"
+#include "broker/security/auth.h"
 #include "broker/shard/shards.h"
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/alter_replica_log_dirs_response.h"

@@ -7,6 +7,7 @@
 #include "broker/replica/placed.h"
 
 #include "broker/controller/controller.h"
+#include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
 #include "core/metadata/feature.h"
 #include "gen/assign_replicas_to_dirs_request.h"
@@ -179,7 +180,7 @@ static struct placed_call *placed_new(struct node *node)
 {
     struct placed_call *told = mem_get(node->mem, sizeof(*told));
     if (told == NULL) return NULL;
-    told->first = node->peers[0];
+    told->first = node->process->peers[0];
     told->owner = node;
     told->letter.open = placed_opened;
     arena_init(&told->arena, node->mem, 0);
@@ -229,7 +230,7 @@ int64_t placed_turn(struct node *node)
 {
     struct placed *placed = node->placed;
     if (placed == NULL || list_empty(&placed->replicas) || placed->asking) return INT64_MAX;
-    if (node->broker_epoch < 0 || node->peers[0]->closing) return INT64_MAX;
+    if (node->broker_epoch < 0 || process_closing(node->process)) return INT64_MAX;
     if (io_now_ms(node->io) < placed->again_ms) return placed->again_ms;
     struct placed_call *told = placed_new(node);
     if (told == NULL) return io_now_ms(node->io) + PLACED_WAIT_MS;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 
 MUST_USE bool placed_open(struct node *node); /* False: no memory. */
 void placed_close(struct node *node);         /* NULL-safe; no replica is left. */

@@ -7,6 +7,7 @@
  * told with that change. */
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
@@ -103,7 +104,7 @@ static struct recovered_call *recovered_new(struct node *node)
 {
     struct recovered_call *told = mem_get(node->mem, sizeof(*told));
     if (told == NULL) return NULL;
-    told->first = node->peers[0];
+    told->first = node->process->peers[0];
     told->letter.open = recovered_opened;
     arena_init(&told->arena, node->mem, 0);
     wire_defaults(&wire_alter_partition_request, &told->in);
@@ -129,8 +130,8 @@ static const struct image_partition *recovering(const struct node *node,
 
 bool replicas_report_due(const struct node *node)
 {
-    return !list_empty(&node->replicas.recovered) && node->broker_epoch >= 0 &&
-           !node->peers[0]->closing;
+    return !list_empty(&node->replicas->recovered) && node->broker_epoch >= 0 &&
+           !process_closing(node->process);
 }
 
 void replicas_report_recovered(struct node *node)
@@ -138,16 +139,16 @@ void replicas_report_recovered(struct node *node)
     if (!replicas_report_due(node)) return;
     struct recovered_call *told = recovered_new(node);
     bool room = told != NULL;
-    while (room && !list_empty(&node->replicas.recovered) &&
+    while (room && !list_empty(&node->replicas->recovered) &&
            told->in.topics.count < (int32_t)RECOVERED_MAX) {
         struct replica *replica =
-            container_of(node->replicas.recovered.next, struct replica, recovered);
+            container_of(node->replicas->recovered.next, struct replica, recovered);
         const struct image_partition *state = recovering(node, replica);
         list_remove(&replica->recovered);
         if (state != NULL) room = fill_one(told, replica, state);
     }
     if (told == NULL) { /* No memory: until the partition's next change. */
-        while (list_pop(&node->replicas.recovered) != NULL)
+        while (list_pop(&node->replicas->recovered) != NULL)
             ;
         return;
     }
@@ -164,5 +165,5 @@ void replicas_report_recovered(struct node *node)
 void replica_note_recovered(struct replica *replica)
 {
     if (recovering(replica->node, replica) == NULL || !list_empty(&replica->recovered)) return;
-    list_append(&replica->node->replicas.recovered, &replica->recovered);
+    list_append(&replica->node->replicas->recovered, &replica->recovered);
 }

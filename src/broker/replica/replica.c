@@ -25,16 +25,16 @@ static struct view view_of_key(const struct replica_key *key)
 
 void replicas_init(struct node *node)
 {
-    map_init(&node->replicas.by_id, node->mem, io_random(node->io, IO_RANDOM_HASH));
-    list_init(&node->replicas.all);
-    list_init(&node->replicas.recovered);
-    list_init(&node->replicas.deferred);
-    node->replicas.configure_next = &node->replicas.all;
+    map_init(&node->replicas->by_id, node->mem, io_random(node->io, IO_RANDOM_HASH));
+    list_init(&node->replicas->all);
+    list_init(&node->replicas->recovered);
+    list_init(&node->replicas->deferred);
+    node->replicas->configure_next = &node->replicas->all;
 }
 
 static const struct replica_config *config_of(struct node *node, struct uuid id, struct view name)
 {
-    struct replica_config *config = &node->replicas.config;
+    struct replica_config *config = &node->replicas->config;
     if (config->config_changes == node->config_changes && uuid_equal(config->topic_id, id))
         return config;
     config->topic_id = id;
@@ -48,14 +48,14 @@ static const struct replica_config *config_of(struct node *node, struct uuid id,
 static void replica_configure(struct replica *replica)
 {
     struct node *node = replica->node;
-    replica->config_epoch = node->replicas.config_epoch;
+    replica->config_epoch = node->replicas->config_epoch;
     if (replica->log == NULL) return;
     log_configure(replica->log, &config_of(node, replica->topic_id, log_topic(replica->log))->log);
 }
 
 static void replica_configure_if_stale(struct replica *replica)
 {
-    if (replica->config_epoch != replica->node->replicas.config_epoch) replica_configure(replica);
+    if (replica->config_epoch != replica->node->replicas->config_epoch) replica_configure(replica);
 }
 
 void replicas_configure_topic(struct node *node, struct view name)
@@ -69,14 +69,14 @@ void replicas_configure_topic(struct node *node, struct view name)
 
 void replicas_configure_all(struct node *node)
 {
-    node->replicas.config_epoch++;
-    node->replicas.configure_next = node->replicas.all.next;
+    node->replicas->config_epoch++;
+    node->replicas->configure_next = node->replicas->all.next;
 }
 
 /* One slice of replicas_configure_all(). True: there is more to do. */
 static bool replicas_configure_some(struct node *node)
 {
-    struct replicas *replicas = &node->replicas;
+    struct replicas *replicas = node->replicas;
     while (replicas->configure_next != &replicas->all) {
         replica_configure_if_stale(container_of(replicas->configure_next, struct replica, link));
         replicas->configure_next = replicas->configure_next->next;
@@ -153,7 +153,7 @@ void replica_moved(struct replica *replica)
 struct replica *replica_find(const struct node *node, struct uuid topic_id, int32_t partition)
 {
     struct replica_key key = {topic_id, partition};
-    struct map_node *found = map_find(&node->replicas.by_id, view_of_key(&key));
+    struct map_node *found = map_find(&node->replicas->by_id, view_of_key(&key));
     return found == NULL ? NULL : container_of(found, struct replica, by_id);
 }
 
@@ -161,9 +161,9 @@ static void replica_free(struct replica *replica)
 {
     struct node *node = replica->node;
     assert(list_empty(&replica->waits));
-    map_remove(&node->replicas.by_id, &replica->by_id);
-    if (node->replicas.configure_next == &replica->link)
-        node->replicas.configure_next = replica->link.next;
+    map_remove(&node->replicas->by_id, &replica->by_id);
+    if (node->replicas->configure_next == &replica->link)
+        node->replicas->configure_next = replica->link.next;
     list_remove(&replica->link);
     list_remove(&replica->recovered);
     list_remove(&replica->placed);
@@ -174,11 +174,11 @@ static void replica_free(struct replica *replica)
 
 void replicas_free(struct node *node)
 {
-    list_foreach (link, &node->replicas.all)
+    list_foreach (link, &node->replicas->all)
         replica_free(container_of(link, struct replica, link));
-    for (struct list *link; (link = list_pop(&node->replicas.deferred)) != NULL;)
+    for (struct list *link; (link = list_pop(&node->replicas->deferred)) != NULL;)
         mem_put(node->mem, container_of(link, struct deferred, link), sizeof(struct deferred));
-    map_free(&node->replicas.by_id);
+    map_free(&node->replicas->by_id);
 }
 
 static void replica_log_moved(struct log_watch *watch, struct log *log, int events);
@@ -186,7 +186,7 @@ static void replica_log_moved(struct log_watch *watch, struct log *log, int even
 static void replica_attach(struct replica *replica, const struct image_topic *topic, bool is_new)
 {
     struct node *node = replica->node;
-    replica->config_epoch = node->replicas.config_epoch;
+    replica->config_epoch = node->replicas->config_epoch;
     struct logs_replica want = {
         .topic = topic->name,
         .partition = replica->partition,
@@ -234,11 +234,11 @@ static struct replica *replica_make(struct node *node,
     list_init(&replica->placed);
     list_init(&replica->watch.link);
     replica->state = partition_new(node->mem, &options);
-    if (replica->state == NULL || !map_insert(&node->replicas.by_id, &replica->by_id)) {
+    if (replica->state == NULL || !map_insert(&node->replicas->by_id, &replica->by_id)) {
         partition_free(replica->state);
         return mem_put(node->mem, replica, sizeof(*replica));
     }
-    list_append(&node->replicas.all, &replica->link);
+    list_append(&node->replicas->all, &replica->link);
     replica_attach(replica, topic, is_new);
     if (replica->log_error == LOG_E_MEMORY) {
         replica_free(replica);
@@ -325,7 +325,7 @@ static void replica_log_moved(struct log_watch *watch, struct log *log, int even
 
 static void replica_unmade(struct node *node)
 {
-    if (follow_again_set(&node->replicas.unmade, io_now_ms(node->io)))
+    if (follow_again_set(&node->replicas->unmade, io_now_ms(node->io)))
         say(node->say, SAY_WARN, SAY_IN_LOG,
             "no memory for a replica; retrying (dohle.memory.max)");
 }
@@ -364,7 +364,7 @@ static void replica_apply(struct node *node, const struct image_change *change)
  * replicas of internal topics at once. */
 static bool replica_defer(struct node *node, const struct image_change *change)
 {
-    struct replicas *replicas = &node->replicas;
+    struct replicas *replicas = node->replicas;
     if (change->before != NULL || change->now == NULL || node->broker_epoch < 0) return false;
     if (++replicas->created_count <= CREATES_PER_ITERATION ||
         topic_is_internal(change->topic->name))
@@ -386,14 +386,14 @@ static bool replica_defer(struct node *node, const struct image_change *change)
 
 void replicas_follow(struct node *node, const struct image_change *change)
 {
-    if (change->kind != IMAGE_PARTITION || !node->replicas.following) return;
+    if (change->kind != IMAGE_PARTITION || !node->replicas->following) return;
     if (!replica_defer(node, change)) replica_apply(node, change);
 }
 
 struct replica *replica_get(struct node *node, const struct image_topic *topic, int32_t partition)
 {
     struct replica *replica = replica_find(node, topic->id, partition);
-    if (replica != NULL || list_empty(&node->replicas.deferred)) return replica;
+    if (replica != NULL || list_empty(&node->replicas->deferred)) return replica;
     struct image_change change = {
         .kind = IMAGE_PARTITION,
         .topic = topic,
@@ -406,8 +406,8 @@ struct replica *replica_get(struct node *node, const struct image_topic *topic, 
 
 bool replicas_create_deferred(struct node *node)
 {
-    if (list_empty(&node->replicas.deferred)) return false;
-    struct deferred *range = container_of(node->replicas.deferred.next, struct deferred, link);
+    if (list_empty(&node->replicas->deferred)) return false;
+    struct deferred *range = container_of(node->replicas->deferred.next, struct deferred, link);
     const struct image_topic *topic = image_topic_by_id(node->image, range->topic_id);
     if (topic != NULL) (void)replica_get(node, topic, range->next++);
     if (topic == NULL || range->next == range->end) {
@@ -439,7 +439,7 @@ static void replicas_each(struct node *node,
 
 void replicas_loaded(struct node *node)
 {
-    node->replicas.following = true;
+    node->replicas->following = true;
     replicas_each(node, replica_apply);
 }
 
@@ -451,10 +451,10 @@ static void replica_try(struct node *node, const struct image_change *change)
 
 int64_t replicas_turn(struct node *node)
 {
-    struct follow_again *unmade = &node->replicas.unmade;
-    node->replicas.created_count = 0;
+    struct follow_again *unmade = &node->replicas->unmade;
+    node->replicas->created_count = 0;
     while (replicas_create_deferred(node))
-        if (slice_exhausted(node->shard) || list_empty(&node->replicas.deferred)) return 0;
+        if (slice_exhausted(node->shard) || list_empty(&node->replicas->deferred)) return 0;
     if (replicas_configure_some(node)) return 0;
     int64_t tried_ms = unmade->at_ms;
     if (tried_ms == 0 || tried_ms > io_now_ms(node->io))
@@ -483,7 +483,7 @@ static bool replica_settle(void *context, struct log *log)
 {
     struct node *node = context;
     char name[TOPIC_NAME_MAX + 8];
-    if (replica_given(node, log) || replica_given(node->peers[0], log)) return true;
+    if (replica_given(node, log) || replica_given(node->process->peers[0], log)) return true;
     say(node->say, SAY_WARN, SAY_IN_LOG,
         "partition %s-%d is on disk but not assigned to this broker: its directory is renamed to "
         "*-stray and kept",

@@ -3,6 +3,7 @@
 #include "broker/replica/replica_request.h"
 
 #include "broker/broker.h"
+#include "broker/replica/replica.h"
 
 #define JOBS_MAX   8u /* Per request: each holds a file and a place in a shared worker queue. */
 #define ITEM_UNITS 2u

@@ -1,4 +1,5 @@
 /* auth.c - may this principal do that? Asked by every handler; there is no authorizer yet. */
+#include "broker/security/auth.h"
 #include "broker/broker.h"
 
 bool auth_allows(const struct request *request,

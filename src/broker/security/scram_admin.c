@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/broker.h"
+#include "broker/security/auth.h"
 #include "core/names.h"
 #include "gen/describe_user_scram_credentials_request.h"
 #include "gen/describe_user_scram_credentials_response.h"

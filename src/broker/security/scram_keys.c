@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include "broker/controller/controller_inside.h"
+#include "broker/security/scram_keys.h"
 
 static bool hmac(const EVP_MD *digest, struct view key, struct view text, uint8_t *out)
 {

@@ -6,7 +6,7 @@
 /* cmocka wants the lines above first. */
 #include <cmocka.h>
 
-#include "broker/controller/controller_inside.h"
+#include "broker/security/scram_keys.h"
 
 static void bytes_of(const char *hex, uint8_t *out, size_t size)
 {

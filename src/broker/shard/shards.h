@@ -17,35 +17,22 @@
 /* Index of the shard that owns a partition. */
 uint32_t shards_owner(const struct node *node, struct view topic, int32_t partition);
 
+/* The partition of a key: the absolute value of Java's string hash, modulo `partitions`. */
+uint32_t shards_key_partition(struct view key, uint32_t partitions);
+
 /* Index of the shard that owns `key` in a coordinator's topic; its own if the topic does not exist.
  */
 uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key);
 
-/* Take the memory for telling the others of batches that are about to be appended. False: none, and
- * nothing was taken. / Give it back, of `first`; or what a shard still had to apply. */
-MUST_USE bool shards_prepare(struct node *first, struct list *letters);
-void shards_unpublish(struct node *node, struct list *letters);
-
-/* The first shard has committed these batches of the metadata log, and set its kraft_version: the
- * others apply them, in order. One that has no memory for it tries again (struct follow_again).
- * `letters` are those of shards_prepare(), and empty afterwards. */
-void shards_publish(struct node *first,
-                    struct list *letters,
-                    struct buf *batches,
-                    int64_t offset_end);
-
-/* Of any shard, in each turn: try again what it had no memory to follow. When to be called next. */
-int64_t shards_turn(struct node *node);
-
-/* Why one of the others does not follow the metadata, in words; NULL: all do. */
-const char *shards_not_following(const struct node *first);
-
 /* The first shard has registered the broker: node->broker_epoch is known. False: no memory. */
 MUST_USE bool shards_registered(struct node *first);
 
-/* Not the first shard: have the first create a topic on its first use; nobody waits. */
-void shards_auto_create(struct node *node, struct view topic);
-
 /* What the logs of a shard are to know of the others (struct logs_part), and hear of them. */
 void shards_logs_part(struct node *node, struct logs_part *out);
-void shards_logs_watch(struct node *node);
+
+/* Tell the other shards when a directory goes offline. `watch` is borrowed until the logs close. */
+struct shards_watch {
+    struct logs_watch watch;
+    struct node *node;
+};
+void shards_logs_watch(struct node *node, struct shards_watch *watch);

@@ -92,7 +92,7 @@ struct spread *spread_new(struct request *request, const struct spread_rule *rul
 
 bool spread_add(struct spread *spread, uint32_t shard, const void *message)
 {
-    struct errand *errand = errand_new(spread->request, spread->node->peers[shard]->shard);
+    struct errand *errand = errand_new(spread->request, spread->node->process->peers[shard]->shard);
     if (errand == NULL) return false;
     assert(spread->errands[shard] == NULL);
     spread->errands[shard] = errand;

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/monitoring/stats.h"
 #include "broker/regex/regex.h"
 #include "core/config.h"
 #include "core/telemetry/telemetry.h"
@@ -351,9 +350,9 @@ static void print_one(void *context, const struct telemetry_series *series)
     out_text(out, ",instance_id=\"");
     out_uuid(out, series->id);
     out_char(out, '"');
-    stats_put_label(out, "client", series->client_id);
-    stats_put_label(out, "software", series->software);
-    stats_put_label(out, "software_version", series->software_version);
+    broker_put_label(out, "client", series->client_id);
+    broker_put_label(out, "software", series->software);
+    broker_put_label(out, "software_version", series->software_version);
     if (printing->node->count > 1) out_format(out, ",shard=\"%u\"", printing->node->index);
     out_format(out, "} %.17g\n", series->value);
 }

@@ -31,14 +31,14 @@
 
 static struct {
     volatile sig_atomic_t asked;
-    struct node *volatile node; /* NULL while it is being opened. */
+    struct process *volatile node; /* NULL while it is being opened. */
 } stopping;
 
 static void on_signal(int number)
 {
     (void)number;
     if (stopping.asked++ > 0) _exit(CLI_FAILED);
-    struct node *node = stopping.node;
+    struct process *node = stopping.node;
     if (node != NULL) node_stop(node);
 }
 
@@ -66,7 +66,7 @@ struct start {
     uint32_t set_count;
     struct io *ios[NET_SHARDS_MAX]; /* By shard; the first one's turns are the main thread's. */
     uint32_t shard_count;
-    struct node *node;
+    struct process *node;
     struct console *console;
     struct start_tap tap;
 };
@@ -286,7 +286,7 @@ static void put_ready_json(struct start *start)
     out_format(out, "{\"ready\":true,\"bootstrap\":\"%s:%u\",\"port\":%u,\"pid\":%d,\"node\":%d",
                address.host, address.port, address.port, (int)getpid(), start->settings.node_id);
     out_text(out, ",\"cluster\":");
-    out_quoted(out, node_cluster_id(start->node));
+    out_quoted(out, view_of_string(start->node->cluster_id));
     out_text(out, ",\"data\":");
     out_quoted(out, view_of_string(start->settings.log_dirs[0]));
     out_text(out, ",\"data_removed_at_exit\":true,\"durability\":");
@@ -309,7 +309,7 @@ static void put_ready_json(struct start *start)
 
 struct shard_thread {
     pthread_t thread;
-    struct node *node;
+    struct process *node;
     uint32_t index;
 };
 

@@ -31,11 +31,11 @@ MUST_USE enum cli_exit start_test_begin(struct cli *cli, struct start_test *test
 
 /* Create the topics on a node that is ready, over a socket as any client. False: it was said. */
 MUST_USE bool start_test_topics(const struct start_test *test,
-                                struct node *node,
+                                struct process *node,
                                 const struct say *say);
 
 /* Watch standard input and the parent from a thread of its own; ends the node. False: no thread. */
-MUST_USE bool start_test_watch(const struct start_test *test, struct node *node);
+MUST_USE bool start_test_watch(const struct start_test *test, struct process *node);
 
 /* Remove the directory. */
 void start_test_end(const struct start_test *test);

@@ -94,7 +94,7 @@ void start_test_end(const struct start_test *test)
 /* ---- who ends it ----------------------------------------------------------------------------- */
 
 struct watcher {
-    struct node *node;
+    struct process *node;
     struct pollfd fds[2];
     nfds_t count;
     bool input; /* fds[0] is standard input. */
@@ -124,7 +124,7 @@ static void *watch(void *argument)
     return NULL;
 }
 
-bool start_test_watch(const struct start_test *test, struct node *node)
+bool start_test_watch(const struct start_test *test, struct process *node)
 {
     struct watcher *watcher = calloc(1, sizeof(*watcher));
     if (watcher == NULL) return false;
@@ -174,7 +174,7 @@ static struct view build_request(const struct start_test *test, uint8_t *out, si
 }
 
 /* Receive a whole frame while the node turns. Its size without the length, or -1. */
-static int64_t receive_frame(int fd, struct node *node, uint8_t *out, size_t room)
+static int64_t receive_frame(int fd, struct process *node, uint8_t *out, size_t room)
 {
     size_t at = 0;
     int64_t limit_ms = clock_now_ms() + SUITE_WAIT_MS;
@@ -212,7 +212,7 @@ static bool check_reply(struct view frame, struct mem *mem, const struct say *sa
     return fine;
 }
 
-static int connect_to(const struct node *node)
+static int connect_to(const struct process *node)
 {
     struct io_address address;
     struct sockaddr_in to = {.sin_family = AF_INET};
@@ -228,7 +228,9 @@ static int connect_to(const struct node *node)
     return -1;
 }
 
-bool start_test_topics(const struct start_test *test, struct node *node, const struct say *say_to)
+bool start_test_topics(const struct start_test *test,
+                       struct process *node,
+                       const struct say *say_to)
 {
     uint8_t bytes[SUITE_FRAME_BYTES];
     if (test->topic_count == 0) return true;

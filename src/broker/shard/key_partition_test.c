@@ -1,4 +1,4 @@
-/* coordinator_test.c - which partition of __consumer_offsets a group is in: the numbers of Java's
+/* key_partition_test.c - which partition of __consumer_offsets a group is in: the numbers of Java's
  * hash over UTF-16, computed by Apache Kafka. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -6,7 +6,7 @@
 /* cmocka wants the lines above first. */
 #include <cmocka.h>
 
-#include "broker/coordinator/coordinator.h"
+#include "broker/shard/shards.h"
 
 /* T152 */
 static void partitions(void **state)
@@ -29,9 +29,9 @@ static void partitions(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         struct view group = view_of_string(rows[i].group);
-        assert_int_equal(coordinator_partition(group, 50), rows[i].of_50);
-        assert_int_equal(coordinator_partition(group, 3), rows[i].of_3);
-        assert_int_equal(coordinator_partition(group, 1), 0);
+        assert_int_equal(shards_key_partition(group, 50), rows[i].of_50);
+        assert_int_equal(shards_key_partition(group, 3), rows[i].of_3);
+        assert_int_equal(shards_key_partition(group, 1), 0);
     }
 }
 

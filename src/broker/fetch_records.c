@@ -1,0 +1,37 @@
+/* fetch_records.c - see fetch_records.h. */
+#include "broker/fetch_records.h"
+
+/* Ranges up to this size are copied from the page cache: cheaper than a sendfile of their own. */
+#define FETCH_COPY_BYTES 16384u
+
+static void fetch_range_done(struct net_range *range)
+{
+    struct fetch_range *mine = container_of(range, struct fetch_range, net);
+    log_range_release(&mine->log);
+}
+
+struct view fetch_records(struct request *request, struct log_range *range)
+{
+    struct io *io = request->shard->io;
+    if (range->size_bytes == 0) return VIEW_EMPTY;
+    if (range->size_bytes <= FETCH_COPY_BYTES) {
+        bool failed = request->arena.failed;
+        uint8_t *copy = broker_array(request, range->size_bytes, 1);
+        request->arena.failed = failed; /* Without a copy it goes from the file. */
+        int64_t got = copy == NULL ? -1
+                                   : io_disk_read_cached(io, range->file, copy, range->size_bytes,
+                                                         range->at_bytes);
+        if (got == (int64_t)range->size_bytes) return view_of(copy, range->size_bytes);
+    }
+    struct fetch_range *out = broker_array(request, 1, sizeof(*out));
+    if (out == NULL) return VIEW_EMPTY;
+    out->log = *range;
+    out->net = (struct net_range){
+        .file = range->file,
+        .offset = range->at_bytes,
+        .size_bytes = range->size_bytes,
+        .release = fetch_range_done,
+    };
+    *range = (struct log_range){0}; /* The answer holds the file now. */
+    return request_ranges(request, &out->net);
+}

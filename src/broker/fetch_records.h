@@ -1,0 +1,14 @@
+/* fetch_records.h - a range of a log as the records of a response. */
+#pragma once
+
+#include "broker/broker.h"
+
+/* A file range on its way out, with the log's hold on the file. */
+struct fetch_range {
+    struct net_range net;
+    struct log_range log;
+};
+
+/* The bytes of a range as the value of the answer's `records`: copied if they are few, else from
+ * the file; the answer holds the file then and `range` is empty. */
+struct view fetch_records(struct request *request, struct log_range *range);

@@ -1,0 +1,18 @@
+/* metadata.h - what clients learn about the cluster, and topics created on first use. */
+#pragma once
+
+#include "broker/broker.h"
+
+/* Where the request's client finds a broker: on the listener that it came through. False: not
+ * there. The host lives as long as the request. */
+struct metadata_place {
+    struct view host;
+    int32_t port;
+};
+MUST_USE bool metadata_place(struct request *request,
+                             const struct image_node *broker,
+                             struct metadata_place *out);
+
+/* Create a topic that a Metadata request asked for; nobody waits. Its partitions are taken from the
+ * quota of the client that asked; NULL: of nobody. */
+void metadata_auto_create(struct node *node, struct view topic, const struct request *client);
