@@ -80,7 +80,6 @@ enum logs_result {
     LOGS_E_LOCKED,      /* Another process holds the directory. */
     LOGS_E_FORMAT,      /* No directory has a meta.properties. */
     LOGS_E_META,        /* A meta.properties is not valid, or of another node, or they disagree. */
-    LOGS_E_NAMES,       /* Unused. */
     LOGS_E_DIRECTORIES, /* No directory is usable. */
     LOGS_E_MEMORY,      /* Or no file descriptor. */
 };
