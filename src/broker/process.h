@@ -41,13 +41,21 @@ struct process {
     struct lifecycle *lifecycle;
     struct admission *admission;
     struct ignored_configs *ignored_configs;
-    struct list creating; /* Topics being auto-created. */
-    int64_t deadline_ms;  /* Of the registration or the drain, on the monotonic clock. */
+    struct list creating;    /* Topics being auto-created. */
+    int64_t metadata_due_ms; /* When the metadata log and the controller must run next. */
+    int64_t deadline_ms;     /* Of the registration or the drain, on the monotonic clock. */
 
     /* Any thread. */
     _Atomic bool stop_requested;
     _Atomic int error; /* Negative errno once the node has failed. */
 };
+
+/* The metadata log or the controller has new work: run both at the end of this iteration, or in the
+ * next. First shard only. */
+static inline void process_wake_metadata(struct process *process)
+{
+    process->metadata_due_ms = 0;
+}
 
 static inline bool process_closing(const struct process *process)
 {

@@ -19,6 +19,8 @@
 
 #define BUSY_MS 5 /* Until a call is decided again that the log had no room for at the moment. */
 
+#define FULL_CHECK_MS 100 /* Between checks whether a full disk has space again. */
+
 /* No further call is decided in an iteration after so many records; a call counts as several. */
 #define SLICE_WORK 1000u
 #define CALL_WORK  8u
@@ -135,6 +137,7 @@ void controller_submit(struct node *node, struct controller_call *call)
                                        call->client->connection_id);
     }
     list_append(&c->queue, &call->link);
+    process_wake_metadata(node->process);
     io_wake(node->io);
 }
 
@@ -192,6 +195,8 @@ int64_t controller_turn(struct node *node)
     if (!list_empty(&c->waits)) complete_calls(c);
     if (!active) return next_ms;
     if (c->unapplied != NULL) return c->behind.at_ms;
+    if (c->refused > 0 && c->refused_for == LOG_E_FULL)
+        next_ms = sooner_ms(next_ms, io_now_ms(node->io) + FULL_CHECK_MS);
     int64_t tick_ms = cluster_deadline(c->cluster);
     return sooner_ms(next_ms, MAX(tick_ms, c->again_ms));
 }

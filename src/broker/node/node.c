@@ -153,34 +153,42 @@ static uint32_t node_logs_full(const struct node *node)
     return full;
 }
 
+/* Most iterations serve clients and leave the metadata alone. */
+static void node_metadata_turn(struct node *first)
+{
+    struct process *process = first->process;
+    if (process->metadata_due_ms > io_now_ms(first->io)) return;
+    process->metadata_due_ms = INT64_MAX;
+    int64_t next_ms = raft_turn(process->raft);
+    next_ms = sooner_ms(next_ms, controller_turn(first));
+    lifecycle_image_moved(first);
+    process->metadata_due_ms = sooner_ms(process->metadata_due_ms, next_ms);
+}
+
 /* What this turn gathered: steps of the controller, fetches that were woken, then the logs' writes.
  */
 static void node_turn_end(struct shard *shard)
 {
     struct node *node = node_of(shard);
     metric_set(&shard->metrics, METRIC_LOG_DIRECTORIES_FULL, node_logs_full(node));
-    struct raft *raft = node->index == 0 ? node->process->raft : NULL;
-    int64_t next = raft != NULL ? raft_turn(raft) : INT64_MAX;
-    if (raft != NULL) next = sooner_ms(next, controller_turn(node));
+    if (node->index == 0) node_metadata_turn(node);
     if (!private_of(node)->started) { /* Only the metadata log needs storage yet. */
-        if (raft != NULL) next = sooner_ms(next, logs_turn(node->logs));
-        private_of(node)->next_ms = raft != NULL && raft_log_moved(raft) ? 0 : next;
+        private_of(node)->next_ms = node->index == 0 ? logs_turn(node->logs) : INT64_MAX;
         return;
     }
     if (private_of(node)->listeners_due) listening_follow(node);
-    lifecycle_image_moved(node);
     if (node->coordinator != NULL) coordinator_turn(node);
     replicas_report_recovered(node);
     fetches_resume(node);
-    if (!node_logs_busy(node) && produces_blocked(node)) produces_retry(node);
+    if (produces_blocked(node) && !node_logs_busy(node)) produces_retry(node);
     shard_hold(shard, node_logs_busy(node));
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
-    next = sooner_ms(next, sooner_ms(subscribers_turn(node), replicas_turn(node)));
+    int64_t next = subscribers_turn(node);
+    next = sooner_ms(next, replicas_turn(node));
     private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
-    if (raft != NULL && raft_log_moved(raft)) moved = true;
     if (replicas_report_due(node)) moved = true;
     if (moved || fetches_due(node)) private_of(node)->next_ms = 0;
 }

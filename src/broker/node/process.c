@@ -289,7 +289,8 @@ uint32_t node_turn_shard(struct process *process, uint32_t index, int64_t until_
 {
     struct node *node = process->peers[index];
     assert(process->state != PROCESS_STOPPED);
-    if (index == 0) until_ms = MIN(until_ms, process->deadline_ms);
+    if (index == 0 && process->state < PROCESS_SYNCING)
+        until_ms = sooner_ms(until_ms, sooner_ms(process->deadline_ms, process->metadata_due_ms));
     uint32_t events = process->state == PROCESS_SYNCING
                           ? turn_syncing(node, until_ms)
                           : shard_turn(node->shard, MIN(until_ms, private_of(node)->next_ms));

@@ -76,6 +76,7 @@ void raft_fail(struct raft *raft, const char *reason)
 {
     if (raft->failed != NULL) return;
     raft->failed = reason;
+    process_wake_metadata(raft->node->process);
     say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
         "could not %s the metadata log in \"%s\": %s",
         raft->node->process->state < PROCESS_SERVING ? "open" : "update", raft->dir, reason);
@@ -212,7 +213,6 @@ static void report_election(struct raft *raft)
 
 int64_t raft_turn(struct raft *raft)
 {
-    raft->log_moved = false;
     if (raft->failed != NULL) {
         raft_stop(raft);
         return INT64_MAX;
@@ -237,12 +237,7 @@ static void on_log_event(struct log_watch *watch, struct log *log, int events)
     if (events & LOG_EVENT_FAILED && raft->state != RAFT_OPENING)
         raft_fail(raft, "its log directory is offline or a segment is unreadable");
     if (events & LOG_EVENT_READY) raft->fetches_due = true;
-    raft->log_moved = true;
-}
-
-bool raft_log_moved(const struct raft *raft)
-{
-    return raft->log_moved;
+    process_wake_metadata(raft->node->process);
 }
 
 static int attach_log(struct raft *raft)
@@ -299,6 +294,7 @@ void raft_join(struct raft *raft)
 {
     assert(raft_loaded(raft));
     raft->state = RAFT_JOINED;
+    process_wake_metadata(raft->node->process);
 }
 
 void raft_stop(struct raft *raft)

@@ -40,11 +40,8 @@ bool raft_loaded(const struct raft *raft);
 /* Take part in elections. Until then nothing is appended. Requires raft_loaded(). */
 void raft_join(struct raft *raft);
 
-/* Call at the end of each event-loop iteration. Returns the next deadline in monotonic ms. */
+/* Call after process_wake_metadata(), and at the returned deadline (monotonic ms). */
 int64_t raft_turn(struct raft *raft);
-
-/* True if the log has changed since raft_turn() ran, so that it must run again at once. */
-bool raft_log_moved(const struct raft *raft);
 
 /* Complete waiting fetches and abandon the snapshot in progress. Free it once raft_idle(), when no
  * job uses it any more. All three accept NULL; raft_free() returns NULL. */

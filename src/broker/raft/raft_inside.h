@@ -39,7 +39,6 @@ struct raft {
 
     struct log *log;
     struct log_watch watch;
-    bool log_moved;
     struct sink sink;
     int64_t scan_offset;
     int64_t committed;

@@ -250,6 +250,7 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
         int16_t error;                                                                             \
         struct response_type *response = raft_response(request, &error);                           \
         if (response == NULL) return;                                                              \
+        process_wake_metadata(raft->node->process);                                                \
         response->error_code = error;                                                              \
         if (error == KAFKA_NONE && answer(raft->quorum, request_event(raft, &moment, request),     \
                                           request->message, response) != QUORUM_ANSWERED) {        \

@@ -178,6 +178,7 @@ static void snapshot_done(struct io_op *op)
 {
     struct raft_snapshot *snapshot = container_of(op, struct raft_snapshot, op);
     snapshot->writing = false;
+    process_wake_metadata(snapshot->raft->node->process);
     if (snapshot->dropping)
         snapshot_free(snapshot);
     else if (snapshot->failed)
