@@ -39,7 +39,7 @@ CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 $(B)/sim/%.o: CPPFLAGS += -I.
 PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicrohttpd rdkafka libpcap
 # What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
-# needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: docs/decisions/0006-linking.md.
+# needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: docs/decisions.md, 6.
 # snappy is C++ inside. Where there are no static libraries: make LIBS='-lisal -lzstd ...'.
 LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
 # STATIC=1 (use with B=): one file that needs no library. Debian has no static isa-l, so crc_plain.c

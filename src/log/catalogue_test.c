@@ -1,4 +1,4 @@
-/* catalogue_test.c - faults of the catalogue in docs/log.md that no other test shows by itself;
+/* catalogue_test.c - faults in test/cases/log.md that no other test shows by itself;
  * each test is named by its row. In the simulated world unless a real file is the point. */
 #include "log/script_rig_test.h"
 

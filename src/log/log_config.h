@@ -2,7 +2,7 @@
  *
  * The caller has parsed and checked the values (ranges: Kafka's TopicConfig). A log copies the
  * struct; log_configure() changes it at run time, for the next append, roll or task. `flush.ms` and
- * `flush.messages` have no place here: what is acknowledged is durable without them (docs/log.md).
+ * `flush.messages` have no place here: what is acknowledged is durable without them (storage.md).
  */
 #pragma once
 

@@ -95,7 +95,7 @@ MUST_USE bool producers_marker(const struct batch_header *header,
                                struct view batch,
                                struct producer_marker *out);
 
-/* May this batch be appended? (`log.md` 9.1-9.5.) Offsets in the header are not looked at.
+/* May this batch be appended? Offsets in the header are not looked at.
  * LOG_OK; LOG_DUPLICATE and `*first_time` (client only); LOG_E_SEQUENCE, LOG_E_FENCED,
  * LOG_E_TXN_STATE, LOG_E_COORDINATOR_FENCED. O(1), changes nothing. */
 MUST_USE int producers_check(const struct producers *producers,

@@ -1,6 +1,6 @@
 /* retain.c - old segments go: below the log start, by size, by time.
  *
- * Kafka's order and conditions (`log.md` 23): each rule goes from the oldest segment on and stops
+ * Kafka's order and conditions: each rule goes from the oldest segment on and stops
  * at the first that does not qualify; nothing above the high watermark goes; when all have expired
  * a new one is rolled first, so a wholly expired log is one empty segment at its end. The log start
  * rises before files are touched; files are renamed to .deleted, the oldest first, and unlinked

@@ -1,5 +1,5 @@
 /* retain_test.c - what leaves one log at its beginning, on real files: by size, by time, by a
- * client's will. Numbers are those of the format's test list (docs/cases.md). */
+ * client's will. Numbers are those of the format's test list (test/cases/broker.md). */
 #include "log/rig_test.h"
 
 /* Let the retention task run now. */

@@ -1,7 +1,7 @@
 /* client.h - librdkafka as the everyday commands use it (topic, produce, consume, cluster, ...).
  *
  * The library is loaded when the first of these commands runs, so that a server and the tools pay
- * nothing for it (docs/decisions/0006-linking.md). Its functions are called through `rd`:
+ * nothing for it (docs/decisions.md, 6). Its functions are called through `rd`:
  * `client->rd.produceva(...)` is rd_kafka_produceva(...). To use another one: add it to
  * CLIENT_SYMBOLS. */
 #pragma once

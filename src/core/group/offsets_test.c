@@ -1,6 +1,6 @@
 /* offsets_test.c - offsets of groups told line by line (group_teller.h): who may commit, how long
  * offsets last, what transactions that others wrote do to them. The numbers are cases of the
- * conformance list (docs/groups.md). */
+ * conformance list (test/cases/groups.md). */
 #include "core/group/group_teller.h"
 
 struct commit {

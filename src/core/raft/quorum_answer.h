@@ -7,7 +7,7 @@
  * Apache Kafka's nodes end where one is missing.
  *
  * A quorum of one is not unseated by a message: a vote for a higher epoch or a leader that nobody
- * elected is refused, and the epoch stays (docs/decisions).
+ * elected is refused, and the epoch stays (docs/decisions.md).
  *
  * Pure. Thread: the node's control part. */
 #pragma once

@@ -1,5 +1,5 @@
 /* quorum_change.c - adding, removing and changing voters, as a quorum of one answers: the checks in
- * Kafka's order, and what follows where there is nobody to add (docs/decisions/0010). */
+ * Kafka's order, and what follows where there is nobody to add (docs/decisions.md, 10). */
 #include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_internal.h"
 

@@ -1,5 +1,5 @@
 /* load_test.c - what a start finds of one log on real files: after a stop, after a crash, damaged,
- * with what others left there. Numbers are those of the format's test list (docs/cases.md). */
+ * with what others left there. Numbers are those of test/cases/broker.md. */
 #include "log/rig_test.h"
 #include "log/state.h"
 

@@ -1,4 +1,4 @@
-"""Differences from Apache Kafka 4.4 that are meant (docs/decisions/0015): (script, request, path of the field, why), three
+"""Differences from Apache Kafka 4.4 that are meant (docs/decisions.md, 15): (script, request, path of the field, why), three
 regular expressions and a reason. One that is not seen any more fails the run."""
 NOT_BUILT = "not built yet, and not advertised (README, Not yet)"
 ACCIDENT = "Kafka's answer is UNKNOWN_SERVER_ERROR from an exception that it did not foresee; ours is the error of that case, or none"
@@ -8,8 +8,8 @@ EMPTY = "a topic without partitions: Kafka leaves it out of its answer, ours has
 ACCEPTED = [
     (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+$", NOT_BUILT),
     (r"topics.versions", r"^ApiVersions v", r"^\.FinalizedFeatures\.(transaction|share|streams)\.version$", NOT_BUILT),
-    (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+\.MinVersion$", "old clients are served (docs/legacy.md)"),
-    (r"records.produce_versions", r"^Produce v[012] ", r"", "old clients are served (docs/legacy.md)"),
+    (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+\.MinVersion$", "old clients are served (docs/compatibility.md)"),
+    (r"records.produce_versions", r"^Produce v[012] ", r"", "old clients are served (docs/compatibility.md)"),
     (r"topics.metadata", r"\{\"Name\": null\}", r"", ACCIDENT),
     (r"topics.describe_partitions", r"a b", r"", ACCIDENT),
     (r"any.one_of_each", r"^DescribeTopicPartitions", r"", ACCIDENT),

@@ -94,11 +94,11 @@ def full_disk(disk):
         story.dohle("topic create orders -b HOST")
         story.dohle("produce orders -b HOST", data=b"the first order\n")
         story.skip_log()
-        story.note("another program fills the disk but for 1 MiB; a reserve of 64 MiB was taken at the start, so nothing changes yet")
+        story.note("another program fills all but 1 MiB of the disk")
         fill(disk, MIB)
         story.dohle("produce orders -b HOST", data=records(1000))
         story.get("readyz")
-        story.note("the reserve goes to what has been given offsets; then what is produced is refused (the client tries again for a while)")
+        story.note("once the disk is full, records are rejected and the producer retries until its timeout")
         for _ in range(120):
             before = len(story.lines)
             code, _ = story.dohle("produce orders -b HOST -X message.timeout.ms=3000", data=records(1000))
@@ -107,7 +107,7 @@ def full_disk(disk):
             del story.lines[before:]
         assert code != 0
         story.log("is full")
-        story.note("so is what changes the metadata; reading goes on, and the node is ready for it")
+        story.note("metadata changes are rejected too; consumers still work and the node stays ready")
         story.dohle("topic create invoices -b HOST")
         story.log("metadata changes are rejected")
         story.dohle("consume orders -b HOST --count 1")
@@ -133,7 +133,7 @@ def memory_cap():
         story = Story(node, http)
         story.skip_log()
         node.kcat("-P", "-t", "orders", data=records(1000))
-        story.note("partitions cost memory for good: when the last eighth of it is reached, no more are made")
+        story.note("topics are created until their partitions reach the memory limit")
         for i in range(1, 20):
             before = len(story.lines)
             code, _ = story.dohle(f"topic create wide{i} --partitions 4000 --timeout 60 -b HOST")
@@ -144,11 +144,11 @@ def memory_cap():
         assert code != 0
         story.log("metadata changes are rejected")
         story.get("metrics", keep=kept)
-        story.note("everything else goes on")
+        story.note("other requests still work")
         story.get("readyz")
         story.dohle("produce orders -b HOST", data=records(1000))
         story.dohle("doctor HOST --write")
-        story.note("and when a topic is deleted, there is room again")
+        story.note("deleting a topic frees memory")
         story.dohle("topic delete wide1 -b HOST")
         for _ in range(100):  # Its memory comes back when its replicas are gone.
             before = len(story.lines)
