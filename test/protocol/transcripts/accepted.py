@@ -1,6 +1,6 @@
 """Differences from Apache Kafka 4.4 that are meant (docs/decisions.md, 15): (script, request, path of the field, why), three
 regular expressions and a reason. One that is not seen any more fails the run."""
-NOT_BUILT = "not built yet, and not advertised (README, Not yet)"
+NOT_BUILT = "not built yet, and not advertised (README, Limits)"
 ACCIDENT = "Kafka's answer is UNKNOWN_SERVER_ERROR from an exception that it did not foresee; ours is the error of that case, or none"
 TWICE = "a partition named twice: Kafka's maps keep one of them, each API another; ours answers twice"
 EMPTY = "a topic without partitions: Kafka leaves it out of its answer, ours has it without partitions"
