@@ -498,35 +498,46 @@ static void turn_gives_up(struct logs *logs, int64_t now_ms)
                            logs->directories[i].path);
 }
 
+static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
+{
+    int64_t next_ms = INT64_MAX;
+    turn_offline(directory);
+    if (!list_empty(&directory->dirty) || !list_empty(&directory->names) ||
+        directory->commit.stalled)
+        next_ms = log_directory_turn(directory, now_ms);
+    if (directory->full) next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
+    if (!list_empty(&directory->removals.delayed) || !list_empty(&directory->removals.emptied))
+        next_ms = sooner_ms(next_ms, log_removal_turn(directory, now_ms));
+    if (!list_empty(&directory->missing.removed_order)) log_missing_turn(directory);
+    return next_ms;
+}
+
+/* Runs in every event-loop iteration, so a step whose queue is empty is not called. */
 int64_t logs_turn(struct logs *logs)
 {
     int64_t now_ms = io_now_ms(logs->io);
     int64_t next_ms = INT64_MAX;
-    turn_tell(logs);
+    if (!list_empty(&logs->telling)) turn_tell(logs);
     turn_gives_up(logs, now_ms);
     logs->retry = false;
     bool gathered = !list_empty(&logs->ready);
-    log_files_turn(logs);
-    turn_writes(logs);
+    if (!list_empty(&logs->write_queue) || !list_empty(&logs->read_queue) ||
+        logs->file_count + logs->metadata_files > logs->files_max)
+        log_files_turn(logs);
+    if (!list_empty(&logs->ready)) turn_writes(logs);
     if (gathered && io_writes_now(logs->io) > 0) { /* Who waited is answered in this turn. */
         turn_tell(logs);
         turn_writes(logs);
     }
-    for (uint32_t i = 0; i < logs->directory_count; i++) {
-        struct log_directory *directory = &logs->directories[i];
-        turn_offline(directory);
-        next_ms = sooner_ms(next_ms, log_directory_turn(directory, now_ms));
-        next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
-        next_ms = sooner_ms(next_ms, log_removal_turn(directory, now_ms));
-        log_missing_turn(directory);
-    }
-    logs_changes_turn(logs);
-    if (logs_gone_turn(logs)) next_ms = now_ms;
-    next_ms = sooner_ms(next_ms, logs_moves_turn(logs, now_ms));
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        next_ms = sooner_ms(next_ms, turn_directory(&logs->directories[i], now_ms));
+    if (!list_empty(&logs->changing)) logs_changes_turn(logs);
+    if (!list_empty(&logs->gone) && logs_gone_turn(logs)) next_ms = now_ms;
+    if (!list_empty(&logs->moves)) next_ms = sooner_ms(next_ms, logs_moves_turn(logs, now_ms));
     next_ms = sooner_ms(next_ms, logs_tasks_turn(logs, now_ms));
     for (uint32_t i = 0; i < logs->directory_count; i++)
         next_ms = sooner_ms(next_ms, log_checkpoint_turn(&logs->directories[i], now_ms));
-    next_ms = sooner_ms(next_ms, log_works_turn(logs, now_ms));
+    if (!list_empty(&logs->deferred)) next_ms = sooner_ms(next_ms, log_works_turn(logs, now_ms));
     if (!list_empty(&logs->write_queue) || !list_empty(&logs->read_queue))
         next_ms = MIN(next_ms, now_ms + RETRY_MS);
     if (!list_empty(&logs->telling)) next_ms = now_ms;

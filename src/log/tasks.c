@@ -251,7 +251,8 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms)
 
 static void checkpoints_due(struct logs *logs, enum checkpoint_kind kind, bool *moved)
 {
-    for (uint32_t i = 0; i < logs->directory_count && *moved; i++)
+    if (!*moved) return;
+    for (uint32_t i = 0; i < logs->directory_count; i++)
         logs->directories[i].checkpointer.files[kind].due = true;
     *moved = false;
 }
@@ -278,7 +279,8 @@ static bool tasks_checkpoints(struct logs *logs, int64_t now_ms)
         logs->next_watermark_ms = now_ms + logs->options.high_watermark_interval_ms;
         checkpoints_due(logs, CHECKPOINT_OF_WATERMARKS, &logs->watermarks_moved);
     }
-    return log_sweep_step(&logs->flush_sweep, &logs->map, flush_visit, logs);
+    return logs->flush_sweep.active &&
+           log_sweep_step(&logs->flush_sweep, &logs->map, flush_visit, logs);
 }
 
 int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
@@ -290,18 +292,18 @@ int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
         logs->next_retention_ms = now_ms + logs->options.retention_interval_ms;
         logs->retention_sweep = LOG_SWEEP_START;
     }
-    more |= retain_turn(logs);
-    int64_t space_ms = logs_space_turn(logs, now_ms);
+    if (logs->retention_sweep.active || !list_empty(&logs->retaining)) more |= retain_turn(logs);
+    int64_t space_ms = logs_counts_space(logs) ? logs_space_turn(logs, now_ms) : INT64_MAX;
     if (now_ms >= logs->next_expiry_ms) {
         logs->next_expiry_ms = now_ms + EXPIRY_INTERVAL_MS;
         logs->expiry_sweep = LOG_SWEEP_START;
     }
-    more |= expiry_turn(logs);
+    if (logs->expiry_sweep.active || !list_empty(&logs->expiring)) more |= expiry_turn(logs);
     int64_t next_ms = more ? now_ms : MIN(logs->next_checkpoint_ms, logs->next_expiry_ms);
     next_ms = MIN(next_ms, logs->next_retention_ms);
     if (logs->watermarks_moved) next_ms = MIN(next_ms, logs->next_watermark_ms);
     next_ms = MIN(next_ms, MIN(clean_ms, space_ms));
-    if (any_unrecovered(logs)) {
+    if (!list_empty(&logs->recovering) && any_unrecovered(logs)) {
         recover_one(logs);
         next_ms = MIN(next_ms, now_ms + 100);
     }
