@@ -613,7 +613,9 @@ bool logs_dir_busy(const struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);
     const struct log_directory *directory = &logs->directories[index];
-    return logs->space_wanted_bytes > 0 || directory->unsynced_bytes >= directory->unsynced_max;
+    if (logs->space_wanted_bytes > 0) return true;
+    /* An offline directory never syncs its backlog, and rejects appends anyway. */
+    return directory->unsynced_bytes >= directory->unsynced_max && directory->error == 0;
 }
 
 int64_t logs_previous_broker_epoch(const struct logs *logs)

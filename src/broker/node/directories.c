@@ -114,11 +114,13 @@ static int directories_cluster(struct node *node)
     return 0;
 }
 
-static int directories_read(struct node *node, const char *path, bool *missing)
+/* `optional`: the node can start without this directory, which logs_open() then takes offline. */
+static int directories_read(struct node *node, const char *path, bool optional, bool *missing)
 {
     struct log_meta meta;
     int result = log_meta_read(node->io, path, &meta);
     if (result < 0 && result != -ENOENT) {
+        if (optional && !io_is_shortage(result)) return 0;
         say(node->say, SAY_ERROR, SAY_IN_NODE, "could not read \"%s/meta.properties\": %s", path,
             say_errno(result));
         return result;
@@ -134,7 +136,8 @@ int directories_open(struct node *node)
     bool missing[LOG_DIRS_MAX] = {false};
     int result = 0;
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++)
-        result = directories_read(node, node->options.log_dirs[i], &missing[i]);
+        result =
+            directories_read(node, node->options.log_dirs[i], i > 0 && !missing[0], &missing[i]);
     if (result == 0 && missing[0] && node->process->cluster_id[0] != '\0') {
         /* New, empty metadata would turn every partition of the other directories into a stray. */
         say(node->say, SAY_ERROR, SAY_IN_NODE,
@@ -146,6 +149,7 @@ int directories_open(struct node *node)
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++) {
         if (!missing[i]) continue;
         result = directories_format(node, i);
+        if (!missing[0] && !io_is_shortage(result)) result = 0; /* Optional, as above. */
         if (result != 0)
             say(node->say, SAY_ERROR, SAY_IN_NODE,
                 "could not format data directory \"%s\": %s; choose another with --data DIR or "

@@ -186,7 +186,7 @@ int log_mark_take(struct io *io, const char *path, bool *there, int64_t *broker_
     *there = false;
     *broker_epoch = -1;
     int error = disk_read_whole(io, mem, mark.text, META_BYTES_MAX, &bytes);
-    if (error == -ENOENT) return 0;
+    if (error == -ENOENT || error == -EISDIR || error == -ENXIO || error == -ELOOP) return 0;
     if (error == 0) {
         *broker_epoch = mark_epoch(view_of(bytes.data, bytes.size_bytes));
         disk_free(mem, &bytes);
