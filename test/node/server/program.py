@@ -1,4 +1,5 @@
 """The program: settings, signals, ready line, test mode, health, readiness, metrics."""
+import contextlib
 import json
 import os
 import pathlib
@@ -114,7 +115,8 @@ def test_directory_with_other_things():
             node.kcat("-L")
             node.stop()
             os.mkdir(f"{folder}/new/and/deep/lost+found")
-            assert "lost+found" in refused(f"{folder}/new/and/deep")
+            node.start()
+            assert "lost+found" not in node.said()
 
 
 def test_full_disk_at_the_start():
@@ -124,6 +126,11 @@ def test_full_disk_at_the_start():
         if mounted.returncode != 0:
             raise Skip("needs root to mount a tmpfs")
         try:
+            with Node(data=f"{folder}/data") as node:
+                node.kill()
+            with contextlib.suppress(OSError), open(f"{folder}/filler", "wb", buffering=0) as filler:
+                while True:
+                    filler.write(bytes(4096))
             done = run("start", "--data", f"{folder}/data", "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
                        "dohle.http.listener=")
             assert done.returncode == 1 and "is full" in done.stderr, done
