@@ -161,6 +161,12 @@ int client_fail(struct client *client,
 {
     /* Callbacks that wait, for the reason; a consumer's records are not served by this. */
     (void)client->rd.poll(client->handle, 0);
+    if (error == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT && client->reason[0] == '\0') {
+        cli_fail(client->cli, CLI_FAILED, "%s: not acknowledged within message.timeout.ms", what);
+        cli_hint(client->cli, "run `dohle doctor %s --write` to see the broker's error",
+                 client->bootstrap);
+        return CLI_FAILED;
+    }
     if (is_unreachable(error)) {
         cli_fail(client->cli, CLI_FAILED, "%s: no response from %s in %d s%s%s", what,
                  client->bootstrap, client->timeout_ms / 1000,

@@ -368,7 +368,7 @@ static void print_end(struct doctor *doctor)
     out_format(out, "\n%s: %s\n  ", doctor->warned ? "some clients fail at" : "failed at",
                found->hop);
     out_wrapped(out, found->cause, 2, 80);
-    out_text(out, found->change_count > 1 ? "\n\npossible fixes\n" : "\n\nchange\n");
+    out_text(out, found->change_count > 1 ? "\n\npossible fixes\n" : "\n\npossible fix\n");
     for (uint32_t i = 0; i < found->change_count; i++) {
         out_text(out, "  - ");
         out_wrapped(out, found->changes[i], 4, 80);

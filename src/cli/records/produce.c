@@ -32,6 +32,7 @@ static void on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *message, v
         produce->delivered++;
         return;
     }
+    produce->progress.bytes -= message->key_len + message->len;
     if (produce->failed++ == 0) produce->first_error = message->err;
 }
 
