@@ -126,8 +126,8 @@ static int sync_at(struct crig *rig, const char *id, int32_t generation, struct 
 
 static int beat(struct crig *rig, const char *id, const char *instance, int32_t generation)
 {
-    struct group_beat in = {VIEW("g"), view_of_string(id), view_of_string(instance), generation,
-                            rig->now};
+    struct group_beat in = {VIEW("g"),  view_of_string(id), view_of_string(instance),
+                            generation, rig->now,           0};
     return group_heartbeat(rig->groups, &in);
 }
 

@@ -99,6 +99,7 @@ static void test_bulk(void **state)
         rig->offset += step->record_count;
         steps++;
     } while (result == STEP_MORE);
+    cluster_commit(rig->cluster, rig->offset);
     assert_int_equal(steps, 3);
     assert_true(out.is_fenced);
     assert_int_equal(image_load(cluster_image(rig->cluster), 1).isr, 0);
