@@ -33,8 +33,11 @@ void node_stop(struct process *process);
 uint32_t node_turn_shard(struct process *process, uint32_t index, int64_t until_ms);
 uint32_t node_turn(struct process *process, int64_t until_ms);
 
-/* Clean stop, when no shard's thread runs any more: drain, sync, checkpoints, clean marks; free
- * all. Returns NULL. */
+/* Clean stop, when no shard's thread runs any more: drain, sync, checkpoints, clean marks. Returns
+ * node_error(), which includes the failure of a log directory during the stop. */
+int node_finish(struct process *process);
+
+/* node_finish(), then free everything. Returns NULL. */
 struct process *node_close(struct process *process);
 
 /* Where the first broker listener (the first one, without a broker part) really listens. */

@@ -1,6 +1,6 @@
 /* process.c - startup and shutdown as states of the event loop; the diagram is in process.h.
  *
- * No function here waits for an event, except node_open() and node_close(), which are the event
+ * No function here waits for an event, except node_open() and node_finish(), which are the event
  * loop of a caller that has no other. So a simulator can run several nodes side by side. */
 #include "broker/process.h"
 
@@ -41,10 +41,23 @@ static bool all_shards(const struct process *process, bool (*holds)(const struct
 
 /* ---- shutdown -------------------------------------------------------------------------------- */
 
+static uint32_t offline_directories(const struct process *process)
+{
+    uint32_t count = 0;
+    for (uint32_t index = 0; index < process->peers[0]->options.log_dir_count; index++) {
+        struct log_dir_info dir = {0};
+        for (uint32_t i = 0; i < process->shard_count && dir.error == 0; i++)
+            logs_dir_info(process->peers[i]->logs, index, &dir);
+        count += dir.error != 0;
+    }
+    return count;
+}
+
 void node_shutdown(struct process *process)
 {
     struct node *first = process->peers[0];
     if (process->state >= PROCESS_DRAINING) return;
+    process->offline_at_shutdown = offline_directories(process);
     if (process->state < PROCESS_SERVING) raft_stop(process->raft);
     for (uint32_t i = 0; i < process->shard_count; i++)
         coordinator_stop(process->peers[i]);
@@ -118,6 +131,11 @@ static void advance_syncing(struct process *process)
 {
     struct node *first = process->peers[0];
     if (!all_shards(process, is_synced)) return;
+    if (process->error == 0 && offline_directories(process) > process->offline_at_shutdown) {
+        say(first->say, SAY_ERROR, SAY_IN_NODE,
+            "a log directory failed during shutdown; records that were not yet synced may be lost");
+        process->error = -EIO;
+    }
     for (uint32_t i = process->shard_count; i-- > 1;)
         if (process->peers[i]->logs != NULL) logs_close_part(process->peers[i]->logs);
     logs_close(first->logs, first->broker_epoch);
@@ -330,12 +348,18 @@ int node_open(const struct node_options *options, struct process **out)
     return error;
 }
 
-struct process *node_close(struct process *process)
+int node_finish(struct process *process)
 {
-    if (process == NULL) return NULL;
     node_shutdown(process);
     while (process->state != PROCESS_STOPPED)
         (void)node_turn(process, INT64_MAX);
+    return node_error(process);
+}
+
+struct process *node_close(struct process *process)
+{
+    if (process == NULL) return NULL;
+    (void)node_finish(process);
     free_all(process->peers[0]->mem, process);
     return NULL;
 }

@@ -405,7 +405,9 @@ static enum cli_exit run_node(struct start *start)
     if (code == CLI_OK) code = serve(start);
     stopping.node = NULL;
     start->console = console_stop(start->console);
-    if (start->node != NULL) start->node = node_close(start->node);
+    start_test_unwatch();
+    if (start->node != NULL && node_finish(start->node) != 0) code = CLI_FAILED;
+    start->node = node_close(start->node);
     start_tap_end(&start->tap);
     for (uint32_t i = 0; i < start->shard_count; i++)
         if (start->ios[i] != NULL) io_free(start->ios[i]);

@@ -37,5 +37,8 @@ MUST_USE bool start_test_topics(const struct start_test *test,
 /* Watch standard input and the parent from a thread of its own; ends the node. False: no thread. */
 MUST_USE bool start_test_watch(const struct start_test *test, struct process *node);
 
+/* Call before the watched node is freed: the thread no longer uses it. */
+void start_test_unwatch(void);
+
 /* Remove the directory. */
 void start_test_end(const struct start_test *test);

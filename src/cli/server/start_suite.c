@@ -93,8 +93,20 @@ void start_test_end(const struct start_test *test)
 
 /* ---- who ends it ----------------------------------------------------------------------------- */
 
-struct watcher {
+/* The watcher thread outlives a node that a signal or a failure has stopped. */
+static struct {
+    pthread_mutex_t lock;
     struct process *node;
+} watched = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+void start_test_unwatch(void)
+{
+    pthread_mutex_lock(&watched.lock);
+    watched.node = NULL;
+    pthread_mutex_unlock(&watched.lock);
+}
+
+struct watcher {
     struct pollfd fds[2];
     nfds_t count;
     bool input; /* fds[0] is standard input. */
@@ -119,7 +131,9 @@ static void *watch(void *argument)
             ended = !(watcher->input && i == 0) || input_ended();
         }
     }
-    node_stop(watcher->node);
+    pthread_mutex_lock(&watched.lock);
+    if (watched.node != NULL) node_stop(watched.node);
+    pthread_mutex_unlock(&watched.lock);
     free(watcher);
     return NULL;
 }
@@ -128,7 +142,7 @@ bool start_test_watch(const struct start_test *test, struct process *node)
 {
     struct watcher *watcher = calloc(1, sizeof(*watcher));
     if (watcher == NULL) return false;
-    watcher->node = node;
+    watched.node = node;
     watcher->input = test->watches_input;
     if (watcher->input) watcher->fds[watcher->count++] = (struct pollfd){STDIN_FILENO, POLLIN, 0};
     if (test->parent_fd >= 0)
