@@ -117,7 +117,9 @@ static void registered(struct controller_call *call, int16_t error)
         return;
     }
     if (error != KAFKA_NONE) {
-        life->failed = "the controller rejected the broker registration";
+        life->failed = life->arena.failed || error == KAFKA_REQUEST_TIMED_OUT
+                           ? "not enough memory to register the broker (raise dohle.memory.max)"
+                           : "the controller rejected the broker registration";
         say(life->node->say, SAY_ERROR, SAY_IN_BROKER, "%s: %s", life->failed,
             kafka_error_name(error));
         return;
