@@ -1,6 +1,7 @@
 /* offsets_cleanup.c - tombstones for expired offsets and for those of deleted topics, in slices. */
 #include "core/consumer_group/consumer_group_internal.h"
 #include "core/group/offsets_internal.h"
+#include "core/metadata/image.h"
 
 _Static_assert(2 * GROUPS_SLICE_WORK < STEP_RECORDS_MAX, "the tombstones of a slice fit in a step");
 
@@ -87,6 +88,10 @@ static bool topic_is(const struct offset_value *value, struct uuid id)
 bool offsets_is_deleted(const struct offset *offset)
 {
     const struct topic_entry *entry = offset->topic->entry;
+    const struct image *image = offset->topic->group->groups->image;
+    struct uuid id = offset->value.topic_id;
+    /* The partition was loaded after the deletion, and its log does not have the tombstone. */
+    if (image != NULL && !uuid_is_zero(id) && image_topic_by_id(image, id) == NULL) return true;
     return offset->value.record_offset < entry->deleted_before &&
            topic_is(&offset->value, entry->deleted_id);
 }
