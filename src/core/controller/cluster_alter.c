@@ -397,24 +397,34 @@ static enum config_scope alter_scope(int8_t type)
     }
 }
 
-/* `list` with the items of `more` that it does not have, or without those it has. */
-static struct view alter_list(struct arena *arena,
+/* `list` with the items of `more` that it does not have, or without those it has. Null: out of
+ * memory. */
+static struct view alter_list(struct step *step,
                               struct view list,
                               struct view more,
                               enum alter_op op)
 {
-    struct view result = VIEW_EMPTY;
-    struct view rest = config_list(list);
-    struct view item;
-    while (config_list_next(&rest, &item)) {
-        if (op == ALTER_SUBTRACT && config_list_has(more, item)) continue;
-        result = JOIN(arena, result, result.size > 0 ? VIEW(",") : VIEW_EMPTY, item);
+    struct view lists[] = {config_list(list), config_list(more)}, item;
+    struct names skipped;
+    uint32_t count = 0, size = 0;
+    for (uint32_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (struct view rest = lists[i]; config_list_next(&rest, &item);)
+            count++;
+    uint8_t *text = arena_take(step->arena, (size_t)list.size + more.size + 1);
+    if (text == NULL || !names_init(&skipped, step->arena, count, step_random(step)))
+        return VIEW_NULL;
+    while (op == ALTER_SUBTRACT && config_list_next(&lists[1], &item))
+        names_see(&skipped, item);
+    for (uint32_t i = 0; i < ARRAY_SIZE(lists); i++) {
+        while (config_list_next(&lists[i], &item)) {
+            if (op == ALTER_SUBTRACT && names_seen(&skipped, item) > 0) continue;
+            if (op == ALTER_APPEND && names_see(&skipped, item) > 1 && i > 0) continue;
+            if (size > 0) text[size++] = ',';
+            memcpy(text + size, item.data, item.size);
+            size += item.size;
+        }
     }
-    rest = op == ALTER_APPEND ? config_list(more) : VIEW_NULL;
-    while (config_list_next(&rest, &item))
-        if (!config_list_has(result, item))
-            result = JOIN(arena, result, result.size > 0 ? VIEW(",") : VIEW_EMPTY, item);
-    return result;
+    return view_of(text, size);
 }
 
 static bool alter_merge_list(struct alter *alter,
@@ -435,9 +445,8 @@ static bool alter_merge_list(struct alter *alter,
     struct view base =
         image_config(image_configs(alter->cluster->image, alter->type, alter->name), in->name);
     if (base.null) base = view_of_string(def->default_text);
-    out->value =
-        alter_list(alter->step->arena, base, in->value, (enum alter_op)in->config_operation);
-    return true;
+    out->value = alter_list(alter->step, base, in->value, (enum alter_op)in->config_operation);
+    return !out->value.null;
 }
 
 static bool alter_read_op(struct alter *alter,

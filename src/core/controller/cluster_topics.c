@@ -80,7 +80,10 @@ static bool creation_check_configs(struct creation *creation)
     uint32_t count = (uint32_t)MAX(creation->in->configs.count, 0);
     struct step *step = creation->step;
     creation->configs = step_get(step, (count + 1) * sizeof(creation->configs[0]));
+    struct names names = {0};
     if (creation->configs == NULL) return false;
+    if (count > 0 && !names_init(&names, step->arena, count, creation->cluster->options.seed))
+        return false;
     for (uint32_t i = 0; i < count; i++) {
         struct cluster_override config = {creation->in->configs.items[i].name,
                                           creation->in->configs.items[i].value};
@@ -88,11 +91,9 @@ static bool creation_check_configs(struct creation *creation)
             return creation_fail(creation, KAFKA_INVALID_CONFIG,
                                  JOIN(step->arena, VIEW("missing value for config "), config.name));
         /* A setting that is named twice: the last one holds. */
-        uint32_t at = 0;
-        while (at < creation->config_count && !view_equal(creation->configs[at].name, config.name))
-            at++;
-        creation->configs[at] = config;
-        creation->config_count = MAX(creation->config_count, at + 1);
+        names_see(&names, config.name);
+        creation->configs[names_place(&names, config.name)] = config;
+        creation->config_count = names.size;
     }
     struct view fault = cluster_topic_configs_fault(creation->cluster, step, NULL,
                                                     creation->configs, creation->config_count);
