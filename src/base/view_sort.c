@@ -1,15 +1,18 @@
 /* view_sort.c - heapsort: no memory, no bad case that a client could choose. */
 #include "base/view_sort.h"
 
+/* Down to a leaf, then back up: half the comparisons, because most items belong near a leaf. */
 static void sift(struct view *heap, uint32_t root, uint32_t count)
 {
     struct view moving = heap[root];
-    for (uint32_t child; (child = 2 * root + 1) < count; root = child) {
+    uint32_t at = root;
+    for (uint32_t child; (child = 2 * at + 1) < count; at = child) {
         if (child + 1 < count && view_compare(heap[child], heap[child + 1]) < 0) child++;
-        if (view_compare(moving, heap[child]) >= 0) break;
-        heap[root] = heap[child];
+        heap[at] = heap[child];
     }
-    heap[root] = moving;
+    for (; at > root && view_compare(heap[(at - 1) / 2], moving) < 0; at = (at - 1) / 2)
+        heap[at] = heap[(at - 1) / 2];
+    heap[at] = moving;
 }
 
 void view_sort(struct view *views, uint32_t count)

@@ -69,6 +69,7 @@ void coordinator_follow(struct node *node, const struct image_change *change)
         if (!c->started || c->stopped) continue;
         if (change->kind == IMAGE_PARTITION && view_is(change->topic->name, c->type->topic.name))
             partition_changed(c, change);
+        if (c->type->metadata_relevant != NULL && !c->type->metadata_relevant(change)) continue;
         for (uint32_t i = 0; c->type->metadata_changed != NULL && i < c->part_count; i++)
             if (c->parts[i]->state == PART_LOADING || c->parts[i]->state == PART_ACTIVE)
                 c->type->metadata_changed(c->parts[i]->machine, change);

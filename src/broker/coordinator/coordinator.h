@@ -67,6 +67,8 @@ struct coordinator_type {
     void (*step_ended)(void *machine, const struct step *step, enum kafka_error error);
     /* One step of background work, see coordinator_maintain(). */
     enum step_result (*maintain)(void *machine, struct step *step);
+    /* False: no machine needs metadata_changed for this change. */
+    bool (*metadata_relevant)(const struct image_change *change);
     /* The metadata image changed; also while loading. It must not commit. */
     void (*metadata_changed)(void *machine, const struct image_change *change);
     /* Whether the shared state has nothing in flight, see coordinator_idle(). */

@@ -117,6 +117,11 @@ static bool changes_settings(const struct image_change *change)
            ((const struct image_configs *)object)->type == IMAGE_RESOURCE_BROKER;
 }
 
+static bool metadata_relevant(const struct image_change *change)
+{
+    return changes_topics(change) || changes_settings(change);
+}
+
 static void metadata_changed(void *machine, const struct image_change *change)
 {
     struct group_machine *m = machine;
@@ -290,6 +295,7 @@ static const struct coordinator_type group_type = {
     .loaded = loaded,
     .step_ended = step_ended,
     .maintain = maintain,
+    .metadata_relevant = metadata_relevant,
     .metadata_changed = metadata_changed,
     .idle = idle,
 };

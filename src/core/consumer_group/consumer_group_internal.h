@@ -306,6 +306,7 @@ struct consumer_targeting {
     const struct consumer_edit *edit;
     const struct consumer_roster *roster;
     int32_t epoch;
+    const struct consumer_topics *topics; /* Those of the roster; NULL: not looked up yet. */
 };
 MUST_USE enum step_result consumer_group_retarget(struct step *step,
                                                   const struct consumer_targeting *in,
@@ -397,6 +398,7 @@ struct consumer_update {
     bool changed; /* What the member wants. */
     enum consumer_reconciled reconciled;
     struct consumer_current next;
+    struct consumer_topics topics; /* Those of the roster, if `refreshed`. */
 };
 /* Sets `was`, `now`, and `said` to what is known of the member. */
 void consumer_update_begin(struct consumer_update *u);

@@ -149,8 +149,11 @@ enum step_result consumer_group_retarget(struct step *step,
     struct retargeting r = {.step = step, .in = in};
     assignor *assign = assignor_by_name(consumer_group_assignor(groups, in->roster));
     assert(assign != NULL);
-    bool made = consumer_group_topics(in->group, step->arena, in->edit, in->roster, &r.topics) &&
-                topics_by_id(&r) && members_fill(&r) && assign(step->arena, &r.input) &&
+    if (in->topics != NULL)
+        r.topics = *in->topics;
+    else if (!consumer_group_topics(in->group, step->arena, in->edit, in->roster, &r.topics))
+        return STEP_E_MEMORY;
+    bool made = topics_by_id(&r) && members_fill(&r) && assign(step->arena, &r.input) &&
                 records_put(&r, own);
     return made ? STEP_DONE : STEP_E_MEMORY;
 }

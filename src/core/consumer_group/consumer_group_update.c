@@ -98,11 +98,10 @@ static bool hash_refresh(struct consumer_update *u)
 {
     if (consumer_group_topics_stay(u->state, &u->edit)) return true;
     const struct consumer_roster *roster = roster_of(u);
-    struct consumer_topics topics;
     u->refreshed = true;
     return roster != NULL &&
-           consumer_group_topics(u->state, u->step->arena, &u->edit, roster, &topics) &&
-           consumer_group_hash(u->groups, u->step->arena, &topics, &u->hash);
+           consumer_group_topics(u->state, u->step->arena, &u->edit, roster, &u->topics) &&
+           consumer_group_hash(u->groups, u->step->arena, &u->topics, &u->hash);
 }
 
 /* Records 5 and 3, if there is a reason. False: no memory. */
@@ -229,6 +228,7 @@ enum step_result consumer_group_update(struct consumer_update *u)
             .edit = &u->edit,
             .roster = roster_of(u),
             .epoch = u->epoch,
+            .topics = u->refreshed ? &u->topics : NULL,
         };
         if (targeting.roster == NULL) return STEP_E_MEMORY;
         consumer_roster_sort(&u->roster);
