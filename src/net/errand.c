@@ -59,6 +59,7 @@ static void errand_opened(void *owner, struct letter *letter)
 {
     struct errand *errand = container_of(letter, struct errand, letter);
     assert(owner == errand->there);
+    if (errand->there == errand->home) errand->home->state->local_errands--;
     errand->request.handled_ms = io_now_ms(errand->there->io);
     slice_begin(owner);
     errand->handle(owner, &errand->request);
@@ -116,7 +117,13 @@ void errand_send(struct errand *errand)
     assert(errand->state == ERRAND_NEW);
     errand->state = ERRAND_OUT;
     errand->letter.open = errand_opened;
+    if (errand->there == errand->home) errand->home->state->local_errands++;
     shard_post(errand->there, &errand->letter);
+}
+
+bool errand_local_pending(const struct shard *shard)
+{
+    return shard->state->local_errands > 0;
 }
 
 static void errand_nudge(struct errand *errand, bool orphaned)

@@ -54,6 +54,9 @@ MUST_USE struct errand *errand_new(struct request *requester, struct shard *ther
 /* Have it done. `done` is called later, never inside. */
 void errand_send(struct errand *errand);
 
+/* Whether the shard has sent itself a subrequest that has not reached its handler yet. */
+bool errand_local_pending(const struct shard *shard);
+
 /* It is out and shall end now with what there is: calls request.hurry there, if it is set and the
  * request waits. */
 void errand_hurry(struct errand *errand);

@@ -148,6 +148,7 @@ struct shard_state {
     const struct net_handler *handlers[SHARD_HANDLERS_MAX];
     struct mailbox mailbox;
     uint32_t letters;        /* Opened in this turn before their place in it. */
+    uint32_t local_errands;  /* Subrequests to itself that are still in the mailbox. */
     struct list listeners;   /* of struct shard_listener */
     struct list drains;      /* of struct listener_drain: listeners that were taken away. */
     struct list connections; /* All that are open. */

@@ -145,7 +145,9 @@ static void *join_whole(struct spread *spread)
 void spread_whole(struct request *request, uint32_t owner)
 {
     struct shard *shard = request->shard;
-    if (owner == shard->index) {
+    /* A pipelined request must not overtake the local part of an earlier one that was split. */
+    bool must_queue = api_of(request)->net.flags & NET_API_PIPELINED && errand_local_pending(shard);
+    if (owner == shard->index && !must_queue) {
         api_of(request)->net.handle(shard, request);
         return;
     }
