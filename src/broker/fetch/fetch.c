@@ -390,8 +390,7 @@ static void fetch_respond(struct request *request)
         request->charged = true; /* Brokers are exempt. */
     else if (request->errand != NULL && fetch->session == NULL)
         ; /* A part of another shard's answer, which is charged as a whole. */
-    else if (quotas_fetch(fetch->node, request,
-                          wire_size(wire_form(&wire_fetch_response, request->version), response)))
+    else if (quotas_fetch(fetch->node, request, response))
         fetch_withhold(fetch, response);
     request_reply(request, response);
 }

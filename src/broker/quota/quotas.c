@@ -7,6 +7,7 @@
 #include "broker/broker.h"
 #include "core/quota/quota.h"
 #include "gen/client_quota_record.h"
+#include "gen/fetch_response.h"
 
 #define FETCH_RESPONSE_LENGTH 4u /* Counted with the answer, as Kafka does. */
 
@@ -172,14 +173,35 @@ uint32_t quotas_fetch_max(struct node *node, const struct request *request, uint
     return most < max_bytes ? (uint32_t)most : max_bytes;
 }
 
-bool quotas_fetch(struct node *node, struct request *request, uint64_t bytes)
+static struct quota_use fetch_use(const struct request *request,
+                                  const struct fetch_response *response)
+{
+    size_t bytes = wire_size(wire_form(&wire_fetch_response, request->version), response);
+    return (struct quota_use){QUOTA_FETCH, (double)(bytes + FETCH_RESPONSE_LENGTH),
+                              io_now_ms(request->shard->io)};
+}
+
+void quotas_fetch_forwarded(struct node *node,
+                            struct request *request,
+                            const struct fetch_response *response)
+{
+    if (request->charged || request->listener->kind == WIRE_CONTROLLER ||
+        !quota_any(node->quota, QUOTA_FETCH))
+        return;
+    struct quota_client client = client_of(request);
+    struct quota_use use = fetch_use(request, response);
+    int64_t wait_ms = quota_charge(node->quota, &client, &use);
+    count_wait(node, &client, METRIC_THROTTLED_FETCH, wait_ms);
+    request_throttle(request, wait_ms);
+}
+
+bool quotas_fetch(struct node *node, struct request *request, const struct fetch_response *response)
 {
     int64_t wait_ms = 0;
     if (request->connection == NULL) return false;
     struct quota_client client = client_of(request);
-    struct quota_use use = {QUOTA_FETCH, (double)(bytes + FETCH_RESPONSE_LENGTH),
-                            io_now_ms(node->io)};
     bool limited = quota_any(node->quota, QUOTA_FETCH);
+    struct quota_use use = limited ? fetch_use(request, response) : (struct quota_use){0};
     if (limited) wait_ms = quota_charge(node->quota, &client, &use);
     count_wait(node, &client, METRIC_THROTTLED_FETCH, wait_ms);
     request_rest(request);

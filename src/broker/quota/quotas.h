@@ -28,10 +28,19 @@ int64_t quotas_admit(struct node *node, const struct io_address *peer);
  * but no more than `max_bytes`. */
 uint32_t quotas_fetch_max(struct node *node, const struct request *request, uint32_t max_bytes);
 
-/* Charge a consumer's fetch, whose answer has so many bytes, and its processor time. True: it has
- * to wait (the request knows how long) and gets an answer without records; the bytes do not count
- * then. */
-MUST_USE bool quotas_fetch(struct node *node, struct request *request, uint64_t bytes);
+struct fetch_response;
+
+/* Charge a consumer's Fetch for its response and its processor time. True: the request is
+ * throttled and must get a response without records; the bytes do not count then. */
+MUST_USE bool quotas_fetch(struct node *node,
+                           struct request *request,
+                           const struct fetch_response *response);
+
+/* Charge for a response from the shard that owns the fetch session. The session has advanced, so
+ * the records are sent and count even if the request is throttled. */
+void quotas_fetch_forwarded(struct node *node,
+                            struct request *request,
+                            const struct fetch_response *response);
 
 /* step_caller.charge of a client's call of the controller; the context is its request. */
 bool quotas_mutate(void *context, uint32_t partitions);

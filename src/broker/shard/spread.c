@@ -2,6 +2,7 @@
  * splitting and joining is in spread_split.c. */
 #include "broker/shard/spread.h"
 
+#include "broker/quota/quotas.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
 #include "gen/fetch_request.h"
@@ -139,6 +140,7 @@ static void *join_whole(struct spread *spread)
             topic->partitions.items[p].records =
                 errand_value(errand, topic->partitions.items[p].records);
     }
+    quotas_fetch_forwarded(spread->node, spread->request, response);
     return response;
 }
 
