@@ -16,13 +16,16 @@
 #include "net/errand.h"
 
 #define FETCH_SESSIONS_SINCE 7
+#define ITEMS_PER_SLICE_UNIT 8u
 
 struct fetch_spread {
     struct fetch *fetch;
-    uint8_t *owners;         /* By item. */
-    struct errand **errands; /* By shard; NULL: none of its partitions. */
-    int64_t *found;          /* By shard: bytes that it had, of its last answer. */
-    uint32_t used;           /* Shards with items. */
+    uint8_t *owners;                 /* By item. */
+    struct errand **errands;         /* By shard; NULL: none of its partitions. */
+    struct fetch_request **messages; /* By shard; reused in every round. */
+    int64_t *found;                  /* By shard: bytes that it had, of its last answer. */
+    uint32_t used;                   /* Shards with items. */
+    uint64_t unsplit;                /* One bit for each of them that has no message yet. */
     uint32_t out;
     int64_t until_ms;
     bool gone;
@@ -123,14 +126,9 @@ static bool spread_round(struct fetch_spread *spread)
     int64_t wait_ms = MAX(0, spread->until_ms - io_now_ms(node->io));
     struct errand **errands = spread->errands;
     for (uint32_t i = 0; i < node->count; i++) {
-        struct fetch_request *message;
-        bool used = false;
-        for (uint32_t at = 0; at < fetch->item_count && !used; at++)
-            used = spread->owners[at] == i;
-        if (!used) continue;
-        message = message_of(spread, i);
-        errands[i] =
-            message == NULL ? NULL : errand_new(fetch->request, node->process->peers[i]->shard);
+        struct fetch_request *message = spread->messages[i];
+        if (message == NULL) continue;
+        errands[i] = errand_new(fetch->request, node->process->peers[i]->shard);
         if (errands[i] == NULL) return false;
         message->min_bytes = (int32_t)share_of(spread, i);
         message->max_wait_ms = (int32_t)wait_ms;
@@ -291,6 +289,22 @@ static void spread_gone(struct request *request)
         if (spread->errands[i] != NULL) errand_recall(spread->errands[i]);
 }
 
+/* Build one shard's message after another, then start the first round. */
+static void spread_split(struct request *request)
+{
+    struct fetch *fetch = request->parked;
+    struct fetch_spread *spread = fetch->spread;
+    for (; spread->unsplit != 0; spread->unsplit &= spread->unsplit - 1) {
+        if (request_yield_if_due(request, spread_split)) return;
+        uint32_t shard = (uint32_t)__builtin_ctzll(spread->unsplit);
+        spread->messages[shard] = message_of(spread, shard);
+        slice_spend(request->shard, fetch->item_count / ITEMS_PER_SLICE_UNIT);
+    }
+    request->gone = spread_gone;
+    if (request->arena.failed || !spread_round(spread))
+        spread_fail(spread, "not enough memory for a Fetch request");
+}
+
 void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
 {
     struct request *request = fetch->request;
@@ -299,10 +313,11 @@ void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
     if (spread != NULL) {
         spread->owners = broker_array(request, fetch->item_count, 1);
         spread->errands = broker_array(request, count, sizeof(spread->errands[0]));
+        spread->messages = broker_array(request, count, sizeof(spread->messages[0]));
         spread->found = broker_array(request, count, sizeof(spread->found[0]));
     }
     if (spread == NULL || spread->owners == NULL || spread->errands == NULL ||
-        spread->found == NULL) {
+        spread->messages == NULL || spread->found == NULL) {
         if (fetch->session != NULL) fetch->session->busy = false;
         request_close(request, "not enough memory for a Fetch request");
         return;
@@ -313,11 +328,13 @@ void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
         seen |= (uint64_t)1 << spread->owners[i];
     }
     spread->used = (uint32_t)__builtin_popcountll(seen);
+    spread->unsplit = seen;
     spread->fetch = fetch;
     spread->until_ms = io_now_ms(fetch->node->io) + MAX(max_wait_ms, 0);
     fetch->spread = spread;
     request->parked = fetch;
-    request->gone = spread_gone;
+    request->gone = fetch_gone;
     request->patience_ms = MAX(max_wait_ms, 0);
-    if (!spread_round(spread)) spread_fail(spread, "not enough memory for a Fetch request");
+    slice_spend(request->shard, fetch->item_count / ITEMS_PER_SLICE_UNIT);
+    spread_split(request);
 }
