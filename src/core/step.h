@@ -87,7 +87,8 @@ struct step {
     uint64_t random[2];  /* Any 128 random bits, not both zero; step_random() goes on from them. */
     int64_t offset_next; /* The log's assigned end: the offset that the first record will get. */
     struct step_caller caller;
-    int64_t (*watermark)(void *context, uint64_t connection_id); /* Or NULL: step_watermark_ms. */
+    /* May be NULL; see step_watermark_ms(). */
+    int64_t (*watermark)(void *context, uint64_t connection_id, struct view group_id);
     void *watermark_context;
 
     struct step_record *records; /* In the arena. */
@@ -100,11 +101,15 @@ struct step {
 #define STEP_WATERMARK_RETRY_MS 10
 
 /* Up to when the input of a connection has been handled; at most horizon_ms. A member or broker
- * times out only when this has reached its deadline: its heartbeat may be waiting there. */
-static inline int64_t step_watermark_ms(const struct step *step, uint64_t connection_id)
+ * times out only when this has reached its deadline: its heartbeat may be waiting there, or on
+ * a new connection that names its group. `group_id` is null for a broker. */
+static inline int64_t step_watermark_ms(const struct step *step,
+                                        uint64_t connection_id,
+                                        struct view group_id)
 {
     if (step->watermark == NULL) return step->horizon_ms;
-    return sooner_ms(step->horizon_ms, step->watermark(step->watermark_context, connection_id));
+    return sooner_ms(step->horizon_ms,
+                     step->watermark(step->watermark_context, connection_id, group_id));
 }
 
 /* Begin a step. The arena is not reset: the caller's request may live in it. */

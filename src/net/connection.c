@@ -67,17 +67,16 @@ static bool renews_session(const struct connection *connection, struct view fram
            api_has(connection, (int16_t)load_be16(frame.data), NET_API_RENEWS_SESSION);
 }
 
-bool connection_may_renew_session(const struct connection *connection)
+struct view connection_first_session_frame(const struct connection *connection)
 {
-    if (connection->has_session) return true;
-    if (connection->in == NULL || connection->holds & CONNECTION_THROTTLED) return false;
+    if (connection->in == NULL || connection->holds & CONNECTION_THROTTLED) return VIEW_NULL;
     struct window in = staged(connection);
     struct view frame;
     for (uint32_t i = 0; i < NET_FRAMES_PER_TURN; i++, in.at += 4 + frame.size) {
-        if (next_frame(connection, &in, &frame) != FRAME_WHOLE) return false;
-        if (renews_session(connection, frame)) return true;
+        if (next_frame(connection, &in, &frame) != FRAME_WHOLE) break;
+        if (renews_session(connection, frame)) return frame;
     }
-    return false;
+    return VIEW_NULL;
 }
 
 /* Produce requests that follow one another are handed on together, and Heartbeats are: theirs may

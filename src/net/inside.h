@@ -135,7 +135,7 @@ struct slice_state {
 
 struct watermark_state {
     struct map backlogs;      /* Connections of all shards whose input waits, by id. */
-    struct list unattributed; /* Those that count for every connection. */
+    struct list unattributed; /* Those whose member or broker is unknown. */
     int64_t node_ms;          /* The node's watermark, read before the mailbox was opened. */
 };
 
@@ -228,8 +228,8 @@ void connection_mute(struct connection *connection, int64_t until_ms);
 /* The client broke the protocol: nothing more is handled, what came before is answered, as Kafka
  * would have done before it read on; then it is closed. */
 void connection_doom(struct connection *connection, const char *why);
-/* Whether its waiting input may contain a request that renews a session. */
-bool connection_may_renew_session(const struct connection *connection);
+/* The first waiting frame that renews a session. Null: none, or the connection is throttled. */
+struct view connection_first_session_frame(const struct connection *connection);
 bool connection_has_frame(const struct connection *connection); /* A whole one is staged. */
 bool connection_in_long_poll(const struct connection *connection);
 /* Replace `in` by `buf`, whose first `size_bytes` are unhandled input. Takes the reference. */

@@ -311,7 +311,7 @@ __attribute__((unused)) static struct connection *newest_connection(struct shard
 /* The watermark of the first shard's newest connection. */
 __attribute__((unused)) static int64_t client_watermark_ms(struct rig *rig)
 {
-    return watermark_of_connection(rig->shard, newest_connection(rig->shard)->id);
+    return watermark_of_connection(rig->shard, newest_connection(rig->shard)->id, VIEW_EMPTY);
 }
 
 /* Connected; nobody has accepted it. */

@@ -27,8 +27,10 @@ enum net_api_flag {
     /* Meant to wait. Input behind it does not hold the watermark: a JoinGroup would otherwise delay
        the rebalance timeout that it waits for. */
     NET_API_LONG_POLL = 1,
-    NET_API_RENEWS_SESSION = 2, /* Its connection's unread input delays a session timeout. */
-    NET_API_PIPELINED = 4,      /* May start while earlier ones of the same API are in progress. */
+    /* Its connection's unread input delays a session timeout. On a broker listener, the request's
+     * first field must be the group id. */
+    NET_API_RENEWS_SESSION = 2,
+    NET_API_PIPELINED = 4, /* May start while earlier ones of the same API are in progress. */
     NET_API_PIPELINED_WITHOUT_QUOTAS = 8, /* The same, while no quota is configured. */
 };
 

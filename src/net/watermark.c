@@ -23,9 +23,33 @@ struct backlog {
     uint64_t connection_id;
     int64_t since_ms;
     bool unattributed;
+    uint64_t group_key; /* If unattributed: the group that its first session request names. */
     uint32_t _Atomic references;
     struct backlog_entry entries[]; /* By shard. */
 };
+
+/* A collision only postpones the timeouts of another group too. */
+static uint64_t group_key(struct view group_id)
+{
+    return group_id.null ? 0 : map_hash(0, group_id);
+}
+
+/* The group of the first waiting session request; null for a broker's. In every such API the group
+ * id is the first field. It is empty if the request is malformed. */
+static struct view waiting_group_id(const struct connection *connection)
+{
+    if (connection->listener->kind == WIRE_CONTROLLER) return VIEW_NULL;
+    struct reader in = reader_of(connection_first_session_frame(connection));
+    const struct wire_api *api = wire_api((int16_t)reader_be16(&in));
+    bool flexible = wire_request_header_version(api, (int16_t)reader_be16(&in)) >= 2;
+    (void)reader_be32(&in); /* Correlation id. */
+    int16_t client_id_bytes = (int16_t)reader_be16(&in);
+    (void)reader_take(&in, (size_t)MAX(client_id_bytes, 0));
+    if (flexible && reader_uvarint(&in) != 0) return VIEW_EMPTY; /* No header tag is defined. */
+    uint32_t size = flexible ? reader_uvarint(&in) - 1 : reader_be16(&in);
+    const uint8_t *id = reader_take(&in, size);
+    return in.fault == READER_OK && size <= INT16_MAX ? view_of(id, size) : VIEW_EMPTY;
+}
 
 static size_t backlog_bytes(const struct shard *shard)
 {
@@ -39,7 +63,7 @@ static struct backlog *backlog_find(const struct shard *shard, uint64_t connecti
     return node == NULL ? NULL : container_of(node, struct backlog_entry, node)->backlog;
 }
 
-/* False: no memory to index it. It then counts for every connection, which is safe. */
+/* False: no memory to index it. It then counts for other connections too, which is safe. */
 static bool entry_add(struct shard *shard, struct backlog_entry *entry)
 {
     struct watermark_state *state = &shard->state->watermarks;
@@ -88,6 +112,7 @@ static bool backlog_announce(struct connection *connection)
     backlog->connection_id = connection->id;
     backlog->since_ms = connection->held_ms;
     backlog->unattributed = !connection->has_session;
+    if (backlog->unattributed) backlog->group_key = group_key(waiting_group_id(connection));
     atomic_init(&backlog->references, shard->count);
     for (uint32_t i = 0; i < shard->count; i++) {
         struct backlog_entry *entry = &backlog->entries[i];
@@ -120,7 +145,7 @@ static int64_t update_connection(struct connection *connection)
     bool waits = held_ms != INT64_MAX;
     /* The shard reads no new request of any client. */
     if (waits && connection->in == NULL && connection->holds & CONNECTION_NO_BUDGET) return held_ms;
-    if (waits && connection_may_renew_session(connection)) {
+    if (waits && (connection->has_session || !connection_first_session_frame(connection).null)) {
         bool recent = !connection->announced && held_ms >= shard_horizon_ms(shard) &&
                       held_ms > io_now_ms(shard->io) - WATERMARK_SHARED_MS;
         if (recent || !backlog_announce(connection)) return held_ms;
@@ -146,19 +171,24 @@ int64_t watermark_update(struct shard *shard)
     return limit_ms;
 }
 
-int64_t watermark_of_connection(const struct shard *shard, uint64_t connection_id)
+int64_t watermark_of_connection(const struct shard *shard,
+                                uint64_t connection_id,
+                                struct view group_id)
 {
     struct watermark_state *state = &shard->state->watermarks;
     const struct backlog *own = backlog_find(shard, connection_id);
     int64_t since_ms = own != NULL ? own->since_ms : INT64_MAX;
-    list_foreach (node, &state->unattributed)
-        since_ms =
-            sooner_ms(since_ms, container_of(node, struct backlog_entry, link)->backlog->since_ms);
+    uint64_t key = list_empty(&state->unattributed) ? 0 : group_key(group_id);
+    list_foreach (node, &state->unattributed) {
+        const struct backlog *other = container_of(node, struct backlog_entry, link)->backlog;
+        if (!other->unattributed || other->group_key == key)
+            since_ms = sooner_ms(since_ms, other->since_ms);
+    }
     int64_t oldest_ms = io_now_ms(shard->io) - NET_HORIZON_HOLD_MAX_MS;
     return sooner_ms(state->node_ms, MAX(since_ms, oldest_ms));
 }
 
-int64_t watermark_callback(void *shard, uint64_t connection_id)
+int64_t watermark_callback(void *shard, uint64_t connection_id, struct view group_id)
 {
-    return watermark_of_connection(shard, connection_id);
+    return watermark_of_connection(shard, connection_id, group_id);
 }

@@ -8,7 +8,7 @@
  * Thread: the shard's. The connection may belong to any shard. */
 #pragma once
 
-#include "base/base.h"
+#include "base/view.h"
 
 /* How long one connection's waiting input may hold back the watermark of the whole node. A shorter
  * wait is not worth a message to every shard. */
@@ -22,8 +22,11 @@ struct shard;
  *
  * Only connections that have carried a request of a group member or a broker session are tracked.
  * While the first such request of an unthrottled connection waits, its sender is unknown (a member
- * may have reconnected), so it counts for every id. */
-int64_t watermark_of_connection(const struct shard *shard, uint64_t connection_id);
+ * may have reconnected), so it counts for every id of the group that it names. `group_id` is the
+ * member's group, or null for a broker. */
+int64_t watermark_of_connection(const struct shard *shard,
+                                uint64_t connection_id,
+                                struct view group_id);
 
 /* The same, with the signature of step->watermark. */
-int64_t watermark_callback(void *shard, uint64_t connection_id);
+int64_t watermark_callback(void *shard, uint64_t connection_id, struct view group_id);

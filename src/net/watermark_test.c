@@ -32,14 +32,16 @@ static void check_backlog(bool member, int16_t key, bool holds_own, bool holds_o
         int64_t sent_ms = io_now_us(rig.io) / 1000;
         pass_time(&rig);
         assert_true(shard_horizon_all_ms(coordinator) > sent_ms);
-        assert_int_equal(watermark_of_connection(coordinator, id) <= sent_ms, holds_own);
-        assert_int_equal(watermark_of_connection(coordinator, 0) <= sent_ms, holds_others);
+        assert_int_equal(watermark_of_connection(coordinator, id, VIEW_EMPTY) <= sent_ms,
+                         holds_own);
+        assert_int_equal(watermark_of_connection(coordinator, 0, VIEW_EMPTY) <= sent_ms,
+                         holds_others);
         if (shards == 2)
             connection_close(newest_connection(rig.shard), NULL);
         else
             answer(rig.parked[0]);
         pass_time(&rig);
-        assert_true(watermark_of_connection(coordinator, id) > sent_ms);
+        assert_true(watermark_of_connection(coordinator, id, VIEW_EMPTY) > sent_ms);
         close(fd);
         rig_close(&rig);
     }
@@ -64,6 +66,31 @@ static void first_heartbeat_after_a_reconnect_counts(void **state)
     check_backlog(false, HEARTBEAT, true, true);
 }
 
+static void first_heartbeat_holds_only_its_group(void **state)
+{
+    /* Heartbeat v0 and v4 of client "c" for group "g". */
+    const struct view frames[] = {
+        VIEW("\0\0\0\24\0\14\0\0\0\0\0\1\0\1c\0\1g\0\0\0\1\0\0"),
+        VIEW("\0\0\0\25\0\14\0\4\0\0\0\1\0\1c\0\2g\0\0\0\1\1\0\0"),
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(frames); i++) {
+        struct rig rig;
+        rig_open_shards(&rig, default_settings(), 2);
+        int fd = client_open(&rig);
+        send_request(fd, PARKS);
+        client_send(fd, frames[i].data, frames[i].size);
+        int64_t sent_ms = io_now_us(rig.io) / 1000;
+        pass_time(&rig);
+        assert_true(watermark_of_connection(rig.peers[1], 0, VIEW("g")) <= sent_ms);
+        assert_true(watermark_of_connection(rig.peers[1], 0, VIEW("other")) > sent_ms);
+        assert_true(watermark_of_connection(rig.peers[1], 0, VIEW_NULL) > sent_ms);
+        answer(rig.parked[0]);
+        pass_time(&rig);
+        close(fd);
+        rig_close(&rig);
+    }
+}
+
 static void reading_resumes_behind_a_long_poll(void **state)
 {
     struct rig *rig = *state;
@@ -86,6 +113,7 @@ int main(void)
         cmocka_unit_test(member_holds_only_its_own),
         cmocka_unit_test(producer_holds_nothing),
         cmocka_unit_test(first_heartbeat_after_a_reconnect_counts),
+        cmocka_unit_test(first_heartbeat_holds_only_its_group),
         RIG_TEST(reading_resumes_behind_a_long_poll),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

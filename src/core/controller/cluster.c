@@ -318,7 +318,7 @@ bool cluster_session_valid(const struct cluster *cluster,
     const struct cluster_contact *contact =
         cluster_contact_find(cluster, broker->id, broker->epoch);
     return contact != NULL && contact->contact_ms + cluster->options.session_timeout_ms >=
-                                  step_watermark_ms(step, contact->connection_id);
+                                  step_watermark_ms(step, contact->connection_id, VIEW_NULL);
 }
 
 static void cluster_view_beats(const struct cluster_soft *soft, struct cluster_broker_view *out)

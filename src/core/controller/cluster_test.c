@@ -311,7 +311,7 @@ static void test_stalled_controller(void **state)
     assert_string_equal(rig_tick(rig, 61200), "");
 }
 
-static int64_t connection_7_is_unread(void *context, uint64_t connection_id)
+static int64_t connection_7_is_unread(void *context, uint64_t connection_id, struct view group_id)
 {
     return connection_id == 7 ? 5000 : INT64_MAX;
 }

@@ -425,11 +425,12 @@ static struct consumer_member *timer_consumer(struct group_timer *timer)
     }
 }
 
-static int64_t member_watermark_ms(const struct member_connections *connections,
+static int64_t member_watermark_ms(const struct group *group,
+                                   const struct member_connections *connections,
                                    const struct step *step)
 {
-    return sooner_ms(step_watermark_ms(step, connections->ids[0]),
-                     step_watermark_ms(step, connections->ids[1]));
+    return sooner_ms(step_watermark_ms(step, connections->ids[0], group->id),
+                     step_watermark_ms(step, connections->ids[1], group->id));
 }
 
 /* Of the members whose JoinGroup or SyncGroup the group is waiting for. */
@@ -440,7 +441,8 @@ static int64_t group_watermark_ms(const struct group *group, const struct step *
     list_foreach (link, &group->member_list) {
         const struct member *member = container_of(link, struct member, link);
         if (group->state == GROUP_PREPARING ? member->join == NULL : member->sync_pending)
-            watermark_ms = sooner_ms(watermark_ms, member_watermark_ms(&member->connections, step));
+            watermark_ms =
+                sooner_ms(watermark_ms, member_watermark_ms(group, &member->connections, step));
     }
     return watermark_ms;
 }
@@ -449,14 +451,19 @@ static int64_t group_watermark_ms(const struct group *group, const struct step *
 static int64_t timer_watermark_ms(struct group_timer *timer, const struct step *step)
 {
     switch (timer->kind) {
-    case TIMER_SESSION:
-        return member_watermark_ms(&container_of(timer, struct member, session)->connections, step);
-    case TIMER_PENDING:
-        return step_watermark_ms(step,
-                                 container_of(timer, struct pending_member, timer)->connection_id);
+    case TIMER_SESSION: {
+        const struct member *member = container_of(timer, struct member, session);
+        return member_watermark_ms(member->group, &member->connections, step);
+    }
+    case TIMER_PENDING: {
+        const struct pending_member *pending = container_of(timer, struct pending_member, timer);
+        return step_watermark_ms(step, pending->connection_id, pending->group->id);
+    }
     case TIMER_JOIN: return group_watermark_ms(container_of(timer, struct group, join_timer), step);
     case TIMER_SYNC: return group_watermark_ms(container_of(timer, struct group, sync_timer), step);
-    default: return member_watermark_ms(&timer_consumer(timer)->connections, step);
+    default:
+        return member_watermark_ms(timer_consumer(timer)->group,
+                                   &timer_consumer(timer)->connections, step);
     }
 }
 

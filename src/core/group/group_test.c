@@ -80,7 +80,7 @@ static int rig_teardown(void **state)
     return 0;
 }
 
-static int64_t rig_watermark(void *context, uint64_t connection_id)
+static int64_t rig_watermark(void *context, uint64_t connection_id, struct view group_id)
 {
     const struct rig *rig = context;
     return rig->blocked_ms[connection_id] > 0 ? rig->blocked_ms[connection_id] : rig->now;
