@@ -103,11 +103,39 @@ static void only_small_batches_fit_the_inline_budget(void **state)
     test_end(&world);
 }
 
+static void headers_count_against_the_budget(void **state)
+{
+    static const uint8_t empty_headers[1000000];
+    struct record_input record = {.key = VIEW_NULL,
+                                  .value = VIEW_NULL,
+                                  .header_count = sizeof(empty_headers) / 2,
+                                  .header_bytes = view_of(empty_headers, sizeof(empty_headers))};
+    struct batch_build_options options = batch_build_plain;
+    struct test_world world;
+    struct batch_build build;
+    struct batch_prepared prepared;
+    struct sink sink;
+    struct view batch;
+    test_begin(&world);
+    options.codec = CODEC_ZSTD;
+    sink_init(&sink, &world.mem, default_rules.message_bytes_max);
+    batch_build_begin(&build, &world.work, &sink, &options);
+    batch_build_add(&build, &record);
+    assert_int_equal(batch_build_finish(&build, -1, &batch), RECORD_OK);
+    compress_work_budget(&world.work, COMPRESS_BUDGET_INLINE);
+    batch_prepare(&world.work, &default_rules, batch, &prepared);
+    assert_true(world.work.over_budget);
+    check_growing_budgets(&world, &default_rules, batch);
+    sink_free(&sink);
+    test_end(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_retry_gives_the_same_result),
         cmocka_unit_test(only_small_batches_fit_the_inline_budget),
+        cmocka_unit_test(headers_count_against_the_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 
 #define VARINT_BYTES  5u
 #define VARLONG_BYTES 10u
+#define HEADER_UNITS  16u /* Work budget (compress.h) to skip one header. */
 
 void record_iter_begin(struct record_iter *iter,
                        struct compress_work *work,
@@ -279,6 +280,8 @@ static void skim_headers(struct skim *skim, int32_t count)
         (void)fail(iter, RECORD_HEADER_COUNT);
         return;
     }
+    if (!compress_work_spend(iter->work, (uint64_t)count * HEADER_UNITS))
+        (void)fail(iter, RECORD_MEMORY);
     for (int32_t i = 0; i < count && iter->fault == RECORD_OK; i++) {
         if (skim_value(skim).null) (void)fail(iter, RECORD_HEADER_KEY);
         (void)skim_value(skim);
