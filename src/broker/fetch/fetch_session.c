@@ -168,14 +168,15 @@ bool fetch_session_put(struct fetch_sessions *sessions,
     struct fetch_partition *p =
         partition_find(session, wanted->topic_id, wanted->name, wanted->partition);
     if (p == NULL) {
-        uint32_t size = (uint32_t)sizeof(*p) + wanted->name.size;
+        uint32_t key_room = MAX(wanted->name.size, (uint32_t)sizeof(struct uuid)) + 4;
+        uint32_t size = (uint32_t)sizeof(*p) + key_room + wanted->name.size;
         p = mem_get(sessions->mem, size);
         if (p == NULL) return false;
         p->size_bytes = size;
         p->topic_id = wanted->topic_id;
         p->partition = wanted->partition;
-        if (wanted->name.size > 0) memcpy(p + 1, wanted->name.data, wanted->name.size);
-        p->name = view_of(p + 1, wanted->name.size);
+        if (wanted->name.size > 0) memcpy(p->key + key_room, wanted->name.data, wanted->name.size);
+        p->name = view_of(p->key + key_room, wanted->name.size);
         p->sent_high_watermark = -1;
         p->sent_log_start = -1;
         p->node.key = view_of(

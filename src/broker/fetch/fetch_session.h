@@ -19,7 +19,7 @@ struct fetch_partition {
     struct map_node node; /* By topic id or name, and partition. */
     uint32_t size_bytes;  /* Of this block. */
     struct uuid topic_id; /* Zero below version 13. */
-    struct view name;     /* Behind the struct; empty from version 13 on. */
+    struct view name;     /* Behind the key; empty from version 13 on. */
     int32_t partition;
     bool known; /* Its topic was there once: gone, it is an unknown topic and no unknown id. */
     int32_t max_bytes;
@@ -29,7 +29,7 @@ struct fetch_partition {
     int32_t last_fetched_epoch;
     int64_t sent_high_watermark; /* What the client was told last; -1: tell it anew. */
     int64_t sent_log_start;
-    uint8_t key[TOPIC_NAME_MAX + 4];
+    uint8_t key[];
 };
 
 struct fetch_session {
