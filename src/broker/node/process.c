@@ -196,6 +196,13 @@ static int advance_electing(struct process *process)
     return 0;
 }
 
+/* With many partitions, the leader elections continue in batches after the one that unfences. */
+static bool elections_pending(const struct node *first)
+{
+    int64_t end;
+    return image_leaderless(first->image) > image_leaderless(controller_image(first, &end));
+}
+
 static int advance_registering(struct process *process)
 {
     struct node *first = process->peers[0];
@@ -204,6 +211,7 @@ static int advance_registering(struct process *process)
         say(first->say, SAY_ERROR, SAY_IN_NODE, "could not start: %s", lifecycle_failure(first));
         return -EIO;
     }
+    if (reason == NULL && elections_pending(first)) reason = "leader elections are not applied yet";
     if (reason != NULL) {
         if (io_now_ms(first->io) < process->deadline_ms) return 0;
         say(first->say, SAY_ERROR, SAY_IN_NODE,
