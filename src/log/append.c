@@ -48,6 +48,7 @@ void log_batch_rules(const struct log *log, const struct log_append *in, struct 
         .origin = in->origin == LOG_CLIENT ? BATCH_FROM_CLIENT : BATCH_FROM_COORDINATOR,
         .produce_version = in->produce_version,
         .message_bytes_max = config->max_message_bytes,
+        .decompressed_bytes_max = config->max_decompressed_bytes,
         .compacted = config->cleanup_compact,
         .append_time = config->log_append_time,
         .header_only = config->header_only,

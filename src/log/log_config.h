@@ -30,6 +30,7 @@ struct log_config {
     uint32_t segment_index_bytes;        /* segment.index.bytes */
     uint32_t index_interval_bytes;       /* index.interval.bytes */
     uint32_t max_message_bytes;          /* max.message.bytes: of a batch, with its 12 bytes */
+    uint32_t max_decompressed_bytes;     /* max.decompressed.message.bytes; 0: no limit */
     uint32_t min_cleanable_dirty_permil; /* min.cleanable.dirty.ratio, in thousandths */
     int8_t compression;                  /* compression.type: enum codec, or _PRODUCER */
     int16_t compression_gzip_level;      /* compression.gzip.level */

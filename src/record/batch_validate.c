@@ -189,6 +189,24 @@ static enum record_fault check_records(struct compress_work *work,
     return RECORD_OK;
 }
 
+/* max.decompressed.message.bytes. A separate pass, so that topics without a limit pay nothing. */
+static enum record_fault check_record_sizes(struct compress_work *work,
+                                            const struct batch_rules *rules,
+                                            const struct batch_header *header,
+                                            struct view batch)
+{
+    uint32_t limit = rules->decompressed_bytes_max;
+    if (batch_codec(header) == CODEC_NONE || limit == 0 || limit >= RECORD_INFLATED_MAX)
+        return RECORD_OK;
+    struct record_iter iter;
+    struct record record;
+    record_iter_begin(&iter, work, header, batch);
+    iter.body_bytes_max = limit;
+    while (record_next_skim(&iter, &record)) {
+    }
+    return record_iter_end(&iter);
+}
+
 /* The codec to store with. */
 static void choose_codec(const struct batch_rules *rules, struct batch_verdict *verdict)
 {
@@ -214,6 +232,7 @@ enum record_fault batch_validate(struct compress_work *work,
     enum record_fault fault = check_frame(rules, bytes, verdict, &batch);
     if (fault != RECORD_OK) return fail(verdict, fault);
     fault = check_header(rules, &verdict->header, batch);
+    if (fault == RECORD_OK) fault = check_record_sizes(work, rules, &verdict->header, batch);
     if (fault != RECORD_OK) return fail(verdict, fault);
 
     choose_codec(rules, verdict);

@@ -33,7 +33,8 @@ struct batch_rules {
     int32_t level;              /* compression.<codec>.level, or COMPRESS_LEVEL_DEFAULT. */
     int64_t before_max_ms;      /* message.timestamp.before.max.ms, .after.max.ms */
     int64_t after_max_ms;
-    int64_t wall_ms; /* Now. */
+    int64_t wall_ms;                 /* Now. */
+    uint32_t decompressed_bytes_max; /* max.decompressed.message.bytes; 0: no limit. */
 };
 
 /* A record that breaks a rule. */

@@ -66,6 +66,8 @@ static enum record_fault check_message(const struct batch_rules *rules,
     if (iter->wrapper) {
         if ((int8_t)record->bytes.data[BATCH_AT_MAGIC] != outer->magic) return RECORD_MAGIC_MIXED;
         if (!inner_crc_valid(record->bytes)) return RECORD_CRC;
+        uint32_t limit = rules->decompressed_bytes_max;
+        if (limit != 0 && record->bytes.size - BATCH_FRAME_BYTES > limit) return RECORD_BODY_LIMIT;
     }
     if (rules->compacted && record->key.null) return RECORD_NULL_KEY;
     enum record_fault fault = check_time(rules, outer, record->timestamp_ms);

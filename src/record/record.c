@@ -43,6 +43,7 @@ static const struct {
     [RECORD_TRAILING] = {ERROR_INVALID_RECORD,    "there are bytes behind the last record"               },
     [RECORD_DECOMPRESS] = {ERROR_UNKNOWN,           "the records cannot be decompressed"                   },
     [RECORD_BOMB] = {ERROR_TOO_LARGE,         "the records decompress to more than is allowed"       },
+    [RECORD_BODY_LIMIT] = {ERROR_INVALID_RECORD,    "a record exceeds max.decompressed.message.bytes"      },
     [RECORD_MEMORY] = {ERROR_UNKNOWN,           "there is no memory to look at the records"            },
     [RECORD_PRODUCER] = {ERROR_UNKNOWN,           "producer id, epoch and transaction do not go together"},
     [RECORD_OFFSETS] = {ERROR_UNKNOWN,           "the offset deltas of compressed records have gaps"    },

@@ -52,6 +52,7 @@ enum record_fault {
     RECORD_TRAILING,     /* 87: bytes behind the last record. */
     RECORD_DECOMPRESS,   /* -1: the payload cannot be decompressed. */
     RECORD_BOMB,         /* 10: the payload decompresses to more than the cap. */
+    RECORD_BODY_LIMIT,   /* 87: a compressed record exceeds max.decompressed.message.bytes. */
     RECORD_MEMORY,       /* -1: no memory to look at it now. */
     RECORD_PRODUCER,     /* -1: producer fields with which no batch can be written anew. */
     RECORD_OFFSETS,      /* -1: compressed, and offset deltas are not 0, 1, 2... */
@@ -126,6 +127,7 @@ struct record_iter {
     int32_t left;    /* Records still to come by the header's count. */
     bool compressed; /* `stream` is open. */
     enum record_fault fault;
+    uint32_t body_bytes_max; /* For record_next and record_next_skim; 0: no limit. */
 };
 
 /* Start at the first record of a batch of magic 2 whose header has been read by batch_header_load

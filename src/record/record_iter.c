@@ -119,6 +119,10 @@ static uint64_t record_size(struct record_iter *iter)
         (void)fail(iter, RECORD_BODY);
         return 0;
     }
+    if (iter->body_bytes_max != 0 && (uint32_t)length > iter->body_bytes_max) {
+        (void)fail(iter, RECORD_BODY_LIMIT);
+        return 0;
+    }
     return (uint64_t)length + (uint64_t)(in.at - in.start);
 }
 

@@ -45,6 +45,8 @@ void produce_fail(struct produce_part *part, int16_t error)
 static void produce_record_errors(struct produce_part *part, const struct log_appended *appended)
 {
     struct request *request = part->produce->request;
+    if (appended->fault == RECORD_BODY_LIMIT)
+        part->out->error_message = view_of_string(record_fault_text(appended->fault));
     if (request->version < 8 || appended->error_count == 0) return;
     part->out->record_errors.items = broker_array(request, (size_t)appended->error_count,
                                                   sizeof(*part->out->record_errors.items));
