@@ -247,6 +247,7 @@ static bool image_prepare_edit(struct image *image, const struct image_edit *cha
         return false;
     }
     *edit = *change;
+    edit->freezes = image->freezes;
     list_append(&image->prepared, &edit->entry.link);
     return true;
 }
@@ -326,6 +327,8 @@ static void image_edit_back(void *machine, struct undo_entry *entry)
 {
     struct image *image = machine;
     struct image_edit *edit = image_edit_of(entry);
+    /* During a freeze only its own edits may be undone: what they put back has been written. */
+    assert(image->freeze == NULL || edit->freezes == image->freezes);
     image_put(image, edit, edit->now, edit->before);
     image_tell(image, edit, edit->now, edit->before);
     image_value_free(image, edit->kind, edit->now);

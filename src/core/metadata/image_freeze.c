@@ -144,8 +144,6 @@ struct image_freeze *image_freeze_begin(struct image *image, struct image_writer
 {
     assert(image->hold == NULL);
     assert(image->freeze == NULL);
-    /* Later changes may be undone: what they put back was written when it left. */
-    assert(image->undo.count == 0);
     struct image_freeze *freeze = mem_get(image->mem, sizeof(*freeze));
     if (freeze == NULL) return NULL;
     *freeze = (struct image_freeze){.image = image,

@@ -60,6 +60,7 @@ struct image_edit {
     struct undo_entry entry;
     uint8_t kind; /* enum image_kind, or IMAGE_HOLD */
     int32_t partition;
+    uint32_t freezes;          /* The image's, when the edit was prepared. */
     struct image_topic *topic; /* Of a partition. */
     void *before;
     void *now;
