@@ -14,6 +14,9 @@
 
 #define ALTER_CORDONED VIEW("cordoned.log.dirs")
 
+#define ALTER_BROKER_CONFIGS_MAX 256
+#define ALTER_BROKER_BYTES_MAX   (256 * 1024)
+
 /* ---- altering one resource ------------------------------------------------------------------- */
 
 /* One resource's alteration, and its verdict. */
@@ -155,8 +158,35 @@ static bool alter_check_cordons(struct alter *alter, const struct cluster_overri
     return true;
 }
 
+/* Brokers accept unknown names, and each record copies all configs of its resource, so their number
+ * and size need a limit. Configs that are already over it can still be deleted. */
+static bool alter_check_broker_size(struct alter *alter)
+{
+    const struct image_configs *now =
+        image_configs(alter->cluster->image, alter->type, alter->name);
+    int64_t count = now == NULL ? 0 : now->count, bytes = now == NULL ? 0 : now->object.size_bytes;
+    bool grows = false;
+    for (uint32_t i = 0; i < alter->count; i++) {
+        const struct cluster_override *override = &alter->overrides[i];
+        struct view before = image_config(now, override->name);
+        if (override->value.null) continue;
+        int64_t added =
+            (int64_t) override->value.size - before.size + (before.null ? override->name.size : 0);
+        count += before.null;
+        bytes += added;
+        grows = grows || added > 0;
+    }
+    bool fits = !grows || (count <= ALTER_BROKER_CONFIGS_MAX && bytes <= ALTER_BROKER_BYTES_MAX);
+    if (fits && alter->count <= ALTER_BROKER_CONFIGS_MAX) return true;
+    return alter_fail(
+        alter, KAFKA_POLICY_VIOLATION,
+        VIEW(
+            "a broker can have at most 256 dynamic configs of 256 KiB in total, and a request can change at most 256; delete unused ones"));
+}
+
 static bool alter_check_broker(struct alter *alter)
 {
+    if (!alter_check_broker_size(alter)) return false;
     for (uint32_t i = 0; i < alter->count; i++)
         if (!alter_check_broker_value(alter, &alter->overrides[i])) return false;
     for (uint32_t i = 0; i < alter->count; i++) {
