@@ -10,10 +10,14 @@
 
 #include "broker/controller/controller_inside.h"
 #include "gen/create_topics_response.h"
+#include "gen/partition_record.h"
+#include "gen/topic_record.h"
 #include "net/watermark.h"
 
 #define RECORD_BYTES 1024u /* Of memory that a record takes: a replica and its log, */
 #define IMAGE_BYTES  512u  /* and its place in the image of a shard. */
+
+#define RESTART_BYTES 1024u /* Per partition, for the leader elections of a restart. */
 
 #define INVALID_RECORD "the controller wrote a record that it cannot apply"
 
@@ -114,6 +118,21 @@ void controller_refused_turn(struct controller *c)
     if (c->refused_for == LOG_E_FULL && info.error == 0 && !info.full) refused_end(c);
 }
 
+/* The memory that a restart would need after this step; 0 if the step adds no partition. */
+static uint64_t restart_bytes(const struct controller *c, const struct step *step)
+{
+    const struct image *image = cluster_image(c->cluster);
+    uint64_t partitions = 0, topics = image_count(image, IMAGE_TOPIC);
+    for (uint32_t i = 0; i < step->record_count; i++) {
+        partitions += step->records[i].value.message == &wire_partition_record;
+        topics += step->records[i].value.message == &wire_topic_record;
+    }
+    if (partitions == 0 || c->node->options.controller_only) return 0;
+    partitions += image_count(image, IMAGE_PARTITION);
+    return partitions * (RECORD_BYTES + RESTART_BYTES) +
+           (partitions + topics) * c->node->count * IMAGE_BYTES;
+}
+
 /* Does the metadata grow into the last eighth of a bounded memory? What is in the log must be
  * applied by all shards, and their replicas made; and who deletes a topic needs memory too. */
 static bool grows_too_big(const struct controller *c, const struct step *step, int how)
@@ -121,7 +140,8 @@ static bool grows_too_big(const struct controller *c, const struct step *step, i
     const struct mem *mem = c->node->mem;
     if (mem->limit_bytes == 0 || (how & APPEND_LAST_ROOM) != 0) return false;
     uint64_t need = (uint64_t)step->record_count * (RECORD_BYTES + c->node->count * IMAGE_BYTES);
-    return mem_used(mem) + need > mem->limit_bytes - mem->limit_bytes / 8;
+    uint64_t restart = restart_bytes(c, step);
+    return MAX(mem_used(mem) + need, restart) > mem->limit_bytes - mem->limit_bytes / 8;
 }
 
 int controller_commit_step(struct controller *c, const struct step *step, int how)
