@@ -1,4 +1,6 @@
-/* describe_log_dirs.c - DescribeLogDirs for this shard's replicas, in slices. */
+/* describe_log_dirs.c - DescribeLogDirs for this shard's replicas, in slices.
+ *
+ * Only an open log knows its size, so the request opens the others, one at a time. */
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
@@ -10,11 +12,15 @@
 struct dir_list {
     struct request *request;
     struct describe_log_dirs_response *out;
-    bool started;             /* `next` has been set. */
-    struct replica_wait next; /* For all topics: holds the next replica of replicas.all. */
-    int32_t topic, partition; /* For named topics: the next position in the request, */
-    struct names listed;      /* and the keys of the replicas in the response. */
+    bool started;                /* `next` has been set. */
+    struct replica_wait next;    /* For all topics: holds the next replica of replicas.all. */
+    int32_t topic, partition;    /* For named topics: the next position in the request, */
+    struct names listed;         /* and the keys of the replicas in the response. */
+    struct replica_wait current; /* Holds the replica to add next, while its log is opened. */
+    bool waiting;                /* For that log. */
 };
+
+static void list_some(struct request *request);
 
 /* Each log gets a topic entry of its own; clients merge them. */
 static void add_log(struct dir_list *list, const struct log *log)
@@ -41,11 +47,32 @@ static void add_log(struct dir_list *list, const struct log *log)
 
 static void add_replica(struct dir_list *list, const struct replica *replica)
 {
-    if (replica->log == NULL) return;
     add_log(list, replica->log);
     const struct log *future =
         logs_find_future(replica->node->logs, log_topic(replica->log), replica->partition);
     if (future != NULL) add_log(list, future);
+}
+
+/* One attempt only: a log that fails to open is listed with size 0. */
+static void open_current(struct dir_list *list, struct replica *replica)
+{
+    if (replica->log == NULL) return;
+    list->waiting = log_has_files(replica->log) && replica_open(replica) == LOG_LATER;
+    replica_wait_on(replica, &list->current);
+}
+
+static void current_changed(struct replica_wait *wait, struct replica *replica, int events)
+{
+    struct dir_list *list = container_of(wait, struct dir_list, current);
+    if (!list->waiting || (events & (LOG_EVENT_READY | LOG_EVENT_FAILED)) == 0) return;
+    list->waiting = false;
+    request_yield(list->request, list_some);
+}
+
+static void add_current(struct dir_list *list)
+{
+    if (list->current.replica != NULL) add_replica(list, list->current.replica);
+    replica_wait_end(&list->current);
 }
 
 static void hold_next(struct dir_list *list, const struct list *link)
@@ -70,7 +97,7 @@ static bool step_all(struct dir_list *list)
         hold_next(list, &node->replicas->all);
     }
     if (list->next.replica == NULL) return false;
-    add_replica(list, list->next.replica);
+    open_current(list, list->next.replica);
     hold_next(list, &list->next.replica->link);
     return true;
 }
@@ -88,10 +115,10 @@ static bool step_named(struct dir_list *list)
         return true;
     }
     int32_t partition = in->topics.items[list->topic].partitions.items[list->partition++];
-    const struct replica *replica = replica_get(node, topic, partition);
+    struct replica *replica = replica_get(node, topic, partition);
     if (replica == NULL) return true;
     struct view key = arena_copy(&list->request->arena, replica->by_id.key);
-    if (!key.null && names_see(&list->listed, key) == 1) add_replica(list, replica);
+    if (!key.null && names_see(&list->listed, key) == 1) open_current(list, replica);
     return true;
 }
 
@@ -99,8 +126,11 @@ static void list_some(struct request *request)
 {
     const struct describe_log_dirs_request *in = request->message;
     struct dir_list *list = request->parked;
+    add_current(list);
     while (!request->arena.failed && (in->topics.count < 0 ? step_all(list) : step_named(list))) {
         slice_spend(request->shard, 1);
+        if (list->waiting) return;
+        add_current(list);
         if (request_yield_if_due(request, list_some)) return;
     }
     replica_wait_end(&list->next);
@@ -114,6 +144,7 @@ static void list_gone(struct request *request)
 {
     struct dir_list *list = request->parked;
     replica_wait_end(&list->next);
+    replica_wait_end(&list->current);
     request_finish(request);
 }
 
@@ -162,6 +193,8 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     list->out = out;
     list->next.wake = next_changed;
     list_init(&list->next.link);
+    list->current.wake = current_changed;
+    list_init(&list->current.link);
     request->parked = list;
     request->gone = list_gone;
     list_some(request);
