@@ -200,6 +200,7 @@ void logs_abandon(struct logs *logs)
         mem_put(mem, container_of(node, struct log_write, link), sizeof(struct log_write));
     for (uint32_t i = 0; i < logs->directory_count; i++)
         abandon_directory(&logs->directories[i]);
+    assert(logs->space_used == logs->space_ballast);
     map_free(&logs->map);
     map_free(&logs->leaving);
     compress_work_free(&logs->compress);

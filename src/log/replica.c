@@ -97,6 +97,7 @@ void log_free(struct log *log)
         continue;
     log_metadata_close(log);
     log_unload(log);
+    log_set_size(log, 0);
     log_hints_drop(log, NULL);
     mem_put(logs->mem, log, log_bytes(log->topic));
 }
@@ -415,6 +416,10 @@ static void replica_end(struct log *log, struct log_task *task, bool stray)
     if (log->move != NULL) log->move->next_directory = LOG_DIRECTORY_ANY;
     (void)log_move_abort(log);
     if (logs->clean_best == log) logs->clean_best = NULL;
+    if (logs->space_oldest == log) { /* Search again. */
+        logs->space_oldest = NULL;
+        logs->space_sweep.active = false;
+    }
     if (log->recover) log_recover_over(log);
     if (log->state != LOG_OPENING)
         for (uint32_t i = 0; i < log->segment_count; i++)

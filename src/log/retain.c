@@ -106,7 +106,7 @@ static bool retain_delete(struct log *log, uint32_t count, bool at_once)
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments[i];
         bases[i] = segment->base;
-        log->size_bytes -= segment->size_bytes;
+        log_set_size(log, log->size_bytes - segment->size_bytes);
         log_hints_drop(log, segment);
         log_unsynced_drop(segment);
         segment_free(mem, segment);

@@ -376,7 +376,10 @@ struct logs {
     struct clean *clean_again; /* Its swap met a full disk or a shortage, and is repeated. */
     uint64_t cleaned;          /* Passes that ended well. */
     uint64_t space_max;        /* Of this shard's segments (space.c); 0: no bound. */
-    uint64_t space_used;       /* As last counted, and what was appended since. */
+    uint64_t space_used;       /* Sizes of all logs, plus space_ballast. */
+    uint64_t space_ballast;    /* Bytes of ballast, as last counted. */
+    struct log *space_oldest;  /* Has the oldest deletable segment that space_sweep has seen. */
+    int64_t space_oldest_ms;   /* That segment's modification time. */
     uint32_t segment_max;      /* No segment grows beyond. */
     int64_t next_space_ms;
     int64_t space_stuck_ms;      /* Since when nothing could be deleted; 0: something could. */
@@ -398,7 +401,7 @@ struct logs {
     int64_t next_expiry_ms;
     int64_t next_recovery_ms; /* Background recovery backs off after a failure. */
     int64_t next_warning_ms;  /* Repeating warnings are rate limited. */
-    struct log_sweep flush_sweep, retention_sweep, expiry_sweep, clean_sweep;
+    struct log_sweep flush_sweep, retention_sweep, expiry_sweep, clean_sweep, space_sweep;
     uint32_t flushes;                /* Logs for which flush_sweep has started a job. */
     bool flush_timed;                /* flush_sweep was started by the checkpoint interval. */
     struct list expiring;            /* Logs whose producer ids are being expired. */
@@ -589,6 +592,7 @@ MUST_USE bool log_first_goes(struct log *log);
 
 /* space.c */
 void logs_space_open(struct logs *logs);
+void log_set_size(struct log *log, uint64_t size_bytes); /* Keeps logs->space_used in step. */
 int64_t logs_space_turn(struct logs *logs, int64_t now_ms);
 MUST_USE int logs_space_admit(struct logs *logs, const struct log_append *in);
 

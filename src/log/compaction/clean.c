@@ -165,25 +165,32 @@ static int clean_gather_aborted(struct clean *clean)
     return 0;
 }
 
+/* Start, or restart, the copy of the producers. The spare room is for those added meanwhile. */
 static int clean_gather_active(struct clean *clean)
 {
-    const struct producers *producers = &clean->log->producers;
-    if (producers->map.count == 0) return 0;
-    clean->active_room = producers->map.count;
-    clean->active = mem_get(&clean->memory.mem, clean->active_room * sizeof(clean->active[0]));
-    if (clean->active == NULL) return -ENOMEM;
-    map_foreach (node, &producers->map) {
-        const struct producer *producer = container_of(node, struct producer, node);
-        if (producer->epoch < 0) continue;
-        clean->active[clean->active_count++] = (struct clean_active){
-            .producer_id = producer->id,
-            .last_offset = producer->batch_count == 0
-                               ? -1
-                               : producer->batches[producer->batch_count - 1].offset_last,
-            .epoch = producer->epoch,
-        };
-    }
-    return 0;
+    const struct map *map = &clean->log->producers.map;
+    struct mem *mem = &clean->memory.mem;
+    mem_put(mem, clean->active, clean->active_room * sizeof(clean->active[0]));
+    clean->active_count = 0;
+    clean->active_room = map->count + map->count / 4 + 1;
+    clean->active_buckets = map->bucket_count;
+    clean->active_sweep = LOG_SWEEP_START;
+    clean->active = mem_get(mem, clean->active_room * sizeof(clean->active[0]));
+    return clean->active == NULL ? -ENOMEM : 0;
+}
+
+static void clean_copy_producer(void *context, struct map_node *node)
+{
+    struct clean *clean = context;
+    const struct producer *producer = container_of(node, struct producer, node);
+    if (producer->epoch < 0 || clean->active_count == clean->active_room) return;
+    clean->active[clean->active_count++] = (struct clean_active){
+        .producer_id = producer->id,
+        .last_offset = producer->batch_count == 0
+                           ? -1
+                           : producer->batches[producer->batch_count - 1].offset_last,
+        .epoch = producer->epoch,
+    };
 }
 
 static struct clean *clean_new(struct log *log, const struct clean_range *range)
@@ -268,7 +275,7 @@ static void clean_take_group(struct clean *clean)
     log_hints_drop(log, NULL);
     for (uint32_t i = from; i < from + count; i++) {
         struct segment *segment = log->segments[i];
-        log->size_bytes -= segment->size_bytes;
+        log_set_size(log, log->size_bytes - segment->size_bytes);
         if (!log_removal_add_segment(log, segment->base, at_ms))
             logs->retry = true; /* The next start. */
         struct log_file *file = segment->file;
@@ -303,7 +310,7 @@ static void clean_take_group(struct clean *clean)
     kept->times_known = kept->first_known = true;
     kept->sealed = true;
     kept->index_bad = false;
-    log->size_bytes += out->bytes;
+    log_set_size(log, log->size_bytes + out->bytes);
 }
 
 static void clean_submit(struct clean *clean, int64_t (*run)(struct io *io, void *argument));
@@ -441,8 +448,30 @@ void logs_clean_abandon(struct logs *logs)
     logs->cleaning = NULL;
 }
 
+/* Copy one slice of the producers, and start the job after the last. Producers are independent of
+ * each other, so they need not be copied at the same offset. */
+static void clean_prepare(struct clean *clean)
+{
+    const struct log *log = clean->log;
+    const struct map *map = &log->producers.map;
+    if (log->state != LOG_READY || log->logs->stopping) {
+        clean_end(clean, -ECANCELED);
+        return;
+    }
+    bool more = log_sweep_step(&clean->active_sweep, map, clean_copy_producer, clean);
+    if (clean->active_buckets != map->bucket_count || clean->active_count == clean->active_room) {
+        if (clean_gather_active(clean) < 0) clean_end(clean, -ENOMEM);
+    } else if (!more) {
+        clean_go_on(clean);
+    }
+}
+
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
 {
+    if (logs->cleaning != NULL && logs->cleaning->active_sweep.active) {
+        clean_prepare(logs->cleaning);
+        return now_ms;
+    }
     if (logs->clean_again != NULL) {
         if (now_ms < logs->next_clean_ms) return logs->next_clean_ms;
         struct clean *clean = logs->clean_again;
@@ -464,6 +493,6 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     logs->cleaning = clean;
     log->holds++;
     log->touched = true;
-    clean_submit(clean, clean_run);
-    return INT64_MAX;
+    clean_prepare(clean);
+    return now_ms;
 }

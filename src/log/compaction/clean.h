@@ -58,6 +58,8 @@ struct clean {
     struct clean_active *active; /* By producer_id. */
     uint32_t active_count;
     uint32_t active_room;
+    struct log_sweep active_sweep; /* The shard fills `active` in slices before the first job. */
+    uint32_t active_buckets;       /* Of the producer map when that began. */
     struct log_config config;
     int64_t wall_ms;
     int64_t watermark;

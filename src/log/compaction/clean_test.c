@@ -1,4 +1,5 @@
 /* clean_test.c - compaction: what stays, what goes, and what is written in its place. */
+#include "log/compaction/clean.h"
 #include "log/legacy_rig_test.h"
 #include "log/rig_test.h"
 
@@ -175,6 +176,26 @@ static void active_producers_keep_their_last(void **state)
     log = rig_log(rig);
     assert_int_equal(rig_append_buf(log, rig_batch(rig, &again), &out), LOG_DUPLICATE);
     assert_int_equal(out.offset_first, 0);
+}
+
+static void producers_are_copied_in_slices(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    int64_t id = 1;
+    for (; id <= 4000; id++)
+        rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = id});
+    put(rig, log, 0, false);
+    roll(rig, log);
+    while (log->cleaning == NULL)
+        rig_turn(rig);
+    assert_in_range(log->cleaning->active_count, 1, 2000);
+    for (; id <= 6000; id++) /* The map grows during the copy. */
+        rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = id});
+    rig_settle(rig);
+    assert_int_equal(rig->logs->cleaned, 1);
+    assert_in_range(rig_file_size(rig, FIRST), 4001 * BATCH_HEADER_BYTES,
+                    4002 * BATCH_HEADER_BYTES);
 }
 
 /* Case 91: an aborted transaction goes in steps, its marker last. */
@@ -491,6 +512,7 @@ int main(void)
         CLEAN_TEST(newest_of_each_key),
         CLEAN_TEST(tombstones_go),
         CLEAN_TEST(active_producers_keep_their_last),
+        CLEAN_TEST(producers_are_copied_in_slices),
         CLEAN_TEST(aborted_transactions_go),
         CLEAN_TEST(markers_go_behind_their_horizon),
         CLEAN_TEST(no_policy_keeps_all),

@@ -185,7 +185,7 @@ static void swap_segments(struct log *log, struct log *future)
     log->segments = future->segments;
     log->segment_count = future->segment_count;
     log->segment_capacity = future->segment_capacity;
-    log->size_bytes = future->size_bytes;
+    log_set_size(log, future->size_bytes);
     future->segments = segments;
     future->segment_count = count;
     future->segment_capacity = capacity;

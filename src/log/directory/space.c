@@ -18,7 +18,7 @@
 #define SPACE_SEGMENT_MIN (64u * 1024u)
 
 /* Logs examined in one event-loop iteration, and how many a deletion counts for. */
-#define SPACE_SLICE_LOGS    16384u
+#define SPACE_SLICE_LOGS    4096u
 #define SPACE_DELETION_COST 128u
 
 void logs_space_open(struct logs *logs)
@@ -33,35 +33,33 @@ void logs_space_open(struct logs *logs)
         (uint32_t)MIN((uint64_t)logs->options.unsynced_max_bytes, MAX(max / 16, 1024 * 1024));
 }
 
-static bool space_add(void *context, struct log *log)
+/* Segment bytes are counted wherever a log's size changes. */
+static void space_count_ballast(struct logs *logs)
 {
-    uint64_t *used = context;
-    *used += log_size_bytes(log);
-    return true;
-}
-
-static void space_count(struct logs *logs)
-{
-    logs->space_used = 0;
+    assert(logs->space_used >= logs->space_ballast);
+    logs->space_used -= logs->space_ballast;
+    logs->space_ballast = 0;
     for (uint32_t i = 0; i < logs->directory_count; i++)
-        logs->space_used += logs->directories[i].ballast_bytes;
-    logs_each(logs, space_add, &logs->space_used);
+        logs->space_ballast += logs->directories[i].ballast_bytes;
+    logs->space_used += logs->space_ballast;
 }
 
-/* The log whose first segment is the oldest of all that may go. */
-struct space_oldest {
-    struct log *log;
-    int64_t modified_ms;
-};
-
-static bool space_look(void *context, struct log *log)
+void log_set_size(struct log *log, uint64_t size_bytes)
 {
-    struct space_oldest *oldest = context;
-    if (!log_first_may_go(log)) return true;
+    assert(log->logs->space_used >= log->size_bytes);
+    log->logs->space_used = log->logs->space_used - log->size_bytes + size_bytes;
+    log->size_bytes = size_bytes;
+}
+
+static void space_visit(void *context, struct map_node *node)
+{
+    struct logs *logs = context;
+    struct log *log = container_of(node, struct log, node);
+    if (!log_first_may_go(log)) return;
     int64_t modified_ms = log->segments[0]->modified_wall_ms;
-    if (oldest->log == NULL || modified_ms < oldest->modified_ms)
-        *oldest = (struct space_oldest){log, modified_ms};
-    return true;
+    if (logs->space_oldest != NULL && modified_ms >= logs->space_oldest_ms) return;
+    logs->space_oldest = log;
+    logs->space_oldest_ms = modified_ms;
 }
 
 static void space_say(struct logs *logs, bool full)
@@ -79,16 +77,21 @@ static void space_say(struct logs *logs, bool full)
 /* Delete until `target` is reached, or nothing more may go now. False: the slice is used up. */
 static bool space_make(struct logs *logs, uint64_t target)
 {
-    for (uint32_t seen = 0; logs->space_used > target;
-         seen += logs->map.count + SPACE_DELETION_COST) {
-        if (seen >= SPACE_SLICE_LOGS) return false;
-        struct space_oldest oldest = {0};
-        logs_each(logs, space_look, &oldest);
-        if (oldest.log == NULL) break;
-        uint64_t bytes = oldest.log->segments[0]->size_bytes;
-        if (!log_first_goes(oldest.log)) break;
-        logs->space_used -= bytes;
+    uint32_t step_cost = MIN(logs->map.bucket_count, LOG_SWEEP_BUCKETS) + SPACE_DELETION_COST;
+    for (uint32_t spent = 0; logs->space_used > target; spent += step_cost) {
+        if (spent >= SPACE_SLICE_LOGS) return false;
+        if (!logs->space_sweep.active) {
+            logs->space_sweep = LOG_SWEEP_START;
+            logs->space_oldest = NULL;
+        }
+        if (log_sweep_step(&logs->space_sweep, &logs->map, space_visit, logs)) continue;
+        struct log *log = logs->space_oldest;
+        if (log == NULL) break;
+        bool unchanged =
+            log_first_may_go(log) && log->segments[0]->modified_wall_ms == logs->space_oldest_ms;
+        if (unchanged && !log_first_goes(log)) break;
     }
+    logs->space_sweep.active = false;
     return true;
 }
 
@@ -100,7 +103,7 @@ int64_t logs_space_turn(struct logs *logs, int64_t now_ms)
     bool short_of = logs->space_used > target;
     if (now_ms < logs->next_space_ms && (!short_of || logs->space_stuck_ms != 0))
         return logs->next_space_ms;
-    space_count(logs);
+    space_count_ballast(logs);
     if (!space_make(logs, target)) {
         logs->next_space_ms = now_ms;
         return now_ms;

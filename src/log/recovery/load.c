@@ -380,6 +380,7 @@ static void load_finish(struct log_work *work, int64_t result)
     struct logs *logs = log->logs;
     log->producers.mem = log->producers.map.mem = logs->mem;
     logs->loading--;
+    logs->space_used += log->size_bytes;
     if (load->stray && !load->folder) load_strayed(log);
     if (log->state == LOG_GONE) { /* Deleted while it was being opened. */
         log_unload(log);
@@ -438,6 +439,7 @@ int log_load_start(struct log *log)
 {
     struct logs *logs = log->logs;
     assert(log->state == LOG_CLOSED);
+    log_set_size(log, 0); /* The job determines it again. */
     log->recovery = (struct log_recovery){0};
     producers_init(&log->producers, logs->mem, io_random(logs->io, IO_RANDOM_HASH));
     if (!log->has_folder) return load_empty(log);
