@@ -152,6 +152,7 @@ struct log {
     enum log_state state;
     int error;      /* If broken: an enum log_result or -errno. */
     int open_error; /* Of the last opening that may be tried again; told once. */
+    int load_error; /* The same as -errno, until the next attempt starts. */
     /* What is so, together: there are many logs, and each alone would take eight bytes. */
     bool has_folder;       /* On disk. */
     bool future;           /* The copy that a move makes: its folder is named *-future. */
@@ -303,7 +304,8 @@ struct log_directory {
     bool clean;
     bool cordoned;
     bool told_offline;
-    int64_t previous_epoch; /* Of the clean mark; -1: none. */
+    _Atomic bool entries_synced; /* A recovery has synced the entries that were there at startup. */
+    int64_t previous_epoch;      /* Of the clean mark; -1: none. */
     struct io_file *lock;
     uint32_t partitions;
     uint32_t unrecovered;
@@ -493,6 +495,8 @@ void log_files_turn(struct logs *logs);
 
 /* work.c */
 void log_work_add(struct log *log, struct log_work *work);
+/* The same after a backoff, if the previous attempt failed with `error` (-errno, or 0). */
+void log_work_add_retry(struct log *log, struct log_work *work, int error);
 int64_t log_works_turn(struct logs *logs, int64_t now_ms); /* Returns the next deadline. */
 
 /* load.c */

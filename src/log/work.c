@@ -29,6 +29,13 @@ static bool work_may_retry(const struct log_work *work)
     return !log->logs->stopping && log->directory->error == 0 && !superseded;
 }
 
+static void work_defer(struct log_work *work)
+{
+    struct logs *logs = work->log->logs;
+    work->retry_ms = io_now_ms(logs->io) + WORK_RETRY_MS;
+    list_append(&logs->deferred, &work->deferred);
+}
+
 static void work_done(struct io_op *op)
 {
     struct log_work *work = container_of(op, struct log_work, op);
@@ -37,8 +44,7 @@ static void work_done(struct io_op *op)
                  (work->retry_full && disk_is_full(op->result));
     if (retry && work_may_retry(work)) {
         log_error(work->log, op->result, "update", NULL);
-        work->retry_ms = io_now_ms(logs->io) + WORK_RETRY_MS;
-        list_append(&logs->deferred, &work->deferred);
+        work_defer(work);
         return;
     }
     logs->in_flight--;
@@ -61,7 +67,10 @@ static void work_start(struct log_work *work)
     if (work->begin != NULL) work->begin(work);
     work->op.done = work_done;
     work->log->logs->in_flight++; /* Also while it is deferred. */
-    work_submit(work);
+    if (work->op.result < 0)
+        work_defer(work);
+    else
+        work_submit(work);
 }
 
 /* The list is in order of retry_ms. */
@@ -78,6 +87,13 @@ int64_t log_works_turn(struct logs *logs, int64_t now_ms)
             work_done(&work->op);
     }
     return INT64_MAX;
+}
+
+void log_work_add_retry(struct log *log, struct log_work *work, int error)
+{
+    assert(error <= 0);
+    work->op.result = error;
+    log_work_add(log, work);
 }
 
 void log_work_add(struct log *log, struct log_work *work)

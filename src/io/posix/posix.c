@@ -517,7 +517,7 @@ struct io *posix_new(struct mem *mem)
     list_init(&p->muted);
     list_init(&p->finished);
     pthread_mutex_init(&p->lock, NULL);
-    posix_lane_init(&p->work, p, true);
+    posix_lane_init(&p->work, p, false); /* Commits, recovery and cold reads wait for it. */
     for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
         posix_lane_init(&p->compute[i], p, i == IO_COMPUTE_LONG);
     for (uint32_t i = 0; i < POSIX_SYNC_LANES; i++)

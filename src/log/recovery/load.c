@@ -245,7 +245,10 @@ static int load_state(struct load *load)
     if (error < 0 || load->recover_from == INT64_MAX) return error;
     struct disk_path folder = disk_path_of(load_path(load, NULL));
     const struct io_sync names[] = {{.folder = folder.text}, {.folder = log->directory->path}};
-    return io_disk_sync_all(load->io, names, ARRAY_SIZE(names));
+    bool parent = !load->found_at_start || !log->directory->entries_synced;
+    error = io_disk_sync_all(load->io, names, parent ? 2 : 1);
+    if (error == 0) log->directory->entries_synced = true;
+    return error;
 }
 
 /* The copy of a move that was decided: its folder gets its name now. */
@@ -363,6 +366,7 @@ static void load_failed(const struct load *load, int error)
                    load->path.text, (long long)load->end);
         log_fail(log, LOG_E_DAMAGED);
     } else if (disk_is_temporary(error)) {
+        log->load_error = error;
         log->open_error = error == -ENOMEM ? LOG_E_MEMORY : error;
         if (disk_is_full(error)) log->open_error = LOG_E_FULL;
         log->logs->next_recovery_ms = io_now_ms(log->logs->io) + LOAD_RETRY_MS;
@@ -450,6 +454,7 @@ int log_load_start(struct log *log)
     load->path = log_folder(log);
     load->config = log->config;
     load->unclean = log->recover;
+    load->found_at_start = log->recover && !log->touched && !log->future;
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
     load->recovery_point = log->checkpoint_recovery;
@@ -458,6 +463,8 @@ int log_load_start(struct log *log)
     load->work.finish = load_finish;
     log->state = LOG_OPENING;
     logs->loading++;
-    log_work_add(log, &load->work);
+    /* Waiting requests ask again as soon as an attempt fails. */
+    log_work_add_retry(log, &load->work, log->load_error);
+    log->load_error = 0;
     return LOG_LATER;
 }

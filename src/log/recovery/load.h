@@ -36,7 +36,7 @@ struct load {
         resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
     bool folder;         /* It is there. */
     bool epochs_rebuild; /* The epochs' file is missing or does not hold. */
-    bool synced;         /* The folder's names have been made durable. */
+    bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
     bool damaged;
     bool stray;               /* The folder was another topic's and is out of the way. */
