@@ -317,3 +317,6 @@ bool log_has_files(const struct log *log);      /* On disk, opened or not. */
 uint64_t log_size_bytes(const struct log *log); /* Of the segments' batches; 0 until opened. */
 uint32_t log_segments(const struct log *log);   /* Their number; 0 until opened. */
 bool log_is_future(const struct log *log);      /* It is the copy that a move makes. */
+
+/* Milliseconds since startup if the log still needs recovery; otherwise 0. */
+int64_t log_unrecovered_ms(const struct log *log);

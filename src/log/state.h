@@ -396,6 +396,7 @@ struct logs {
     bool cleaner_moved;  /* Since cleaner-offset-checkpoint was. */
     bool retry;          /* Something could not be handed over for want of descriptors or memory. */
     int64_t stop_retry_ms; /* While stopping: until when it is tried again; 0: not since. */
+    int64_t started_ms;    /* Monotonic. */
     int64_t next_retention_ms;
     int64_t next_checkpoint_ms;
     int64_t next_watermark_ms;

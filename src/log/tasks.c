@@ -199,6 +199,11 @@ void log_recover_later(struct log *log)
     list_append(&log->logs->recovering, &log->recovering);
 }
 
+int64_t log_unrecovered_ms(const struct log *log)
+{
+    return log->recover ? io_now_ms(log->logs->io) - log->logs->started_ms : 0;
+}
+
 void log_recover_over(struct log *log)
 {
     assert(log->recover);
@@ -233,6 +238,7 @@ static bool any_unrecovered(const struct logs *logs)
 void logs_tasks_start(struct logs *logs, int64_t now_ms)
 {
     const struct logs_options *options = &logs->options;
+    logs->started_ms = now_ms;
     logs->next_checkpoint_ms = now_ms + options->checkpoint_interval_ms;
     logs->next_watermark_ms = now_ms + options->high_watermark_interval_ms;
     logs->next_retention_ms = now_ms + options->retention_interval_ms;

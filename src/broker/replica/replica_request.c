@@ -9,6 +9,10 @@
 #define ITEM_UNITS 2u
 #define GROW_FIRST 4
 
+/* librdkafka pipelines one request per partition, so their waits for recovery add up until it drops
+ * the connection. This long after startup, lookups get a retriable error instead of waiting. */
+#define RECOVERY_WAIT_MS 20000
+
 struct replica_request {
     struct request *request;
     const struct replica_request_type *type;
@@ -75,7 +79,12 @@ static enum replica_step item_step(struct replica_item *item)
     struct replica *replica = item->wait.replica;
     if (replica == NULL) return replica_item_fail(item, item->wait.deleted_error);
     int result = replica_open(replica);
-    if (result == LOG_LATER) return REPLICA_STEP_WAIT;
+    if (result == LOG_LATER) {
+        int16_t error = item->owner->type->timeout_error;
+        bool waits =
+            error == KAFKA_REQUEST_TIMED_OUT || log_unrecovered_ms(replica->log) < RECOVERY_WAIT_MS;
+        return waits ? REPLICA_STEP_WAIT : replica_item_fail(item, error);
+    }
     if (result != LOG_OK) return replica_item_fail(item, replica_error(result));
     if (partition_role(replica->state) != PARTITION_LEADER)
         return replica_item_fail(item, KAFKA_NOT_LEADER_OR_FOLLOWER);
