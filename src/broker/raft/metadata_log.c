@@ -43,6 +43,8 @@ static bool is_part(const char *name)
 }
 
 struct range {
+    struct io *io;
+    const char *dir;
     struct metadata_checkpoint oldest, newest;
     bool found;
 };
@@ -52,6 +54,11 @@ static bool range_look(void *context, const char *name)
     struct range *range = context;
     struct metadata_checkpoint id;
     if (!name_parse(name, &id) || (id.end == 0 && id.epoch == 0)) return true;
+    char path[METADATA_PATH_BYTES];
+    struct io_stat stat; /* A snapshot that cannot be examined still counts. */
+    if (path_of(path, range->dir, name) == 0 && io_disk_stat(range->io, path, &stat) == 0 &&
+        (stat.is_directory || stat.is_special))
+        return true;
     if (!range->found || id.end > range->newest.end) range->newest = id;
     if (!range->found || id.end < range->oldest.end) range->oldest = id;
     range->found = true;
@@ -63,7 +70,7 @@ int metadata_checkpoint_range(struct io *io,
                               struct metadata_checkpoint *oldest,
                               struct metadata_checkpoint *newest)
 {
-    struct range range = {0};
+    struct range range = {.io = io, .dir = dir};
     int error = io_disk_list(io, dir, range_look, &range);
     if (error < 0) return error;
     if (!range.found) return -ENOENT;
