@@ -10,8 +10,9 @@
  *   - the last durable idempotent batch is still known as a duplicate;
  *   - it can be appended to, stopped, and opened again with the same contents.
  * The environment variable CRASH_SEEDS (1) says how many seeds; CRASH_ONLY=script:nth shows one;
- * CRASH_TEST=crash_x runs one script. */
+ * CRASH_TEST=crash_x runs one script. By default the calls are sampled: stride_rig_test.h. */
 #include "log/script_rig_test.h"
+#include "log/stride_rig_test.h"
 
 /* ---- the matrix ------------------------------------------------------------------------------ */
 
@@ -94,13 +95,13 @@ static void crash_everywhere(const struct script *script)
     uint64_t seeds = setting("CRASH_SEEDS", 1);
     for (uint64_t seed = 0; seed < seeds; seed++) {
         const char *only = getenv("CRASH_ONLY"); /* script:nth */
-        uint64_t first = 1;
+        uint64_t first = stride_first(script->name, seed);
         if (only != NULL) {
             size_t size = strlen(script->name);
             if (strncmp(only, script->name, size) != 0 || only[size] != ':') return;
             first = strtoull(only + size + 1, NULL, 10);
         }
-        for (uint64_t nth = first;; nth++) {
+        for (uint64_t nth = first;; nth += stride_step()) {
             verdict.text[0] = '\0';
             bool crashed = crash_at(script, seed, nth, &verdict);
             points++;

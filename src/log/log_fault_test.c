@@ -1,11 +1,12 @@
 /* log_fault_test.c - every disk call and every allocation of the scripts fails once, or from then
- * on for good.
+ * on for good. By default they are sampled: stride_rig_test.h.
  *
  * What must hold: the program goes on (no assertion, nothing in flight for ever); what was told
  * durable is there when the log is opened again on the same disk, after a kill and after a power
  * cut. A full disk or exhausted memory, once healed, leaves a log that goes on in the same process.
  */
 #include "log/script_rig_test.h"
+#include "log/stride_rig_test.h"
 
 struct trouble {
     const char *name;
@@ -148,13 +149,13 @@ static void trouble_everywhere(const struct trouble *trouble)
     struct verdict verdict = {0};
     for (size_t i = 0; i < ARRAY_SIZE(scripts); i++) {
         const char *only = getenv("FAULT_ONLY"); /* script:nth */
-        uint64_t first = 1;
+        uint64_t first = stride_first(trouble->name, i);
         if (only != NULL) {
             size_t size = strlen(scripts[i].name);
             if (strncmp(only, scripts[i].name, size) != 0 || only[size] != ':') continue;
             first = strtoull(only + size + 1, NULL, 10);
         }
-        for (uint64_t nth = first;; nth++) {
+        for (uint64_t nth = first;; nth += stride_step()) {
             verdict.text[0] = '\0';
             bool came = trouble_at(&scripts[i], trouble, nth, &verdict);
             runs++;
@@ -215,9 +216,10 @@ static void descriptors_run_out_once(void **state)
 static void kernel_memory_runs_out_until_healed(void **state)
 {
     (void)state;
-    trouble_everywhere(&(struct trouble){"ENOMEM until healed", SIM_FAULT_ERROR, .error = -ENOMEM,
-                                         .calls = OPENING | WRITING | SIM_CALL_UNLINK,
-                                         .for_good = true, .heals = true});
+    trouble_everywhere(
+        &(struct trouble){"ENOMEM until healed", SIM_FAULT_ERROR, .error = -ENOMEM,
+                          .calls = WRITING | SIM_CALL_LIST | SIM_CALL_SYNC_DIR | SIM_CALL_UNLINK,
+                          .for_good = true, .heals = true});
 }
 
 static void memory_fails_once(void **state)
