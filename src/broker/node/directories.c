@@ -114,6 +114,22 @@ static int directories_cluster(struct node *node)
     return 0;
 }
 
+/* Has a node run on this directory? An interrupted format leaves neither of these files. */
+static bool directories_was_used(struct node *node, const char *path)
+{
+    static const char *const names[] = {"recovery-point-offset-checkpoint",
+                                        QUORUM_TOPIC "-0/quorum-state"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        struct directories_path file;
+        struct io_stat stat;
+        if (snprintf(file.text, sizeof(file.text), "%s/%s", path, names[i]) <
+                (int)sizeof(file.text) &&
+            io_disk_stat(node->io, file.text, &stat) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* `optional`: the node can start without this directory, which logs_open() then takes offline. */
 static int directories_read(struct node *node, const char *path, bool optional, bool *missing)
 {
@@ -128,6 +144,13 @@ static int directories_read(struct node *node, const char *path, bool optional, 
     *missing = result == LOG_META_MISSING || result == -ENOENT;
     if (result == LOG_META_OK)
         memcpy(node->process->cluster_id, meta.cluster_id, sizeof(meta.cluster_id));
+    if (*missing && directories_was_used(node, path)) {
+        /* With a new directory id, the metadata would assign none of its replicas to it. */
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "log directory \"%s\" contains data but no meta.properties; restore that file, or empty the directory",
+            path);
+        return -ENOENT;
+    }
     return *missing ? directories_stranger(node, path) : 0;
 }
 
@@ -149,6 +172,10 @@ int directories_open(struct node *node)
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++) {
         if (!missing[i]) continue;
         result = directories_format(node, i);
+        if (!missing[0] && result == 0)
+            say(node->say, SAY_WARN, SAY_IN_NODE,
+                "formatted \"%s\" as a new log directory; if its disk is missing, the partitions on that disk are offline until it is restored",
+                node->options.log_dirs[i]);
         if (!missing[0] && !io_is_shortage(result)) result = 0; /* Optional, as above. */
         if (result != 0)
             say(node->say, SAY_ERROR, SAY_IN_NODE,
