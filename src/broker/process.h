@@ -41,7 +41,8 @@ struct process {
     struct lifecycle *lifecycle;
     struct admission *admission;
     struct ignored_configs *ignored_configs;
-    struct list creating;         /* Topics being auto-created. */
+    struct list creating; /* Topics being auto-created. */
+    struct say_limit creation_errors;
     int64_t metadata_due_ms;      /* When the metadata log and the controller must run next. */
     int64_t deadline_ms;          /* Of the registration or the drain, on the monotonic clock. */
     uint32_t offline_at_shutdown; /* Log directories that had failed before DRAINING. */

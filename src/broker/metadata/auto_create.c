@@ -19,6 +19,24 @@ struct creation {
     struct view principal, client_id; /* Who asked; null: nobody. */
 };
 
+/* Clients retry several times a second, so the line is rate-limited. */
+static void creation_log_error(const struct creation *creation)
+{
+    struct node *node = creation->node;
+    const struct create_topics_response_creatable_topic_result *result = creation->out.topics.items;
+    const struct coordinator_topic *internal = coordinator_topic_find(node, creation->topic.name);
+    const char *setting =
+        internal != NULL ? internal->replication_factor_setting : "default.replication.factor";
+    bool factor = result->error_code == KAFKA_INVALID_REPLICATION_FACTOR;
+    char name[2 * TOPIC_NAME_MAX], message[2 * TOPIC_NAME_MAX];
+    uint32_t dropped;
+    if (!say_allowed(&node->process->creation_errors, io_now_ms(node->io), &dropped)) return;
+    say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "could not auto-create topic %s: %s: %s%s%s",
+        say_bytes(creation->topic.name, name, sizeof(name)), kafka_error_name(result->error_code),
+        say_bytes(result->error_message, message, sizeof(message)), factor ? "; see " : "",
+        factor ? setting : "");
+}
+
 static void creation_done(struct controller_call *call, int16_t error)
 {
     struct creation *creation = container_of(call, struct creation, call);
@@ -28,11 +46,9 @@ static void creation_done(struct controller_call *call, int16_t error)
         if (code == KAFKA_NONE && !creation->principal.null)
             quotas_mutated(node, creation->principal, creation->client_id,
                            (uint32_t)creation->out.topics.items[0].num_partitions);
-        char name[2 * TOPIC_NAME_MAX];
         bool told = code == KAFKA_KAFKA_STORAGE_ERROR || code == KAFKA_REQUEST_TIMED_OUT;
         if (code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS && !told)
-            say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "could not auto-create topic %s: %s",
-                say_bytes(creation->topic.name, name, sizeof(name)), kafka_error_name(code));
+            creation_log_error(creation);
     }
     list_remove(&creation->link);
     arena_free(&creation->arena);
