@@ -407,6 +407,7 @@ static enum cli_exit run_node(struct start *start)
     start->console = console_stop(start->console);
     start_test_unwatch();
     if (start->node != NULL && node_finish(start->node) != 0) code = CLI_FAILED;
+    if (code == CLI_OK) say(&start->say, SAY_INFO, SAY_IN_START, "shutdown complete");
     start->node = node_close(start->node);
     start_tap_end(&start->tap);
     for (uint32_t i = 0; i < start->shard_count; i++)
@@ -454,7 +455,7 @@ static const struct cli_option options[] = {
     {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                   },
     {"test",            't', NULL,              NULL,
      "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
-     "ready line as JSON; ends with standard input or the parent"                                                                 },
+     "ready line as JSON; exits when standard input closes or the parent process exits"                                           },
     {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"        },
     {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"       },
     {"tap",             0,   "FILE",            NULL,
