@@ -55,12 +55,25 @@ static int load_open_all(struct load *load)
     return 0;
 }
 
+/* An index without its segment means lost records, unless a crash explains it: retention and
+ * compaction leave .deleted files, and a segment from the recovery point on may not have been
+ * synced. */
+static void load_note_missing(struct load *load, const struct load_base *at)
+{
+    if ((at->kinds & LOAD_LOG) != 0 || at->kinds == LOAD_SNAPSHOT) return;
+    if (load->unclean && (at->base <= load->deleted_max || at->base >= load->recovery_point))
+        return;
+    if (load->missing_count++ == 0) load->missing_first = at->base;
+    load->missing_last = at->base;
+}
+
 /* Drop the bases without a .log: indexes whose segment is gone. Snapshots stay. */
 static int load_drop_orphans(struct load *load)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < load->base_count; i++) {
         struct load_base *at = &load->bases[i];
+        load_note_missing(load, at);
         static const struct {
             int kind;
             const char *suffix;
@@ -377,6 +390,18 @@ static void load_failed(const struct load *load, int error)
     }
 }
 
+static void load_report_missing(const struct load *load)
+{
+    if (load->missing_count == 0) return;
+    const struct log *log = load->log;
+    log_report(log, "is missing segment \"%s\" (base offset %lld): its records are lost",
+               log_path(log, segment_file_name(load->missing_first, ".log").text).text,
+               (long long)load->missing_first);
+    if (load->missing_count > 1)
+        log_report(log, "is missing %u segments in total, the last with base offset %lld",
+                   load->missing_count, (long long)load->missing_last);
+}
+
 static void load_finish(struct log_work *work, int64_t result)
 {
     struct load *load = container_of(work, struct load, work);
@@ -392,6 +417,7 @@ static void load_finish(struct log_work *work, int64_t result)
         log_change_done(log, LOG_E_DELETED);
         return;
     }
+    load_report_missing(load); /* Even if loading failed: the indexes are already removed. */
     if (load_again(log, load, result)) {
         mem_put(logs->mem, load, sizeof(*load));
         if (log->state == LOG_OPENING) return;
@@ -418,10 +444,16 @@ static void load_finish(struct log_work *work, int64_t result)
 void log_load_report(struct log *log)
 {
     const struct log_recovery *found = &log->recovery;
-    if (found->cut_bytes == 0 && found->durable_lost == 0) return;
-    log_report(log, "was recovered to offset %lld: truncated %llu invalid bytes in \"%s\"%s",
-               (long long)log->end, (unsigned long long)found->cut_bytes, log_folder(log).text,
-               found->durable_lost > 0 ? "; records below the recovery point are lost" : "");
+    if (found->cut_bytes > 0)
+        log_report(log, "was recovered to offset %lld: truncated %llu invalid bytes in \"%s\"",
+                   (long long)log->end, (unsigned long long)found->cut_bytes, log_folder(log).text);
+    if (found->durable_lost > 0)
+        log_report(
+            log,
+            "has lost offsets %lld to %lld: the log in \"%s\" ends below its recovery point; "
+            "new records will reuse these offsets",
+            (long long)log->end, (long long)(log->end + found->durable_lost - 1),
+            log_folder(log).text);
 }
 
 /* Nothing on disk: an empty log is ready at once. */
@@ -451,6 +483,7 @@ int log_load_start(struct log *log)
     if (load == NULL) return LOG_E_MEMORY;
     load->log = log;
     load->folder = true;
+    load->deleted_max = -1;
     load->path = log_folder(log);
     load->config = log->config;
     load->unclean = log->recover;

@@ -44,6 +44,11 @@ struct load {
     struct uuid topic_id;     /* As found; zero: none. */
     struct disk_path path;    /* The file or directory last used, for error messages. */
     struct log_config config; /* A copy: the shard may reconfigure the log meanwhile. */
+
+    int64_t deleted_max;    /* Highest base offset of a .deleted file, or -1. */
+    uint32_t missing_count; /* Segments of which only indexes remain. */
+    int64_t missing_first;  /* Base offset of the first of them. */
+    int64_t missing_last;   /* Base offset of the last of them. */
 };
 
 /* The path of `name` in the partition directory, or of the directory for NULL. Valid until the next

@@ -163,6 +163,8 @@ static bool settle_look(void *context, const char *name)
     struct settle *settle = context;
     struct load_name parsed = name_parse(name);
     if (parsed.state != NAME_PLAIN) parsed = name_examine(settle->load, name);
+    if (parsed.state == NAME_DELETED)
+        settle->load->deleted_max = MAX(settle->load->deleted_max, parsed.base);
     if (parsed.state == NAME_CLEANED) settle->cleaned_min = MIN(settle->cleaned_min, parsed.base);
     if (parsed.state == NAME_SWAP && parsed.kind == LOAD_LOG)
         settle->swap_min = MIN(settle->swap_min, parsed.base);
