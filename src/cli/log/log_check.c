@@ -211,6 +211,16 @@ static int is_file(const struct dirent *entry)
     return entry->d_type == DT_REG || entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN;
 }
 
+/* A partition may have no segment only if the checkpoints show no records. */
+static void check_no_segments(struct check_partition *part, const struct check_directory *directory)
+{
+    int64_t start = MAX(checkpoint_of(&directory->starts, part, 0), 0);
+    int64_t end = checkpoint_of(&directory->recovery, part, 0);
+    if (end > start)
+        check_problem(part, "no .log file, but the checkpoint shows records below offset %lld",
+                      (long long)end);
+}
+
 static void check_partition(struct dump *dump,
                             const char *path,
                             const struct check_directory *directory)
@@ -233,6 +243,7 @@ static void check_partition(struct dump *dump,
     bool unclean = directory->known && !directory->clean;
     part.recovery = unclean ? checkpoint_of(&directory->recovery, &part, 0) : INT64_MAX;
     check_companions(&part, !unclean);
+    if (part.segment_count == 0) check_no_segments(&part, directory);
     check_state(&part);
     say_partition(&part, directory, dump->problems - before);
     mem_put(dump->cli->mem, part.segments, part.segment_room * sizeof(*part.segments));
@@ -297,17 +308,27 @@ static int is_folder(const struct dirent *entry)
            (entry->d_type == DT_DIR || entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN);
 }
 
-/* A partition that the checkpoint knows and that has no folder is lost, not empty. */
-static void check_lost(struct dump *dump, const char *path, struct dump_file *checkpoint)
+/* A partition that the checkpoint knows and that has no folder or segment is lost, not empty. */
+static void check_lost(struct dump *dump, const char *path, struct check_directory *directory)
 {
+    struct dump_file *checkpoint = &directory->recovery;
     if (checkpoint->bytes.size == 0 || !checkpoint_valid(checkpoint->bytes, true)) return;
     struct checkpoint_reader reader = checkpoint_read(checkpoint->bytes, true);
     struct checkpoint_entry entry;
     while (checkpoint_next(&reader, &entry)) {
-        char folder[CHECK_PATH_BYTES];
-        int used = snprintf(folder, sizeof(folder), "%s/%.*s-%d", path, (int)entry.topic.size,
+        struct check_partition part = {.dump = dump, .partition = entry.number};
+        int used = snprintf(part.path, sizeof(part.path), "%s/%.*s-%d", path, (int)entry.topic.size,
                             (const char *)entry.topic.data, entry.number);
-        if (used < 0 || used >= CHECK_PATH_BYTES || access(folder, F_OK) == 0) continue;
+        if (used < 0 || used >= CHECK_PATH_BYTES || is_partition(part.path)) continue;
+        if (access(part.path, F_OK) == 0) {
+            (void)snprintf(part.topic, sizeof(part.topic), "%.*s", (int)entry.topic.size,
+                           (const char *)entry.topic.data);
+            if (access(part.path, R_OK) == 0)
+                check_no_segments(&part, directory);
+            else
+                check_problem(&part, "could not list the directory: %s", strerror(errno));
+            continue;
+        }
         dump_problem(dump, checkpoint, -1,
                      "%.*s-%d is checkpointed at offset %lld but has no partition directory",
                      (int)entry.topic.size, (const char *)entry.topic.data, entry.number,
@@ -324,8 +345,7 @@ static bool check_all(struct dump *dump, const char *path)
         return false;
     }
     struct check_directory directory = open_directory(dump, path);
-    if (!directory.known)
-        (void)fprintf(dump->cli->errors, "dohle log check: \"%s\" has no meta.properties\n", path);
+    uint32_t before = dump->partitions;
     for (int i = 0; i < count; i++) {
         char whole[CHECK_PATH_BYTES];
         int used = snprintf(whole, sizeof(whole), "%s/%s", path, entries[i]->d_name);
@@ -336,7 +356,17 @@ static bool check_all(struct dump *dump, const char *path)
         free(entries[i]);
     }
     free(entries);
-    check_lost(dump, path, &directory.recovery);
+    check_lost(dump, path, &directory);
+    struct dump_file root = {.path = path};
+    if (!directory.known && dump->partitions > before)
+        dump_problem(dump, &root, -1, "the log directory has partitions but no meta.properties");
+    else if (!directory.known)
+        (void)fprintf(dump->cli->errors, "dohle log check: \"%s\" has no meta.properties\n", path);
+    if (directory.known && !dump->json && !has_file(path, "__cluster_metadata-0"))
+        out_format(
+            dump->out,
+            "%s: no __cluster_metadata-0; this is fine only if another directory has the metadata log\n",
+            path);
     if (directory.known && !directory.clean && !dump->json)
         out_text(dump->out, "unclean shutdown (or the server is running): log recovery will run at "
                             "startup\n");
@@ -347,7 +377,7 @@ static bool check_all(struct dump *dump, const char *path)
 /* A partition's folder alone: what its directory says stands one level up. */
 static void check_one(struct dump *dump, const char *path)
 {
-    char parent[CHECK_PATH_BYTES];
+    char parent[CHECK_PATH_BYTES + sizeof("/..")];
     (void)snprintf(parent, sizeof(parent), "%s/..", path);
     struct check_directory directory = open_directory(dump, parent);
     check_partition(dump, path, &directory);
@@ -366,7 +396,7 @@ static int run(struct cli *cli)
         (void)snprintf(path, sizeof(path), "%s", cli->words[i]);
         for (size_t size = strlen(path); size > 1 && path[size - 1] == '/'; size--)
             path[size - 1] = '\0';
-        if (is_partition(path))
+        if (is_partition(path) || has_file(path, "partition.metadata"))
             check_one(&dump, path);
         else
             listed = check_all(&dump, path) && listed;
