@@ -54,7 +54,7 @@ static void screen_group(struct out *out, enum cli_group group)
 
 void cli_screen(struct out *out)
 {
-    out_text(out, "dohle: a Kafka server that can account for every byte and every heartbeat\n\n"
+    out_text(out, "dohle: a Kafka-compatible server with client, admin and diagnostic commands\n\n"
                   "usage: dohle COMMAND [OPTIONS]\n");
     for (int group = CLI_RUN; group <= CLI_CHECK; group++)
         screen_group(out, (enum cli_group)group);

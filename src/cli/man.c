@@ -92,8 +92,8 @@ static int run(struct cli *cli)
     out_text(
         out,
         ".TH DOHLE 1 \"\" \"dohle " DOHLE_VERSION
-        "\" \"User Commands\"\n.SH NAME\ndohle \\- a Kafka server that can account for every "
-        "byte and every heartbeat\n.SH SYNOPSIS\n.B dohle\n.I COMMAND\n[\\fIOPTIONS\\fR]\n.SH "
+        "\" \"User Commands\"\n.SH NAME\ndohle \\- a Kafka-compatible server with client, admin "
+        "and diagnostic commands\n.SH SYNOPSIS\n.B dohle\n.I COMMAND\n[\\fIOPTIONS\\fR]\n.SH "
         "DESCRIPTION\nA Kafka server in one program, with client and admin commands for any "
         "Kafka cluster and tools to inspect the protocol and log files. Without arguments it "
         "lists its commands; \\fBdohle help\\fR \\fICOMMAND\\fR describes one.\n.SH COMMANDS\n");

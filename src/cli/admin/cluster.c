@@ -41,9 +41,10 @@ static void as_text(struct client *client, const struct rd_kafka_metadata *metad
         bool six = strchr(broker->host, ':') != NULL;
         out_format(out, six ? "  broker %-5d  [%s]:%d" : "  broker %-5d  %s:%d", broker->id,
                    broker->host, broker->port);
-        out_format(out, "  leads %d%s%s\n", leads(metadata, broker->id),
+        int led = leads(metadata, broker->id);
+        out_format(out, "  leads %d partition%s%s%s\n", led, led == 1 ? "" : "s",
                    broker->id == controller ? ", controller" : "",
-                   broker->id == metadata->orig_broker_id ? ", answered" : "");
+                   broker->id == metadata->orig_broker_id ? ", sent this metadata" : "");
     }
     out_format(out, "%d topic%s, %d partition%s", totals.topics, totals.topics == 1 ? "" : "s",
                totals.partitions, totals.partitions == 1 ? "" : "s");

@@ -217,7 +217,8 @@ static void text_offsets(struct talk *talk, const struct description *d)
 {
     struct out *out = &talk->cli->out;
     if (d->offsets.count > 0)
-        out_text(out, "offsets: topic-partition, committed, end, lag, member\n");
+        out_text(out,
+                 "offsets: TOPIC-PARTITION, CURRENT-OFFSET, LOG-END-OFFSET, LAG, CONSUMER-ID\n");
     for (uint32_t i = 0; i < d->offsets.count; i++) {
         const struct group_offset *offset = &d->offsets.items[i];
         const struct member *holder = holder_of(talk, d, offset);

@@ -112,14 +112,15 @@ static int run_list(struct cli *cli)
 
 struct ends {
     int64_t first, next; /* -1: not known. */
+    rd_kafka_resp_err_t error;
 };
 
 static struct ends ends_of(struct client *client, const char *topic, int32_t partition)
 {
-    struct ends ends = {-1, -1};
+    struct ends ends = {-1, -1, RD_KAFKA_RESP_ERR_NO_ERROR};
     rd_kafka_resp_err_t error = client->rd.query_watermark_offsets(
         client->handle, topic, partition, &ends.first, &ends.next, client->timeout_ms);
-    return error == RD_KAFKA_RESP_ERR_NO_ERROR ? ends : (struct ends){-1, -1};
+    return error == RD_KAFKA_RESP_ERR_NO_ERROR ? ends : (struct ends){-1, -1, error};
 }
 
 static int by_id(const void *a, const void *b)
@@ -168,8 +169,16 @@ static void describe_partition(struct client *client,
     out_char(out, ' ');
     out_column(out, 41);
     out_format(out, "%12" PRId64 "  %12" PRId64, ends.first, ends.next);
-    out_format(out, "%s\n",
-               partition->isr_cnt < partition->replica_cnt ? "  under-replicated" : "");
+    if (partition->leader < 0) {
+        out_text(out, "  offline: no leader");
+    } else if (ends.error == RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR) {
+        out_text(out, "  offline: KAFKA_STORAGE_ERROR, see the leader's log");
+    } else {
+        if (partition->isr_cnt < partition->replica_cnt) out_text(out, "  under-replicated");
+        if (ends.error != RD_KAFKA_RESP_ERR_NO_ERROR)
+            out_format(out, "  offsets unavailable: %s", client->rd.err2str(ends.error));
+    }
+    out_char(out, '\n');
 }
 
 static void describe_settings(struct client *client, const char *topic)
@@ -193,6 +202,7 @@ static void describe_settings(struct client *client, const char *topic)
             out_char(out, ':');
             out_quoted(out, view_of_string(value == NULL ? "" : value));
         } else {
+            if (first) out_text(out, "  config overrides:\n");
             out_format(out, "  %s=", name);
             out_escaped(out, view_of_string(value == NULL ? "" : value));
             out_char(out, '\n');
@@ -229,7 +239,7 @@ static void describe(struct client *client, const rd_kafka_metadata_topic_t *top
     if (json) {
         out_format(out, "],\"offsets\":%" PRIu64, records);
     } else {
-        out_format(out, "  %s offsets in use; config overrides:\n",
+        out_format(out, "  retained offsets (next - first): %s\n",
                    client_count_text(records, number));
     }
     describe_settings(client, topic->topic);
@@ -283,8 +293,8 @@ const struct cli_command command_topic_describe = {
     .group = CLI_TALK,
     .summary = "show a topic's partitions, leaders, ISR, offsets and configs",
     .arguments = "NAME... [-b HOST:PORT] [--json]",
-    .about = "--json prints one line per topic. Offsets in use is the latest minus the "
-             "earliest offset, summed over all partitions; a compacted topic may have fewer "
+    .about = "--json prints one line per topic. Retained offsets is the next minus the "
+             "first offset, summed over all partitions; a compacted topic may have fewer "
              "records.",
     .options = describe_options,
     .words_min = 1,

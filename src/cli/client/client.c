@@ -255,7 +255,7 @@ const char *client_bytes_text(uint64_t bytes, char out[CLIENT_NUMBER_BYTES])
         unit++;
     }
     (void)snprintf(out, CLIENT_NUMBER_BYTES, unit == 0 ? "%.0f %s" : "%.1f %s", number,
-                   units[unit]);
+                   bytes == 1 ? "byte" : units[unit]);
     return out;
 }
 

@@ -57,6 +57,9 @@ static const void *ask_once(struct talk *talk,
     if (result == DIAL_OK) return answer;
     (void)cli_fail(talk->cli, CLI_FAILED, "%s: the broker %s", api->name,
                    dial_result_text(dial, result));
+    if (result == DIAL_LACKING && question->request == &wire_metadata_request)
+        fputs("hint: this may be a controller listener; give a broker's address with -b\n",
+              talk->cli->errors);
     return NULL;
 }
 

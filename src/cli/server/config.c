@@ -13,6 +13,7 @@ static const char *const type_names[] = {
 };
 static const char *const scope_names[] = {"broker", "topic", "group", "client-metrics"};
 static const char *const honoured_names[] = {"no", "partly", "yes"};
+static const char *const status_names[] = {"not implemented", "partly implemented", "implemented"};
 static const char *const dynamic_names[] = {"read-only (requires a restart)", "per-broker",
                                             "cluster-wide"};
 
@@ -74,9 +75,9 @@ static void put_values(struct out *out, const struct config_def *def)
     bool from = def->min > -DBL_MAX, to = def->max < DBL_MAX;
     if (!from && !to) return;
     out_text(out, "  range     ");
-    if (from) out_format(out, "from %.15g ", def->min);
-    if (to) out_format(out, "to %.15g ", def->max);
-    if (def->not_zero) out_text(out, "and not 0");
+    if (from) out_format(out, to ? "from %.15g " : "at least %.15g ", def->min);
+    if (to) out_format(out, from ? "to %.15g " : "at most %.15g ", def->max);
+    if (def->not_zero) out_text(out, "(except 0)");
     out_trim(out);
     out_char(out, '\n');
 }
@@ -92,7 +93,7 @@ static void put_page(struct out *out, const struct config_def *def)
     put_values(out, def);
     if (def->scope == CONFIG_BROKER)
         out_format(out, "  update    %s\n", dynamic_names[def->dynamic]);
-    out_format(out, "  honoured  %s\n", honoured_names[def->honoured]);
+    out_format(out, "  status    %s\n", status_names[def->honoured]);
     if (def->honoured == CONFIG_IGNORED)
         out_format(out, "  if set    %s\n",
                    def->refused                         ? "refused"
