@@ -57,10 +57,6 @@
 /* Partitions of one topic: a slot each in memory, so a damaged record cannot ask for gigabytes. */
 #define IMAGE_PARTITIONS_MAX (1024u * 1024u)
 
-/* Members' deadlines that one partition's coordinator acts on in one turn: each may remove a member
- * and log a generation. */
-#define COORDINATOR_EXPIRIES_PER_TURN 250u
-
 /* Protocols that one member of a group may offer: clients offer one to five; each is compared with
  * all of the others. */
 #define GROUP_PROTOCOLS_MAX 256
@@ -95,7 +91,7 @@
 #define GROUP_STORIES_BYTES_MAX (8u * 1024u * 1024u)
 
 /* Unsynced bytes per log directory before background writers sync as they write, and before
- * sockets are not read any more (architecture, section 4). */
+ * sockets are not read any more (docs/storage.md). */
 #define LOG_UNSYNCED_MAX (64u * 1024u * 1024u)
 
 /* Bytes made durable in a log directory before its recovery points are written ahead of their time:
@@ -119,9 +115,6 @@
 
 /* Files in one commit; more wait for the next. The seam needs one pointer for each. */
 #define LOG_COMMIT_FILES_MAX 4096u
-
-/* Idle open segment files of a shard; above, the longest unused are closed. */
-#define LOG_OPEN_FILES_MAX 2048u
 
 /* Loaded indexes of closed segments of a shard; above, the longest unused are dropped. One of a
  * full 1 GiB segment at index.interval.bytes=4096 has 262,144 entries: 5 MiB with its times. */
@@ -254,10 +247,7 @@
 /* Lines of one object tree: more than anybody reads; 80 bytes each. */
 #define TEXT_NODES_MAX (4u * 1024u * 1024u)
 
-/* Expressions of subscriptions: how many topics a shard matches in a turn (a millisecond), how many
- * groups wait for that, and the memory for one group's topics, expressions and matches. */
-#define GROUP_REGEX_SLICE     4096u
-#define GROUP_REGEX_JOBS_MAX  1024u
+/* Regex subscriptions: the memory for one group's topics, patterns and matches. */
 #define GROUP_REGEX_BYTES_MAX (64u * 1024u * 1024u)
 
 /* Rows of a check that run at once, a thread each: all of them, so that a suite takes as long as
