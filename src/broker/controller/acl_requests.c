@@ -1,5 +1,5 @@
 /* acl_requests.c - the ACL APIs. As in Kafka, a request with an UNKNOWN (0) resource type, pattern
- * type, operation or permission is malformed and closes the connection. */
+ * type, operation or permission is malformed, and a broker listener closes the connection. */
 #include "broker/api.h"
 #include "gen/create_acls_request.h"
 #include "gen/delete_acls_request.h"
@@ -11,7 +11,7 @@
 
 static void forward_if(bool known, struct request *request)
 {
-    if (known)
+    if (known || request->listener->kind == WIRE_CONTROLLER)
         handle_forwarded(request->shard, request);
     else
         request_close(request, "an ACL or ACL filter has an UNKNOWN element");
