@@ -1,0 +1,297 @@
+"""A cluster of real processes, each of them Dohle or Apache Kafka.
+
+    with Cluster(controllers=["dohle"], brokers=["dohle", "dohle", "kafka"]) as cluster:
+        cluster.start()
+        cluster.create_topic("t", assignment=[[1, 2, 3]])
+        cluster[3].stop()
+        cluster[3].start("dohle")        # the same directory and properties file
+        cluster.wait_in_sync()
+
+Combined nodes and brokers are numbered from 1, dedicated controllers from 101. Call kafka.available() before using Kafka.
+"""
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+import kafka
+import kmsg
+from dohle import DOHLE, free_port
+
+# Small internal topics and buffers, so that several JVMs fit beside each other.
+SMALL = {
+    "offsets.topic.num.partitions": 3,
+    "transaction.state.log.num.partitions": 3,
+    "share.coordinator.state.topic.num.partitions": 3,
+    "group.initial.rebalance.delay.ms": 0,
+    "log.cleaner.dedupe.buffer.size": 4194304,
+}
+# For tests that wait for a failure to be detected.
+FAST_FAILOVER = {"broker.heartbeat.interval.ms": 300, "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 3000}
+JVM = ("-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=WARN")
+
+
+def wait_for(what, condition, seconds=120):
+    """Returns the first true result of condition(). A connection error counts as false."""
+    deadline, error = time.monotonic() + seconds, ""
+    while time.monotonic() < deadline:
+        try:
+            if result := condition():
+                return result
+        except (OSError, EOFError) as failure:
+            error = f" (last error: {failure})"
+        time.sleep(0.1)
+    raise AssertionError(f"timed out after {seconds} s waiting for {what}{error}")
+
+
+def write_properties(path, settings):
+    Path(path).write_text("".join(f"{name}={value}\n" for name, value in settings.items() if value is not None))
+
+
+class Member:
+    """One node. `kind` is "dohle", "kafka" or "kafka-VERSION". `settings` override the cluster's; None removes one."""
+
+    def __init__(self, cluster, node_id, roles, kind):
+        self.cluster, self.id, self.roles, self.kind = cluster, node_id, roles, kind
+        self.is_broker, self.is_controller = "broker" in roles, "controller" in roles
+        self.host = cluster.network.add(node_id) if cluster.network else "127.0.0.1"
+        self.port, self.controller_port, self.http_port = free_port(), free_port(), free_port()
+        self.address = f"{self.host}:{self.port}"
+        self.controller_address = f"{self.host}:{self.controller_port}"
+        self.http = f"127.0.0.1:{self.http_port}"
+        self.directory = cluster.directory / f"node-{node_id}"
+        self.config = self.directory.with_suffix(".properties")
+        self.log = self.directory.with_suffix(".log")
+        self.directory_id = kafka.new_uuid()
+        self.settings = {}
+        self.process = None
+
+    @property
+    def running(self):
+        return self.process is not None and self.process.poll() is None
+
+    @property
+    def libs(self):
+        version = self.kind.partition("-")[2]
+        return kafka.libs_of(version) if version else kafka.LIBS
+
+    def write_config(self):
+        listeners = [f"{self.cluster.protocol}://{self.address}"] * self.is_broker
+        listeners += [f"CONTROLLER://{self.controller_address}"] * self.is_controller
+        write_properties(self.config, {
+            "process.roles": self.roles, "node.id": self.id, "listeners": ",".join(listeners),
+            "controller.listener.names": "CONTROLLER", "log.dirs": self.directory, "dohle.http.listener": self.http,
+            **self.cluster.settings, **self.settings})
+
+    def format(self, *options):
+        self.write_config()
+        arguments = ["format", "--cluster-id", self.cluster.id, "--config", str(self.config), *options]
+        if self.kind == "dohle":
+            done = subprocess.run([DOHLE, *arguments], capture_output=True, text=True, timeout=60)
+            assert done.returncode == 0, done.stderr
+        else:
+            kafka.java("kafka.tools.StorageTool", *arguments, libs=self.libs)
+
+    def launch(self, kind=None):
+        """Starts the process without waiting for it. A broker's directory may be missing."""
+        assert not self.running
+        self.kind = kind or self.kind
+        self.write_config()
+        if self.kind == "dohle":
+            command = [DOHLE, "start", "--config", self.config, "--cluster-id", self.cluster.id]
+        else:
+            command = ["java", *self.cluster.jvm, "-cp", f"{self.libs}/*", "kafka.Kafka", self.config]
+            if not self.directory.exists():  # All that a broker needs from kafka-storage, without a JVM.
+                self.directory.mkdir()
+                write_properties(self.directory / "meta.properties", {
+                    "version": 1, "cluster.id": self.cluster.id, "node.id": self.id, "directory.id": kafka.new_uuid()})
+        if self.cluster.network:
+            command = self.cluster.network.enter(self.id) + command
+        with open(self.log, "a") as log:
+            print(f"=== {time.strftime('%T')} starting {self.kind}", file=log, flush=True)
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+
+    def ready(self):
+        assert self.running, f"node {self.id} exited with status {self.process.returncode}:\n{self.output()}"
+        if not self.is_broker:
+            return self.request("DescribeCluster", 1, {"EndpointType": 2})["ErrorCode"] == 0
+        return any(broker["NodeId"] == self.id for broker in self.request("Metadata", 12, {"Topics": []})["Brokers"])
+
+    def wait_ready(self):
+        wait_for(f"node {self.id} to be ready", self.ready, 240)
+
+    def start(self, kind=None):
+        self.launch(kind)
+        self.wait_ready()
+
+    def stop(self, seconds=120):
+        """Sends SIGTERM and returns the exit status."""
+        self.process.terminate()
+        return self.process.wait(timeout=seconds)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def pause(self):
+        self.process.send_signal(signal.SIGSTOP)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
+
+    def wipe(self):
+        assert not self.running
+        shutil.rmtree(self.directory)
+
+    def connect(self, controller=False, seconds=30):
+        port = self.controller_port if controller or not self.is_broker else self.port
+        with contextlib.ExitStack() as cleanup:
+            connection = cleanup.enter_context(kmsg.Connection(port, seconds, self.host))
+            if self.cluster.authenticate:
+                self.cluster.authenticate(connection, self.host)
+            cleanup.pop_all()
+        return connection
+
+    def request(self, api, version, values, **options):
+        with self.connect(**options) as connection:
+            return connection.ask(api, version, values)
+
+    def output(self, characters=3000):
+        return self.log.read_text(errors="replace")[-characters:] if self.log.exists() else ""
+
+
+class Cluster:
+    """`dynamic` selects kraft.version 1 with bootstrap servers instead of controller.quorum.voters."""
+
+    jvm = JVM
+    protocol = "PLAINTEXT"  # The name of the broker listener.
+    authenticate = None  # Called with each new kmsg.Connection and its host.
+
+    def __init__(self, controllers=(), brokers=(), combined=(), settings=None, dynamic=False, network=None):
+        self.id = kafka.new_uuid()
+        self.directory = Path(tempfile.mkdtemp(prefix="dohle-cluster-"))
+        self.dynamic, self.network, self.nodes = dynamic, network, []
+        for roles, kinds in (("broker,controller", combined), ("broker", brokers), ("controller", controllers)):
+            for kind in kinds:
+                self.add(roles, kind)
+        factor = min(3, max(1, len(self.brokers)))
+        self.settings = {
+            **SMALL, "offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor,
+            "transaction.state.log.min.isr": max(1, factor - 1), "share.coordinator.state.topic.replication.factor": factor,
+            "share.coordinator.state.topic.min.isr": max(1, factor - 1), "dohle.shards": os.environ.get("DOHLE_SHARDS")}
+        if dynamic:
+            self.settings["controller.quorum.bootstrap.servers"] = ",".join(n.controller_address for n in self.controllers)
+        else:
+            self.settings["controller.quorum.voters"] = ",".join(f"{n.id}@{n.controller_address}" for n in self.controllers)
+        self.settings.update(settings or {})
+
+    def add(self, roles="broker", kind="dohle"):
+        """Returns a new node, neither formatted nor started."""
+        node_id = 1 + len(self.brokers) if "broker" in roles else 101 + len(self.nodes) - len(self.brokers)
+        self.nodes.append(Member(self, node_id, roles, kind))
+        return self.nodes[-1]
+
+    def __getitem__(self, node_id):
+        return {node.id: node for node in self.nodes}[node_id]
+
+    @property
+    def brokers(self):
+        return [node for node in self.nodes if node.is_broker]
+
+    @property
+    def controllers(self):
+        return [node for node in self.nodes if node.is_controller]
+
+    @property
+    def bootstrap(self):
+        return ",".join(node.address for node in self.brokers)
+
+    def start(self, *format_options):
+        """Formats the controllers that have no directory, starts all nodes and waits until each broker lists all brokers."""
+        voters = ",".join(f"{n.id}@{n.controller_address}:{n.directory_id}" for n in self.controllers)
+        for node in self.controllers:
+            if not node.directory.exists():
+                node.format(*format_options, *(("--initial-controllers", voters) if self.dynamic else ()))
+        for node in reversed(self.nodes):
+            node.launch()
+        for node in reversed(self.nodes):
+            node.wait_ready()
+        wait_for("all brokers to be listed", lambda: all(
+            len(node.request("Metadata", 12, {"Topics": []})["Brokers"]) == len(self.brokers) for node in self.brokers))
+        return self
+
+    def any_broker(self):
+        return next(node for node in self.brokers if node.running)
+
+    def request(self, api, version, values):
+        return self.any_broker().request(api, version, values)
+
+    def partitions(self, topic=None, node=None):
+        """The Metadata entries of a topic, or of all topics, in order, each with its "Topic"."""
+        request = {"Topics": None if topic is None else [{"Name": topic}], "AllowAutoTopicCreation": False}
+        topics = (node or self.any_broker()).request("Metadata", 12, request)["Topics"]
+        entries = [{"Topic": entry["Name"], **partition} for entry in topics for partition in entry["Partitions"]]
+        return sorted(entries, key=lambda entry: (entry["Topic"], entry["PartitionIndex"]))
+
+    def leader(self, topic, partition=0):
+        return self[self.partitions(topic)[partition]["LeaderId"]]
+
+    def quorum(self):
+        """The DescribeQuorum entry of the active controller, or None."""
+        request = {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{"PartitionIndex": 0}]}]}
+        for node in self.controllers:
+            with contextlib.suppress(OSError, EOFError):
+                for topic in node.request("DescribeQuorum", 2, request, controller=True, seconds=3)["Topics"]:
+                    if topic["Partitions"][0]["ErrorCode"] == 0:
+                        return topic["Partitions"][0]
+        return None
+
+    def active_controller(self):
+        return self[wait_for("an active controller", self.quorum)["LeaderId"]]
+
+    def create_topic(self, name, partitions=1, replicas=3, configs=None, assignment=()):
+        """`assignment` lists the replicas of each partition. Returns when every running broker has the topic."""
+        topic = {"Name": name, "NumPartitions": -1 if assignment else partitions, "ReplicationFactor": -1 if assignment else replicas,
+                 "Assignments": [{"PartitionIndex": i, "BrokerIds": ids} for i, ids in enumerate(assignment)],
+                 "Configs": [{"Name": key, "Value": str(value)} for key, value in (configs or {}).items()]}
+        (result,) = self.request("CreateTopics", 7, {"Topics": [topic], "timeoutMs": 30000})["Topics"]
+        assert result["ErrorCode"] == 0, result
+        wait_for(f"topic {name}", lambda: all(self.partitions(name, node) for node in self.brokers if node.running))
+        return result["TopicId"]
+
+    def elect_preferred_leaders(self):
+        return self.request("ElectLeaders", 2, {"ElectionType": 0, "TopicPartitions": None, "TimeoutMs": 30000})
+
+    def out_of_sync(self, topic=None):
+        return [p for node in self.brokers if node.running for p in self.partitions(topic, node)
+                if p["LeaderId"] < 0 or set(p["IsrNodes"]) != set(p["ReplicaNodes"])]
+
+    def wait_in_sync(self, topic=None, seconds=120):
+        try:
+            wait_for("all replicas to be in sync", lambda: not self.out_of_sync(topic), seconds)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {self.out_of_sync(topic)[:3]}") from None
+
+    def kcat(self, *arguments, data=None, seconds=120):
+        done = subprocess.run(["kcat", "-b", self.bootstrap, *arguments], input=data, capture_output=True, timeout=seconds)
+        assert done.returncode == 0, f"kcat {arguments}: {done.stderr.decode()}"
+        return done.stdout
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, failure, *unused):
+        """After a failure, prints the end of each log. DOHLE_KEEP=1 then keeps the directory."""
+        for node in self.nodes:
+            if failure:
+                print(f"--- node {node.id} ({node.kind}, exit status {node.process and node.process.poll()}):\n{node.output(1500)}")
+            if node.running:
+                node.kill()
+        if failure and os.environ.get("DOHLE_KEEP"):
+            print(f"kept {self.directory}")
+        else:
+            shutil.rmtree(self.directory, ignore_errors=True)
