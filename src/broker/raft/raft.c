@@ -297,6 +297,33 @@ void raft_join(struct raft *raft)
     process_wake_metadata(raft->node->process);
 }
 
+bool raft_sole_voter(const struct raft *raft)
+{
+    return quorum_sole_voter(raft->quorum);
+}
+
+bool raft_caught_up(const struct raft *raft)
+{
+    return raft->election_reported && image_metadata_version(raft->node->image) > 0;
+}
+
+struct raft_leader raft_leader(const struct raft *raft)
+{
+    if (raft->quorum == NULL || !quorum_leads(raft->quorum)) return (struct raft_leader){.id = -1};
+    return (struct raft_leader){.id = quorum_leader(raft->quorum),
+                                .epoch = quorum_epoch(raft->quorum)};
+}
+
+void raft_hand_over(struct raft *raft)
+{
+    assert(raft_handed_over(raft));
+}
+
+bool raft_handed_over(const struct raft *raft)
+{
+    return raft->state != RAFT_JOINED || raft_sole_voter(raft);
+}
+
 void raft_stop(struct raft *raft)
 {
     if (raft == NULL) return;

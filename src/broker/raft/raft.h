@@ -31,14 +31,38 @@ MUST_USE int raft_format(struct node *node,
                          struct io_file **checkpoint);
 
 /* Begin to open the log in the first log directory; raft_turn() loads it. `listener` is borrowed
- * until raft_free() and may be NULL. Returns NULL without memory. */
+ * until raft_free(). Without one the node is only ever an observer, and creates the log if it is
+ * missing. The controller.quorum.* settings are read here. Returns NULL without memory. */
 MUST_USE struct raft *raft_new(struct node *node, struct raft_listener *listener);
 
 /* True once everything known to be committed at startup has been published. */
 bool raft_loaded(const struct raft *raft);
 
-/* Take part in elections. Until then nothing is appended. Requires raft_loaded(). */
+/* Begin to fetch and to take part in elections. Requires raft_loaded(). Unless raft_sole_voter(),
+ * a controller must serve its controller listeners from now on. */
 void raft_join(struct raft *raft);
+
+/* Is this node the only voter? Requires raft_loaded(); it changes with the voter set. */
+bool raft_sole_voter(const struct raft *raft);
+
+/* True, for good, once the first shard's image has a metadata.version and has reached a high
+ * watermark that a leader reported after this process started. */
+bool raft_caught_up(const struct raft *raft);
+
+/* The leader as this node knows it. It changes only before or in raft_turn(), so code that runs
+ * after raft_turn() in the same iteration sees every change. */
+struct raft_leader {
+    int32_t id; /* -1: unknown. */
+    int32_t epoch;
+    struct view host; /* On the first of controller.listener.names; empty if unknown. Borrowed */
+    uint16_t port;    /* until control returns to the event loop. */
+};
+struct raft_leader raft_leader(const struct raft *raft);
+
+/* For a shutdown: stand in no more elections and, as the leader, hand over to another voter.
+ * raft_handed_over() becomes true within 5 s, at once for a follower or a sole voter. */
+void raft_hand_over(struct raft *raft);
+bool raft_handed_over(const struct raft *raft);
 
 /* Call after process_wake_metadata(), and at the returned deadline (monotonic ms). */
 int64_t raft_turn(struct raft *raft);
