@@ -1,0 +1,128 @@
+"""Injects random faults into a cluster under load. README.md describes the faults and the checks."""
+import random
+import time
+from collections import Counter
+
+from dohle import SEED
+from network import CLIENTS, Network
+from nodes import FAST_FAILOVER, Cluster
+from workload import Workload, prepare
+
+D, K = "dohle", "kafka"
+LAYOUTS = {
+    "kafka-only": {"combined": [K, K, K]},
+    "kafka-controllers": {"controllers": [K, K, K], "brokers": [D, D, D]},
+    "dohle-controller": {"controllers": [D], "brokers": [D, D, D]},
+    "mixed-brokers": {"controllers": [D], "brokers": [D, D, K]},
+    "dohle-voters": {"combined": [D, D, D], "dynamic": True},
+    "one-kafka-voter": {"combined": [D, D, K], "dynamic": True},
+    "two-kafka-voters": {"controllers": [D, K, K], "brokers": [D, D, D]},
+}
+SETTINGS = {**FAST_FAILOVER, "replica.socket.timeout.ms": 3000, "replica.fetch.backoff.ms": 200, "request.timeout.ms": 5000,
+            "socket.connection.setup.timeout.ms": 2000, "socket.connection.setup.timeout.max.ms": 2000,
+            "initial.broker.registration.timeout.ms": 240000, "group.consumer.heartbeat.interval.ms": 1000,
+            "group.consumer.min.heartbeat.interval.ms": 1000}
+
+
+# Each fault lasts until its generator resumes.
+def kill(cluster, node):
+    node.kill()
+    yield
+    node.start()
+
+
+def restart(cluster, node):
+    status = node.stop()
+    assert status == (0 if node.kind == D else 143), f"node {node.id} stopped with status {status}"
+    yield
+    node.start()
+
+
+def kill_two(cluster, node):
+    victims = [node, cluster.nodes[cluster.nodes.index(node) - 1]]
+    for victim in victims:
+        victim.kill()
+    yield
+    for victim in victims:
+        victim.launch()
+    for victim in victims:
+        victim.wait_ready()
+
+
+def wipe(cluster, node):
+    node.kill()
+    node.wipe()
+    yield
+    node.start()
+
+
+def pause(cluster, node):
+    node.pause()
+    yield
+    node.resume()
+
+
+def isolate(cluster, node):
+    """Clients still reach the node."""
+    peers = [peer.id for peer in cluster.nodes if peer is not node]
+    cluster.network.drop(node.id, peers)
+    for peer in peers:
+        cluster.network.drop(peer, [node.id])
+    yield
+    cluster.network.heal()
+
+
+def block_inbound(cluster, node):
+    """The node's own connections work, but no other node reaches its listeners."""
+    cluster.network.drop(node.id, [peer.id for peer in cluster.nodes if peer is not node], [node.port, node.controller_port])
+    yield
+    cluster.network.heal()
+
+
+def block_clients(cluster, node):
+    """TCP delivers the requests late, after the clients have sent them again."""
+    cluster.network.drop(node.id, [CLIENTS])
+    yield
+    cluster.network.heal()
+
+
+def schedule(cluster, count, rng):
+    """Yields faults and their nodes. Every kind occurs before any is repeated."""
+    brokers_only = [node for node in cluster.brokers if not node.is_controller]
+    kinds, deck = [kill, restart, kill_two, pause, isolate, block_inbound, block_clients] + [wipe] * bool(brokers_only), []
+    for _ in range(count):
+        deck = deck or rng.sample(kinds, len(kinds))
+        fault = deck.pop()
+        candidates = {wipe: brokers_only, block_clients: cluster.brokers}.get(fault) or [*cluster.nodes, cluster.active_controller()]
+        yield fault, rng.choice(candidates)
+
+
+def run(layout, count):
+    prepare()
+    rng, controllers = random.Random(f"{SEED} {layout}"), Counter()
+    with Cluster(**LAYOUTS[layout], settings=SETTINGS, network=Network()) as cluster, Workload(cluster.start()) as load:
+        features = cluster.request("ApiVersions", 3, {"ClientSoftwareName": "test", "ClientSoftwareVersion": "1"})["FinalizedFeatures"]
+        assert {feature["Name"]: feature["MaxVersionLevel"] for feature in features}["transaction.version"] == 2
+        load.wait_for_progress(consumers=True)
+        for number, (fault, node) in enumerate(schedule(cluster, count, rng), 1):
+            seconds = rng.choice((rng.uniform(0, 1), rng.uniform(3, 5)))  # Below or above the session timeout.
+            controllers[cluster.active_controller().kind] += 1
+            print(f"{time.strftime('%T')} {layout} {number}: {fault.__name__} {node.kind} node {node.id} for {seconds:.1f} s", flush=True)
+            for _ in fault(cluster, node):
+                time.sleep(seconds)
+            load.wait_for_progress()
+            cluster.wait_in_sync()
+            assert all(node.running for node in cluster.nodes), "a node exited"
+            load.send_stale_end_txn()
+            if rng.random() < 0.5:
+                cluster.elect_preferred_leaders()
+        print(f"{layout}: {count} faults, no anomaly: {load.verify()}, {load.stale_requests} stale EndTxn, active controller {dict(controllers)}")
+        assert load.stale_requests > 0
+
+
+def scenario(layout, count):
+    """A test function for Suite.run."""
+    def test():
+        run(layout, count)
+    test.__name__ = f"{layout}, {count} faults"
+    return test
