@@ -34,7 +34,7 @@ bool auth_allows(const struct request *request,
                  enum auth_resource resource,
                  struct view name)
 {
-    assert_true(view_is(request->principal, "User:ANONYMOUS"));
+    assert_true(view_is(request->principal.name, "ANONYMOUS"));
     for (uint32_t i = 0; i < refused.count; i++) {
         const struct right *right = &refused.items[i];
         if (right->operation != operation || right->resource != resource) continue;

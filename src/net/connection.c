@@ -31,6 +31,7 @@ static enum next_frame next_frame(const struct connection *connection,
     if (left < 4) return FRAME_PARTIAL;
     uint32_t size = load_be32(in->buf->data + in->at);
     if (size > connection->shard->state->settings.request_max_bytes) return FRAME_BAD;
+    if (connection->auth != NULL && size > connection->auth->frame_max_bytes) return FRAME_BAD;
     if (size > left - 4) return FRAME_PARTIAL;
     *frame = view_of(in->buf->data + in->at + 4, size);
     return FRAME_WHOLE;
@@ -545,6 +546,8 @@ static void connection_begin(struct connection *connection)
         shard_timer_set(shard, &connection->unmute, connection->muted_until_ms);
     connection->want = IO_READABLE;
     io_stream_watch(shard->io, connection->stream, IO_READABLE, &stream_events, connection);
+    if (!authentication_open(connection))
+        connection_close(connection, "not enough memory for authentication");
 }
 
 static void connection_arrived(void *owner, struct letter *letter)
@@ -659,6 +662,7 @@ void connection_close(struct connection *connection, const char *why)
     list_remove(&connection->resume);
     list_remove(&connection->held);
     watermark_retract(connection);
+    authentication_close(connection);
     list_remove(&connection->link);
     list_append(&state->closing, &connection->link);
     state->connection_count--;

@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 #include "base/map.h"
+#include "net/authentication.h"
 #include "net/connection.h"
 #include "net/range.h"
 #include "net/request.h"
@@ -84,8 +85,9 @@ struct connection {
     struct shard_timer unmute;
     struct shard_timer idle;
     struct connection_software *software; /* NULL until it told. */
+    struct authentication *auth;          /* NULL on a PLAINTEXT listener, and once closed. */
 };
-_Static_assert(sizeof(struct connection) <= 400, "with its stream it is what one costs that idles");
+_Static_assert(sizeof(struct connection) <= 416, "with its stream it is what one costs that idles");
 
 struct connection_software {
     uint8_t name_size;

@@ -21,6 +21,22 @@
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
+static void set_principal(struct request *request, const struct connection *connection)
+{
+    struct principal *principal = &request->principal;
+    const struct authentication *auth = connection->auth;
+    memcpy(principal->host, connection->peer->host, sizeof(principal->host));
+    if (auth == NULL || auth->principal == NULL) {
+        principal->type = PRINCIPAL_USER;
+        principal->name = PRINCIPAL_ANONYMOUS;
+        return;
+    }
+    struct buf *buf = request->principal_buf = buf_hold(auth->principal);
+    principal->type = view_of(buf->data, auth->type_bytes);
+    principal->name = view_of(buf->data + auth->type_bytes, buf->size_bytes - auth->type_bytes);
+    principal->token_authenticated = auth->token_authenticated;
+}
+
 static struct request *request_new(struct connection *connection)
 {
     struct shard *shard = connection->shard;
@@ -46,7 +62,7 @@ static struct request *request_new(struct connection *connection)
     request->listener = connection->listener;
     request->peer.host = connection->peer->host;
     request->peer.port = connection->port;
-    request->principal = VIEW("User:ANONYMOUS");
+    set_principal(request, connection);
     return request;
 }
 
@@ -85,6 +101,7 @@ void request_free(struct request *request)
         request->errands = errand->next;
         errand_end(errand);
     }
+    buf_release(request->principal_buf);
     offload_release(shard, request);
     if (state->spare_count < NET_SPARE_REQUESTS) {
         list_append(&state->spares, &request->link);

@@ -22,6 +22,7 @@
 #include "base/list.h"
 #include "base/view.h"
 #include "io/io.h"
+#include "net/principal.h"
 #include "net/slice.h"
 #include "wire/wire.h"
 
@@ -45,9 +46,8 @@ struct request {
     int64_t arrived_ms;    /* When the last byte of the frame was received (io_now_ms). */
     int64_t handled_ms;    /* When the handler was called. */
 
-    /* Who sent it. Views that live as long as the connection (or the request, if that is longer).
-     */
-    struct view principal; /* "User:ANONYMOUS" */
+    /* Who sent it. */
+    struct principal principal; /* Valid until the request has ended. */
     const struct listener *listener;
     struct {
         const char *host; /* Numeric; NULL once the connection is gone. */
@@ -66,15 +66,16 @@ struct request {
 
     /* The rest is net's. */
     struct shard *shard;
-    struct list link;    /* In the connection's queue, in order of arrival. */
-    uint8_t state;       /* enum request_state */
-    bool errors_counted; /* request_error was called. */
-    bool charged;        /* Its handler has charged the client's quotas itself. */
-    int64_t throttle_ms; /* Mute the connection for so long after the answer. */
-    int64_t cpu_ns;      /* Processor time of its handler so far, if the shard charges time. */
-    int64_t work_ns;     /* When the work at hand began, by the same clock; 0: none is. */
-    struct list ranges;  /* of struct net_range, not released yet */
-    struct list answer;  /* Encoded output that waits for its turn. */
+    struct buf *principal_buf; /* Holds the views of `principal`, or NULL. */
+    struct list link;          /* In the connection's queue, in order of arrival. */
+    uint8_t state;             /* enum request_state */
+    bool errors_counted;       /* request_error was called. */
+    bool charged;              /* Its handler has charged the client's quotas itself. */
+    int64_t throttle_ms;       /* Mute the connection for so long after the answer. */
+    int64_t cpu_ns;     /* Processor time of its handler so far, if the shard charges time. */
+    int64_t work_ns;    /* When the work at hand began, by the same clock; 0: none is. */
+    struct list ranges; /* of struct net_range, not released yet */
+    struct list answer; /* Encoded output that waits for its turn. */
 
     struct slice_task slice;
     void (*resume)(struct request *request); /* Set while it has yielded. */

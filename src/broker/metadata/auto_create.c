@@ -138,7 +138,7 @@ void metadata_auto_create(struct node *node, struct view topic, const struct req
     creation->topic.name = arena_copy(&creation->arena, topic);
     creation->principal = creation->client_id = VIEW_NULL;
     if (client != NULL) {
-        creation->principal = arena_copy(&creation->arena, client->principal);
+        creation->principal = arena_copy(&creation->arena, client->principal.name);
         creation->client_id = arena_copy(&creation->arena, client->client_id);
     }
     creation->topic.num_partitions = -1;

@@ -85,18 +85,9 @@ void quotas_follow(struct node *node, const struct image_change *change)
 
 /* ---- use ------------------------------------------------------------------------------------- */
 
-/* "User:alice" is alice: quotas know no types of principals. */
-static struct view principal_name(struct view principal)
-{
-    for (uint32_t i = 0; i < principal.size; i++)
-        if (principal.data[i] == ':')
-            return view_of(principal.data + i + 1, principal.size - i - 1);
-    return principal;
-}
-
 static struct quota_client client_of(const struct request *request)
 {
-    return (struct quota_client){principal_name(request->principal), request->client_id};
+    return (struct quota_client){request->principal.name, request->client_id};
 }
 
 static void count_wait(struct node *node,
@@ -250,7 +241,7 @@ void quotas_mutated(struct node *node,
 {
     bool allowed;
     if (!quota_any(node->quota, QUOTA_MUTATION)) return;
-    struct quota_client client = {principal_name(principal), client_id};
+    struct quota_client client = {principal, client_id};
     struct quota_use use = {QUOTA_MUTATION, partitions, io_now_ms(node->io)};
     (void)quota_mutate(node->quota, &client, &use, false, &allowed);
 }

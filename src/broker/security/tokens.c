@@ -12,14 +12,8 @@
 static void refuse_create(const struct request *request,
                           struct create_delegation_token_response *out)
 {
-    struct view name = request->principal;
-    uint32_t at = 0;
-    while (at < name.size && name.data[at] != ':')
-        at++;
-    if (at < name.size) {
-        out->principal_type = view_of(name.data, at);
-        out->principal_name = view_of(name.data + at + 1, name.size - at - 1);
-    }
+    out->principal_type = request->principal.type;
+    out->principal_name = request->principal.name;
     out->token_requester_principal_type = out->principal_type;
     out->token_requester_principal_name = out->principal_name;
     out->issue_timestamp_ms = out->expiry_timestamp_ms = out->max_timestamp_ms = -1;
