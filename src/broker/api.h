@@ -9,6 +9,7 @@
 #include "net/shard.h"
 
 struct controller;
+struct node;
 struct spread;
 
 /* Ends the request exactly once, now or later: see net/request.h. */
@@ -60,14 +61,27 @@ struct api_errors {
     uint16_t message_at; /* Of an element. */
 };
 
+#define API_PERMISSIONS_MAX 4
+
+struct api_permission {
+    int8_t operation; /* enum auth_operation */
+    int8_t resource;  /* enum auth_resource */
+    bool by_handler;  /* Checked by the handler or controller step, not before it. */
+    uint16_t name_at; /* Offset of the resource's name in the request; unused for the cluster. */
+};
+
 struct api {
     struct net_handler net; /* `handle` is NULL if the API is not served. */
     struct spread_rule route;
+    struct api_permission permissions[API_PERMISSIONS_MAX];
+    uint8_t permission_count;
+    bool error_in_items; /* An error response repeats its top-level error in every item. */
+    struct view feature; /* Must be finalized at level 1 or higher; empty: none. */
+    bool (*enabled)(const struct node *node); /* A further condition, or NULL. */
 
     /* Only for an API that the controller decides. */
     api_controller_step *step;
-    int8_t permission; /* The auth_operation required on the cluster. */
-    bool forwardable;  /* Brokers may send it in an Envelope. */
-    bool use_reserve;  /* Its records may use the space reserved for a full disk. */
+    bool forwardable; /* Brokers may send it in an Envelope. */
+    bool use_reserve; /* Its records may use the space reserved for a full disk. */
     struct api_errors errors;
 };

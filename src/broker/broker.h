@@ -35,6 +35,7 @@ struct node {
     uint32_t config_changes; /* Of settings at run time, counted from 1. */
     struct config_state config;
 
+    struct authorizer *authorizer;         /* security/; NULL: ACLs are disabled. */
     struct subscriber *subscriber;         /* raft/ */
     struct quota *quota;                   /* quota/ */
     struct replicas *replicas;             /* replica/ */

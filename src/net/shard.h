@@ -32,6 +32,7 @@ enum net_api_flag {
     NET_API_RENEWS_SESSION = 2,
     NET_API_PIPELINED = 4, /* May start while earlier ones of the same API are in progress. */
     NET_API_PIPELINED_WITHOUT_QUOTAS = 8, /* The same, while no quota is configured. */
+    NET_API_BEFORE_AUTHENTICATION = 16,   /* Allowed before SASL authentication has completed. */
 };
 
 /* One API that this program serves. What has no entry is not advertised and closes the connection.

@@ -4,8 +4,9 @@
 
 #include <stddef.h>
 
+#include "broker/api_error.h"
 #include "broker/controller/controller_inside.h"
-#include "broker/security/auth.h"
+#include "broker/security/api_checks.h"
 #include "core/raft/quorum_answer.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"
@@ -120,9 +121,8 @@ struct cluster *controller_machine(struct controller *c)
 
 bool controller_step_allowed(const struct controller *c, const struct controller_call *call)
 {
-    enum auth_operation operation = node_api(c->node, call->api_key)->permission;
-    return call->client == NULL || operation == AUTH_CHECKED_BY_STEP ||
-           auth_allows(call->client, operation, AUTH_CLUSTER, VIEW("kafka-cluster"));
+    return call->client == NULL || api_checks_authorize(node_api(c->node, call->api_key),
+                                                        call->client, call->in) == KAFKA_NONE;
 }
 
 bool controller_step_refuse(const struct api *api, void *out, int16_t error)
@@ -137,7 +137,9 @@ enum step_result controller_step(struct controller *c,
                                  const struct controller_call *call)
 {
     const struct api *api = node_api(c->node, call->api_key);
-    if (controller_step_allowed(c, call)) return api->step(c, step, call->in, call->out);
-    (void)controller_step_refuse(api, call->out, KAFKA_CLUSTER_AUTHORIZATION_FAILED);
-    return STEP_DONE;
+    struct api_error error = {api, call->version, KAFKA_NONE, call->arena};
+    if (call->client != NULL) error.code = api_checks_authorize(api, call->client, call->in);
+    if (error.code == KAFKA_NONE) return api->step(c, step, call->in, call->out);
+    request_error(call->client, error.code);
+    return api_error_build(&error, call->in, call->out) ? STEP_DONE : STEP_E_MEMORY;
 }

@@ -1,6 +1,9 @@
 /* api_table.c - compiles the table that tools/apic generates from schema/apis.json. */
 #include "broker/controller/controller.h"
+#include "broker/group/group_coordinator.h"
 #include "broker/node/node_inside.h"
+#include "broker/security/api_checks.h"
+#include "broker/security/auth.h"
 #include "broker/shard/spread.h"
 
 /* The type of the elements of an array field. */
@@ -20,5 +23,15 @@
                         (struct name##_response *)out);                                            \
     }
 
-#include "broker/security/auth.h"
+/* The offset of a field that must be a string. */
+#define STRING_AT(type, field) _Generic(((type *)NULL)->field, struct view : offsetof(type, field))
+
+/* Runs the row's feature gate and permission checks before its handler. */
+#define CHECKED_HANDLER(name, handler, gated)                                                      \
+    static void checked_##name(struct shard *shard, struct request *request)                       \
+    {                                                                                              \
+        if ((!(gated) && !auth_enabled(node_of(shard))) || api_checks_pass(request))               \
+            handler(shard, request);                                                               \
+    }
+
 #include "gen/api/table.h"
