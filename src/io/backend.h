@@ -4,6 +4,7 @@
 #pragma once
 
 #include "io/io.h"
+#include "io/resolve.h"
 
 struct io_backend {
     int64_t (*now_ms)(struct io *io);
@@ -46,6 +47,9 @@ struct io_backend {
     int (*list)(struct io *io, const char *path, bool (*each)(void *, const char *), void *context);
     int (*lock)(struct io *io, const char *path, struct io_file **out);
 
+    int (*resolve)(struct io *io, const char *host, struct io_lookup **out);
+    int (*resolve_result)(struct io *io, struct io_lookup *lookup, struct io_addresses *out);
+    void (*resolve_free)(struct io *io, struct io_lookup *lookup);
     int (*listen)(struct io *io,
                   const struct io_address *address,
                   const struct io_accept_events *events,

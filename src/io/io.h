@@ -147,12 +147,20 @@ void io_job(struct io *io,
             int64_t (*run)(struct io *io, void *argument),
             void *argument);
 
-enum io_compute_lane { IO_COMPUTE_SHORT, IO_COMPUTE_LONG, IO_COMPUTE_MESSAGE, IO_COMPUTE_LANES };
+enum io_compute_lane {
+    IO_COMPUTE_SHORT,
+    IO_COMPUTE_LONG,
+    IO_COMPUTE_MESSAGE,
+    IO_COMPUTE_AUTH,
+    IO_COMPUTE_NETWORK,
+    IO_COMPUTE_LANES
+};
 
 /* As io_job, for CPU-bound work that must not queue with disk work. Each lane is one thread. SHORT
  * has the shard's priority and is for jobs that limit their own cost; LONG runs at background
- * priority. MESSAGE has the shard's priority and decodes, encodes and frees large messages. The
- * simulator treats all as io_job. */
+ * priority. MESSAGE has the shard's priority and decodes, encodes and frees large messages. AUTH
+ * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
+ * another server, with a timeout. The simulator treats all as io_job. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,

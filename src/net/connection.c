@@ -7,6 +7,8 @@
 
 #include <errno.h>
 
+#include "gen/api/keys.h"
+
 #define CONNECTION_READS_MAX   4u   /* Of one connection in one turn. */
 #define CONNECTION_PIPELINE_US 2000 /* For its pipelined requests, before others are served. */
 #define CONNECTION_BUF_MIN     1024u
@@ -97,6 +99,18 @@ static bool may_follow(const struct connection *connection, struct view frame)
     return together && last->api->key == key; /* All in process have one. */
 }
 
+/* Raft, broker heartbeats and what a follower sends: a busy disk must not cause elections, fencing
+ * or ISR changes. A consumer's Fetch passes too, as it writes nothing. */
+static bool is_cluster_traffic(const struct connection *connection, struct view frame)
+{
+    if (connection->listener->kind != WIRE_BROKER) return true;
+    if (frame.size < 2) return false;
+    int16_t key = (int16_t)load_be16(frame.data);
+    return key == API_FETCH || key == API_LIST_OFFSETS || key == API_OFFSET_FOR_LEADER_EPOCH ||
+           key == net_api_versions.api_key ||
+           api_has(connection, key, NET_API_BEFORE_AUTHENTICATION);
+}
+
 static uint8_t holds_of(const struct connection *connection, struct view frame)
 {
     const struct shard *shard = connection->shard;
@@ -104,7 +118,7 @@ static uint8_t holds_of(const struct connection *connection, struct view frame)
     if (!may_follow(connection, frame)) holds |= CONNECTION_IN_PROCESS;
     if (connection->output_bytes >= NET_OUTPUT_HIGH_BYTES) holds |= CONNECTION_OUTPUT_FULL;
     if (connection->muted_until_ms > io_now_ms(shard->io)) holds |= CONNECTION_THROTTLED;
-    if (shard->state->held_all) holds |= CONNECTION_SHARD_HELD;
+    if (shard->state->held_all && connection->pausable) holds |= CONNECTION_SHARD_HELD;
     return holds;
 }
 
@@ -150,6 +164,7 @@ static void handle_frames(struct connection *connection, struct window *in)
     slice_begin(connection->shard);
     while (!connection->closed && connection->doomed == NULL &&
            (next = next_frame(connection, in, &frame)) == FRAME_WHOLE) {
+        if (!connection->pausable) connection->pausable = !is_cluster_traffic(connection, frame);
         connection->holds = holds_of(connection, frame);
         if (connection->holds != 0) break;
         if (share_used(connection->shard, handled++, &start_us)) {
@@ -350,7 +365,7 @@ void connection_resumed(struct connection *connection)
 static bool may_read(struct connection *connection)
 {
     struct shard_state *state = connection->shard->state;
-    if (state->held_all) {
+    if (state->held_all && connection->pausable) {
         connection->holds |= CONNECTION_SHARD_HELD;
         return false;
     }
@@ -605,6 +620,7 @@ int connection_open(struct listener *listener,
     connection->shard = owner;
     connection->listener = listener;
     connection->stream = from->stream;
+    connection->pausable = listener->kind == WIRE_BROKER && !listener->inter_broker;
     connection->port = from->peer->port;
     connection->muted_until_ms = from->muted_until_ms;
     list_init(&connection->link);

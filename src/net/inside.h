@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/map.h"
 #include "net/authentication.h"
+#include "net/client.h"
 #include "net/connection.h"
 #include "net/range.h"
 #include "net/request.h"
@@ -52,6 +53,7 @@ struct connection {
     bool turned_away;   /* Above its address's rate: closed at `muted_until_ms`. */
     bool write_blocked; /* The stream took less than all: told when it is writable. */
     bool has_session;   /* It has carried a request of a group member or a broker session. */
+    bool pausable;      /* shard_hold() applies: it is not known to carry only cluster traffic. */
     bool announced;     /* Its waiting input is known to all shards (watermark.c). */
     bool read_all;      /* The last read emptied the socket. */
     bool input_ended;   /* The client has closed or reset it (hangup.c). */
@@ -147,6 +149,7 @@ struct shard_state {
     struct slice_state slices;
     struct shard_settings settings;
     struct shard_hooks hooks;
+    struct net_authenticator authenticator;
     const struct net_handler *handlers[SHARD_HANDLERS_MAX];
     struct mailbox mailbox;
     uint32_t letters;        /* Opened in this turn before their place in it. */

@@ -179,6 +179,11 @@ enum posix_sync_method posix_sync_method(const struct io_file *file);
 /* Logs a warning if the file is on an overlay that ignores every sync. */
 void posix_warn_if_volatile(struct io *io, const struct io_file *file, const char *path);
 
+/* posix_resolve.c */
+int posix_resolve(struct io *io, const char *host, struct io_lookup **out);
+int posix_resolve_result(struct io *io, struct io_lookup *lookup, struct io_addresses *out);
+void posix_resolve_free(struct io *io, struct io_lookup *lookup);
+
 /* posix_stream.c */
 int posix_listen(struct io *io,
                  const struct io_address *address,

@@ -181,6 +181,8 @@ struct sim_node {
     uint32_t id;
     char *name;
     char host[24];
+    char dns_name[IO_HOST_BYTES];
+    uint32_t dns_delay_ms;
     struct sim_disk *disk;
     struct sim_memory memory;
     struct list shards;
@@ -325,6 +327,11 @@ void sim_op_done(struct sim_shard *shard, struct sim_op *held); /* It is there t
 uint32_t sim_ops_deliver(struct sim_shard *shard);
 void sim_ops_drop(struct sim_shard *shard);
 void sim_ops_finish(struct sim_shard *shard); /* Run what is in flight, deliver nothing. */
+
+/* sim_dns.c */
+int sim_resolve(struct io *io, const char *host, struct io_lookup **out);
+int sim_resolve_result(struct io *io, struct io_lookup *lookup, struct io_addresses *out);
+void sim_resolve_free(struct io *io, struct io_lookup *lookup);
 
 /* sim_stream.c: the network. */
 int sim_listen(struct io *io,
