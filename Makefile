@@ -71,7 +71,7 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
 LDFLAGS += $(SANFLAGS) -static-libgcc -Wl,-z,pack-relative-relocs -Wl,-z,now -Wl,--gc-sections
 
-FOLDERS  = base wire core record text sys io log net broker console check
+FOLDERS  = base wire core record text sys io log security net broker console check
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)
