@@ -38,6 +38,7 @@ struct node {
     struct authorizer *authorizer;         /* security/; NULL: ACLs are disabled. */
     struct subscriber *subscriber;         /* raft/ */
     struct quota *quota;                   /* quota/ */
+    struct rpc *rpc;                       /* shard/ */
     struct replicas *replicas;             /* replica/ */
     struct moves *moves;                   /* replica/ */
     struct placed *placed;                 /* replica/ */

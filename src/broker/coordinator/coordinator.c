@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "broker/coordinator/coordinator_inside.h"
+#include "broker/shard/rpc.h"
 #include "broker/shard/shards.h"
 
 /* ---- metadata -------------------------------------------------------------------------------- */
@@ -61,10 +62,16 @@ static void partition_changed(struct coordinator *c, const struct image_change *
     part->failed = false;
     if (now == NULL || now->leader != c->node->options.node_id)
         coordinator_part_resign(part, "this broker is no longer the leader");
+    else if (now->leader_epoch - 1 >
+             part->leader_epoch) /* A snapshot skipped the epochs between. */
+        coordinator_part_resign(part, "another broker may have been the leader meanwhile");
+    else
+        part->leader_epoch = now->leader_epoch;
 }
 
 void coordinator_follow(struct node *node, const struct image_change *change)
 {
+    rpc_follow(node, change);
     for (struct coordinator *c = node->coordinator; c != NULL; c = c->next) {
         if (!c->started || c->stopped) continue;
         if (change->kind == IMAGE_PARTITION && view_is(change->topic->name, c->type->topic.name))
@@ -79,18 +86,27 @@ void coordinator_follow(struct node *node, const struct image_change *change)
 void coordinator_turn(struct node *node)
 {
     for (struct coordinator *c = node->coordinator; c != NULL; c = c->next) {
-        if (!c->started && node->broker_epoch >= 0) c->started = c->stale = true;
+        /* Before the registration, the image may name this broker as leader of its previous run. */
+        if (!c->started && node->broker_epoch >= 0 && node->image_offset > node->broker_epoch)
+            c->started = c->stale = true;
         if (UNLIKELY(c->stale)) refresh(c);
     }
 }
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
 
+static struct coordinator *coordinator_of_topic(const struct node *node, struct view name)
+{
+    struct coordinator *c = node->coordinator;
+    while (c != NULL && !view_is(name, c->type->topic.name))
+        c = c->next;
+    return c;
+}
+
 const struct coordinator_topic *coordinator_topic_find(const struct node *node, struct view name)
 {
-    for (const struct coordinator *c = node->coordinator; c != NULL; c = c->next)
-        if (view_is(name, c->type->topic.name)) return &c->type->topic;
-    return NULL;
+    const struct coordinator *c = coordinator_of_topic(node, name);
+    return c == NULL ? NULL : &c->type->topic;
 }
 
 struct coordinator *coordinator_of(const struct node *node, const struct coordinator_type *type)
@@ -149,6 +165,36 @@ void *coordinator_machine(struct coordinator_part *part)
     return part->machine;
 }
 
+struct replica *coordinator_replica(const struct coordinator_part *part)
+{
+    assert(part->state == PART_ACTIVE);
+    return part->wait.replica;
+}
+
+int32_t coordinator_epoch(const struct coordinator_part *part)
+{
+    assert(part->state == PART_ACTIVE);
+    return part->leader_epoch;
+}
+
+/* ---- transaction markers --------------------------------------------------------------------- */
+
+bool coordinator_accepts_marker(struct node *node, struct view topic, int32_t partition)
+{
+    struct coordinator *c = coordinator_of_topic(node, topic);
+    if (c == NULL) return true;
+    return (uint32_t)partition < c->part_count && c->parts[partition]->state == PART_ACTIVE;
+}
+
+void coordinator_marker_appended(struct replica *replica, int64_t producer_id, bool committed)
+{
+    struct coordinator *c = coordinator_of_topic(replica->node, log_topic(replica->log));
+    if (c == NULL || c->type->marker == NULL) return;
+    struct coordinator_part *part = c->parts[replica->partition];
+    if (c->type->marker(coordinator_machine(part), producer_id, committed) != 0)
+        coordinator_part_reload(part);
+}
+
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 int coordinator_open(struct node *node, const struct coordinator_type *type)
@@ -175,6 +221,7 @@ void coordinator_stop(struct node *node)
         for (uint32_t i = 0; i < c->part_count; i++)
             coordinator_part_stop(c->parts[i]);
     }
+    rpc_stop(node);
 }
 
 bool coordinator_idle(const struct node *node)
@@ -184,12 +231,13 @@ bool coordinator_idle(const struct node *node)
         for (uint32_t i = 0; i < c->part_count; i++)
             if (c->parts[i]->chunk != NULL) return false;
     }
-    return true;
+    return rpc_idle(node);
 }
 
 void coordinator_close(struct node *node)
 {
     assert(coordinator_idle(node));
+    rpc_close(node);
     while (node->coordinator != NULL) {
         struct coordinator *c = node->coordinator;
         assert(c->stopped);

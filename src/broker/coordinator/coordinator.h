@@ -15,6 +15,7 @@
 
 struct node;
 struct image_change;
+struct replica;
 struct coordinator;
 struct coordinator_part; /* One partition. The pointer is valid until coordinator_close(). */
 
@@ -26,6 +27,8 @@ struct coordinator_topic {
     const char *partitions_setting;
     const char *replication_factor_setting;
     const char *segment_bytes_setting;
+    const char *min_isr_setting;     /* NULL: the broker's default applies. */
+    const char *const (*configs)[2]; /* Further names and values, up to a NULL name; or NULL. */
 };
 
 /* A record of the log. The views are valid during the call. */
@@ -46,7 +49,9 @@ struct coordinator_type {
 
     /* An empty machine; NULL: out of memory. */
     void *(*create)(struct node *node, struct coordinator_part *part);
-    /* Replay a record or a transaction marker, in log order. `scratch` lasts for the call. */
+    /* Replay a record or a transaction marker, in log order. `scratch` lasts for the call. An
+     * active machine gets its transactional records and their markers this way too. `marker` may be
+     * NULL. */
     int (*load)(void *machine, struct arena *scratch, const struct coordinator_record *record);
     int (*marker)(void *machine, int64_t producer_id, bool committed);
     /* The step's records were appended from `offset` on. */
@@ -127,6 +132,20 @@ uint64_t coordinator_generation(const struct coordinator_part *part);
 /* The machine of an active partition. */
 void *coordinator_machine(struct coordinator_part *part);
 
+/* The replica of an active partition, valid until control returns to the event loop. */
+struct replica *coordinator_replica(const struct coordinator_part *part);
+
+/* The coordinator epoch of an active partition: its leader epoch. */
+int32_t coordinator_epoch(const struct coordinator_part *part);
+
+/* ---- transaction markers --------------------------------------------------------------------- */
+
+/* False: the partition belongs to a coordinator that is not active, and would miss a marker. */
+bool coordinator_accepts_marker(struct node *node, struct view topic, int32_t partition);
+
+/* An accepted marker was appended to the partition. Its coordinator, if any, applies it. */
+void coordinator_marker_appended(struct replica *replica, int64_t producer_id, bool committed);
+
 /* ---- steps of an active partition ------------------------------------------------------------ */
 
 /* Begin a step in the request's arena. If `request` is NULL, the step's memory lasts until the next
@@ -138,6 +157,12 @@ void coordinator_step(struct coordinator_part *part, struct step *step, struct r
  * UNKNOWN_SERVER_ERROR (the batch is too large). After an error the partition may be inactive. */
 MUST_USE enum kafka_error coordinator_commit(struct coordinator_part *part,
                                              const struct step *step);
+
+/* The same in a producer's transaction. It can also return INVALID_PRODUCER_EPOCH. */
+MUST_USE enum kafka_error coordinator_commit_transactional(struct coordinator_part *part,
+                                                           const struct step *step,
+                                                           int64_t producer_id,
+                                                           int16_t producer_epoch);
 
 /* The machine set a deadline outside a step. */
 void coordinator_deadline_changed(struct coordinator_part *part);

@@ -98,6 +98,7 @@ bool coordinator_is_shortage(int result)
 static enum kafka_error append_error(int result)
 {
     if (result == LOG_OK) return KAFKA_NONE;
+    if (result == LOG_E_FENCED) return KAFKA_INVALID_PRODUCER_EPOCH;
     if (result == LOG_LATER || coordinator_is_shortage(result))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (result < 0 || result == LOG_E_DAMAGED || result == LOG_E_DELETED)
@@ -105,11 +106,14 @@ static enum kafka_error append_error(int result)
     return KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-static bool build_batch(struct sink *sink, const struct step *step, struct view *batch)
+static bool build_batch(struct sink *sink,
+                        const struct step *step,
+                        const struct batch_build_options *options,
+                        struct view *batch)
 {
     struct batch_build build;
     sink_reset(sink);
-    batch_build_begin(&build, NULL, sink, &batch_build_plain);
+    batch_build_begin(&build, NULL, sink, options);
     for (uint32_t i = 0; i < step->record_count; i++) {
         struct record_input record = {.timestamp_ms = step->wall_ms};
         record.key = step_encode(step->arena, &step->records[i].key);
@@ -121,15 +125,18 @@ static bool build_batch(struct sink *sink, const struct step *step, struct view 
 
 static enum kafka_error append(struct coordinator_part *part,
                                const struct step *step,
+                               const struct batch_build_options *options,
                                int64_t *base)
 {
     struct replica *replica = part->wait.replica;
     struct sink *sink = &part->coordinator->sink;
     struct log_appended appended;
     struct view bytes;
+    if (replica_open(replica) != LOG_OK || !coordinator_part_leads(part))
+        return KAFKA_NOT_COORDINATOR;
     if (!partition_enough_in_sync(replica->state, replica_min_insync(replica)))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (!build_batch(sink, step, &bytes))
+    if (!build_batch(sink, step, options, &bytes))
         return append_error(sink->fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY);
     slice_spend(part->node->shard, step->record_count + bytes.size / 128);
     struct buf *buf = buf_new(part->node->mem, bytes.size);
@@ -149,22 +156,58 @@ static enum kafka_error append(struct coordinator_part *part,
     return append_error(result);
 }
 
-enum kafka_error coordinator_commit(struct coordinator_part *part, const struct step *step)
+static int apply(struct coordinator_part *part,
+                 const struct step *step,
+                 int64_t producer_id,
+                 int64_t base)
+{
+    const struct coordinator_type *type = part->coordinator->type;
+    if (producer_id < 0) return type->apply(part->machine, step, base);
+    int result = 0;
+    for (uint32_t i = 0; result == 0 && i < step->record_count; i++) {
+        struct coordinator_record record = {.offset = base + i, .producer_id = producer_id};
+        record.key = step_encode(step->arena, &step->records[i].key);
+        record.value = step_encode(step->arena, &step->records[i].value);
+        result = step->arena->failed ? -ENOMEM : type->load(part->machine, step->arena, &record);
+    }
+    return result;
+}
+
+static enum kafka_error commit(struct coordinator_part *part,
+                               const struct step *step,
+                               const struct batch_build_options *options)
 {
     const struct coordinator_type *type = part->coordinator->type;
     enum kafka_error error = KAFKA_NONE;
     assert(part->state == PART_ACTIVE);
     if (step->record_count > 0) {
         int64_t base = -1;
-        error = append(part, step, &base);
-        if (error == KAFKA_NONE && type->apply(part->machine, step, base) != 0) {
-            /* The log is now ahead of the machine: reload it. */
-            coordinator_part_resign(part, NULL);
-            coordinator_part_retry(part, "out of memory (dohle.memory.max)");
+        error = append(part, step, options, &base);
+        if (error == KAFKA_NONE && apply(part, step, options->producer_id, base) != 0) {
+            coordinator_part_reload(part);
             error = KAFKA_NOT_COORDINATOR;
         }
     }
     if (type->step_ended != NULL) type->step_ended(part->machine, step, error);
     if (part->state == PART_ACTIVE) coordinator_deadline_changed(part);
     return error;
+}
+
+enum kafka_error coordinator_commit(struct coordinator_part *part, const struct step *step)
+{
+    return commit(part, step, &batch_build_plain);
+}
+
+enum kafka_error coordinator_commit_transactional(struct coordinator_part *part,
+                                                  const struct step *step,
+                                                  int64_t producer_id,
+                                                  int16_t producer_epoch)
+{
+    struct batch_build_options options = batch_build_plain;
+    assert(producer_id >= 0 && producer_epoch >= 0);
+    options.transactional = true;
+    options.producer_id = producer_id;
+    options.producer_epoch = producer_epoch;
+    options.base_sequence = 0;
+    return commit(part, step, &options);
 }

@@ -22,6 +22,7 @@ struct coordinator_part {
     uint32_t index;
     enum part_state state;
     uint64_t generation;
+    int32_t leader_epoch;            /* While LOADING or ACTIVE. */
     void *machine;                   /* NULL exactly while UNLOADED. */
     struct replica_wait wait;        /* Holds the replica while LOADING or ACTIVE. */
     struct coordinator_chunk *chunk; /* The bytes being read or replayed; or NULL. */
@@ -55,6 +56,10 @@ struct coordinator {
 MUST_USE struct coordinator_part *coordinator_part_new(struct coordinator *c, uint32_t index);
 /* Start loading if the partition is unloaded and this shard leads it. */
 void coordinator_part_elect(struct coordinator_part *part);
+/* Whether its replica is open and leads in `leader_epoch`. */
+bool coordinator_part_leads(const struct coordinator_part *part);
+/* The machine lacked the memory to apply a record, so the log is ahead of it: load it again. */
+void coordinator_part_reload(struct coordinator_part *part);
 /* Continue its work in a new slice. */
 void coordinator_part_schedule(struct coordinator_part *part);
 /* Start unloading if it is loading or active. `reason` is logged unless it is NULL. */

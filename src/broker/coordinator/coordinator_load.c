@@ -1,7 +1,10 @@
 /* coordinator_load.c - replay a partition's log into its state machine.
  *
  * The log is read in chunks of whole batches. Replay can pause after any record, because a single
- * batch may hold thousands. Nothing is appended meanwhile. */
+ * batch may hold thousands. Nothing is appended meanwhile.
+ *
+ * Replay runs to the log end offset. A new leader's high watermark may lag behind records that the
+ * previous leader acknowledged, and coordinator_hold() hides the rest until it is committed. */
 #include <errno.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -78,7 +81,8 @@ static int read_next(struct coordinator_part *part)
     struct replica *replica = part->wait.replica;
     int result = replica_open(replica);
     if (result != LOG_OK) return result;
-    if (!replica->began) return LOG_E_BUSY; /* The leader epoch could not be recorded. */
+    if (!coordinator_part_leads(part))
+        return LOG_E_BUSY; /* The leader epoch is not recorded yet. */
     int64_t end = log_end_assigned(replica->log);
     part->load_offset = MAX(part->load_offset, log_start(replica->log));
     if (part->load_offset >= end) return LOG_OK;
@@ -120,7 +124,8 @@ static int replay_record(struct coordinator_part *part,
     slice_spend(part->node->shard, 2 + record->value.size / 64);
     if (batch->attributes & BATCH_CONTROL) {
         struct control_marker marker;
-        if (!control_marker_parse(record->key, record->value, &marker)) return 0;
+        if (c->type->marker == NULL || !control_marker_parse(record->key, record->value, &marker))
+            return 0;
         return c->type->marker(part->machine, batch->producer_id, marker.commit);
     }
     struct coordinator_record loaded = {
@@ -167,8 +172,7 @@ bool coordinator_load(struct coordinator_part *part)
         case 0: chunk_free(part); break;
         case -EAGAIN: coordinator_part_schedule(part); return false;
         case -ENOMEM: /* The record may be half applied: start over. */
-            coordinator_part_resign(part, NULL);
-            coordinator_part_retry(part, "out of memory (dohle.memory.max)");
+            coordinator_part_reload(part);
             return false;
         default:
             coordinator_part_fail(

@@ -65,6 +65,7 @@ void coordinator_part_elect(struct coordinator_part *part)
         return;
     }
     replica_wait_on(replica, &part->wait);
+    part->leader_epoch = state->leader_epoch;
     part->load_offset = 0;
     transition(part, PART_LOADING);
     coordinator_part_schedule(part);
@@ -81,6 +82,19 @@ void coordinator_part_resign(struct coordinator_part *part, const char *reason)
     coordinator_load_cancel(part);
     coordinator_holds_release(part, INT64_MAX, KAFKA_NOT_COORDINATOR);
     coordinator_part_schedule(part);
+}
+
+bool coordinator_part_leads(const struct coordinator_part *part)
+{
+    const struct replica *replica = part->wait.replica;
+    return replica->began && partition_role(replica->state) == PARTITION_LEADER &&
+           partition_leader_epoch(replica->state) == part->leader_epoch;
+}
+
+void coordinator_part_reload(struct coordinator_part *part)
+{
+    coordinator_part_resign(part, NULL);
+    coordinator_part_retry(part, "out of memory (dohle.memory.max)");
 }
 
 void coordinator_part_fail(struct coordinator_part *part, const char *problem)
@@ -224,7 +238,7 @@ static void replica_changed(struct replica_wait *wait, struct replica *replica, 
                                                             : "the log failed");
     else if (part->state == PART_LOADING)
         coordinator_part_schedule(part);
-    else
+    else if (partition_role(replica->state) == PARTITION_LEADER)
         coordinator_holds_release(part, log_high_watermark(replica->log), KAFKA_NONE);
 }
 

@@ -1,0 +1,74 @@
+/* rpc.h - requests that a broker sends on its own behalf to a partition leader or a coordinator.
+ *
+ * The target may be this shard, another shard or another broker. Within the node, the API's handler
+ * gets the request struct without encoding and without routing, so everything in the request must
+ * belong to the target shard. Other brokers are reached on the inter-broker listener, through a few
+ * connections per broker and API. Calls are neither ordered nor retried.
+ *
+ * Thread: the sending shard's. */
+#pragma once
+
+#include "broker/broker.h"
+
+struct rpc_target {
+    int32_t broker_id;
+    uint32_t shard; /* 0 on another broker. */
+};
+
+/* The leader of a partition according to this shard's metadata. NONE, UNKNOWN_TOPIC_OR_PARTITION or
+ * LEADER_NOT_AVAILABLE. */
+MUST_USE enum kafka_error rpc_find_leader(const struct node *node,
+                                          struct view topic,
+                                          int32_t partition,
+                                          struct rpc_target *out);
+
+/* The coordinator of a key in an internal topic. NONE or COORDINATOR_NOT_AVAILABLE. */
+MUST_USE enum kafka_error rpc_find_coordinator(const struct node *node,
+                                               struct view topic,
+                                               struct view key,
+                                               struct rpc_target *out);
+
+/* Static, and shared by all calls of one kind. */
+struct rpc_type {
+    int16_t api_key;
+    int16_t version_min, version_max;
+    /* For a request that consists of one array: the size of an element and the array's offset. Each
+     * call then has one element, and calls that queue for a broker are sent as one request. */
+    uint32_t item_bytes; /* 0: no batching. */
+    uint32_t items_at;
+};
+
+/* Embedded in the caller's state. It and the request are borrowed until `done`. */
+struct rpc_call {
+    const struct rpc_type *type;
+    const void *request;
+    struct view batch_key; /* Calls with equal keys are never in one batch. */
+    /* `error` is NONE, UNSUPPORTED_VERSION or NETWORK_EXCEPTION (the outcome is unknown, also after
+     * request.timeout.ms). `response` is NULL on an error and valid only during the callback. It is
+     * that of the whole batch, and a peer may have left anything out. */
+    void (*done)(struct rpc_call *call, enum kafka_error error, const void *response);
+
+    /* Private. */
+    struct list link;
+    struct errand *errand;
+};
+
+/* True: `done` is called once, never inside this call. False: the node is stopping, memory or the
+ * queue is exhausted, or the broker has no inter-broker endpoint. */
+MUST_USE bool rpc_send(struct node *node, struct rpc_target target, struct rpc_call *call);
+
+/* Whether this node sent the request to itself. It has no principal and needs no authorization. */
+static inline bool rpc_is_local(const struct request *request)
+{
+    return request->errand != NULL && request->connection_id == 0;
+}
+
+/* The rest is called by the coordinator runtime. */
+
+/* Fail the calls to a broker that was fenced, without waiting for their timeout. */
+void rpc_follow(struct node *node, const struct image_change *change);
+
+/* Fail remote calls and ask local ones to end. Run the event loop until rpc_idle(). */
+void rpc_stop(struct node *node);
+bool rpc_idle(const struct node *node);
+void rpc_close(struct node *node);
