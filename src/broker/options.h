@@ -21,6 +21,14 @@ struct node_listener {
     bool inter_broker;
 };
 
+/* The voters that an empty directory of a controller is formatted with. */
+enum node_quorum {
+    NODE_QUORUM_STANDALONE, /* This node alone, kraft.version 1. */
+    NODE_QUORUM_STATIC,     /* controller.quorum.voters, kraft.version 0. */
+    NODE_QUORUM_JOIN,       /* None: the node observes until it is added as a voter. */
+    NODE_QUORUM_INITIAL,    /* node_format.voters, kraft.version 1. */
+};
+
 /* What the caller has found out from files and arguments. Views and pointers are borrowed for the
  * node's life. */
 struct node_options {
@@ -31,11 +39,14 @@ struct node_options {
     int32_t node_id;
     const char *const *log_dirs; /* Absolute paths. */
     uint32_t log_dir_count;
-    const char *cluster_id;   /* To format with; NULL: a random one. */
-    int16_t metadata_version; /* To format with; 0: the newest. */
+    const char *cluster_id;           /* To format with; NULL: a random one. */
+    int16_t metadata_version;         /* To format with; 0: the newest. */
+    enum node_quorum quorum;          /* To format with. All but STANDALONE require `cluster_id`. */
+    const struct node_format *format; /* See raft/raft_format.h; NULL: the defaults. */
     struct node_listener listeners[NODE_LISTENERS_MAX];
     uint32_t listener_count;
     bool controller_only;        /* process.roles=controller: there is no broker part. */
+    bool broker_only;            /* process.roles=broker: process->controller is NULL. */
     bool loopback;               /* No `listeners` given: 127.0.0.1 and ::1. */
     bool ack_replicated;         /* dohle.ack.durability=replicated */
     bool auto_create_topics;     /* auto.create.topics.enable */

@@ -14,7 +14,7 @@
 
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
-    PROCESS_ELECTING,      /* The quorum has no active controller yet. */
+    PROCESS_ELECTING,      /* The metadata has not caught up with the quorum yet. */
     PROCESS_REGISTERING,   /* Listeners are open; the broker is not unfenced yet. */
     PROCESS_SERVING,       /* The node has been ready. */
     PROCESS_DRAINING,      /* No new connections; requests in progress may complete. */
@@ -37,7 +37,8 @@ struct process {
 
     /* Owned by the first shard. */
     struct raft *raft;
-    struct controller *controller;
+    struct controller *controller; /* NULL with process.roles=broker. */
+    struct channel *channel;       /* To the active controller, on this node or another. */
     struct lifecycle *lifecycle;
     struct admission *admission;
     struct ignored_configs *ignored_configs;
@@ -48,8 +49,9 @@ struct process {
     uint32_t offline_at_shutdown; /* Log directories that had failed before DRAINING. */
 
     /* Any thread. */
-    _Atomic bool stop_requested;
-    _Atomic int error; /* Negative errno once the node has failed. */
+    _Atomic bool stop_requested; /* The controlled shutdown is to begin, in SERVING. */
+    _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
+    _Atomic int error;           /* Negative errno once the node has failed. */
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

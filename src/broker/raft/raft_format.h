@@ -1,0 +1,22 @@
+/* raft_format.h - the optional contents of a new cluster's bootstrap checkpoint. */
+#pragma once
+
+#include "core/raft/quorum.h"
+
+struct user_scram_credential_record;
+
+struct node_feature {
+    struct view name;
+    int16_t level;
+};
+
+/* Validated by the caller, and borrowed as node_options is. */
+struct node_format {
+    /* For NODE_QUORUM_INITIAL. This node's entry gives the id of its metadata log directory. */
+    const struct quorum_voter *voters;
+    uint32_t voter_count;
+    const struct node_feature *features; /* Levels that replace the release's defaults. */
+    uint32_t feature_count;
+    const struct user_scram_credential_record *credentials;
+    uint32_t credential_count;
+};
