@@ -6,7 +6,9 @@ extern const struct cli_command command_check_broker_liveness;
 extern const struct cli_command command_check_liveness;
 extern const struct cli_command command_cluster_brokers;
 extern const struct cli_command command_cluster_describe;
+extern const struct cli_command command_cluster_health;
 extern const struct cli_command command_cluster_quorum;
+extern const struct cli_command command_cluster_rebalance;
 extern const struct cli_command command_config_explain;
 extern const struct cli_command command_config_list;
 extern const struct cli_command command_consume;
@@ -55,6 +57,8 @@ const struct cli_command *const cli_commands[] = {
     &command_cluster_describe,
     &command_cluster_brokers,
     &command_cluster_quorum,
+    &command_cluster_health,
+    &command_cluster_rebalance,
     &command_group_list,
     &command_group_describe,
     &command_group_reset_offsets,
@@ -83,7 +87,7 @@ const struct cli_family cli_families[] = {
     {"config", CLI_RUN, "broker configs: list, explain"},
     {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
     {"group", CLI_TALK, "consumer groups: list, describe, reset-offsets, delete"},
-    {"cluster", CLI_TALK, "cluster status: describe, brokers, quorum"},
+    {"cluster", CLI_TALK, "clusters: describe, brokers, quorum, health, rebalance"},
     {"explain", CLI_LOOK, "why a broker was fenced or a group member removed"},
     {"log", CLI_LOOK, "log segments and indexes: dump, check"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},

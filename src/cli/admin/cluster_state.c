@@ -1,6 +1,6 @@
 /* cluster_state.c - `dohle cluster brokers`: who is registered and who is fenced; `dohle cluster
  * quorum`: who leads the metadata log, who votes, who follows, and how far each is. */
-#include "cli/client/talk.h"
+#include "cli/admin/cluster_state.h"
 #include "cli/clock.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
@@ -57,16 +57,23 @@ static void put_brokers_json(struct talk *talk, const struct describe_cluster_re
     out_text(out, "]}\n");
 }
 
-static int brokers(struct talk *talk)
+const struct describe_cluster_response *cluster_state_brokers(struct talk *talk)
 {
     struct describe_cluster_request *ask = talk_new(talk, &wire_describe_cluster_request);
-    if (ask == NULL) return CLI_FAILED;
+    if (ask == NULL) return NULL;
     ask->include_fenced_brokers = true; /* Version 2; an older server tells of the others only. */
     const struct describe_cluster_response *answer = talk_ask(
         talk, &talk->boot, &(struct talk_question){&wire_describe_cluster_request, ask, 2, NULL});
+    if (answer == NULL) return NULL;
+    if (answer->error_code == KAFKA_NONE) return answer;
+    (void)talk_fail(talk, "DescribeCluster", answer->error_code);
+    return NULL;
+}
+
+static int brokers(struct talk *talk)
+{
+    const struct describe_cluster_response *answer = cluster_state_brokers(talk);
     if (answer == NULL) return CLI_FAILED;
-    if (answer->error_code != KAFKA_NONE)
-        return talk_fail(talk, "DescribeCluster", answer->error_code);
     if (cli_has(talk->cli, "json")) {
         put_brokers_json(talk, answer);
         return CLI_OK;
@@ -142,27 +149,34 @@ static void put_quorum(struct talk *talk,
     if (json) out_text(out, "}\n");
 }
 
-static int quorum(struct talk *talk)
+const struct describe_quorum_response_partition_data *cluster_state_quorum(struct talk *talk)
 {
     struct describe_quorum_request_partition_data partition = {.partition_index = 0};
     struct describe_quorum_request_topic_data topic = {
         .topic_name = VIEW("__cluster_metadata"), .partitions = {&partition, 1}
     };
     struct describe_quorum_request *ask = talk_new(talk, &wire_describe_quorum_request);
-    if (ask == NULL) return CLI_FAILED;
+    if (ask == NULL) return NULL;
     ask->topics.items = &topic;
     ask->topics.count = 1;
     const struct describe_quorum_response *answer = talk_ask(
         talk, &talk->boot, &(struct talk_question){&wire_describe_quorum_request, ask, 2, NULL});
-    if (answer == NULL) return CLI_FAILED;
+    if (answer == NULL) return NULL;
     int16_t error = answer->error_code;
     bool whole = answer->topics.count == 1 && answer->topics.items[0].partitions.count == 1;
     if (error == KAFKA_NONE && whole)
         error = answer->topics.items[0].partitions.items[0].error_code;
-    if (error != KAFKA_NONE || !whole)
-        return talk_fail(talk, "DescribeQuorum",
-                         error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error);
-    put_quorum(talk, &answer->topics.items[0].partitions.items[0]);
+    if (error == KAFKA_NONE && whole) return &answer->topics.items[0].partitions.items[0];
+    (void)talk_fail(talk, "DescribeQuorum",
+                    error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error);
+    return NULL;
+}
+
+static int quorum(struct talk *talk)
+{
+    const struct describe_quorum_response_partition_data *state = cluster_state_quorum(talk);
+    if (state == NULL) return CLI_FAILED;
+    put_quorum(talk, state);
     return CLI_OK;
 }
 

@@ -1,0 +1,14 @@
+/* cluster_state.h - queries that the cluster commands share. A result lives until talk_close();
+ * NULL means that an error was printed. */
+#pragma once
+
+#include "cli/client/talk.h"
+#include "gen/describe_cluster_response.h"
+#include "gen/describe_quorum_response.h"
+
+/* The registered brokers, including fenced ones if the server reports them. */
+MUST_USE const struct describe_cluster_response *cluster_state_brokers(struct talk *talk);
+
+/* The metadata quorum as its leader sees it. */
+MUST_USE const struct describe_quorum_response_partition_data *cluster_state_quorum(
+    struct talk *talk);
