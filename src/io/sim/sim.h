@@ -198,6 +198,13 @@ void sim_node_heal(struct sim_node *node); /* Forget all faults arranged, those 
 void sim_node_fail_memory(struct sim_node *node, uint64_t nth, bool for_good);
 uint64_t sim_node_allocations(const struct sim_node *node); /* So far. */
 
+/* A file's present content, for checkers: no fault, delay or trace. Empty if there is no such file.
+ * Borrowed until the disk changes. */
+struct view sim_node_peek(struct sim_node *node, const char *path);
+
+/* Replace the disk by an empty one. No process may be running. */
+void sim_node_wipe(struct sim_node *node);
+
 /* Flip one bit of a file at rest. False: no such file, or not so long. */
 MUST_USE bool sim_node_rot(struct sim_node *node, const char *path, uint64_t bit);
 

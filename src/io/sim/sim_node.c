@@ -234,6 +234,20 @@ void sim_node_space(struct sim_node *node, uint64_t disk_bytes)
     node->disk->space_bytes = disk_bytes;
 }
 
+struct view sim_node_peek(struct sim_node *node, const char *path)
+{
+    const struct sim_inode *inode = sim_disk_file(node->disk, path);
+    if (inode == NULL || inode->now.size == 0) return VIEW("");
+    return view_of(inode->now.data, (uint32_t)inode->now.size);
+}
+
+void sim_node_wipe(struct sim_node *node)
+{
+    assert(list_empty(&node->shards));
+    sim_disk_free(node->disk);
+    node->disk = sim_disk_new(node->world->options.disk_bytes);
+}
+
 bool sim_node_rot(struct sim_node *node, const char *path, uint64_t bit)
 {
     struct sim_inode *inode = sim_disk_file(node->disk, path);
