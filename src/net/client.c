@@ -126,7 +126,7 @@ static void check_deadlines(struct net_client *client)
     if (client->deadline_ms > io_now_ms(client->shard->io)) return;
     client->deadline_ms = INT64_MAX;
     if (expire(client, &client->in_flight))
-        client_fail(client, NET_CALL_DISCONNECTED, NULL);
+        client_abort(client, NET_CALL_DISCONNECTED, NULL);
     else
         (void)expire(client, &client->queued);
 }
@@ -281,7 +281,7 @@ void net_client_retarget(struct net_client *client, const struct net_endpoint *e
 
 void net_client_disconnect(struct net_client *client, const char *reason)
 {
-    client_fail(client, NET_CALL_DISCONNECTED, reason);
+    client_abort(client, NET_CALL_DISCONNECTED, reason);
     client_wake(client);
 }
 

@@ -60,7 +60,7 @@ static int64_t backoff_ms(struct net_client *client)
     return MAX(1, delay_ms * percent / 100);
 }
 
-void client_fail(struct net_client *client, enum net_call_status status, const char *reason)
+void client_abort(struct net_client *client, enum net_call_status status, const char *reason)
 {
     int64_t now_ms = io_now_ms(client->shard->io);
     if (client->state == CLIENT_REJECTED)
@@ -146,7 +146,7 @@ static void api_versions_done(struct net_call *call, struct net_response *result
     const struct api_versions_response *response = result->body;
     if (response->error_code != 0) {
         client_set_error(client, "ApiVersions failed with error code %d", response->error_code);
-        client_fail(client, NET_CALL_DISCONNECTED, NULL);
+        client_abort(client, NET_CALL_DISCONNECTED, NULL);
         return;
     }
     for (uint32_t i = 0; i < SHARD_HANDLERS_MAX; i++)
@@ -188,7 +188,7 @@ static void connect_next_address(struct net_client *client, int error)
         io_stream_watch(io, client->stream, IO_WRITABLE, &client_stream_events, client);
         return;
     }
-    client_fail(client, NET_CALL_DISCONNECTED, say_errno(error));
+    client_abort(client, NET_CALL_DISCONNECTED, say_errno(error));
 }
 
 void client_connect_event(struct net_client *client, int ready)
@@ -209,19 +209,19 @@ static void resolve(struct net_client *client)
 {
     struct io *io = client->shard->io;
     if (client->host[0] == '\0') {
-        client_fail(client, NET_CALL_DISCONNECTED, "the node's address is not known");
+        client_abort(client, NET_CALL_DISCONNECTED, "the node's address is not known");
         return;
     }
     if (client->lookup == NULL && io_resolve(io, client->host, &client->lookup) != 0) {
-        client_fail(client, NET_CALL_NO_MEMORY, "not enough memory for a DNS lookup");
+        client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for a DNS lookup");
         return;
     }
     int result = io_resolve_result(io, client->lookup, &client->addresses);
     if (result == -EINPROGRESS) return;
     client->lookup = io_resolve_free(io, client->lookup);
     if (result != 0) {
-        client_fail(client, NET_CALL_DISCONNECTED,
-                    result == -ENOENT ? "unknown host name" : "the DNS lookup failed");
+        client_abort(client, NET_CALL_DISCONNECTED,
+                     result == -ENOENT ? "unknown host name" : "the DNS lookup failed");
         return;
     }
     client->addresses_left = client->addresses.count;
@@ -255,9 +255,10 @@ void client_connect_step(struct net_client *client)
         client->setup_start_ms = now_ms;
         authenticate(client);
     }
-    if (client->state == CLIENT_REJECTED) client_fail(client, NET_CALL_AUTHENTICATION_FAILED, NULL);
+    if (client->state == CLIENT_REJECTED)
+        client_abort(client, NET_CALL_AUTHENTICATION_FAILED, NULL);
     if (in_setup(client) && now_ms >= client->setup_start_ms + client->options.connect_timeout_ms)
-        client_fail(client, NET_CALL_DISCONNECTED, timeout_reason(client->state));
+        client_abort(client, NET_CALL_DISCONNECTED, timeout_reason(client->state));
     if (client->state == CLIENT_RESOLVING) resolve(client);
 }
 

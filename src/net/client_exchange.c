@@ -20,7 +20,7 @@ void client_stream_ended(struct net_client *client, int error)
                      client->state == CLIENT_NEGOTIATING
                          ? " during ApiVersions; check the listener's security protocol"
                          : "");
-    client_fail(client, NET_CALL_DISCONNECTED, NULL);
+    client_abort(client, NET_CALL_DISCONNECTED, NULL);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -92,7 +92,7 @@ static bool start_next_call(struct net_client *client)
     call->sent = status == NET_CALL_OK;
     if (call == client->first) {
         if (status == NET_CALL_UNSUPPORTED_VERSION) status = NET_CALL_AUTHENTICATION_FAILED;
-        if (status != NET_CALL_OK) client_fail(client, status, NULL);
+        if (status != NET_CALL_OK) client_abort(client, status, NULL);
     } else if (status != NET_CALL_OK) {
         client_fail_call(call, status);
         client->retry_ms = io_now_ms(client->shard->io) + client->options.backoff_ms;
@@ -178,7 +178,7 @@ static void body_received(struct net_client *client, uint32_t size)
     const char *problem = decode_response(call, &response);
     if (problem != NULL) {
         client_set_error(client, "the %s response %s", wire_api(call->api_key)->name, problem);
-        client_fail(client, arena.failed ? NET_CALL_NO_MEMORY : NET_CALL_DISCONNECTED, NULL);
+        client_abort(client, arena.failed ? NET_CALL_NO_MEMORY : NET_CALL_DISCONNECTED, NULL);
     } else {
         if (call != client->first) note_success(client);
         client_complete(call, &response);
@@ -193,15 +193,15 @@ static void length_received(struct net_client *client)
     uint32_t limit = client->first != NULL ? 1024u * 1024u : client->options.response_max_bytes;
     client->length_at = client->in_at = 0;
     if (awaited_call(client) == NULL) {
-        client_fail(client, NET_CALL_DISCONNECTED, "the peer sent a response without a request");
+        client_abort(client, NET_CALL_DISCONNECTED, "the peer sent a response without a request");
     } else if (size < 4 || size > limit) {
         client_set_error(client, "invalid response size %u (the limit is %u)%s", size, limit,
                          client->first != NULL ? "; check the listener's security protocol" : "");
-        client_fail(client, NET_CALL_DISCONNECTED, NULL);
+        client_abort(client, NET_CALL_DISCONNECTED, NULL);
     } else {
         client->in = buf_new(client->shard->mem, size);
         if (client->in == NULL)
-            client_fail(client, NET_CALL_NO_MEMORY, "not enough memory for a response");
+            client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for a response");
     }
 }
 

@@ -80,7 +80,7 @@ void client_set_error(struct net_client *client, const char *format, ...) PRINTF
 /* Closes the connection. Calls in flight fail; queued calls stay. */
 void client_drop(struct net_client *client);
 /* Closes the connection, fails all calls and starts the backoff. `reason` NULL: already set. */
-void client_fail(struct net_client *client, enum net_call_status status, const char *reason);
+void client_abort(struct net_client *client, enum net_call_status status, const char *reason);
 void client_connect_step(struct net_client *client);
 void client_connect_event(struct net_client *client, int ready); /* In CLIENT_CONNECTING. */
 int64_t client_connect_next_ms(const struct net_client *client); /* When a step is due. */

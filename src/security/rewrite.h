@@ -1,0 +1,32 @@
+/* rewrite.h - regular expression replacement as in Java, for principal mapping rules.
+ *
+ * RE2 matches in linear time, which matters because the peer chooses the text. It has no
+ * lookaround, possessive quantifiers or backreferences; such patterns do not compile. Thread: any.
+ */
+#pragma once
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#include "base/view.h"
+
+struct rewrite;
+
+/* In `replacement`, $N and ${NAME} are groups and a backslash quotes the next character; a group
+ * that does not exist stays text. Both views are copied. NULL: `error` has the reason. */
+struct rewrite *rewrite_new(struct view pattern, struct view replacement, char *error, size_t size);
+struct rewrite *rewrite_free(struct rewrite *rewrite); /* Accepts NULL. Returns NULL. */
+
+bool rewrite_matches(const struct rewrite *rewrite, struct view text); /* The whole text. */
+
+/* Replaces the first match, or all. `out` is terminated. False: the result does not fit. */
+MUST_USE bool rewrite_apply(const struct rewrite *rewrite,
+                            struct view text,
+                            bool all,
+                            char *out,
+                            size_t size);
+
+#ifdef __cplusplus
+}
+#endif
