@@ -165,8 +165,7 @@ static int append_check_follower(struct append *append, struct log_appended *out
     out->fault = scan.fault;
     if (scan.fault != RECORD_OK) return LOG_E_INVALID;
     append->size_bytes = size;
-    if (size > log->config.segment_bytes) return LOG_E_SEGMENT;
-    return LOG_OK;
+    return LOG_OK; /* Even above segment.bytes, which may have been lowered since. */
 }
 
 /* ---- reserve --------------------------------------------------------------------------------- */

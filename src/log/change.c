@@ -25,7 +25,6 @@ struct change {
     uint32_t base_count;
     uint32_t base_capacity;
     uint32_t keep; /* Segments that stay; the last of them is cut. */
-    struct sink recovery;
     struct sink epochs;
 };
 
@@ -110,8 +109,7 @@ static int change_cut(struct change *change, struct io *io)
 static int change_run_files(struct change *change, struct io *io)
 {
     struct log *log = change->work.log;
-    int error =
-        disk_replace(io, log->directory->path, CHECKPOINT_RECOVERY, sink_view(&change->recovery));
+    int error = 0;
     struct disk_path folder = log_folder(log);
     for (uint32_t i = change->base_count; i > change->keep && error == 0; i--) {
         error = change_unlink(io, change, change->bases[i - 1]);
@@ -156,7 +154,6 @@ static void change_free(struct change *change)
     if (change->has_index) look_index_free(&change->index, logs->mem);
     index_unload(logs->mem, &change->txns);
     if (change->index.file != NULL) log_file_release(change->index.file);
-    sink_free(&change->recovery);
     sink_free(&change->epochs);
     mem_put(logs->mem, change->bases, change->base_capacity * sizeof(change->bases[0]));
     mem_put(logs->mem, change, sizeof(*change));
@@ -167,6 +164,9 @@ void log_change_done(struct log *log, int result)
     struct log_task *task = log->change_task;
     log->change_task = NULL;
     if (task == NULL) return;
+    if (log->change_barrier != 0) log->recovery_cap = INT64_MAX; /* It never started. */
+    log->change_barrier = 0;
+    log_tell(log, LOG_EVENT_READY);
     task->result = result == LOG_OK ? log->change_error : result;
     log->change_error = LOG_OK;
     task->done(task);
@@ -176,7 +176,7 @@ static void change_finish(struct log_work *work, int64_t result)
 {
     struct change *change = container_of(work, struct change, work);
     struct log *log = work->log;
-    log->directory->checkpointer.files[CHECKPOINT_OF_RECOVERY].busy = false;
+    log->recovery_cap = INT64_MAX;
     int64_t offset = change->offset;
     bool restart = change->restart;
     int error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
@@ -237,7 +237,6 @@ static int change_index(struct change *change, struct segment *segment)
 static int change_prepare(struct log *log, struct change *change)
 {
     struct mem *mem = log->logs->mem;
-    sink_init(&change->recovery, mem, CHECKPOINT_BYTES_MAX);
     sink_init(&change->epochs, mem, UINT32_MAX);
     change->base_capacity = log->segment_count;
     change->bases = mem_get(mem, change->base_capacity * sizeof(change->bases[0]));
@@ -257,21 +256,30 @@ static int change_prepare(struct log *log, struct change *change)
         epochs_write(&log->epochs, change->offset, &change->epochs);
     }
     if (change->restart) checkpoint_begin(&change->epochs, 0);
-    /* The batch boundary below the offset is known to the job only; the segment's base is below. */
-    change->recovery_point = change->restart ? change->offset : change->bases[floor];
-    log->recovery_cap = change->recovery_point;
-    log_checkpoint_text(log->directory, CHECKPOINT_OF_RECOVERY, &change->recovery);
-    log->recovery_cap = INT64_MAX;
-    bool enough = change->recovery.fault == SINK_OK && change->epochs.fault == SINK_OK;
-    return enough ? LOG_OK : LOG_E_MEMORY;
+    change->recovery_point = log->recovery_cap;
+    return change->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;
 }
 
 /* Everything on its way has arrived, nothing else works on the log. */
 static bool change_may_start(const struct log *log)
 {
     return log->cleaning == NULL && list_empty(&log->writes) && log->durable == log->end &&
-           list_empty(&log->works) && !log->looking && list_empty(&log->names) &&
-           !log->directory->checkpointer.files[CHECKPOINT_OF_RECOVERY].busy;
+           list_empty(&log->works) && !log->looking && list_empty(&log->names);
+}
+
+/* Lower the recovery point to the base of the segment that will be cut: only the job finds the
+ * batch boundary. True once the checkpoint on disk has it. */
+static bool change_checkpointed(struct log *log)
+{
+    const struct log_task *task = log->change_task;
+    bool restart = task->kind == CHANGE_RESTART;
+    if (!restart && task->offset >= log->end) return true;
+    if (log->change_barrier == 0) {
+        uint32_t floor = restart ? UINT32_MAX : log_segment_floor(log, task->offset);
+        log->recovery_cap = floor == UINT32_MAX ? 0 : log->segments[floor]->base;
+        log->change_barrier = log_checkpoint_barrier(log->directory);
+    }
+    return log_checkpoint_passed(log->directory, log->change_barrier);
 }
 
 static void change_start(struct log *log)
@@ -299,9 +307,7 @@ static void change_start(struct log *log)
         log_change_done(log, result);
         return;
     }
-    /* Only followers truncate; another shard would have to wait for the first to write its line. */
-    assert(parts_first(log->logs));
-    log->directory->checkpointer.files[CHECKPOINT_OF_RECOVERY].busy = true;
+    log->change_barrier = 0;
     change->work.run = change_run;
     change->work.finish = change_finish;
     log_work_add(log, &change->work);
@@ -329,8 +335,12 @@ void logs_changes_turn(struct logs *logs)
             }
             int result = restart ? log_load_start(log) : LOG_OK;
             log_change_done(log, result);
-        } else if (change_may_start(log)) {
+        } else if (change_may_start(log) && change_checkpointed(log)) {
             change_start(log);
+        } else if (logs->stopping) { /* No more checkpoints are written. */
+            list_remove(node);
+            log->state = LOG_READY;
+            log_change_done(log, LOG_E_BUSY);
         }
     }
 }
@@ -340,6 +350,7 @@ static void change_ask(struct log *log, struct log_task *task)
     list_init(&task->link);
     task->result = LOG_LATER;
     int usable = log_usable(log);
+    if (usable == LOG_OK && log->frozen) usable = LOG_E_BUSY;
     if (usable != LOG_OK) { /* It must be open: the caller has asked for its ends before. */
         task->result = usable;
         task->done(task);

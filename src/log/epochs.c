@@ -21,6 +21,11 @@ void epochs_assign(struct epochs *epochs, int32_t epoch, int64_t start)
 {
     assert(epoch >= 0);
     assert(start >= 0);
+    /* A former leader whose own epoch stayed empty may fetch more records of the previous one. */
+    while (epochs_latest(epochs) > epoch) {
+        epochs->count--;
+        epochs->dirty = true;
+    }
     if (epochs->count > 0) {
         const struct epoch_entry *last = &epochs->entries[epochs->count - 1];
         if (last->epoch == epoch && start >= last->start) return;

@@ -96,6 +96,26 @@ int log_open(struct log *log)
     return log_usable(log);
 }
 
+bool log_is_ready(const struct log *log)
+{
+    return log->state == LOG_READY && log->directory->error == 0;
+}
+
+int log_failure(const struct log *log)
+{
+    return log->state == LOG_BROKEN && log->directory->error == 0 ? log->error : LOG_OK;
+}
+
+int log_require_complete(struct log *log)
+{
+    if (log->lost_end == 0) return LOG_OK;
+    log_report(log, "is offline until it is fetched again from another replica");
+    log_fail(log, LOG_E_DAMAGED);
+    log->checkpoint_recovery = MAX(log->lost_end, log->end + 1); /* Still short after a restart. */
+    (void)log_checkpoint_barrier(log->directory);
+    return LOG_E_DAMAGED;
+}
+
 void log_fail(struct log *log, int error)
 {
     assert(error != LOG_OK);

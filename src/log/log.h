@@ -135,6 +135,16 @@ void log_set_high_watermark(struct log *log, int64_t offset);
  * first call starts the opening (with recovery after an unclean stop). */
 MUST_USE int log_open(struct log *log);
 
+/* Whether log_open() would return LOG_OK. Starts nothing. */
+bool log_is_ready(const struct log *log);
+
+/* Why the log itself has failed for good; LOG_OK if it has not, or its whole directory has. */
+int log_failure(const struct log *log);
+
+/* For an open log that has other replicas: if loading it found synced records missing, take it
+ * offline and return LOG_E_DAMAGED. Otherwise LOG_OK. */
+MUST_USE int log_require_complete(struct log *log);
+
 /* What recovery found; all zero after a clean stop. */
 struct log_recovery {
     uint64_t scanned_bytes;

@@ -224,6 +224,8 @@ struct log {
     struct list expiring;   /* On logs->expiring. */
     struct clean *cleaning; /* A compaction works on it; or NULL. */
     struct log_task *change_task;  /* Being truncated or restarted; or NULL. */
+    uint64_t change_barrier;       /* The checkpoint barrier that `change_task` waits for, or 0. */
+    int64_t lost_end;              /* The end of synced records that a load found missing, or 0. */
     int64_t recovery_cap;          /* The recovery point is told no higher. */
     struct list gone;              /* On logs->gone. */
     struct log_task *gone_task;    /* Who waits for the deletion; or NULL. */

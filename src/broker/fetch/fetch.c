@@ -94,23 +94,20 @@ static int16_t fetch_diverging(struct fetch_item *item)
 
 static int16_t fetch_follower(struct fetch *fetch, struct fetch_item *item)
 {
-    struct log *log = item->wait.replica->log;
-    struct partition_ends ends = {log_start(log), log_end_assigned(log), log_end_written(log),
-                                  log_end_durable(log)};
     struct partition_fetch told = {
         .replica = fetch->replica_id,
         .epoch = fetch->replica_epoch,
         .fetch_offset = item->wanted.fetch_offset,
         .log_start = item->wanted.log_start_offset,
         .now_ms = io_now_ms(fetch->node->io),
+        .image = fetch->node->image,
     };
-    enum partition_fetched result = partition_fetched(item->wait.replica->state, &told, &ends,
-                                                      replica_min_insync(item->wait.replica));
+    enum partition_fetched result = replica_fetched(item->wait.replica, &told);
     if (result == PARTITION_E_REPLICA)
         return item->wanted.leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH
                                               : KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (result == PARTITION_E_STALE) return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (result == PARTITION_HW_ROSE) replica_moved(item->wait.replica);
+    item->high_watermark = log_high_watermark(item->wait.replica->log);
     return KAFKA_NONE;
 }
 
@@ -126,8 +123,7 @@ static int16_t fetch_read(struct fetch *fetch,
     item->opening = result == LOG_LATER;
     if (item->opening) return KAFKA_NONE;
     if (result != LOG_OK) return replica_error(result);
-    if (partition_role(item->wait.replica->state) != PARTITION_LEADER)
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (!item->wait.replica->began) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     struct log *log = item->wait.replica->log;
     bool unsynced =
         fetch->replica_id == -1 && replica_sync_pending(item->wait.replica, item->sync_offset);

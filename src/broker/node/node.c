@@ -9,6 +9,7 @@
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/fetch/fetches.h"
+#include "broker/follower/followers.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
@@ -178,7 +179,6 @@ static void node_turn_end(struct shard *shard)
     }
     if (private_of(node)->listeners_due) listening_follow(node);
     if (node->coordinator != NULL) coordinator_turn(node);
-    replicas_report_recovered(node);
     fetches_resume(node);
     if (produces_blocked(node) && !node_logs_busy(node)) produces_retry(node);
     shard_hold(shard, node_logs_busy(node));
@@ -186,10 +186,10 @@ static void node_turn_end(struct shard *shard)
     bool moved = node_logs_turn(node, &logs_next);
     int64_t next = subscribers_turn(node);
     next = sooner_ms(next, replicas_turn(node));
+    next = sooner_ms(next, followers_turn(node));
     private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
-    if (replicas_report_due(node)) moved = true;
     if (moved || fetches_due(node)) private_of(node)->next_ms = 0;
 }
 

@@ -8,6 +8,7 @@
 
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/follower/followers.h"
 #include "broker/node/directories.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/ignored_configs.h"
@@ -80,6 +81,7 @@ static void advance_draining(struct process *process)
     controller_stop(first);
     for (uint32_t i = 0; i < process->shard_count; i++) {
         produces_stop(process->peers[i]);
+        followers_close(process->peers[i]);
         shard_disconnect(process->peers[i]->shard);
     }
     enter(process, PROCESS_DISCONNECTING);

@@ -68,7 +68,7 @@ static int16_t deleted_locate(struct replica_item *base,
     item->out->partition_index = topic->in->partitions.items[p].partition_index;
     item->offset = topic->in->partitions.items[p].offset;
     int16_t error = deleted_check(base->request, topic->in->name, item->out->partition_index, out);
-    base->needs_sync = error == KAFKA_NONE && (*out)->opened &&
+    base->needs_sync = error == KAFKA_NONE && (*out)->began &&
                        (item->offset == -1 || item->offset > log_high_watermark((*out)->log));
     return error;
 }
@@ -83,8 +83,10 @@ static enum replica_step deleted_step(struct replica_item *base)
     int result = item->offset > log_start(log) ? log_delete_records(log, item->offset) : LOG_OK;
     if (result == LOG_LATER) return REPLICA_STEP_WAIT;
     if (result != LOG_OK) return replica_item_fail(base, replica_error(result));
-    item->out->low_watermark = log_start(log);
-    return REPLICA_STEP_DONE;
+    const struct replica *replica = base->wait.replica;
+    item->out->low_watermark =
+        partition_low_watermark(replica->state, replica->node->image, log_start(log));
+    return item->out->low_watermark >= item->offset ? REPLICA_STEP_DONE : REPLICA_STEP_WAIT;
 }
 
 static void deleted_fail(struct replica_item *base, int16_t error)

@@ -2,20 +2,22 @@
  *
  * It is told of every replica that lies elsewhere than the metadata has it, and of the copy of one
  * that is moved before that takes its place (log/directory/move.c). One call at a time per shard;
- * what was refused or failed is told again after a pause that grows. A node with one directory
- * tells nothing: the control part knows it from the registration. */
+ * what was refused or failed is told again after a pause that grows. With one directory, the
+ * controller knows it from the registration, except for the replicas of repair.h. */
 #include "broker/replica/placed.h"
 
-#include "broker/controller/controller.h"
+#include "broker/replica/relay.h"
+#include "broker/replica/repair.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
 #include "core/metadata/feature.h"
 #include "gen/assign_replicas_to_dirs_request.h"
 #include "gen/assign_replicas_to_dirs_response.h"
 
-#define PLACED_MAX     1000u /* Replicas of one call. */
-#define PLACED_WAIT_MS 100   /* Kafka's pauses: from this one, doubled, to the longest. */
-#define PLACED_LONG_MS 10000
+#define PLACED_MAX      1000u /* Replicas of one call. */
+#define PLACED_WAIT_MS  100   /* Kafka's pauses: from this one, doubled, to the longest. */
+#define PLACED_LONG_MS  10000
+#define PLACED_APPLY_MS 5 /* The response may arrive before the image has the change. */
 
 struct placed {
     struct list replicas; /* struct replica, by `placed`: the control part is to be told. */
@@ -39,13 +41,10 @@ void placed_close(struct node *node)
 }
 
 struct placed_call {
-    struct letter letter; /* To the first shard, and back. */
-    struct controller_call call;
-    struct node *first, *owner;
+    struct relay relay;
     struct arena arena;
     struct assign_replicas_to_dirs_request in;
     struct assign_replicas_to_dirs_response out;
-    int16_t error;
 };
 
 static bool directories_recorded(const struct node *node)
@@ -72,6 +71,7 @@ static bool placed_where(const struct replica *replica, struct uuid *out)
 {
     const struct node *node = replica->node;
     struct log_dir_info info;
+    if (repair_directory(replica, out)) return true;
     if (replica->log == NULL) return false;
     uint32_t index =
         replica->move_ready ? log_move_target(replica->log) : log_directory(replica->log);
@@ -87,7 +87,11 @@ static bool placed_differs(const struct replica *replica, struct uuid *directory
     const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
     if (topic == NULL || image_partition(topic, replica->partition) == NULL) return false;
     if (!directories_recorded(node) || !placed_where(replica, directory)) return false;
-    return !uuid_equal(placed_recorded(node, topic, replica->partition), *directory);
+    struct uuid recorded = placed_recorded(node, topic, replica->partition);
+    if (uuid_equal(recorded, *directory)) return false;
+    int32_t id = node->options.node_id;
+    return logs_dir_count(node->logs) > 1 || !uuid_is_zero(recorded) ||
+           !image_directory_online(node->image, id, *directory);
 }
 
 void placed_note(struct replica *replica)
@@ -95,29 +99,42 @@ void placed_note(struct replica *replica)
     struct placed *placed = replica->node->placed;
     struct uuid directory;
     if (replica->move_ready) placed->again_ms = 0; /* Its appends are waiting. */
-    if (logs_dir_count(replica->node->logs) < 2 || !list_empty(&replica->placed)) return;
+    if (!list_empty(&replica->placed)) return;
     if (replica->move_ready || placed_differs(replica, &directory))
         list_append(&placed->replicas, &replica->placed);
 }
 
-/* What the control part has said, or not. */
-static void placed_take(struct node *node, struct placed_call *told)
+static bool placed_accepted(const struct placed_call *told, int32_t at)
 {
+    if (told->relay.error != KAFKA_NONE || at >= told->out.directories.count) return false;
+    const struct assign_replicas_to_dirs_response_directory_data *out =
+        &told->out.directories.items[at];
+    return out->topics.count == 1 && out->topics.items->partitions.count == 1 &&
+           out->topics.items->partitions.items->error_code == KAFKA_NONE;
+}
+
+static void placed_done(struct relay *relay)
+{
+    struct placed_call *told = container_of(relay, struct placed_call, relay);
+    struct node *node = relay->node;
+    if (relay->error == KAFKA_NONE) relay->error = told->out.error_code;
+    if (relay->error != KAFKA_NONE && relay->error != KAFKA_NOT_CONTROLLER)
+        say(node->say, SAY_WARN, SAY_IN_BROKER, "AssignReplicasToDirs failed with %s; retrying",
+            kafka_error_name(relay->error));
     struct placed *placed = node->placed;
     int64_t now_ms = io_now_ms(node->io);
     placed->asking = false;
-    bool all = told->error == KAFKA_NONE;
+    bool all = relay->error == KAFKA_NONE;
     for (int32_t d = 0; d < told->in.directories.count; d++) {
         const struct assign_replicas_to_dirs_request_directory_data *directory =
             &told->in.directories.items[d];
         struct replica *replica =
             replica_find(node, directory->topics.items[0].topic_id,
                          directory->topics.items[0].partitions.items[0].partition_index);
-        if (replica == NULL || replica->log == NULL) continue;
+        if (replica == NULL) continue;
         /* A move that was cancelled meanwhile needs another request, but this one has not failed.
          */
-        const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
-        bool recorded = uuid_equal(placed_recorded(node, topic, replica->partition), directory->id);
+        bool recorded = placed_accepted(told, d);
         all = all && recorded;
         if (!recorded && replica->move_ready) { /* Appends do not wait for the retry. */
             replica->move_ready = false;
@@ -126,66 +143,30 @@ static void placed_take(struct node *node, struct placed_call *told)
         placed_note(replica);
     }
     placed->wait_ms = all ? PLACED_WAIT_MS : MIN(2 * placed->wait_ms, PLACED_LONG_MS);
-    placed->again_ms = all ? 0 : now_ms + placed->wait_ms / 2;
+    placed->again_ms = now_ms + (all ? PLACED_APPLY_MS : placed->wait_ms / 2);
     list_foreach (link, &placed->replicas)
-        if (container_of(link, struct replica, placed)->move_ready) placed->again_ms = 0;
+        if (container_of(link, struct replica, placed)->move_ready)
+            placed->again_ms = now_ms + PLACED_APPLY_MS;
     arena_free(&told->arena);
     mem_put(node->mem, told, sizeof(*told));
-}
-
-static void placed_returned(void *owner, struct letter *letter)
-{
-    (void)owner;
-    struct placed_call *told = container_of(letter, struct placed_call, letter);
-    placed_take(told->owner, told);
-}
-
-static void placed_done(struct controller_call *call, int16_t error)
-{
-    struct placed_call *told = container_of(call, struct placed_call, call);
-    told->error = error != KAFKA_NONE ? error : told->out.error_code;
-    if (told->error != KAFKA_NONE && told->error != KAFKA_NOT_CONTROLLER)
-        say(told->first->say, SAY_WARN, SAY_IN_BROKER,
-            "AssignReplicasToDirs failed with error %d; retrying", told->error);
-    told->letter.open = placed_returned;
-    if (told->owner == told->first)
-        placed_take(told->owner, told);
-    else
-        shard_post(told->owner->shard, &told->letter);
-}
-
-static void placed_submit(struct placed_call *told)
-{
-    struct node *first = told->first;
-    told->in.broker_epoch = first->broker_epoch;
-    told->call = (struct controller_call){
-        .api_key = wire_assign_replicas_to_dirs_request.api_key,
-        .version = wire_assign_replicas_to_dirs_request.version_max,
-        .in = &told->in,
-        .out = &told->out,
-        .arena = &told->arena,
-        .arrived_ms = io_now_ms(first->io),
-        .done = placed_done,
-    };
-    controller_submit(first, &told->call);
-}
-
-static void placed_opened(void *owner, struct letter *letter)
-{
-    (void)owner;
-    placed_submit(container_of(letter, struct placed_call, letter));
 }
 
 static struct placed_call *placed_new(struct node *node)
 {
     struct placed_call *told = mem_get(node->mem, sizeof(*told));
     if (told == NULL) return NULL;
-    told->first = node->process->peers[0];
-    told->owner = node;
-    told->letter.open = placed_opened;
+    told->relay.done = placed_done;
+    told->relay.call = (struct controller_call){
+        .api_key = wire_assign_replicas_to_dirs_request.api_key,
+        .version = wire_assign_replicas_to_dirs_request.version_max,
+        .in = &told->in,
+        .out = &told->out,
+        .arena = &told->arena,
+    };
     arena_init(&told->arena, node->mem, 0);
     wire_defaults(&wire_assign_replicas_to_dirs_request, &told->in);
     wire_defaults(&wire_assign_replicas_to_dirs_response, &told->out);
+    told->in.broker_epoch = node->broker_epoch;
     told->in.broker_id = node->options.node_id;
     told->in.directories.items =
         arena_get(&told->arena, PLACED_MAX * sizeof(*told->in.directories.items));
@@ -252,9 +233,6 @@ int64_t placed_turn(struct node *node)
         return room ? 0 : io_now_ms(node->io) + PLACED_WAIT_MS;
     }
     placed->asking = true;
-    if (node->index == 0)
-        placed_submit(told);
-    else
-        shard_post(told->first->shard, &told->letter);
+    relay_submit(node, &told->relay);
     return node->index == 0 ? 0 : INT64_MAX; /* The step is to be written. */
 }

@@ -4,11 +4,15 @@
 #include "broker/broker.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/placed.h"
+#include "broker/replica/repair.h"
 #include "broker/shard/shards.h"
 
 /* Costs in slice units (net/slice.h). */
 #define CONFIG_LOOKUP_UNITS 15u
 
+#define REVIEW_UNITS 3u
+
+#define REVIEW_RETRY_MS       100
 #define CREATES_PER_ITERATION 512u
 
 /* Partitions [next, end) of a topic. They are looked up again when their turn comes. */
@@ -27,7 +31,11 @@ void replicas_init(struct node *node)
 {
     map_init(&node->replicas->by_id, node->mem, io_random(node->io, IO_RANDOM_HASH));
     list_init(&node->replicas->all);
-    list_init(&node->replicas->recovered);
+    list_init(&node->replicas->to_review);
+    list_init(&node->replicas->to_retry);
+    list_init(&node->replicas->reviewed);
+    isr_init(&node->replicas->isr);
+    throttle_init(&node->replicas->throttles);
     list_init(&node->replicas->deferred);
     node->replicas->configure_next = &node->replicas->all;
 }
@@ -51,6 +59,7 @@ static void replica_configure(struct replica *replica)
     replica->config_epoch = node->replicas->config_epoch;
     if (replica->log == NULL) return;
     log_configure(replica->log, &config_of(node, replica->topic_id, log_topic(replica->log))->log);
+    if (replica->replicated) log_nudge(replica->log); /* min.insync.replicas may be lower. */
 }
 
 static void replica_configure_if_stale(struct replica *replica)
@@ -124,14 +133,50 @@ int32_t replica_min_insync(struct replica *replica)
     return replica->min_insync;
 }
 
-/* The log's ends may let the high watermark rise. */
+/* The log's ends may let the high watermark rise, or leave a follower behind. */
 static void replica_advance(struct replica *replica)
 {
     struct partition_ends ends;
-    if (!replica->began || partition_role(replica->state) != PARTITION_LEADER) return;
+    if (!replica->began) return;
     replica_ends(replica, &ends);
-    if (partition_local_end(replica->state, &ends, replica_min_insync(replica)))
+    if (partition_local_end(replica->state, &ends, replica_min_insync(replica),
+                            io_now_ms(replica->node->io)))
         log_set_high_watermark(replica->log, partition_high_watermark(replica->state));
+    if (replica->replicated) isr_schedule(replica);
+}
+
+enum partition_fetched replica_fetched(struct replica *replica, const struct partition_fetch *fetch)
+{
+    struct partition_ends ends;
+    assert(replica->began);
+    replica_ends(replica, &ends);
+    enum partition_fetched result =
+        partition_fetched(replica->state, fetch, &ends, replica_min_insync(replica));
+    if (result == PARTITION_HW_ROSE)
+        log_set_high_watermark(replica->log, partition_high_watermark(replica->state));
+    if (result == PARTITION_HW_ROSE || result == PARTITION_START_ROSE) log_nudge(replica->log);
+    isr_schedule(replica);
+    return result;
+}
+
+int64_t replica_stored_end(const struct replica *replica)
+{
+    const struct log *log = replica->log;
+    return replica->node->options.ack_replicated ? log_end_written(log) : log_end_durable(log);
+}
+
+const struct image_partition *replica_metadata(const struct replica *replica)
+{
+    const struct image_topic *topic = image_topic_by_id(replica->node->image, replica->topic_id);
+    return topic == NULL ? NULL : image_partition(topic, replica->partition);
+}
+
+bool replicas_registered(struct node *node)
+{
+    if (node->replicas->registered) return true;
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    node->replicas->registered = self != NULL && self->epoch == node->broker_epoch;
+    return node->replicas->registered;
 }
 
 bool replica_sync_pending(struct replica *replica, int64_t offset)
@@ -139,9 +184,7 @@ bool replica_sync_pending(struct replica *replica, int64_t offset)
     const struct log *log = replica->log;
     if (log_high_watermark(log) >= offset) return false;
     replica_advance(replica); /* The log's event may still be on its way. */
-    int64_t end =
-        replica->node->options.ack_replicated ? log_end_written(log) : log_end_durable(log);
-    return end < MIN(offset, log_end_assigned(log));
+    return replica_stored_end(replica) < MIN(offset, log_end_assigned(log));
 }
 
 void replica_moved(struct replica *replica)
@@ -160,12 +203,13 @@ struct replica *replica_find(const struct node *node, struct uuid topic_id, int3
 static void replica_free(struct replica *replica)
 {
     struct node *node = replica->node;
-    assert(list_empty(&replica->waits));
+    assert(list_empty(&replica->waits) && replica->follower == NULL);
     map_remove(&node->replicas->by_id, &replica->by_id);
     if (node->replicas->configure_next == &replica->link)
         node->replicas->configure_next = replica->link.next;
     list_remove(&replica->link);
-    list_remove(&replica->recovered);
+    list_remove(&replica->isr);
+    list_remove(&replica->review);
     list_remove(&replica->placed);
     if (replica->log != NULL) log_watch_remove(&replica->watch);
     partition_free(replica->state);
@@ -207,6 +251,7 @@ static void replica_attach(struct replica *replica, const struct image_topic *to
             say_bytes(topic->name, name, sizeof(name)), replica->partition);
         return;
     }
+    replica->had_files = log_has_files(replica->log);
     replica->watch.moved = replica_log_moved;
     log_watch_add(replica->log, &replica->watch);
     placed_note(replica);
@@ -230,7 +275,8 @@ static struct replica *replica_make(struct node *node,
     replica->by_id.key = view_of_key(&replica->key);
     list_init(&replica->waits);
     list_init(&replica->opening);
-    list_init(&replica->recovered);
+    list_init(&replica->isr);
+    list_init(&replica->review);
     list_init(&replica->placed);
     list_init(&replica->watch.link);
     replica->state = partition_new(node->mem, &options);
@@ -247,7 +293,8 @@ static struct replica *replica_make(struct node *node,
     return replica;
 }
 
-static void replica_delete(struct replica *replica, int16_t error)
+/* Free the replica. Returns its log, if any, for the caller to delete or set aside. */
+static struct log *replica_remove(struct replica *replica, int16_t error)
 {
     struct log *log = replica->log;
     if (log != NULL) log_watch_remove(&replica->watch);
@@ -263,35 +310,58 @@ static void replica_delete(struct replica *replica, int16_t error)
         struct replica_wait *wait = container_of(link, struct replica_wait, link);
         wait->wake(wait, replica, LOG_EVENT_FAILED);
     }
-    if (log != NULL) logs_delete(replica->node->logs, log, NULL);
     replica_free(replica);
+    return log;
 }
 
-/* The image's word on our part. Without an open log the ends are not known: it is taken when the
- * log is first used (replica_open). True: who waits is to be told. */
-static bool replica_lead(struct replica *replica)
+/* Take over the image's state, which needs the ends of the open log. True: waits must be woken. If
+ * it fails, `current` stays false and the next use of the log tries again. */
+static bool replica_take_role(struct replica *replica)
 {
-    bool moved = false;
     struct node *node = replica->node;
-    const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
-    const struct image_partition *state =
-        topic == NULL ? NULL : image_partition(topic, replica->partition);
-    if (state == NULL || replica->log == NULL) return false;
+    const struct image_partition *state = replica_metadata(replica);
+    if (state == NULL || (replica->replicated && !replicas_registered(node))) return false;
     struct partition_ends ends;
     replica_ends(replica, &ends);
     enum partition_change change = partition_follow(
         replica->state, state, &ends, log_high_watermark(replica->log), io_now_ms(node->io));
-    if (change == PARTITION_NEW_EPOCH || !replica->began) {
-        bool leads = partition_role(replica->state) == PARTITION_LEADER;
-        if (leads)
-            replica->began =
-                log_epoch_begin(replica->log, partition_leader_epoch(replica->state)) == LOG_OK;
-        /* Who waits would come back here for nothing: the log's next event tries again. */
-        moved = replica->began || (!leads && change == PARTITION_NEW_EPOCH);
-        if (moved) replica_advance(replica);
+    if (change == PARTITION_E_MEMORY || partition_role(replica->state) == PARTITION_OFFLINE)
+        return false;
+    if (partition_role(replica->state) == PARTITION_LEADER && !replica->began) {
+        if (log_epoch_begin(replica->log, partition_leader_epoch(replica->state)) != LOG_OK)
+            return false;
+        replica->began = true;
     }
-    if (replica->began) replica_note_recovered(replica);
-    return moved;
+    replica->current = true;
+    replica_advance(replica);
+    isr_note_recovered(replica);
+    return true;
+}
+
+static void replica_review_soon(struct replica *replica)
+{
+    if (!replica->replicated) return;
+    list_remove(&replica->review);
+    list_append(&replica->node->replicas->to_review, &replica->review);
+}
+
+/* Leadership ends at once, even if the next role must wait for the log or for memory. */
+static void replica_update(struct replica *replica, const struct image_partition *state)
+{
+    replica->current = false;
+    replica->replicated = state->counts[IMAGE_REPLICAS] > 1;
+    if (state->leader_epoch > partition_leader_epoch(replica->state)) {
+        partition_resign(replica->state);
+        replica->began = false;
+    }
+    if (replica->began) isr_report(replica, state);
+    replica_review_soon(replica);
+    if (replica->opened) {
+        if (log_is_ready(replica->log)) (void)replica_take_role(replica);
+        replica_wake(replica, 0);
+    } else if (replica->log != NULL && !log_has_files(replica->log)) {
+        isr_note_recovered(replica); /* There is nothing to recover. */
+    }
 }
 
 static int replica_take(struct replica *replica, bool *moved)
@@ -300,8 +370,10 @@ static int replica_take(struct replica *replica, bool *moved)
     if (replica->log == NULL) return replica->log_error;
     replica_configure_if_stale(replica);
     int result = log_open(replica->log);
+    if (result == LOG_OK && !replica->opened && replica->replicated)
+        result = log_require_complete(replica->log);
     replica->opened = replica->opened || result == LOG_OK;
-    if (result == LOG_OK && !replica->began) *moved = replica_lead(replica);
+    if (result == LOG_OK && !replica->current) *moved = replica_take_role(replica);
     return result;
 }
 
@@ -319,6 +391,7 @@ static void replica_log_moved(struct log_watch *watch, struct log *log, int even
     bool moved;
     (void)log;
     if (events & LOG_EVENT_READY) (void)!replica_take(replica, &moved);
+    if (events & LOG_EVENT_READY) replica_review_soon(replica);
     replica_advance(replica);
     replica_wake(replica, events);
 }
@@ -339,25 +412,23 @@ static void replica_apply(struct node *node, const struct image_change *change)
     bool ours =
         now != NULL && image_ids_have(image_list(now, IMAGE_REPLICAS), node->options.node_id);
     if (!ours) {
-        if (replica != NULL)
-            replica_delete(replica, now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
-                                                : KAFKA_NOT_LEADER_OR_FOLLOWER);
+        int16_t error =
+            now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_NOT_LEADER_OR_FOLLOWER;
+        struct log *log = replica == NULL ? NULL : replica_remove(replica, error);
+        if (log != NULL) logs_delete(node->logs, log, NULL);
         logs_forget_missing(node->logs, change->topic->name, change->partition);
         return;
     }
     if (replica == NULL) {
-        /* A partition that the log has just created (leader epoch 0) may be without files. */
-        bool is_new = now->leader_epoch == 0 && node->broker_epoch >= 0;
+        /* A replica assigned to this very process cannot have lost its files. */
+        bool is_new = node->replicas->loaded && replicas_registered(node);
         replica = replica_make(node, change->topic, change->partition, is_new);
         if (replica == NULL) {
             replica_unmade(node);
             return;
         }
     }
-    if (replica->opened) { /* Maybe before we led: it is taken now. */
-        if (replica_lead(replica)) replica_wake(replica, 0);
-    } else if (replica->log != NULL && !log_has_files(replica->log))
-        replica_note_recovered(replica); /* There is nothing to recover. */
+    replica_update(replica, now);
 }
 
 /* True: the change adds a partition, and its replica will be created later. Coordinators need the
@@ -441,6 +512,7 @@ void replicas_loaded(struct node *node)
 {
     node->replicas->following = true;
     replicas_each(node, replica_apply);
+    node->replicas->loaded = node->replicas->unmade.at_ms == 0;
 }
 
 static void replica_try(struct node *node, const struct image_change *change)
@@ -449,7 +521,7 @@ static void replica_try(struct node *node, const struct image_change *change)
         replica_apply(node, change);
 }
 
-int64_t replicas_turn(struct node *node)
+static int64_t replicas_create_some(struct node *node)
 {
     struct follow_again *unmade = &node->replicas->unmade;
     node->replicas->created_count = 0;
@@ -465,7 +537,65 @@ int64_t replicas_turn(struct node *node)
         "all replicas were created after waiting %lld ms for memory",
         (long long)(io_now_ms(node->io) - unmade->since_ms));
     unmade->at_ms = 0;
+    node->replicas->loaded = true;
     return INT64_MAX;
+}
+
+/* Set a damaged replica's files aside and start again with an empty log. */
+static void replica_replace(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct image_change change = {
+        .kind = IMAGE_PARTITION,
+        .topic = image_topic_by_id(node->image, replica->topic_id),
+        .partition = replica->partition,
+        .now = (const struct image_object *)replica_metadata(replica),
+    };
+    struct log *log = replica_remove(replica, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    say(node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d is fetched again from its leader%s",
+        (int)change.topic->name.size, (const char *)change.topic->name.data, change.partition,
+        log == NULL ? "" : "; the damaged copy is kept as *-stray");
+    if (log != NULL) logs_stray(node->logs, log, NULL);
+    logs_forget_missing(node->logs, change.topic->name, change.partition);
+    node->replicas->repair_count++;
+    replica_apply(node, &change);
+}
+
+/* Followers and lag timers cannot wait for a client to open the log. */
+static void replica_review(struct replica *replica)
+{
+    struct replicas *replicas = replica->node->replicas;
+    int result = replica_open(replica);
+    if (result == LOG_E_DAMAGED && repair_may_replace(replica)) {
+        replica_replace(replica);
+        return;
+    }
+    placed_note(replica);
+    bool retry = result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result);
+    if (result == LOG_OK) retry = !replica->current;
+    if (retry && list_empty(&replicas->to_retry))
+        replicas->retry_ms = io_now_ms(replica->node->io) + REVIEW_RETRY_MS;
+    list_append(retry ? &replicas->to_retry : &replicas->reviewed, &replica->review);
+}
+
+static int64_t replicas_review_some(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    while (!list_empty(&replicas->to_retry) && replicas->retry_ms <= io_now_ms(node->io))
+        list_append(&replicas->to_review, list_pop(&replicas->to_retry));
+    if (list_empty(&replicas->to_review) || !replicas_registered(node) ||
+        process_closing(node->process))
+        return list_empty(&replicas->to_retry) ? INT64_MAX : replicas->retry_ms;
+    for (uint32_t i = 0; i < SLICE_UNITS / REVIEW_UNITS && !list_empty(&replicas->to_review); i++)
+        replica_review(container_of(list_pop(&replicas->to_review), struct replica, review));
+    return 0;
+}
+
+int64_t replicas_turn(struct node *node)
+{
+    int64_t next_ms = replicas_create_some(node);
+    next_ms = sooner_ms(next_ms, replicas_review_some(node));
+    return sooner_ms(next_ms, isr_turn(node));
 }
 
 static bool replica_given(const struct node *node, const struct log *log)
@@ -510,10 +640,10 @@ int16_t replica_leader(struct node *node,
     if ((*out)->log == NULL) return KAFKA_KAFKA_STORAGE_ERROR;
     replica_configure_if_stale(*out);
     if ((*out)->began) return partition_check_leader((*out)->state, epoch);
-    if (state->leader != node->options.node_id) return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if ((*out)->replicated && !replicas_registered(node)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (epoch >= 0 && epoch < state->leader_epoch) return KAFKA_FENCED_LEADER_EPOCH;
     if (epoch > state->leader_epoch) return KAFKA_UNKNOWN_LEADER_EPOCH;
-    return KAFKA_NONE;
+    return state->leader == node->options.node_id ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
 int16_t replica_error(int log_result)

@@ -11,6 +11,8 @@
 #pragma once
 
 #include "broker/raft/follow.h"
+#include "broker/replica/isr.h"
+#include "broker/replica/throttle.h"
 #include "core/replication/partition.h"
 #include "log/log_manager.h"
 
@@ -18,6 +20,8 @@
  * client's timeout is shorter: Kafka has no such waits. */
 #define REPLICA_WAIT_MS 5000
 
+struct follower;
+struct followers;
 struct node;
 struct replica;
 
@@ -53,17 +57,25 @@ struct replica {
     struct partition *state;
     struct log_watch watch;
     struct list waits;
-    struct list opening;      /* Requests that wait for the log to open, in order (produce/). */
-    struct list link;         /* In the order of their making. */
-    struct list recovered;    /* In replicas.recovered: the control part is to be told. */
-    struct list placed;       /* In node->placed: the control part is to be told where it lies. */
-    bool move_ready;          /* Its copy in another directory is whole (moves.c). */
-    bool opened;              /* The log has been open. */
-    bool began;               /* The log knows the leader epoch. */
-    int32_t min_insync;       /* min.insync.replicas, looked up when the node's */
-    uint32_t min_insync_seen; /* config_changes was this. */
-    uint32_t config_epoch;    /* replicas.config_epoch when the log was last configured. */
-    int64_t acked_end;        /* End offset of acknowledged records, including acks=0. */
+    struct list opening;       /* Requests that wait for the log to open, in order (produce/). */
+    struct list link;          /* In the order of their making. */
+    struct list isr;           /* In a list of replicas.isr. */
+    struct list review;        /* In replicas.to_review, .to_retry or .reviewed. */
+    struct follower *follower; /* Owned by follower/. NULL unless it fetches from a leader. */
+    struct list placed;        /* In node->placed: the control part is to be told where it lies. */
+    bool move_ready;           /* Its copy in another directory is whole (moves.c). */
+    bool opened;               /* The log has been open. */
+    bool began;                /* This node leads, and the log knows the leader epoch. */
+    bool current;              /* `state` has the image's latest change. */
+    bool replicated;           /* The partition has other replicas. */
+    bool had_files;            /* Its partition directory existed when the replica was created. */
+    bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
+    bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
+    uint32_t throttled_seen;        /* config_changes was this. */
+    int32_t min_insync;             /* min.insync.replicas, looked up when the node's */
+    uint32_t min_insync_seen;       /* config_changes was this. */
+    uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
+    int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
 };
 
 struct replicas {
@@ -73,8 +85,17 @@ struct replicas {
     struct follow_again unmade; /* There was no memory for one of the image's. */
     struct list deferred;       /* New partitions whose replicas are still to be created. */
     uint32_t created_count;     /* New partitions handled since the last replicas_turn(). */
-    struct list recovered; /* Replicas whose recovery is still to be reported to the controller. */
-    uint32_t config_epoch; /* Counts calls of replicas_configure_all(). */
+    bool loaded;     /* Every replica assigned before this process started has been created. */
+    bool registered; /* The image has this process's registration; see replicas_registered(). */
+    struct list to_review; /* Replicated ones whose metadata or log state has changed. */
+    struct list to_retry;  /* To be reviewed again at `retry_ms`. */
+    struct list reviewed;  /* For follower/, which starts and stops their fetching. */
+    int64_t retry_ms;
+    uint64_t repair_count; /* Damaged replicas replaced since startup. */
+    struct isr_changes isr;
+    struct throttles throttles;
+    struct followers *followers; /* Owned by follower/. NULL until a replica follows. */
+    uint32_t config_epoch;       /* Counts calls of replicas_configure_all(). */
     struct list *configure_next; /* Its position in `all`; `&all` when it has finished. */
     struct replica_config {      /* Cache for the topic that was configured last. */
         struct uuid topic_id;
@@ -113,15 +134,6 @@ void replicas_configure_topic(struct node *node, struct view name);
  * is configured first. */
 void replicas_configure_all(struct node *node);
 
-/* Queue the replica for replicas_report_recovered() if this node leads it and it is RECOVERING. */
-void replica_note_recovered(struct replica *replica);
-
-/* Send AlterPartition for queued replicas. Call at the end of an event-loop iteration. */
-void replicas_report_recovered(struct node *node);
-
-/* Whether replicas_report_recovered() has work; the event loop must not sleep then. */
-bool replicas_report_due(const struct node *node);
-
 /* The image has changed: make, lead, or delete. */
 void replicas_follow(struct node *node, const struct image_change *change);
 
@@ -146,6 +158,20 @@ MUST_USE int replica_open(struct replica *replica);
  * them yet. Kafka's high watermark does not wait for a sync, so a read waits while this holds for
  * the `acked_end` it found on arrival. Waits are woken when it changes. The log must be open. */
 bool replica_sync_pending(struct replica *replica, int64_t offset);
+
+/* The partition in the image. NULL only while its deletion is being applied. */
+const struct image_partition *replica_metadata(const struct replica *replica);
+
+/* Whether the image has reached this process's registration. Until then it describes an earlier
+ * process, whose log may have been longer, so replicated partitions neither lead nor follow. */
+bool replicas_registered(struct node *node);
+
+/* The offset below which this node's copy counts as stored, by dohle.ack.durability. */
+int64_t replica_stored_end(const struct replica *replica);
+
+/* The leader has received a follower's fetch: move the high watermark and the ISR. */
+MUST_USE enum partition_fetched replica_fetched(struct replica *replica,
+                                                const struct partition_fetch *fetch);
 
 /* The error code of a log's failure (what is no outcome of its own in the caller). */
 int16_t replica_error(int log_result);

@@ -8,19 +8,10 @@
 
 #include "gen/errors.h"
 
-#define NO_ANSWER (-1000)
+/* How often a joining replica's broker is checked for having been fenced. */
+#define JOINING_CHECK_MS 250
 
-struct member {
-    int32_t id;
-    int64_t end; /* -1: has not fetched since this leadership began. */
-    int64_t log_start;
-    int64_t epoch;        /* Broker epoch that it told; -1: none. */
-    int64_t caught_up_ms; /* Last time it had all. */
-    int64_t last_end;     /* The leader's end at its last fetch, */
-    int64_t last_ms;      /* and when that was. */
-    bool in_isr;
-    bool wished; /* In the ISR that was asked for. */
-};
+enum proposal { PROPOSAL_NONE, PROPOSAL_UNSENT, PROPOSAL_AWAITING_METADATA };
 
 struct partition {
     struct mem *mem;
@@ -32,12 +23,11 @@ struct partition {
     int8_t recovery;
     int64_t leader_epoch_start;
     int64_t high_watermark;
-    struct member *members; /* Every replica, this node included. */
+    struct partition_member *members; /* Every replica, this node included. */
     uint32_t member_count;
     uint32_t isr_count;
-    bool wishing;      /* An AlterPartition is on its way. */
-    int32_t *wish_ids; /* Room for all members. */
-    int64_t *wish_epochs;
+    int64_t end; /* What followers can read, as of the last event. */
+    enum proposal proposal;
 };
 
 struct partition *partition_new(struct mem *mem, const struct partition_options *options)
@@ -52,25 +42,15 @@ struct partition *partition_new(struct mem *mem, const struct partition_options 
     return p;
 }
 
-static void members_free(struct partition *p)
-{
-    mem_put(p->mem, p->members, p->member_count * sizeof(p->members[0]));
-    mem_put(p->mem, p->wish_ids, p->member_count * sizeof(p->wish_ids[0]));
-    mem_put(p->mem, p->wish_epochs, p->member_count * sizeof(p->wish_epochs[0]));
-    p->members = NULL;
-    p->wish_ids = NULL;
-    p->wish_epochs = NULL;
-    p->member_count = 0;
-}
-
 struct partition *partition_free(struct partition *partition)
 {
     if (partition == NULL) return NULL;
-    members_free(partition);
+    mem_put(partition->mem, partition->members,
+            partition->member_count * sizeof(partition->members[0]));
     return mem_put(partition->mem, partition, sizeof(*partition));
 }
 
-static struct member *member_find(const struct partition *p, int32_t id)
+static struct partition_member *member_find(const struct partition *p, int32_t id)
 {
     for (uint32_t i = 0; i < p->member_count; i++)
         if (p->members[i].id == id) return &p->members[i];
@@ -91,34 +71,34 @@ static bool members_take(struct partition *p,
 {
     struct image_ids replicas = image_list(state, IMAGE_REPLICAS),
                      isr = image_list(state, IMAGE_ISR);
-    uint32_t count = MAX(replicas.count, 1);
-    struct partition next = *p;
-    next.members = mem_get(p->mem, count * sizeof(next.members[0]));
-    next.wish_ids = mem_get(p->mem, count * sizeof(next.wish_ids[0]));
-    next.wish_epochs = mem_get(p->mem, count * sizeof(next.wish_epochs[0]));
-    next.member_count = count;
-    if (next.members == NULL || next.wish_ids == NULL || next.wish_epochs == NULL) {
-        members_free(&next);
-        return false;
-    }
+    assert(image_ids_have(replicas, p->options.node_id));
+    struct partition_member *members = mem_get(p->mem, replicas.count * sizeof(members[0]));
+    if (members == NULL) return false;
     for (uint32_t i = 0; i < replicas.count; i++) {
-        const struct member *old = same_leadership ? member_find(p, replicas.items[i]) : NULL;
-        struct member *member = &next.members[i];
+        const struct partition_member *old =
+            same_leadership ? member_find(p, replicas.items[i]) : NULL;
+        struct partition_member *member = &members[i];
         *member = old != NULL ? *old
-                              : (struct member){.end = -1,
-                                                .log_start = -1,
-                                                .epoch = -1,
-                                                .caught_up_ms = now_ms,
-                                                .last_end = -1};
+                              : (struct partition_member){
+                                    .end = -1, .log_start = -1, .epoch = -1, .last_end = -1};
         member->id = replicas.items[i];
-        member->in_isr = image_ids_have(isr, member->id);
-        member->wished = false;
+        bool in_isr = image_ids_have(isr, member->id);
+        if (old == NULL || (in_isr && !old->in_isr)) member->caught_up_ms = now_ms;
+        member->in_isr = in_isr;
+        member->joining = member->joining && !in_isr;
+        member->proposed = false;
     }
-    members_free(p);
-    *p = next;
+    mem_put(p->mem, p->members, p->member_count * sizeof(members[0]));
+    p->members = members;
+    p->member_count = replicas.count;
     p->isr_count = isr.count;
-    p->wishing = false;
+    p->proposal = PROPOSAL_NONE;
     return true;
+}
+
+void partition_resign(struct partition *partition)
+{
+    partition->role = PARTITION_OFFLINE;
 }
 
 enum partition_change partition_follow(struct partition *partition,
@@ -134,14 +114,14 @@ enum partition_change partition_follow(struct partition *partition,
     bool leads = state->leader == p->options.node_id;
     if (!members_take(p, state, !new_epoch && p->role == PARTITION_LEADER, now_ms))
         return PARTITION_E_MEMORY;
-    if (p->leader_epoch < 0)
-        p->high_watermark = MIN(MAX(high_watermark, ends->start), ends->assigned);
     p->leader = state->leader;
     p->partition_epoch = state->partition_epoch;
     p->recovery = state->recovery;
     p->role = leads ? PARTITION_LEADER : PARTITION_FOLLOWER;
     if (!new_epoch) return PARTITION_NEW_MEMBERS;
     p->leader_epoch = state->leader_epoch;
+    p->high_watermark = MIN(MAX(high_watermark, ends->start), ends->assigned);
+    p->end = ends->written;
     p->leader_epoch_start = leads ? ends->assigned : -1;
     return PARTITION_NEW_EPOCH;
 }
@@ -206,14 +186,14 @@ bool partition_enough_in_sync(const struct partition *partition, int32_t min_ins
     return partition->isr_count >= effective_min(partition, min_insync);
 }
 
-bool partition_replica(const struct partition *partition,
-                       int32_t replica,
-                       struct partition_replica *out)
+const struct partition_member *partition_member(const struct partition *partition, uint32_t index)
 {
-    const struct member *member = member_find(partition, replica);
-    if (member == NULL) return false;
-    *out = (struct partition_replica){member->end, member->caught_up_ms, member->in_isr};
-    return true;
+    return index < partition->member_count ? &partition->members[index] : NULL;
+}
+
+const struct partition_member *partition_replica(const struct partition *partition, int32_t id)
+{
+    return member_find(partition, id);
 }
 
 /* ---- the high watermark ---------------------------------------------------------------------- */
@@ -223,8 +203,10 @@ static int64_t lowest_end(const struct partition *p, const struct partition_ends
 {
     int64_t lowest = own_end(p, ends);
     for (uint32_t i = 0; i < p->member_count; i++) {
-        const struct member *member = &p->members[i];
-        if (member->id == p->options.node_id || !(member->in_isr || member->wished)) continue;
+        const struct partition_member *member = &p->members[i];
+        if (member->id == p->options.node_id ||
+            !(member->in_isr || member->proposed || member->joining))
+            continue;
         lowest = MIN(lowest, member->end);
     }
     return lowest;
@@ -241,12 +223,41 @@ static bool high_watermark_move(struct partition *p,
     return true;
 }
 
+/* A follower that had the whole log starts to lag now, however long ago it last fetched. So fetches
+ * need not visit idle partitions. */
+static void end_move(struct partition *p, int64_t end, int64_t now_ms)
+{
+    if (end == p->end) return;
+    for (uint32_t i = 0; i < p->member_count; i++)
+        if (p->members[i].end >= p->end) p->members[i].caught_up_ms = now_ms;
+    p->end = end;
+}
+
 bool partition_local_end(struct partition *partition,
                          const struct partition_ends *ends,
-                         int32_t min_insync)
+                         int32_t min_insync,
+                         int64_t now_ms)
 {
     assert(ends->durable <= ends->written && ends->written <= ends->assigned);
+    end_move(partition, ends->written, now_ms);
     return high_watermark_move(partition, ends, min_insync);
+}
+
+/* KIP-841 and KIP-903. */
+static bool is_eligible(const struct partition_member *member, const struct image *image)
+{
+    return image_broker_active(image, member->id) &&
+           (member->epoch < 0 || member->epoch == image_broker(image, member->id)->epoch);
+}
+
+static bool has_committed(const struct partition *p, const struct partition_member *member)
+{
+    return member->end >= p->high_watermark && member->end >= p->leader_epoch_start;
+}
+
+static bool lags(const struct partition *p, const struct partition_member *member, int64_t now_ms)
+{
+    return member->end < p->end && now_ms - member->caught_up_ms > p->options.replica_lag_ms;
 }
 
 enum partition_fetched partition_fetched(struct partition *partition,
@@ -254,123 +265,133 @@ enum partition_fetched partition_fetched(struct partition *partition,
                                          const struct partition_ends *ends,
                                          int32_t min_insync)
 {
-    struct member *member = member_find(partition, fetch->replica);
-    if (member == NULL || member->id == partition->options.node_id) return PARTITION_E_REPLICA;
+    struct partition *p = partition;
+    struct partition_member *member = member_find(p, fetch->replica);
+    if (member == NULL || member->id == p->options.node_id) return PARTITION_E_REPLICA;
     if (fetch->epoch >= 0 && fetch->epoch < member->epoch) return PARTITION_E_STALE;
+    end_move(p, ends->written, fetch->now_ms);
+    /* Under continuous load a follower only ever reaches the end that its previous fetch saw. */
+    bool keeps_up = member->last_end >= 0 && fetch->fetch_offset >= member->last_end;
+    bool progressed = fetch->fetch_offset > member->end;
+    bool start_rose = fetch->log_start > member->log_start;
+    if (keeps_up) member->caught_up_ms = MAX(member->caught_up_ms, member->last_ms);
     member->epoch = MAX(member->epoch, fetch->epoch);
-    /* It had all if it has reached what was the end at its fetch before, then or now. */
-    if (fetch->fetch_offset >= ends->assigned)
-        member->caught_up_ms = fetch->now_ms;
-    else if (member->last_end >= 0 && fetch->fetch_offset >= member->last_end)
-        member->caught_up_ms = MAX(member->caught_up_ms, member->last_ms);
     member->end = fetch->fetch_offset;
     member->log_start = fetch->log_start;
-    member->last_end = ends->assigned;
+    member->last_end = p->end;
     member->last_ms = fetch->now_ms;
-    return high_watermark_move(partition, ends, min_insync) ? PARTITION_HW_ROSE : PARTITION_FETCHED;
-}
-
-bool partition_leader_told(struct partition *partition,
-                           int64_t high_watermark,
-                           const struct partition_ends *ends)
-{
-    int64_t to = MIN(high_watermark, ends->assigned);
-    if (to <= partition->high_watermark) return false;
-    partition->high_watermark = to;
-    return true;
+    if (!member->in_isr)
+        member->joining = (has_committed(p, member) || (keeps_up && progressed)) &&
+                          !lags(p, member, fetch->now_ms) && is_eligible(member, fetch->image);
+    if (high_watermark_move(p, ends, min_insync)) return PARTITION_HW_ROSE;
+    return start_rose ? PARTITION_START_ROSE : PARTITION_FETCHED;
 }
 
 int64_t partition_low_watermark(const struct partition *partition,
-                                const struct partition_ends *ends)
+                                const struct image *image,
+                                int64_t log_start)
 {
-    int64_t lowest = ends->start;
     for (uint32_t i = 0; i < partition->member_count; i++) {
-        const struct member *member = &partition->members[i];
-        if (member->id != partition->options.node_id && member->log_start >= 0)
-            lowest = MIN(lowest, member->log_start);
+        const struct partition_member *member = &partition->members[i];
+        const struct image_node *broker = image_broker(image, member->id);
+        if (member->id != partition->options.node_id && broker != NULL && !broker->fenced)
+            log_start = MIN(log_start, member->log_start);
     }
-    return lowest;
+    return log_start;
+}
+
+int32_t partition_read_replica(const struct partition *partition,
+                               const struct image *image,
+                               struct view rack,
+                               struct view listener,
+                               int64_t offset)
+{
+    const struct partition_member *best = NULL;
+    for (uint32_t i = 0; i < partition->member_count; i++) {
+        const struct partition_member *member = &partition->members[i];
+        const struct image_node *broker = image_broker(image, member->id);
+        if (broker == NULL || broker->rack.null || !view_equal(broker->rack, rack)) continue;
+        if (member->id == partition->options.node_id) return -1;
+        if (!member->in_isr || member->end < offset || member->log_start > offset) continue;
+        if (broker->fenced || image_endpoint(broker, listener) == NULL) continue;
+        if (best == NULL || member->end > best->end) best = member;
+    }
+    return best == NULL ? -1 : best->id;
 }
 
 /* ---- changing the ISR ------------------------------------------------------------------------ */
 
-static bool lags(const struct partition *p,
-                 const struct member *member,
-                 const struct partition_ends *ends,
-                 int64_t now_ms)
+static bool belongs_in_isr(const struct partition *p,
+                           const struct partition_member *member,
+                           int64_t now_ms)
 {
-    return member->end < ends->assigned &&
-           now_ms - member->caught_up_ms > p->options.replica_lag_ms;
+    if (member->id == p->options.node_id) return true;
+    return member->in_isr ? !lags(p, member, now_ms) : member->joining && has_committed(p, member);
 }
 
-static bool may_join(const struct partition *p,
-                     const struct member *member,
-                     const struct image *image)
+static bool may_propose(const struct partition *p)
 {
-    return member->end >= p->high_watermark && member->end >= p->leader_epoch_start &&
-           image_broker_active(image, member->id);
+    return p->proposal == PROPOSAL_NONE && p->recovery == IMAGE_RECOVERED;
 }
 
-bool partition_wishes(struct partition *partition,
-                      const struct image *image,
-                      const struct partition_ends *ends,
-                      int64_t now_ms,
-                      struct partition_wish *out)
+bool partition_propose(struct partition *partition, const struct image *image, int64_t now_ms)
 {
     struct partition *p = partition;
-    if (p->role != PARTITION_LEADER || p->wishing) return false;
     bool differs = false;
-    uint32_t count = 0;
+    if (p->role != PARTITION_LEADER) return false;
     for (uint32_t i = 0; i < p->member_count; i++) {
-        struct member *member = &p->members[i];
-        bool own = member->id == p->options.node_id;
-        bool stays = member->in_isr ? own || !lags(p, member, ends, now_ms)
-                                    : !own && may_join(p, member, image);
-        differs = differs || stays != member->in_isr;
-        if (!stays) continue;
-        p->wish_ids[count] = member->id;
-        p->wish_epochs[count++] = member->epoch;
+        struct partition_member *member = &p->members[i];
+        member->joining = member->joining && !lags(p, member, now_ms) && is_eligible(member, image);
+        differs = differs || belongs_in_isr(p, member, now_ms) != member->in_isr;
     }
-    if (!differs) return false;
-    for (uint32_t i = 0; i < count; i++)
-        member_find(p, p->wish_ids[i])->wished = true;
-    p->wishing = true;
-    *out = (struct partition_wish){p->wish_ids,     p->wish_epochs,     count,
-                                   p->leader_epoch, p->partition_epoch, p->recovery};
-    return true;
+    if (differs && may_propose(p)) {
+        for (uint32_t i = 0; i < p->member_count; i++)
+            p->members[i].proposed = belongs_in_isr(p, &p->members[i], now_ms);
+        p->proposal = PROPOSAL_UNSENT;
+    }
+    return p->proposal == PROPOSAL_UNSENT;
 }
 
-bool partition_altered(struct partition *partition,
+static enum proposal proposal_after(int16_t error, bool changed)
+{
+    switch (error) {
+    case KAFKA_NONE: return changed ? PROPOSAL_AWAITING_METADATA : PROPOSAL_NONE;
+    case KAFKA_OPERATION_NOT_ATTEMPTED:
+    case KAFKA_INELIGIBLE_REPLICA: return PROPOSAL_NONE;
+    /* The partition has changed, possibly by an earlier attempt of this very proposal. */
+    case KAFKA_FENCED_LEADER_EPOCH:
+    case KAFKA_INVALID_UPDATE_VERSION:
+    case KAFKA_NEW_LEADER_ELECTED: return PROPOSAL_AWAITING_METADATA;
+    default: return PROPOSAL_UNSENT;
+    }
+}
+
+void partition_altered(struct partition *partition,
+                       int32_t proposed_epoch,
                        int16_t error,
-                       int32_t partition_epoch,
-                       const struct partition_ends *ends,
-                       int32_t min_insync)
+                       int32_t partition_epoch)
 {
     struct partition *p = partition;
-    if (!p->wishing) return false;
-    p->wishing = false;
-    if (error == NO_ANSWER) return false; /* Both sets count on; the wish is made anew. */
-    for (uint32_t i = 0; i < p->member_count; i++) {
-        if (error == KAFKA_NONE) p->members[i].in_isr = p->members[i].wished;
-        p->members[i].wished = false;
-    }
-    if (error == KAFKA_NONE) {
-        p->partition_epoch = MAX(p->partition_epoch, partition_epoch);
-        p->isr_count = 0;
-        for (uint32_t i = 0; i < p->member_count; i++)
-            p->isr_count += p->members[i].in_isr;
-    }
-    return high_watermark_move(p, ends, min_insync);
+    if (p->proposal != PROPOSAL_UNSENT || proposed_epoch != p->partition_epoch) return;
+    p->proposal = proposal_after(error, partition_epoch != proposed_epoch);
+    for (uint32_t i = 0; i < p->member_count && p->proposal == PROPOSAL_NONE; i++)
+        p->members[i].proposed = p->members[i].joining = false;
 }
 
-int64_t partition_deadline(const struct partition *partition)
+int64_t partition_deadline(const struct partition *partition, int64_t now_ms)
 {
+    const struct partition *p = partition;
     int64_t earliest = INT64_MAX;
-    if (partition->role != PARTITION_LEADER || partition->wishing) return earliest;
-    for (uint32_t i = 0; i < partition->member_count; i++) {
-        const struct member *member = &partition->members[i];
-        if (!member->in_isr || member->id == partition->options.node_id) continue;
-        earliest = MIN(earliest, member->caught_up_ms + partition->options.replica_lag_ms + 1);
+    if (p->role != PARTITION_LEADER) return earliest;
+    if (p->proposal == PROPOSAL_UNSENT) return 0;
+    for (uint32_t i = 0; i < p->member_count; i++) {
+        const struct partition_member *member = &p->members[i];
+        if (member->joining) earliest = MIN(earliest, now_ms + JOINING_CHECK_MS);
+        if (member->id == p->options.node_id || !may_propose(p)) continue;
+        if (belongs_in_isr(p, member, now_ms) != member->in_isr) return 0;
+        if (member->in_isr && member->end < p->end)
+            earliest = MIN(earliest, member->caught_up_ms +
+                                         MIN(p->options.replica_lag_ms, INT64_MAX / 2) + 1);
     }
     return earliest;
 }

@@ -49,13 +49,16 @@ enum partition_change {
 };
 
 /* Take over what the metadata log says. `state` is read, not kept; brokers' activity is asked from
- * the image when the ISR is to grow. `high_watermark` is the checkpointed one, used when this is
- * the replica's first role. Leading begins with every other replica unknown. */
+ * the image when the ISR is to grow. `high_watermark` is the log's, from which a new
+ * leader epoch starts. Leading begins with every other replica unknown. */
 MUST_USE enum partition_change partition_follow(struct partition *partition,
                                                 const struct image_partition *state,
                                                 const struct partition_ends *ends,
                                                 int64_t high_watermark,
                                                 int64_t now_ms);
+
+/* The leader epoch has ended: the role is OFFLINE until partition_follow() gets a later one. */
+void partition_resign(struct partition *partition);
 
 enum partition_role partition_role(const struct partition *partition);
 int32_t partition_leader(const struct partition *partition); /* IMAGE_NO_LEADER */
@@ -83,7 +86,8 @@ bool partition_enough_in_sync(const struct partition *partition, int32_t min_ins
  * for it. With an ISR below `min_insync` it stands still, as in Kafka. */
 bool partition_local_end(struct partition *partition,
                          const struct partition_ends *ends,
-                         int32_t min_insync);
+                         int32_t min_insync,
+                         int64_t now_ms);
 
 /* A follower asks for data from `fetch_offset`: it has everything below. `epoch` is its broker
  * epoch, -1 if it told none. */
@@ -93,11 +97,13 @@ struct partition_fetch {
     int64_t fetch_offset;
     int64_t log_start; /* Its own, for DeleteRecords. */
     int64_t now_ms;
+    const struct image *image; /* Read only for a replica outside the ISR. */
 };
 
 enum partition_fetched {
     PARTITION_FETCHED = 0,
-    PARTITION_HW_ROSE,   /* And the high watermark rose. */
+    PARTITION_HW_ROSE,    /* And the high watermark rose. */
+    PARTITION_START_ROSE, /* Only the follower's log start offset rose. */
     PARTITION_E_REPLICA, /* Not one of the partition's replicas (UNKNOWN_LEADER_EPOCH, as Kafka). */
     PARTITION_E_STALE,   /* Its broker epoch is not the newest it told: an earlier incarnation. */
 };
@@ -107,57 +113,57 @@ MUST_USE enum partition_fetched partition_fetched(struct partition *partition,
                                                   const struct partition_ends *ends,
                                                   int32_t min_insync);
 
-/* A follower takes over the leader's high watermark: clamped to its own end, never backwards. True:
- * it rose. */
-bool partition_leader_told(struct partition *partition,
-                           int64_t high_watermark,
-                           const struct partition_ends *ends);
-
-/* The smallest log start over the replicas that are alive: what DeleteRecords waits for. */
+/* The smallest log start offset among the replicas on unfenced brokers, which DeleteRecords waits
+ * for. -1: one of them has not fetched yet. */
 int64_t partition_low_watermark(const struct partition *partition,
-                                const struct partition_ends *ends);
+                                const struct image *image,
+                                int64_t log_start);
 
-/* ---- changing the ISR ------------------------------------------------------------------------ */
+/* The in-sync replica in `rack` that a consumer at `offset` should read from (KIP-392): the one
+ * with the longest log. -1: this leader. */
+int32_t partition_read_replica(const struct partition *partition,
+                               const struct image *image,
+                               struct view rack,
+                               struct view listener,
+                               int64_t offset);
 
-/* What the leader wants the ISR to be. */
-struct partition_wish {
-    const int32_t *isr;    /* In the partition; until it changes. */
-    const int64_t *epochs; /* Broker epoch of each, -1 unknown. */
-    uint32_t count;
-    int32_t leader_epoch;
-    int32_t partition_epoch;
-    int8_t recovery; /* enum image_recovery */
-};
+/* ---- changing the ISR ---------------------------------------------------------------------------
+ *
+ *   none --partition_propose--> unsent --partition_altered--> awaiting metadata, unsent or none
+ *
+ * Only partition_follow() changes the ISR, and it ends any proposal. Until then the members of both
+ * the ISR and the proposal count for the high watermark. */
 
-/* Does the ISR have to change? A replica outside joins when it has reached the high watermark and
- * this leadership's first offset and its broker is active in `image`; one inside leaves when it
- * has not had all for replica_lag_ms. True: `out` is the request to send, one at a time; until
- * partition_altered() the members of both sets count for the high watermark, and no other wish
- * comes. */
-bool partition_wishes(struct partition *partition,
-                      const struct image *image,
-                      const struct partition_ends *ends,
-                      int64_t now_ms,
-                      struct partition_wish *out);
+/* Whether an AlterPartition must be sent; partition_member() gives its members. A replica joins
+ * when it has reached the high watermark and the start of the leader epoch, and its broker is
+ * active with the epoch that it fetched with. It leaves after lagging for replica_lag_ms. Call
+ * partition_local_end() before and after. */
+bool partition_propose(struct partition *partition, const struct image *image, int64_t now_ms);
 
-/* The controller's answer to the wish: its error, or -1000 if none came (send it again). Accepted:
- * the new state also comes by the log, whichever is first counts. Refused for good: the ISR is as
- * before. True: the high watermark rose. */
-bool partition_altered(struct partition *partition,
+/* The controller's result for the proposal made at `proposed_epoch`, with the partition epoch of
+ * the response. An error that leaves the outcome unknown keeps the proposal, to be sent again. */
+void partition_altered(struct partition *partition,
+                       int32_t proposed_epoch,
                        int16_t error,
-                       int32_t partition_epoch,
-                       const struct partition_ends *ends,
-                       int32_t min_insync);
+                       int32_t partition_epoch);
 
-/* When to ask partition_wishes() at the latest, for lagging members; INT64_MAX: never. */
-int64_t partition_deadline(const struct partition *partition);
+/* When partition_propose() must be called next. 0: now. INT64_MAX: only after another event. */
+int64_t partition_deadline(const struct partition *partition, int64_t now_ms);
 
-/* How far another replica is, for DescribeTopicPartitions, metrics and tests. False: not one. */
-struct partition_replica {
-    int64_t end;          /* -1: has not fetched since this leadership began. */
-    int64_t caught_up_ms; /* Last time it had all. */
+/* What the leader knows of a replica. */
+struct partition_member {
+    int32_t id;
     bool in_isr;
+    bool proposed;
+    bool joining;         /* Outside the ISR but keeping up: the high watermark waits for it. */
+    int64_t end;          /* Its fetch offset. -1: it has not fetched in this leader epoch. */
+    int64_t log_start;    /* -1: as above. */
+    int64_t epoch;        /* The broker epoch of its fetches. -1: none. */
+    int64_t caught_up_ms; /* When it last had the whole log. Not updated while it still has. */
+    int64_t last_end;     /* The leader's end at its last fetch, */
+    int64_t last_ms;      /* and when that was. */
 };
-bool partition_replica(const struct partition *partition,
-                       int32_t replica,
-                       struct partition_replica *out);
+
+/* By position in the assignment, or by broker id. NULL: none. Valid until partition_follow(). */
+const struct partition_member *partition_member(const struct partition *partition, uint32_t index);
+const struct partition_member *partition_replica(const struct partition *partition, int32_t id);

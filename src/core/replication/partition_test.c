@@ -61,9 +61,9 @@ static void test_alone_durable(void **unused)
     struct rig rig;
     rig_open(&rig, 1, 1, false);
     rig.ends = (struct partition_ends){0, 10, 8, 5};
-    assert_true(partition_local_end(rig.partition, &rig.ends, 1));
+    assert_true(partition_local_end(rig.partition, &rig.ends, 1, 1000));
     assert_int_equal(partition_high_watermark(rig.partition), 5);
-    assert_false(partition_local_end(rig.partition, &rig.ends, 1));
+    assert_false(partition_local_end(rig.partition, &rig.ends, 1, 1000));
     assert_true(
         partition_enough_in_sync(rig.partition, 3)); /* Never more than there are replicas. */
     rig_close(&rig);
@@ -74,7 +74,7 @@ static void test_alone_written(void **unused)
     struct rig rig;
     rig_open(&rig, 1, 1, true);
     rig.ends = (struct partition_ends){0, 10, 8, 5};
-    assert_true(partition_local_end(rig.partition, &rig.ends, 1));
+    assert_true(partition_local_end(rig.partition, &rig.ends, 1, 1000));
     assert_int_equal(partition_high_watermark(rig.partition), 8);
     rig_close(&rig);
 }
@@ -85,7 +85,7 @@ static enum partition_fetched fetch(struct rig *rig,
                                     int64_t now_ms)
 {
     struct partition_fetch told = {
-        .replica = replica, .epoch = 50, .fetch_offset = offset, .now_ms = now_ms};
+        .replica = replica, .epoch = 50, .fetch_offset = offset, .log_start = -1, .now_ms = now_ms};
     return partition_fetched(rig->partition, &told, &rig->ends, 1);
 }
 
@@ -94,7 +94,8 @@ static void test_followers_count(void **unused)
     struct rig rig;
     rig_open(&rig, 3, 3, false);
     rig.ends = (struct partition_ends){0, 10, 10, 10};
-    assert_false(partition_local_end(rig.partition, &rig.ends, 1)); /* Nobody has fetched yet. */
+    assert_false(
+        partition_local_end(rig.partition, &rig.ends, 1, 1000)); /* Nobody has fetched yet. */
     assert_int_equal(fetch(&rig, 2, 10, 1100), PARTITION_FETCHED);
     assert_int_equal(fetch(&rig, 3, 6, 1100), PARTITION_HW_ROSE);
     assert_int_equal(partition_high_watermark(rig.partition), 6);
@@ -105,27 +106,34 @@ static void test_followers_count(void **unused)
     rig_close(&rig);
 }
 
-/* A member that lags leaves; until the controller has agreed it still counts. */
+static void set_isr(struct rig *rig, int32_t replicas, int32_t isr, int64_t now_ms)
+{
+    struct image_partition *state = state_of(replicas, isr, 3, partition_epoch(rig->partition) + 1);
+    assert_int_equal(partition_follow(rig->partition, state, &rig->ends, 0, now_ms),
+                     PARTITION_NEW_MEMBERS);
+    free(state);
+}
+
+/* A member that lags leaves; until the metadata says so it still counts. */
 static void test_lagging_member_leaves(void **unused)
 {
     struct rig rig;
-    struct partition_wish wish;
     rig_open(&rig, 2, 2, false);
     rig.ends = (struct partition_ends){0, 10, 10, 10};
     assert_int_equal(fetch(&rig, 2, 4, 2000), PARTITION_HW_ROSE);
-    assert_int_equal(partition_deadline(rig.partition), 31001);
-    assert_false(partition_wishes(rig.partition, NULL, &rig.ends, 31000, &wish));
-    assert_true(partition_wishes(rig.partition, NULL, &rig.ends, 31001, &wish));
-    assert_int_equal(wish.count, 1);
-    assert_int_equal(wish.isr[0], 1);
-    assert_int_equal(wish.partition_epoch, 7);
-    assert_false(
-        partition_wishes(rig.partition, NULL, &rig.ends, 31001, &wish)); /* One at a time. */
-    assert_false(partition_local_end(rig.partition, &rig.ends, 1));
-    assert_true(partition_altered(rig.partition, KAFKA_NONE, 8, &rig.ends, 1));
-    assert_int_equal(partition_high_watermark(rig.partition), 10);
-    assert_int_equal(partition_isr_count(rig.partition), 1);
+    assert_int_equal(partition_deadline(rig.partition, 2000), 31001);
+    assert_false(partition_propose(rig.partition, NULL, 31000));
+    assert_true(partition_propose(rig.partition, NULL, 31001));
+    assert_true(partition_replica(rig.partition, 1)->proposed);
+    assert_false(partition_replica(rig.partition, 2)->proposed);
+    partition_altered(rig.partition, 7, KAFKA_NONE, 8);
+    assert_false(partition_propose(rig.partition, NULL, 31001));
+    assert_false(partition_local_end(rig.partition, &rig.ends, 1, 31001));
+    set_isr(&rig, 2, 1, 31002);
     assert_false(partition_enough_in_sync(rig.partition, 2));
+    assert_false(partition_local_end(rig.partition, &rig.ends, 2, 31002));
+    assert_true(partition_local_end(rig.partition, &rig.ends, 1, 31002));
+    assert_int_equal(partition_high_watermark(rig.partition), 10);
     rig_close(&rig);
 }
 

@@ -48,6 +48,9 @@ static int64_t checkpoint_value(const struct log *log, enum checkpoint_kind kind
     case CHECKPOINT_OF_STARTS: break;
     }
     if (!is_open(log)) return log->checkpoint_start;
+    /* A truncation below the log start lowers it. */
+    if (log->change_task != NULL && log->change_task->offset < log->start)
+        return log->change_task->offset;
     bool files_below = log->retentions > 0 || log->retain_failed;
     return log->start > log->segments[0]->base || files_below ? log->start : -1;
 }

@@ -334,6 +334,8 @@ static void load_ready(struct load *load)
     log_active(log)->jitter_ms = segment_jitter(log);
     log->touched |= log->recover || log->recovery.index_errors > 0;
     log->retain_failed = false;
+    if (log->recovery.durable_lost > 0 || load->missing_count > 0)
+        log->lost_end = log->end + log->recovery.durable_lost;
     if (log->recover) log_recover_over(log);
     log->state = LOG_READY;
 }

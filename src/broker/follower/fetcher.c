@@ -1,0 +1,360 @@
+/* fetcher.c - the requests to one leader: an incremental fetch session (KIP-227), and ListOffsets
+ * for partitions that are out of range.
+ *
+ * The next fetch waits until the previous response is stored, which bounds memory. A request costs
+ * O(partitions that changed); only a new session lists them all. */
+#include <stdio.h>
+
+#include "broker/follower/follower_inside.h"
+#include "gen/fetch_request.h"
+#include "gen/list_offsets_request.h"
+#include "gen/list_offsets_response.h"
+
+#define FETCH_VERSION_MIN         13 /* Topic ids. */
+#define FETCH_VERSION_MAX         17
+#define FETCH_REPLICA_STATE_SINCE 15
+#define LIST_OFFSETS_VERSION_MIN  4 /* Leader epochs. */
+#define LIST_OFFSETS_VERSION_MAX  7
+#define LIST_OFFSETS_LATEST       (-1)
+#define LIST_OFFSETS_EARLIEST     (-2)
+
+/* After this, partitions on a slow disk leave the session so that the others continue. */
+#define SYNC_WAIT_MS       500
+#define FAILURE_BACKOFF_MS 50
+
+struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t leader)
+{
+    struct fetcher *fetcher = mem_get(node->mem, sizeof(*fetcher));
+    if (fetcher == NULL) return NULL;
+    char client_id[sizeof("broker--2147483648-fetcher-4294967295")];
+    (void)snprintf(client_id, sizeof(client_id), "broker-%d-fetcher-%u", node->options.node_id,
+                   node->index);
+    /* The first batch is sent whole, however large it is. */
+    int64_t max_bytes =
+        all->response_bytes + broker_setting_number(node, "socket.request.max.bytes");
+    struct net_client_options options = {.client_id = client_id,
+                                         .response_max_bytes = (uint32_t)MIN(max_bytes, INT32_MAX)};
+    if (net_client_open(node->shard, &options, &fetcher->client) != 0)
+        return mem_put(node->mem, fetcher, sizeof(*fetcher));
+    fetcher->node = node;
+    fetcher->all = all;
+    fetcher->leader = leader;
+    fetcher->retry_ms = fetcher->interrupt_ms = INT64_MAX;
+    list_init(&fetcher->members);
+    list_init(&fetcher->changed);
+    list_init(&fetcher->syncing);
+    list_init(&fetcher->delayed);
+    list_init(&fetcher->out_of_range);
+    list_init(&fetcher->listing);
+    list_append(&all->fetchers, &fetcher->link);
+    return fetcher;
+}
+
+void fetcher_free(struct fetcher *fetcher)
+{
+    list_foreach (link, &fetcher->members) {
+        struct follower *follower = container_of(link, struct follower, member);
+        follower_stop(follower, follower->wait.replica);
+    }
+    net_client_close(fetcher->client);
+    list_remove(&fetcher->link);
+    mem_put(fetcher->node->mem, fetcher, sizeof(*fetcher));
+}
+
+static size_t length_of(const struct list *list)
+{
+    size_t count = 0;
+    list_foreach (link, list)
+        count++;
+    return count;
+}
+
+/* NULL unless the partition is a member whose log is usable. */
+static struct follower *member_of(const struct fetcher *fetcher,
+                                  struct uuid topic_id,
+                                  int32_t partition)
+{
+    const struct replica *replica = replica_find(fetcher->node, topic_id, partition);
+    if (replica == NULL || replica->follower == NULL || !log_is_ready(replica->log)) return NULL;
+    return replica->follower->fetcher == fetcher ? replica->follower : NULL;
+}
+
+static void fail(struct fetcher *fetcher, const char *problem)
+{
+    int64_t wait_ms = fetcher->all->backoff_ms;
+    if (fetcher->problem == NULL) wait_ms = MIN(wait_ms, FAILURE_BACKOFF_MS);
+    fetcher->problem = problem;
+    fetcher->session_stale = true;
+    fetcher->send_ms = io_now_ms(fetcher->node->io) + wait_ms;
+}
+
+static const char *call_problem(const struct net_response *response)
+{
+    if (response->status == NET_CALL_UNSUPPORTED_VERSION)
+        return "the leader is older than Kafka 3.1";
+    return response->status == NET_CALL_NO_MEMORY ? "out of memory (dohle.memory.max)"
+                                                  : "the leader is unreachable";
+}
+
+/* ---- Fetch ----------------------------------------------------------------------------------- */
+
+/* The old session id stays in the request, which closes that session. */
+static void restart_session(struct fetcher *fetcher)
+{
+    fetcher->session_stale = false;
+    fetcher->session_epoch = 0;
+    list_foreach (link, &fetcher->members) {
+        struct follower *follower = container_of(link, struct follower, member);
+        follower->in_session = false;
+        list_remove(&follower->changed);
+        if (follower->state == FOLLOWER_READY) list_append(&fetcher->changed, &follower->changed);
+    }
+}
+
+/* `part` directly follows the previous one, so neighbours of a topic share its entry. */
+static void add_partition(struct fetch_request *request,
+                          struct follower *follower,
+                          struct fetch_request_fetch_partition *part)
+{
+    const struct replica *replica = follower->wait.replica;
+    struct fetch_request_fetch_topic *topics = request->topics.items;
+    int64_t end = log_end_assigned(replica->log);
+    assert(replica_stored_end(replica) == end);
+    follower->fetch_offset = MAX(end, follower->min_offset);
+    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, part);
+    part->partition = replica->partition;
+    part->current_leader_epoch = follower->leader_epoch;
+    part->fetch_offset = follower->fetch_offset;
+    part->last_fetched_epoch = log_epoch_at(replica->log, end - 1);
+    part->log_start_offset = log_start(replica->log);
+    part->partition_max_bytes = follower_max_bytes(follower);
+    if (request->topics.count == 0 ||
+        !uuid_equal(topics[request->topics.count - 1].topic_id, replica->topic_id))
+        topics[request->topics.count++] = (struct fetch_request_fetch_topic){
+            .topic_id = replica->topic_id, .partitions.items = part};
+    topics[request->topics.count - 1].partitions.count++;
+}
+
+static int32_t max_wait_ms(const struct fetcher *fetcher)
+{
+    /* Two cancellations in a row could keep a distant leader from ever responding. */
+    if (fetcher->interrupted) return 0;
+    int64_t until_retry_ms = MAX(fetcher->retry_ms - io_now_ms(fetcher->node->io), 0);
+    return (int32_t)MIN(until_retry_ms, fetcher->all->wait_ms);
+}
+
+static const void *build_fetch(struct net_call *call, int16_t version, struct arena *scratch)
+{
+    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    const struct node *node = fetcher->node;
+    if (fetcher->session_stale || fetcher->session_id == 0) restart_session(fetcher);
+    size_t room = length_of(&fetcher->changed) + 1;
+    struct fetch_request *request = arena_take(scratch, sizeof(*request));
+    struct fetch_request_fetch_topic *topics = arena_take(scratch, room * sizeof(*topics));
+    struct fetch_request_fetch_partition *parts = arena_take(scratch, room * sizeof(*parts));
+    struct fetch_request_forgotten_topic *forgotten =
+        arena_take(scratch, room * sizeof(*forgotten));
+    if (scratch->failed) return NULL;
+    wire_defaults(&wire_fetch_request, request);
+    if (version >= FETCH_REPLICA_STATE_SINCE) {
+        request->replica_state.replica_id = node->options.node_id;
+        request->replica_state.replica_epoch = node->broker_epoch;
+    } else {
+        request->replica_id = node->options.node_id;
+    }
+    request->max_wait_ms = max_wait_ms(fetcher);
+    request->min_bytes = fetcher->all->min_bytes;
+    request->max_bytes = fetcher->all->response_bytes;
+    request->session_id = fetcher->session_id;
+    request->session_epoch = fetcher->session_epoch;
+    request->topics.items = topics;
+    request->forgotten_topics_data.items = forgotten;
+    for (struct list *link; (link = list_pop(&fetcher->changed)) != NULL;) {
+        struct follower *follower = container_of(link, struct follower, changed);
+        struct replica *replica = follower->wait.replica;
+        follower->in_session = follower->state == FOLLOWER_READY;
+        if (follower->in_session)
+            add_partition(request, follower, parts++);
+        else
+            forgotten[request->forgotten_topics_data.count++] =
+                (struct fetch_request_forgotten_topic){
+                    .topic_id = replica->topic_id, .partitions = {&replica->partition, 1}
+            };
+    }
+    while (!list_empty(&fetcher->syncing))
+        list_remove(fetcher->syncing.next);
+    fetcher->long_poll = request->max_wait_ms > 0;
+    fetcher->interrupted = false;
+    fetcher->interrupt_ms = INT64_MAX;
+    fetcher->received_bytes = net_client_status(fetcher->client).received_bytes;
+    return request;
+}
+
+static void fetched(struct net_call *call, struct net_response *response)
+{
+    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    const struct fetch_response *body = response->body;
+    fetcher->long_poll = false;
+    if (body == NULL || body->error_code != KAFKA_NONE) {
+        fail(fetcher, body == NULL ? call_problem(response) : kafka_error_name(body->error_code));
+        return;
+    }
+    fetcher->problem = NULL;
+    fetcher->session_id = body->session_id;
+    fetcher->session_epoch = fetcher->session_epoch % INT32_MAX + 1;
+    fetcher->sync_until_ms = io_now_ms(fetcher->node->io) + SYNC_WAIT_MS;
+    for (int32_t t = 0; t < body->responses.count; t++) {
+        const struct fetch_response_fetchable_topic_response *topic = &body->responses.items[t];
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            const struct fetch_response_partition_data *data = &topic->partitions.items[p];
+            struct follower *follower = member_of(fetcher, topic->topic_id, data->partition_index);
+            if (follower != NULL && follower->in_session && follower->state == FOLLOWER_READY)
+                follower_fetched(follower, data, response->buf);
+        }
+    }
+}
+
+/* ---- ListOffsets ----------------------------------------------------------------------------- */
+
+/* One topic at a time, as a request must not name a topic twice. */
+static const void *build_list_offsets(struct net_call *call, int16_t version, struct arena *scratch)
+{
+    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    struct list_offsets_request *request = arena_get(scratch, sizeof(*request));
+    struct list_offsets_request_list_offsets_topic *topic = arena_get(scratch, sizeof(*topic));
+    struct list_offsets_request_list_offsets_partition *part =
+        arena_take(scratch, (length_of(&fetcher->out_of_range) + 1) * sizeof(*part));
+    (void)version;
+    if (scratch->failed) return NULL;
+    request->replica_id = fetcher->node->options.node_id;
+    request->topics.items = topic;
+    topic->partitions.items = part;
+    list_foreach (link, &fetcher->out_of_range) {
+        struct follower *follower = container_of(link, struct follower, queue);
+        const struct replica *replica = follower->wait.replica;
+        if (request->topics.count > 0 && !view_equal(topic->name, log_topic(replica->log)))
+            continue;
+        request->topics.count = 1;
+        topic->name = log_topic(replica->log);
+        part = &topic->partitions.items[topic->partitions.count++];
+        wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, part);
+        part->partition_index = replica->partition;
+        part->current_leader_epoch = follower->leader_epoch;
+        part->timestamp =
+            follower->state == FOLLOWER_FIND_START ? LIST_OFFSETS_EARLIEST : LIST_OFFSETS_LATEST;
+        follower->listing = true;
+        list_remove(link);
+        list_append(&fetcher->listing, link);
+    }
+    return request;
+}
+
+static void topic_listed(struct fetcher *fetcher,
+                         const struct list_offsets_response_list_offsets_topic_response *result)
+{
+    const struct image_topic *topic = image_topic(fetcher->node->image, result->name);
+    for (int32_t p = 0; topic != NULL && p < result->partitions.count; p++) {
+        const struct list_offsets_response_list_offsets_partition_response *part =
+            &result->partitions.items[p];
+        struct follower *follower = member_of(fetcher, topic->id, part->partition_index);
+        if (follower == NULL || !follower->listing) continue;
+        if (part->error_code == KAFKA_NONE)
+            follower_listed(follower, part->offset);
+        else
+            follower_fail(follower, kafka_error_name(part->error_code));
+    }
+}
+
+static void listed(struct net_call *call, struct net_response *response)
+{
+    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    const struct list_offsets_response *body = response->body;
+    if (body == NULL) fail(fetcher, call_problem(response));
+    for (int32_t t = 0; body != NULL && t < body->topics.count; t++)
+        topic_listed(fetcher, &body->topics.items[t]);
+    list_foreach (link, &fetcher->listing)
+        follower_fail(container_of(link, struct follower, queue), "ListOffsets got no response");
+}
+
+/* ---- scheduling ------------------------------------------------------------------------------ */
+
+static bool target_leader(struct fetcher *fetcher)
+{
+    const struct node *node = fetcher->node;
+    const struct image_node *broker = image_broker(node->image, fetcher->leader);
+    for (uint32_t i = 0; broker != NULL && i < node->options.listener_count; i++) {
+        const struct node_listener *listener = &node->options.listeners[i];
+        const struct image_endpoint *found =
+            listener->inter_broker ? image_endpoint(broker, view_of_string(listener->name)) : NULL;
+        if (found == NULL) continue;
+        net_client_retarget(fetcher->client, &(struct net_endpoint){.host = found->host,
+                                                                    .port = found->port,
+                                                                    .listener = found->name});
+        return true;
+    }
+    return false;
+}
+
+static int64_t send_next(struct fetcher *fetcher, int64_t now_ms)
+{
+    static const struct net_call fetch = {
+        .api_key = API_FETCH,
+        .version_min = FETCH_VERSION_MIN,
+        .version_max = FETCH_VERSION_MAX,
+        .build = build_fetch,
+        .done = fetched,
+    };
+    static const struct net_call list_offsets = {
+        .api_key = API_LIST_OFFSETS,
+        .version_min = LIST_OFFSETS_VERSION_MIN,
+        .version_max = LIST_OFFSETS_VERSION_MAX,
+        .build = build_list_offsets,
+        .done = listed,
+    };
+    bool lists = !list_empty(&fetcher->out_of_range);
+    if (!lists && fetcher->ready_count == 0) return INT64_MAX;
+    if (now_ms < fetcher->send_ms) return fetcher->send_ms;
+    if (!list_empty(&fetcher->syncing) && now_ms < fetcher->sync_until_ms)
+        return fetcher->sync_until_ms;
+    if (!target_leader(fetcher)) {
+        fail(fetcher, "the leader has no listener with this broker's inter.broker.listener.name");
+        return fetcher->send_ms;
+    }
+    fetcher->call = lists ? list_offsets : fetch;
+    fetcher->call.timeout_ms = fetcher->all->timeout_ms;
+    int result = net_client_send(fetcher->client, &fetcher->call);
+    assert(result == 0);
+    return INT64_MAX;
+}
+
+static void resume_delayed(struct fetcher *fetcher, int64_t now_ms)
+{
+    fetcher->retry_ms = INT64_MAX;
+    list_foreach (link, &fetcher->delayed) {
+        struct follower *follower = container_of(link, struct follower, queue);
+        if (follower->retry_ms <= now_ms)
+            follower_resume(follower);
+        else
+            fetcher->retry_ms = MIN(fetcher->retry_ms, follower->retry_ms);
+    }
+}
+
+/* A new partition's producers would wait for the end of the long poll. Only closing the connection
+ * ends it early. */
+static void interrupt(struct fetcher *fetcher)
+{
+    fetcher->long_poll = false;
+    if (net_client_status(fetcher->client).received_bytes != fetcher->received_bytes) return;
+    net_call_cancel(&fetcher->call);
+    fetcher->interrupted = fetcher->session_stale = true;
+}
+
+int64_t fetcher_turn(struct fetcher *fetcher)
+{
+    int64_t now_ms = io_now_ms(fetcher->node->io);
+    if (now_ms >= fetcher->retry_ms) resume_delayed(fetcher, now_ms);
+    if (fetcher->long_poll && now_ms >= fetcher->interrupt_ms) interrupt(fetcher);
+    int64_t next_ms = fetcher->long_poll ? fetcher->interrupt_ms : INT64_MAX;
+    if (!net_call_pending(&fetcher->call)) next_ms = send_next(fetcher, now_ms);
+    return MIN(next_ms, fetcher->retry_ms);
+}

@@ -1,0 +1,299 @@
+/* follower.c - the states of one followed partition; the diagram is in follower_inside.h. */
+#include "broker/follower/follower_inside.h"
+#include "broker/replica/placed.h"
+
+/* Most errors only mean that one of the two brokers has not seen a leader change yet. */
+#define BACKOFF_MIN_MS 5
+#define WARN_AFTER_MS  5000
+
+#define INTERRUPT_AFTER_MS 20   /* A busy leader responds sooner, which saves a reconnect. */
+#define THROTTLE_CHECK_MS  1000 /* The rate or the ISR may change meanwhile. */
+
+/* A truncation cannot be cancelled, so it may outlive its follower. */
+struct truncation {
+    struct log_task task;
+    struct mem *mem;
+    struct follower *follower; /* NULL once it has stopped. */
+};
+
+static void enter(struct follower *follower, enum follower_state state)
+{
+    struct fetcher *fetcher = follower->fetcher;
+    int64_t now_ms = io_now_ms(fetcher->node->io);
+    bool ready = state == FOLLOWER_READY;
+    /* A fetch never waits beyond the end of a delay, so that needs no interruption. */
+    if (ready && !follower->in_session && follower->state != FOLLOWER_DELAYED)
+        fetcher->interrupt_ms = MIN(fetcher->interrupt_ms, now_ms + INTERRUPT_AFTER_MS);
+    fetcher->ready_count -= follower->state == FOLLOWER_READY;
+    fetcher->ready_count += ready;
+    follower->state = state;
+    follower->listing = false;
+    list_remove(&follower->changed);
+    if (ready || follower->in_session) list_append(&fetcher->changed, &follower->changed);
+    list_remove(&follower->queue);
+    if (state == FOLLOWER_SYNCING && follower->in_session)
+        list_append(&fetcher->syncing, &follower->queue);
+    if (state == FOLLOWER_DELAYED) list_append(&fetcher->delayed, &follower->queue);
+    if (state == FOLLOWER_FIND_START || state == FOLLOWER_FIND_END)
+        list_append(&fetcher->out_of_range, &follower->queue);
+}
+
+static void delay(struct follower *follower, int64_t wait_ms)
+{
+    struct fetcher *fetcher = follower->fetcher;
+    follower->retry_ms = io_now_ms(fetcher->node->io) + wait_ms;
+    fetcher->retry_ms = MIN(fetcher->retry_ms, follower->retry_ms);
+    enter(follower, FOLLOWER_DELAYED);
+}
+
+void follower_fail(struct follower *follower, const char *problem)
+{
+    struct fetcher *fetcher = follower->fetcher;
+    const struct replica *replica = follower->wait.replica;
+    int64_t now_ms = io_now_ms(fetcher->node->io);
+    uint32_t dropped;
+    if (follower->problem == NULL) {
+        follower->failing_since_ms = now_ms;
+        follower->backoff_ms = 0;
+        follower->warned = false;
+    }
+    follower->problem = problem;
+    follower->backoff_ms =
+        MIN(MAX(follower->backoff_ms * 3 / 2, BACKOFF_MIN_MS), fetcher->all->backoff_ms);
+    delay(follower, follower->backoff_ms);
+    if (follower->warned || now_ms - follower->failing_since_ms < WARN_AFTER_MS) return;
+    follower->warned = say_allowed(&fetcher->all->lines, now_ms, &dropped);
+    struct view topic = log_topic(replica->log);
+    if (follower->warned)
+        say(fetcher->node->say, SAY_WARN, SAY_IN_BROKER,
+            "partition %.*s-%d: cannot replicate offset %lld from broker %d: %s; retrying",
+            (int)topic.size, (const char *)topic.data, replica->partition,
+            (long long)follower->fetch_offset, fetcher->leader, problem);
+}
+
+static const char *log_problem(int result)
+{
+    switch (result) {
+    case LOG_E_INVALID: return "the leader sent a corrupt batch";
+    case LOG_E_ORDER: return "the leader's batches overlap the local log";
+    case LOG_E_FULL: return "the log directory is full";
+    case LOG_E_MEMORY: return "out of memory (dohle.memory.max)";
+    case LOG_LATER:
+    case LOG_E_BUSY: return "the log directory is busy";
+    default: return "the local log is offline";
+    }
+}
+
+static bool in_isr(const struct replica *replica)
+{
+    return partition_replica(replica->state, replica->node->options.node_id)->in_isr;
+}
+
+int32_t follower_max_bytes(const struct follower *follower)
+{
+    struct replica *replica = follower->wait.replica;
+    int32_t bytes = follower->fetcher->all->partition_bytes;
+    return in_isr(replica) ? bytes : (int32_t)MIN(throttle_rate(replica, THROTTLE_FOLLOWER), bytes);
+}
+
+void follower_resume(struct follower *follower)
+{
+    struct replica *replica = follower->wait.replica;
+    if (!log_is_ready(replica->log)) {
+        enter(follower, FOLLOWER_LOADING);
+        return;
+    }
+    if (replica_stored_end(replica) < log_end_assigned(replica->log)) {
+        enter(follower, FOLLOWER_SYNCING);
+        return;
+    }
+    if (follower->lag == 0 && !replica->caught_up) {
+        replica->caught_up = true;
+        placed_note(replica);
+    }
+    int64_t wait_ms = in_isr(replica) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
+    if (wait_ms > 0)
+        delay(follower, MIN(wait_ms, THROTTLE_CHECK_MS));
+    else
+        enter(follower, FOLLOWER_READY);
+}
+
+static void replica_changed(struct replica_wait *wait, struct replica *replica, int events)
+{
+    struct follower *follower = container_of(wait, struct follower, wait);
+    if (wait->replica == NULL || partition_role(replica->state) != PARTITION_FOLLOWER ||
+        partition_leader_epoch(replica->state) != follower->leader_epoch)
+        follower_stop(follower, replica);
+    else if (follower->state < FOLLOWER_READY || (events & LOG_EVENT_FAILED))
+        follower_resume(follower);
+}
+
+bool follower_start(struct fetcher *fetcher, struct replica *replica)
+{
+    struct follower *follower = mem_get(replica->node->mem, sizeof(*follower));
+    if (follower == NULL) return false;
+    follower->fetcher = fetcher;
+    follower->leader_epoch = partition_leader_epoch(replica->state);
+    follower->lag = -1;
+    follower->wait.wake = replica_changed;
+    list_init(&follower->wait.link);
+    list_init(&follower->changed);
+    list_init(&follower->queue);
+    list_append(&fetcher->members, &follower->member);
+    replica_wait_on(replica, &follower->wait);
+    replica->follower = follower;
+    replica->acked_end = 0;
+    follower_resume(follower);
+    return true;
+}
+
+void follower_stop(struct follower *follower, struct replica *replica)
+{
+    if (follower->in_session) follower->fetcher->session_stale = true;
+    if (follower->truncation != NULL) follower->truncation->follower = NULL;
+    follower->in_session = false;
+    enter(follower, FOLLOWER_LOADING);
+    list_remove(&follower->member);
+    replica_wait_end(&follower->wait);
+    replica->follower = mem_put(replica->node->mem, follower, sizeof(*follower));
+}
+
+/* ---- truncation ------------------------------------------------------------------------------ */
+
+/* After a success, the log's next event resumes the follower. */
+static void truncated(struct log_task *task)
+{
+    struct truncation *truncation = container_of(task, struct truncation, task);
+    struct follower *follower = truncation->follower;
+    if (follower != NULL) follower->truncation = NULL;
+    if (follower != NULL && task->result != LOG_OK)
+        follower_fail(follower, log_problem(task->result));
+    mem_put(truncation->mem, truncation, sizeof(*truncation));
+}
+
+/* `change` is log_truncate or log_restart. */
+static void change_log(struct follower *follower,
+                       void (*change)(struct log *log, int64_t offset, struct log_task *task),
+                       int64_t offset)
+{
+    struct replica *replica = follower->wait.replica;
+    struct node *node = replica->node;
+    struct truncation *truncation = mem_get(node->mem, sizeof(*truncation));
+    assert(follower->truncation == NULL && !replica->began);
+    if (truncation == NULL) {
+        follower_fail(follower, log_problem(LOG_E_MEMORY));
+        return;
+    }
+    bool loses = change == log_truncate && offset < log_high_watermark(replica->log);
+    struct view topic = log_topic(replica->log);
+    say(node->say, loses ? SAY_WARN : SAY_INFO, SAY_IN_BROKER,
+        "partition %.*s-%d: %s offset %lld to match broker %d; the log ended at %lld%s",
+        (int)topic.size, (const char *)topic.data, replica->partition,
+        change == log_truncate ? "truncating to" : "restarting at", (long long)offset,
+        follower->fetcher->leader, (long long)log_end_assigned(replica->log),
+        loses ? ", and committed records are lost, as after an unclean leader election" : "");
+    *truncation =
+        (struct truncation){.task.done = truncated, .mem = node->mem, .follower = follower};
+    follower->truncation = truncation;
+    follower->min_offset = 0;
+    follower->fetcher->all->truncations++;
+    enter(follower, FOLLOWER_LOADING);
+    change(replica->log, offset, &truncation->task);
+}
+
+/* The logs agree at most up to where the leader's epoch ends in either of them. The next fetch
+ * checks the epoch before that (KIP-279). */
+static void diverged(struct follower *follower,
+                     const struct fetch_response_epoch_end_offset *leader)
+{
+    const struct log *log = follower->wait.replica->log;
+    int64_t own_end = log_epoch_end(log, leader->epoch).end;
+    int64_t offset = own_end < 0 ? leader->end_offset : MIN(own_end, leader->end_offset);
+    if (offset >= 0 && offset < log_end_assigned(log))
+        change_log(follower, log_truncate, offset);
+    else
+        follower_fail(follower, "the leader sent an invalid diverging epoch");
+}
+
+void follower_listed(struct follower *follower, int64_t offset)
+{
+    int64_t end = log_end_assigned(follower->wait.replica->log);
+    assert(follower->state == FOLLOWER_FIND_START || follower->state == FOLLOWER_FIND_END);
+    if (follower->state == FOLLOWER_FIND_START && offset > end)
+        change_log(follower, log_restart, offset);
+    else if (follower->state == FOLLOWER_FIND_START)
+        enter(follower, FOLLOWER_FIND_END);
+    else if (offset >= 0 && offset < end)
+        change_log(follower, log_truncate, offset);
+    else
+        follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
+}
+
+/* ---- fetched records ------------------------------------------------------------------------- */
+
+/* False: nothing was appended, and the follower has left READY. */
+static bool append(struct follower *follower, struct view records, struct buf *buf)
+{
+    struct replica *replica = follower->wait.replica;
+    struct log_append in = {
+        .buf = buf,
+        .at_bytes = (uint32_t)(records.data - buf->data),
+        .size_bytes = records.size,
+        .leader_epoch = follower->leader_epoch,
+        .wall_ms = io_wall_ms(replica->node->io),
+        .origin = LOG_FOLLOWER,
+        .produce_version = INT16_MAX,
+    };
+    struct log_appended appended;
+    int result = log_append(replica->log, &in, &appended);
+    throttle_record(replica, THROTTLE_FOLLOWER, records.size, in_isr(replica));
+    follower->fetcher->all->fetched_bytes += records.size;
+    list_remove(&follower->member);
+    list_append(&follower->fetcher->members, &follower->member);
+    if (result == LOG_OK && appended.offset_end > follower->fetch_offset) return true;
+    int64_t base = result == LOG_E_ORDER ? (int64_t)load_be64(records.data) : -1;
+    /* DeleteRecords can put the leader's log start offset inside a batch. */
+    if (base >= 0 && base < follower->fetch_offset &&
+        log_start(replica->log) == follower->fetch_offset) {
+        change_log(follower, log_restart, base);
+        follower->min_offset = follower->fetch_offset;
+        return false;
+    }
+    follower_fail(follower, result == LOG_OK ? "the leader sent no complete batch of its epoch"
+                                             : log_problem(result));
+    return false;
+}
+
+void follower_fetched(struct follower *follower,
+                      const struct fetch_response_partition_data *data,
+                      struct buf *buf)
+{
+    struct log *log = follower->wait.replica->log;
+    assert(follower->state == FOLLOWER_READY && follower->fetch_offset >= log_end_assigned(log));
+    if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
+        enter(follower, FOLLOWER_FIND_START);
+        return;
+    }
+    if (data->error_code != KAFKA_NONE) {
+        follower_fail(follower, kafka_error_name(data->error_code));
+        return;
+    }
+    if (data->diverging_epoch.epoch >= 0) {
+        diverged(follower, &data->diverging_epoch);
+        return;
+    }
+    if (data->records.size > 0 && !append(follower, data->records, buf)) return;
+    follower->problem = NULL;
+    follower->lag = MAX(data->high_watermark, log_end_assigned(log)) - log_end_assigned(log);
+    if (data->high_watermark > log_high_watermark(log)) {
+        log_set_high_watermark(log, data->high_watermark);
+        log_nudge(log);
+    }
+    int64_t start = MIN(data->log_start_offset, log_high_watermark(log));
+    bool raises_start = start > log_start(log);
+    int result = raises_start ? log_delete_records(log, start) : LOG_OK;
+    if (result != LOG_OK)
+        follower_fail(follower, log_problem(result));
+    else if (data->records.size > 0 || raises_start || !follower->wait.replica->caught_up)
+        follower_resume(follower);
+}

@@ -1,0 +1,111 @@
+/* follower_inside.h - a followed partition (follower.c) and the fetcher of its leader (fetcher.c).
+ *
+ *   LOADING -> SYNCING <-> READY --diverging epoch--------------------> LOADING (truncates)
+ *                            |----out of range--> FIND_START -> FIND_END --^
+ *                            `----error, throttle--> DELAYED -> SYNCING
+ *
+ * The fetch offset tells the leader what this replica has stored, so only READY partitions are in
+ * a request's session. A follower lives for one leader epoch. */
+#pragma once
+
+#include "broker/broker.h"
+#include "broker/follower/followers.h"
+#include "gen/fetch_response.h"
+#include "net/client.h"
+
+enum follower_state {
+    FOLLOWER_LOADING, /* The log is being opened or truncated, or has failed. */
+    FOLLOWER_SYNCING, /* Appended records are not stored yet. */
+    FOLLOWER_READY,
+    FOLLOWER_DELAYED,    /* Until `retry_ms`. */
+    FOLLOWER_FIND_START, /* Needs the leader's log start offset. */
+    FOLLOWER_FIND_END,   /* Needs the leader's log end offset. */
+};
+
+struct follower {
+    struct replica_wait wait;
+    struct fetcher *fetcher;
+    struct list member;            /* In fetcher.members. */
+    struct list changed;           /* In fetcher.changed. */
+    struct list queue;             /* In the fetcher's list for its state, if there is one. */
+    struct truncation *truncation; /* In progress, or NULL. */
+    enum follower_state state;
+    int32_t leader_epoch;
+    bool in_session;
+    bool listing;         /* It is in fetcher.listing. */
+    bool warned;          /* About the current run of failures. */
+    int64_t fetch_offset; /* As last sent. */
+    int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
+    int64_t lag;
+    int64_t retry_ms, backoff_ms;
+    int64_t failing_since_ms;
+    const char *problem; /* Constant text; NULL after a success. */
+};
+
+struct fetcher {
+    struct list link;
+    struct node *node;
+    struct followers *all;
+    int32_t leader;
+    struct net_client *client;
+    struct net_call call;
+    struct list members; /* Least recently served first. */
+    struct list changed; /* To be updated in, or removed from, the session. */
+    struct list syncing; /* SYNCING and in the session: the next fetch waits for these. */
+    struct list delayed;
+    struct list out_of_range; /* FIND_START and FIND_END. */
+    struct list listing;      /* Those of them in the ListOffsets in flight. */
+    uint32_t ready_count;
+    int32_t session_id, session_epoch; /* Of the next fetch; epoch 0 is a full fetch. */
+    bool session_stale;                /* It has a partition that is no member any more. */
+    bool long_poll;                    /* The leader may hold the request in flight. */
+    bool interrupted;                  /* The last long poll was cancelled. */
+    uint64_t received_bytes;           /* The client's total when the request was sent. */
+    int64_t send_ms;                   /* No request is sent earlier. */
+    int64_t sync_until_ms;             /* End of the wait for `syncing`. */
+    int64_t retry_ms;                  /* The earliest of `delayed`; INT64_MAX: none. */
+    int64_t interrupt_ms;              /* When to cancel the long poll; INT64_MAX: never. */
+    const char *problem; /* Constant text, for the whole fetcher; NULL after a success. */
+};
+
+struct followers {
+    struct list fetchers;
+    int32_t wait_ms, timeout_ms, backoff_ms;
+    int32_t min_bytes, partition_bytes, response_bytes;
+    struct say_limit lines;
+    uint64_t fetched_bytes, truncations;
+};
+
+/* ---- follower.c ------------------------------------------------------------------------------ */
+
+/* Follow the fetcher's leader in the replica's current leader epoch. False: no memory. */
+MUST_USE bool follower_start(struct fetcher *fetcher, struct replica *replica);
+void follower_stop(struct follower *follower, struct replica *replica);
+
+/* Enter the state that the log and the throttle allow. */
+void follower_resume(struct follower *follower);
+
+/* Back off. `problem` is constant text. */
+void follower_fail(struct follower *follower, const char *problem);
+
+/* The partition_max_bytes of the next fetch. */
+int32_t follower_max_bytes(const struct follower *follower);
+
+/* Apply a READY partition's part of a Fetch response, whose records lie in `buf`. */
+void follower_fetched(struct follower *follower,
+                      const struct fetch_response_partition_data *data,
+                      struct buf *buf);
+
+/* Apply the offset that FIND_START or FIND_END asked for. */
+void follower_listed(struct follower *follower, int64_t offset);
+
+/* ---- fetcher.c ------------------------------------------------------------------------------- */
+
+/* Adds itself to all->fetchers. NULL: no memory. */
+MUST_USE struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t leader);
+
+/* Stops its followers too. */
+void fetcher_free(struct fetcher *fetcher);
+
+/* Send the next request if it is due. Returns when to be called next. */
+int64_t fetcher_turn(struct fetcher *fetcher);

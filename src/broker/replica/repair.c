@@ -1,0 +1,72 @@
+/* repair.c - see repair.h. */
+#include "broker/replica/repair.h"
+
+#include "broker/broker.h"
+#include "broker/replica/placed.h"
+#include "core/metadata/feature.h"
+
+/* Not a version 4 UUID, so no real directory has it. */
+static const struct uuid resigned = {
+    {'d', 'o', 'h', 'l', 'e', '-', 'r', 'e', 's', 'i', 'g', 'n', 'e', 'd'}
+};
+
+static bool has_other_leader(const struct replica *replica, const struct image_partition *state)
+{
+    return state->leader != IMAGE_NO_LEADER && state->leader != replica->node->options.node_id;
+}
+
+static bool is_candidate(const struct replica *replica, const struct image_partition *state)
+{
+    int32_t id = replica->node->options.node_id;
+    return image_ids_have(image_list(state, IMAGE_ISR), id) ||
+           image_ids_have(image_list(state, IMAGE_ELR), id);
+}
+
+static const struct image_topic *topic_of(const struct replica *replica)
+{
+    return image_topic_by_id(replica->node->image, replica->topic_id);
+}
+
+/* The only complete copy stays the leader, so that restoring its files is enough. */
+static bool has_successor(const struct replica *replica, const struct image_partition *state)
+{
+    if (state->counts[IMAGE_ISR] + state->counts[IMAGE_ELR] > is_candidate(replica, state))
+        return true;
+    return view_is(topic_setting(replica->node, topic_of(replica)->name,
+                                 VIEW("unclean.leader.election.enable")),
+                   "true");
+}
+
+bool repair_directory(const struct replica *replica, struct uuid *directory)
+{
+    struct node *node = replica->node;
+    const struct image_partition *state = replica_metadata(replica);
+    if (state == NULL || state->counts[IMAGE_REPLICAS] < 2) return false;
+    *directory = placed_recorded(node, topic_of(replica), replica->partition);
+    if (!replicas_registered(node)) return true;
+    bool lost = uuid_equal(*directory, image_directory_lost);
+    int failure = replica->log == NULL ? replica->log_error : log_failure(replica->log);
+    if (failure == LOG_E_DAMAGED && has_other_leader(replica, state))
+        *directory = image_directory_lost;
+    else if ((failure == LOG_E_DAMAGED || (failure != LOG_OK && replica->log != NULL)) && !lost &&
+             has_successor(replica, state))
+        *directory = resigned;
+    if (failure != LOG_OK) return true;
+    if (replica->caught_up ||
+        image_directory_online(node->image, node->options.node_id, *directory))
+        return false;
+    if (lost || !replica->opened) return true;
+    return !replica->had_files &&
+           !(has_other_leader(replica, state) && !is_candidate(replica, state));
+}
+
+bool repair_may_replace(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    const struct image_partition *state = replica_metadata(replica);
+    if (!has_other_leader(replica, state)) return false;
+    if (image_metadata_version(node->image) < FEATURE_METADATA_DIRECTORIES)
+        return !is_candidate(replica, state);
+    return uuid_equal(placed_recorded(node, topic_of(replica), replica->partition),
+                      image_directory_lost);
+}

@@ -1,0 +1,81 @@
+/* throttle.c - see throttle.h. */
+#include "broker/replica/throttle.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "broker/broker.h"
+#include "broker/replica/replica.h"
+
+#define SECOND_US   INT64_C(1000000)
+#define WINDOWS_MAX 1000 /* Keeps the arithmetic in range. */
+
+void throttle_init(struct throttles *throttles)
+{
+    throttles->rates[THROTTLE_LEADER].name = "leader.replication.throttled.rate";
+    throttles->rates[THROTTLE_FOLLOWER].name = "follower.replication.throttled.rate";
+    throttles->window_count.name = "replication.quota.window.num";
+    throttles->window_seconds.name = "replication.quota.window.size.seconds";
+}
+
+static bool is_listed(const struct replica *replica, struct view setting)
+{
+    struct view list = topic_setting(replica->node, log_topic(replica->log), setting);
+    char entry[sizeof("2147483647:2147483647")];
+    (void)snprintf(entry, sizeof(entry), "%u:%u", (unsigned)replica->partition,
+                   (unsigned)replica->node->options.node_id);
+    return view_is(list, "*") || config_list_has(list, view_of_string(entry));
+}
+
+int64_t throttle_rate(struct replica *replica, enum throttle_side side)
+{
+    struct node *node = replica->node;
+    int64_t rate = broker_setting_kept(node, &node->replicas->throttles.rates[side]);
+    if (rate == INT64_MAX) return rate;
+    if (replica->throttled_seen != node->config_changes) {
+        replica->throttled_seen = node->config_changes;
+        replica->throttled[THROTTLE_LEADER] =
+            is_listed(replica, VIEW("leader.replication.throttled.replicas"));
+        replica->throttled[THROTTLE_FOLLOWER] =
+            is_listed(replica, VIEW("follower.replication.throttled.replicas"));
+    }
+    return replica->throttled[side] ? MAX(rate, 1) : INT64_MAX;
+}
+
+/* A new rate forgives the debt, so raising a throttle that was too low takes effect at once. */
+static struct throttle_bucket *bucket_of(const struct node *node,
+                                         enum throttle_side side,
+                                         int64_t rate)
+{
+    struct throttle_bucket *bucket = &node->process->peers[0]->replicas->throttles.buckets[side];
+    if (atomic_exchange(&bucket->rate, rate) != rate) bucket->paid_us = io_now_ms(node->io) * 1000;
+    return bucket;
+}
+
+int64_t throttle_wait_ms(struct replica *replica, enum throttle_side side)
+{
+    int64_t rate = throttle_rate(replica, side);
+    if (rate == INT64_MAX) return 0;
+    int64_t paid_us = bucket_of(replica->node, side, rate)->paid_us;
+    return MAX(paid_us / 1000 - io_now_ms(replica->node->io), 0);
+}
+
+/* Unused time is kept for one window. In-sync traffic can exceed the rate for ever, so its debt is
+ * limited to all windows. */
+void throttle_record(struct replica *replica, enum throttle_side side, uint32_t bytes, bool in_sync)
+{
+    int64_t rate = throttle_rate(replica, side);
+    if (rate == INT64_MAX) return;
+    struct node *node = replica->node;
+    struct throttles *throttles = &node->replicas->throttles;
+    struct throttle_bucket *bucket = bucket_of(node, side, rate);
+    int64_t now_us = io_now_ms(node->io) * 1000;
+    int64_t window_us = broker_setting_kept(node, &throttles->window_seconds) * SECOND_US;
+    int64_t windows = MIN(broker_setting_kept(node, &throttles->window_count), WINDOWS_MAX);
+    int64_t before = bucket->paid_us;
+    int64_t after;
+    do {
+        after = MAX(before, now_us - window_us) + bytes * SECOND_US / rate;
+        if (in_sync) after = MIN(after, MAX(before, now_us + windows * window_us));
+    } while (!atomic_compare_exchange_weak(&bucket->paid_us, &before, after));
+}
