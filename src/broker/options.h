@@ -52,6 +52,7 @@ struct node_options {
     bool auto_create_topics;     /* auto.create.topics.enable */
     int32_t num_partitions;      /* num.partitions */
     int16_t default_replication; /* default.replication.factor */
+    const char *host_name;       /* Registered for listeners without a host; may be NULL. */
     struct view rack;            /* broker.rack, or null. */
     /* A broker setting from the file as text; the null view: not set there. */
     struct view (*setting)(void *context, struct view name);

@@ -15,6 +15,7 @@ extern const struct cli_command command_consume;
 extern const struct cli_command command_doctor;
 extern const struct cli_command command_explain_broker;
 extern const struct cli_command command_explain_member;
+extern const struct cli_command command_format;
 extern const struct cli_command command_group_delete;
 extern const struct cli_command command_group_describe;
 extern const struct cli_command command_group_list;
@@ -44,6 +45,7 @@ extern const struct cli_command command_wire_tap;
 /* clang-format off */
 const struct cli_command *const cli_commands[] = {
     &command_start,
+    &command_format,
     &command_ready,
     &command_config_list,
     &command_config_explain,

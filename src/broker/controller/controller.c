@@ -124,7 +124,7 @@ static void controller_check_own(const struct controller_call *call)
     assert(wire_unsupported(form, call->in) == NULL);
 }
 
-void controller_submit(struct node *node, struct controller_call *call)
+void controller_submit_local(struct node *node, struct controller_call *call)
 {
     struct controller *c = controller_of(node);
     if (call->client == NULL && !call->forwarded) controller_check_own(call);

@@ -15,6 +15,15 @@ struct node;
 struct image;
 struct controller;
 
+/* Set by controller_submit(). */
+struct controller_call;
+struct controller_route {
+    struct channel_queue *queue;
+    int64_t deadline_ms;
+    void (*done)(struct controller_call *call, int16_t error);
+    bool remote; /* It was sent to another node. */
+};
+
 /* One call of the controller. Embedded by the caller; `in` and `out` (the structs of the API's
  * request and response, `out` set to defaults) and `arena` live until `done`. */
 struct controller_call {
@@ -27,10 +36,17 @@ struct controller_call {
     struct request *client; /* On whose behalf, for authorization and quotas; NULL: our own. */
     bool forwarded;         /* A broker has taken it from its client and passed it on. */
     bool use_reserve;       /* May use the space reserved for a full disk, whatever its API. */
+    int32_t timeout_ms;     /* For reaching the controller of another node; 0: 60 s. */
+    /* Without `client`: another node authorizes and charges this principal and client id instead
+     * of the broker. May be NULL. */
+    const struct principal *on_behalf_of;
+    struct view client_id;
     /* Called once, never from inside controller_submit. `error`: 0 and `out` is complete, or what
-     * the whole call ends with (NOT_CONTROLLER, UNKNOWN_SERVER_ERROR). */
+     * the whole call ends with (NOT_CONTROLLER, UNKNOWN_SERVER_ERROR, UNSUPPORTED_VERSION, or
+     * REQUEST_TIMED_OUT with an unknown outcome). */
     void (*done)(struct controller_call *call, int16_t error);
 
+    struct controller_route route;
     struct list link; /* The controller's. */
     int64_t wait_offset;
 };
@@ -63,7 +79,16 @@ struct cluster *controller_machine(struct controller *c);
 /* Is this node the active controller? */
 bool controller_active(const struct node *node);
 
+/* Send a call to the active controller, wherever it is (channel.h). `version` is the highest to
+ * use. A call to another node may be applied twice, and may end before node->image has its records.
+ * The request of a client on a controller listener never leaves this node. */
 void controller_submit(struct node *node, struct controller_call *call);
+
+/* Send it to this node's controller, active or not. */
+void controller_submit_local(struct node *node, struct controller_call *call);
+
+/* Keep this controller registered. Returns when to call it next (monotonic ms). */
+int64_t controller_self_turn(struct node *node);
 
 /* Have the control part answer a client's request, or the part of it in `in` (a struct of the
  * request's API that lives as long as the request). `finish` gets the response struct and ends the

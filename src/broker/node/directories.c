@@ -6,6 +6,7 @@
 
 #include "broker/broker.h"
 #include "broker/raft/raft.h"
+#include "broker/raft/raft_format.h"
 
 struct directories_path {
     char text[4096];
@@ -48,14 +49,24 @@ static int directories_make_directory(struct node *node, const char *path)
     return directories_make_one(node, path);
 }
 
+/* An initial voter's metadata log directory has the id that the other voters were given. */
+static struct uuid directories_new_id(struct node *node, uint32_t index)
+{
+    const struct node_format *format = node->options.format;
+    for (uint32_t i = 0; index == 0 && format != NULL && i < format->voter_count; i++)
+        if (format->voters[i].id == node->options.node_id) return format->voters[i].directory;
+    return io_random_uuid(node->io);
+}
+
 /* The control part's first directory also gets the bootstrap checkpoint; meta.properties comes
  * last: it is what makes the directory a formatted one. All that it promises is synced with its
  * bytes: a format is two waits for the disk. */
 static int directories_format(struct node *node, uint32_t index)
 {
     const char *path = node->options.log_dirs[index];
-    struct log_meta meta = {
-        .node_id = node->options.node_id, .version = 1, .directory_id = io_random_uuid(node->io)};
+    struct log_meta meta = {.node_id = node->options.node_id,
+                            .version = 1,
+                            .directory_id = directories_new_id(node, index)};
     (void)snprintf(meta.cluster_id, sizeof(meta.cluster_id), "%s", node->process->cluster_id);
     int result = directories_make_directory(node, path);
     if (result != 0) return result;
@@ -64,7 +75,7 @@ static int directories_format(struct node *node, uint32_t index)
     struct io_file *checkpoint = NULL;
     struct io_sync parts[4] = {{.folder = parent.text}};
     struct disk_needed needed = {.parts = parts, .count = 1};
-    if (index == 0) {
+    if (index == 0 && !node->options.broker_only) {
         if (snprintf(dir.text, sizeof(dir.text), "%s/__cluster_metadata-0", path) >=
             (int)sizeof(dir.text))
             return -ENAMETOOLONG;
@@ -100,6 +111,13 @@ static int directories_cluster(struct node *node)
     char *id = node->process->cluster_id;
     if (id[0] == '\0' && asked != NULL) {
         (void)snprintf(id, sizeof(node->process->cluster_id), "%s", asked);
+    } else if (id[0] == '\0' &&
+               (node->options.broker_only || node->options.quorum != NODE_QUORUM_STANDALONE)) {
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "\"%s\" is not formatted, and the controller quorum has other nodes; give the "
+            "cluster's id with --cluster-id, or run `dohle format`",
+            node->options.log_dirs[0]);
+        return -EINVAL;
     } else if (id[0] == '\0') {
         char text[23];
         log_uuid_print(io_random_uuid(node->io), text);
@@ -154,6 +172,63 @@ static int directories_read(struct node *node, const char *path, bool optional, 
     return *missing ? directories_stranger(node, path) : 0;
 }
 
+/* New, empty metadata would turn every partition of the other directories into a stray. A node
+ * that fetches the metadata from others can do without its copy. */
+static int directories_check_metadata(struct node *node, bool missing)
+{
+    if (!missing || node->process->cluster_id[0] == '\0') return 0;
+    if (node->options.broker_only || node->options.quorum == NODE_QUORUM_JOIN) return 0;
+    say(node->say, SAY_ERROR, SAY_IN_NODE,
+        "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, or add new directories at the end of log.dirs",
+        node->options.log_dirs[0]);
+    return -ENOENT;
+}
+
+/* Is the directory, which has a meta.properties, this node's? */
+static int directories_check(struct node *node, const char *path)
+{
+    struct log_meta meta;
+    if (log_meta_read(node->io, path, &meta) != LOG_META_OK)
+        say(node->say, SAY_ERROR, SAY_IN_NODE, "\"%s/meta.properties\" is invalid", path);
+    else if (meta.node_id != node->options.node_id ||
+             strcmp(meta.cluster_id, node->options.cluster_id) != 0)
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "\"%s\" belongs to node %d of cluster %s, not to node %d of cluster %s", path,
+            meta.node_id, meta.cluster_id, node->options.node_id, node->options.cluster_id);
+    else
+        return 0;
+    return -EINVAL;
+}
+
+int directories_format_all(const struct node_options *options, bool ignore_formatted, bool *missing)
+{
+    struct process process = {0};
+    struct node node = {.process = &process,
+                        .options = *options,
+                        .io = options->io,
+                        .mem = io_mem(options->io),
+                        .say = options->say};
+    for (uint32_t i = 0; i < options->log_dir_count; i++) {
+        int result = directories_read(&node, options->log_dirs[i], false, &missing[i]);
+        if (result == 0 && !missing[i]) result = directories_check(&node, options->log_dirs[i]);
+        if (result != 0) return result;
+        if (missing[i] || ignore_formatted) continue;
+        say(node.say, SAY_ERROR, SAY_IN_NODE,
+            "\"%s\" is already formatted; use --ignore-formatted to format only the others",
+            options->log_dirs[i]);
+        return -EEXIST;
+    }
+    int result = directories_check_metadata(&node, missing[0]);
+    if (result == 0) result = directories_cluster(&node);
+    for (uint32_t i = 0; i < options->log_dir_count && result == 0; i++) {
+        if (missing[i]) result = directories_format(&node, i);
+        if (result != 0)
+            say(node.say, SAY_ERROR, SAY_IN_NODE, "could not format \"%s\": %s",
+                options->log_dirs[i], say_errno(result));
+    }
+    return result;
+}
+
 int directories_open(struct node *node)
 {
     bool missing[LOG_DIRS_MAX] = {false};
@@ -161,13 +236,7 @@ int directories_open(struct node *node)
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++)
         result =
             directories_read(node, node->options.log_dirs[i], i > 0 && !missing[0], &missing[i]);
-    if (result == 0 && missing[0] && node->process->cluster_id[0] != '\0') {
-        /* New, empty metadata would turn every partition of the other directories into a stray. */
-        say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, or add new directories at the end of log.dirs",
-            node->options.log_dirs[0]);
-        return -ENOENT;
-    }
+    if (result == 0) result = directories_check_metadata(node, missing[0]);
     if (result == 0) result = directories_cluster(node);
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++) {
         if (!missing[i]) continue;

@@ -1,12 +1,19 @@
 /* directories.h - the node's data directories before anything is opened in them.
  *
- * One that is new is formatted as `kafka-storage format --standalone` does it; one that holds
+ * One that is new is formatted as node_options.quorum says; one that holds
  * other things is refused before a byte is written. */
 #pragma once
 
 #include "base/base.h"
 
 struct node;
+struct node_options;
+
+/* `dohle format`: format the directories that are new, and set `missing[i]` for those. Nothing is
+ * written unless all are valid. Requires a cluster id. 0, or -errno after logging it. Blocks. */
+MUST_USE int directories_format_all(const struct node_options *options,
+                                    bool ignore_formatted,
+                                    bool *missing);
 
 /* Read whose directories they are, format what is new; node->process->cluster_id is known then. 0,
  * or -errno after saying what is wrong. Blocks. */

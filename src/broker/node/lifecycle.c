@@ -3,39 +3,53 @@
 
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/node/node_inside.h"
+#include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
+#include "core/metadata/feature.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"
 #include "gen/broker_registration_request.h"
 #include "gen/broker_registration_response.h"
 #include "net/listener.h"
 
+#define SHUTDOWN_MS 30000
+/* The only voter moves its leaders itself, and waits only until the other brokers know of it. */
+#define SOLE_VOTER_SHUTDOWN_MS 2500
+#define CALL_TIMEOUT_MIN_MS    2000 /* Enough to connect, however short the heartbeat interval. */
+
+_Static_assert(LOG_DIRS_MAX <= 32, "sets of log directories are 32-bit masks");
+
 struct lifecycle {
     struct node *node;
+    struct broker_lifecycle machine;
     struct controller_call call;
     struct arena arena;
+    struct logs_watch logs_watch;
     struct broker_registration_request registration;
     struct broker_registration_response registered;
-    struct broker_heartbeat_request beat;
-    struct broker_heartbeat_response beaten;
+    struct broker_heartbeat_request heartbeat;
+    struct broker_heartbeat_response response;
     struct broker_registration_request_listener listeners[NODE_LISTENERS_MAX];
     struct broker_registration_request_feature features[16];
-    struct uuid directories[LOG_DIRS_MAX];
-    bool in_flight;
-    bool unfenced;
-    struct uuid cordons[LOG_DIRS_MAX]; /* What the heartbeat calls cordoned. */
-    bool beside_others;                /* Other brokers are registered. */
-    bool renew;                        /* The listeners are others than it was registered with. */
-    bool news; /* Of the cordons, not told yet. An error is not tried again before the next. */
+    struct uuid directories[LOG_DIRS_MAX], offline[LOG_DIRS_MAX], cordoned[LOG_DIRS_MAX];
+    uint32_t online_at_start;
+    int16_t registered_level; /* The metadata.version at the last registration. */
+    bool ready;
     const char *failed;
 };
-
-static void lifecycle_beat(struct lifecycle *life);
 
 /* NULL before it has started, and on all shards but the first. */
 static struct lifecycle *lifecycle_of(const struct node *node)
 {
     return node->index == 0 ? node->process->lifecycle : NULL;
+}
+
+static const char *advertised_host(const struct node *node, const struct node_listener *listener)
+{
+    if (listener->advertised_host[0] != '\0') return listener->advertised_host;
+    if (node->options.host_name != NULL) return node->options.host_name;
+    return listener->host[0] != '\0' ? listener->host : "localhost";
 }
 
 static void fill_listeners(struct lifecycle *life)
@@ -49,11 +63,8 @@ static void fill_listeners(struct lifecycle *life)
             &life->listeners[life->registration.listeners.count++];
         wire_struct_defaults(&wire_broker_registration_request_listener_shape, out);
         const struct io_address *bound = &node->listeners[i]->bound[0];
-        const char *host = in->advertised_host[0] != '\0' ? in->advertised_host
-                           : in->host[0] != '\0'          ? in->host
-                                                          : "localhost";
         out->name = view_of_string(in->name);
-        out->host = view_of_string(host);
+        out->host = view_of_string(advertised_host(node, in));
         out->port = in->advertised_port != 0 ? in->advertised_port : bound->port;
         out->security_protocol = in->protocol;
     }
@@ -74,141 +85,241 @@ static void fill_features(struct lifecycle *life)
     life->registration.features.count = (int32_t)MIN(count, ARRAY_SIZE(life->features));
 }
 
-static void fill_directories(struct lifecycle *life)
+struct directory_sets {
+    uint32_t online, cordoned;
+};
+
+static struct directory_sets directory_sets(const struct node *node)
 {
-    struct node *node = life->node;
+    struct directory_sets sets = {0};
     for (uint32_t i = 0; i < logs_dir_count(node->logs); i++) {
         struct log_dir_info info;
         logs_dir_info(node->logs, i, &info);
-        if (info.error == 0)
-            life->directories[life->registration.log_dirs.count++] = info.directory_id;
+        if (info.error == 0) sets.online |= 1u << i;
+        if (info.error == 0 && info.cordoned) sets.cordoned |= 1u << i;
     }
-    life->registration.log_dirs.items = life->directories;
+    return sets;
+}
+
+/* Returns how many ids were written. */
+static int32_t directory_ids(const struct node *node, uint32_t set, struct uuid *out)
+{
+    int32_t count = 0;
+    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++) {
+        struct log_dir_info info;
+        logs_dir_info(node->logs, i, &info);
+        if (set & 1u << i) out[count++] = info.directory_id;
+    }
+    return count;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static const char *registration_error(int16_t error)
+{
+    switch (error) {
+    case KAFKA_NONE: return "the broker is not registered";
+    case KAFKA_DUPLICATE_BROKER_REGISTRATION:
+        return "duplicate node.id: another broker uses it, or the session of this broker's "
+               "previous run has not expired yet (broker.session.timeout.ms)";
+    case KAFKA_INCONSISTENT_CLUSTER_ID:
+        return "the controller has another cluster id; check --cluster-id and controller.quorum.*";
+    case KAFKA_UNSUPPORTED_VERSION:
+        return "the cluster has finalized a feature level that this build does not support; see "
+               "`kafka-features.sh describe`";
+    case KAFKA_INVALID_REGISTRATION:
+        return "the controller rejected the log directories; one may be a copy of another "
+               "broker's (directory.id in meta.properties)";
+    case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
+        return "the broker's principal lacks ClusterAction on the cluster";
+    case KAFKA_REQUEST_TIMED_OUT: return "no controller responded to the broker registration";
+    default: return "the controller rejected the broker registration";
+    }
+}
+
+static void on_registered(struct controller_call *call, int16_t error)
+{
+    struct lifecycle *life = container_of(call, struct lifecycle, call);
+    struct node *node = life->node;
+    if (process_closing(node->process)) return;
+    if (error == KAFKA_NONE) error = life->registered.error_code;
+    const char *reason = registration_error(error);
+    if (error != KAFKA_NONE && life->machine.epoch < 0 && raft_sole_voter(node->process->raft)) {
+        /* Its own controller will not decide otherwise. */
+        if (life->arena.failed || error == KAFKA_REQUEST_TIMED_OUT)
+            reason = "not enough memory to register the broker (raise dohle.memory.max)";
+        life->failed = reason;
+    }
+    if (error == KAFKA_NONE)
+        say(node->say, SAY_DEBUG, SAY_IN_BROKER, "registered with epoch %lld and %d listeners",
+            (long long)life->registered.broker_epoch, life->registration.listeners.count);
+    else if (error != life->machine.error)
+        say(node->say, SAY_WARN, SAY_IN_BROKER, "could not register broker %d: %s: %s",
+            node->options.node_id, kafka_error_name(error), reason);
+    broker_lifecycle_registered(&life->machine, error, life->registered.broker_epoch);
+    process_wake_metadata(node->process);
+}
+
+static void on_heartbeat(struct controller_call *call, int16_t error)
+{
+    struct lifecycle *life = container_of(call, struct lifecycle, call);
+    struct node *node = life->node;
+    if (process_closing(node->process)) return;
+    if (error == KAFKA_NONE) error = life->response.error_code;
+    say(node->say, SAY_DEBUG, SAY_IN_BROKER,
+        "heartbeat response from the controller: %s, the broker %s and %s", kafka_error_name(error),
+        life->response.is_caught_up ? "is caught up" : "is behind",
+        life->response.is_fenced ? "fenced" : "unfenced");
+    if (error != life->machine.error && error == KAFKA_NONE)
+        say(node->say, SAY_INFO, SAY_IN_BROKER, "heartbeats reach the controller again");
+    else if (error != life->machine.error)
+        say(node->say, SAY_WARN, SAY_IN_BROKER, "a heartbeat to the controller failed: %s%s",
+            kafka_error_name(error),
+            error == KAFKA_STALE_BROKER_EPOCH
+                ? "; the broker was unregistered or replaced; restart it to register again"
+                : "");
+    broker_lifecycle_heartbeat(&life->machine, error, &life->response);
+    process_wake_metadata(node->process);
 }
 
 static void submit(struct lifecycle *life,
-                   const struct wire_message *message,
+                   int16_t key,
                    const void *in,
                    void *out,
                    void (*done)(struct controller_call *call, int16_t error))
 {
     life->call = (struct controller_call){
-        .api_key = message->api_key,
-        .version = message->version_max,
+        .api_key = key,
+        .version = wire_api(key)->request->version_max,
         .in = in,
         .out = out,
         .arena = &life->arena,
         .arrived_ms = io_now_ms(life->node->io),
+        .timeout_ms = (int32_t)MAX(life->machine.options.interval_ms, CALL_TIMEOUT_MIN_MS),
         .done = done,
     };
+    wire_defaults(wire_api(key)->response, out);
     arena_reset(&life->arena);
-    life->in_flight = true;
     controller_submit(life->node, &life->call);
 }
 
-static void registered(struct controller_call *call, int16_t error)
-{
-    struct lifecycle *life = container_of(call, struct lifecycle, call);
-    life->in_flight = false;
-    if (error == KAFKA_NONE) error = life->registered.error_code;
-    if (error != KAFKA_NONE && life->node->broker_epoch >= 0) {
-        say(life->node->say, SAY_ERROR, SAY_IN_BROKER,
-            "the controller rejected the new listeners: %s", kafka_error_name(error));
-        return;
-    }
-    if (error != KAFKA_NONE) {
-        life->failed = life->arena.failed || error == KAFKA_REQUEST_TIMED_OUT
-                           ? "not enough memory to register the broker (raise dohle.memory.max)"
-                           : "the controller rejected the broker registration";
-        say(life->node->say, SAY_ERROR, SAY_IN_BROKER, "%s: %s", life->failed,
-            kafka_error_name(error));
-        return;
-    }
-    life->node->broker_epoch = life->registered.broker_epoch;
-    say(life->node->say, SAY_DEBUG, SAY_IN_BROKER, "registered with epoch %lld and %d listeners",
-        (long long)life->registered.broker_epoch, life->registration.listeners.count);
-    if (!shards_registered(life->node)) life->failed = "not enough memory to notify the shards";
-    lifecycle_beat(life);
-}
-
-static void beaten(struct controller_call *call, int16_t error)
-{
-    struct lifecycle *life = container_of(call, struct lifecycle, call);
-    life->in_flight = false;
-    if (error == KAFKA_NONE) error = life->beaten.error_code;
-    if (error == KAFKA_NONE) life->unfenced = !life->beaten.is_fenced;
-    say(life->node->say, SAY_DEBUG, SAY_IN_BROKER,
-        "heartbeat response from the controller: %s, the broker %s and %s", kafka_error_name(error),
-        life->beaten.is_caught_up ? "is caught up" : "is behind",
-        life->beaten.is_fenced ? "fenced" : "unfenced");
-    if (error != KAFKA_NONE)
-        say(life->node->say, SAY_WARN, SAY_IN_BROKER, "a heartbeat to the controller failed: %s",
-            kafka_error_name(error));
-    if (error == KAFKA_NONE) lifecycle_image_moved(life->node);
-}
-
-/* The directories that take no new replicas: those of cordoned.log.dirs, or all beside others. */
-static void beat_cordons(struct lifecycle *life)
-{
-    int32_t count = 0;
-    for (uint32_t i = 0; i < logs_dir_count(life->node->logs); i++) {
-        struct log_dir_info info;
-        logs_dir_info(life->node->logs, i, &info);
-        if (info.error == 0 && (info.cordoned || life->beside_others))
-            life->cordons[count++] = info.directory_id;
-    }
-    life->beat.cordoned_log_dirs.items = life->cordons;
-    life->beat.cordoned_log_dirs.count = count;
-    life->news = false;
-}
-
-static void lifecycle_beat(struct lifecycle *life)
+static void send_registration(struct lifecycle *life)
 {
     struct node *node = life->node;
-    wire_defaults(&wire_broker_heartbeat_request, &life->beat);
-    wire_defaults(&wire_broker_heartbeat_response, &life->beaten);
-    life->beat.broker_id = node->options.node_id;
-    life->beat.broker_epoch = node->broker_epoch;
-    life->beat.current_metadata_offset = node->image_offset - 1;
-    beat_cordons(life);
-    say(node->say, SAY_DEBUG, SAY_IN_BROKER,
-        "sending a heartbeat: broker epoch %lld, metadata offset %lld, %d cordoned log "
-        "directories",
-        (long long)node->broker_epoch, (long long)life->beat.current_metadata_offset,
-        life->beat.cordoned_log_dirs.count);
-    submit(life, &wire_broker_heartbeat_request, &life->beat, &life->beaten, beaten);
-}
-
-/* Are there other brokers? */
-static void look_around(struct lifecycle *life)
-{
-    struct node *node = life->node;
-    bool before = life->beside_others;
-    uint32_t own = image_broker(node->image, node->options.node_id) != NULL ? 1 : 0;
-    life->beside_others = image_count(node->image, IMAGE_BROKER) > own;
-    life->news = life->news || life->beside_others != before;
-    if (life->beside_others && !before)
-        say(node->say, SAY_INFO, SAY_IN_BROKER,
-            "other brokers are registered: this broker keeps its replicas and is excluded from "
-            "replica placement");
-}
-
-static void lifecycle_register(struct lifecycle *life)
-{
-    wire_defaults(&wire_broker_registration_response, &life->registered);
     fill_listeners(life);
-    life->renew = false;
-    submit(life, &wire_broker_registration_request, &life->registration, &life->registered,
-           registered);
+    life->registration.log_dirs.items = life->directories;
+    life->registration.log_dirs.count =
+        directory_ids(node, directory_sets(node).online, life->directories);
+    life->registered_level = image_metadata_version(node->image);
+    submit(life, API_BROKER_REGISTRATION, &life->registration, &life->registered, on_registered);
+}
+
+static void send_heartbeat(struct lifecycle *life)
+{
+    struct node *node = life->node;
+    const struct broker_report *report = &life->machine.report;
+    struct broker_heartbeat_request *out = &life->heartbeat;
+    int32_t cordoned = directory_ids(node, report->cordoned, life->cordoned);
+    wire_defaults(&wire_broker_heartbeat_request, out);
+    out->broker_id = node->options.node_id;
+    out->broker_epoch = life->machine.epoch;
+    out->current_metadata_offset = report->metadata_offset;
+    out->want_fence = report->want_fence;
+    out->want_shut_down = report->want_shut_down;
+    out->offline_log_dirs.items = life->offline;
+    out->offline_log_dirs.count = directory_ids(node, report->offline, life->offline);
+    out->cordoned_log_dirs.items = life->cordoned;
+    out->cordoned_log_dirs.count = report->has_cordons ? cordoned : -1;
+    say(node->say, SAY_DEBUG, SAY_IN_BROKER,
+        "sending a heartbeat: broker epoch %lld, metadata offset %lld, %d cordoned log directories",
+        (long long)out->broker_epoch, (long long)report->metadata_offset, cordoned);
+    submit(life, API_BROKER_HEARTBEAT, out, &life->response, on_heartbeat);
+}
+
+/* ---- facts ----------------------------------------------------------------------------------- */
+
+struct peers {
+    bool registered, unfenced, shutting_down; /* Is any other broker so? */
+};
+
+static struct peers find_peers(const struct node *node)
+{
+    struct peers peers = {0};
+    for (const struct image_object *object = NULL;
+         (object = image_next(node->image, IMAGE_BROKER, object)) != NULL;) {
+        const struct image_node *broker = (const struct image_node *)object;
+        if (broker->id == node->options.node_id) continue;
+        peers.registered = true;
+        peers.unfenced |= !broker->fenced;
+        peers.shutting_down |= !broker->fenced && broker->in_controlled_shutdown;
+    }
+    return peers;
+}
+
+static struct broker_facts gather_facts(const struct lifecycle *life)
+{
+    const struct node *node = life->node;
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    struct directory_sets directories = directory_sets(node);
+    struct peers peers = find_peers(node);
+    return (struct broker_facts){
+        .now_ms = io_now_ms(node->io),
+        .metadata_offset = node->image_offset - 1,
+        .registered_epoch = self != NULL ? self->epoch : -1,
+        .fenced = self != NULL && self->fenced,
+        .ready = node->broker_epoch >= 0,
+        .sessionless = raft_sole_voter(node->process->raft),
+        .peer_shutting_down = peers.shutting_down,
+        .cordons_supported = image_metadata_version(node->image) >= FEATURE_METADATA_CORDON,
+        /* The only broker stays the leader, so that its clients get KAFKA_STORAGE_ERROR. */
+        .offline = peers.registered ? life->online_at_start & ~directories.online : 0,
+        .cordoned = directories.cordoned,
+    };
+}
+
+int64_t lifecycle_turn(struct node *node)
+{
+    struct lifecycle *life = lifecycle_of(node);
+    if (life == NULL || process_closing(node->process)) return INT64_MAX;
+    if (life->ready && node->broker_epoch != life->machine.epoch) {
+        node->broker_epoch = life->machine.epoch;
+        if (!shards_registered(node)) life->failed = "not enough memory to notify the shards";
+    }
+    enum broker_stop_reason before = life->machine.stop_reason;
+    struct broker_facts facts = gather_facts(life);
+    switch (broker_lifecycle_poll(&life->machine, &facts)) {
+    case BROKER_SEND_REGISTRATION: send_registration(life); break;
+    case BROKER_SEND_HEARTBEAT: send_heartbeat(life); break;
+    case BROKER_SEND_NOTHING: break;
+    }
+    if (before == BROKER_STOP_NONE && life->machine.stop_reason == BROKER_STOP_TIMED_OUT)
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "no controller approved the controlled shutdown in time; stopping without it");
+    if (lifecycle_failure(node) != NULL && node->process->state == PROCESS_SERVING)
+        process_fail(node, lifecycle_failure(node));
+    return life->machine.next_ms;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+static void on_directory_offline(struct logs_watch *watch, uint32_t directory)
+{
+    (void)directory;
+    process_wake_metadata(container_of(watch, struct lifecycle, logs_watch)->node->process);
 }
 
 bool lifecycle_start(struct node *node)
 {
     struct lifecycle *life = mem_get(node->mem, sizeof(*life));
     if (life == NULL) return false;
+    struct broker_lifecycle_options options = {
+        .interval_ms = MAX(broker_setting_number(node, "broker.heartbeat.interval.ms"), 1),
+        .session_ms = broker_setting_number(node, "broker.session.timeout.ms"),
+        .directory_timeout_ms = broker_setting_number(node, "log.dir.failure.timeout.ms"),
+    };
     node->process->lifecycle = life;
     life->node = node;
-    life->news = true;
+    broker_lifecycle_init(&life->machine, &options);
     arena_init(&life->arena, node->mem, 0);
     wire_defaults(&wire_broker_registration_request, &life->registration);
     life->registration.broker_id = node->options.node_id;
@@ -217,68 +328,104 @@ bool lifecycle_start(struct node *node)
     life->registration.rack = node->options.rack;
     life->registration.previous_broker_epoch = logs_previous_broker_epoch(node->logs);
     fill_features(life);
-    fill_directories(life);
-    look_around(life);
-    lifecycle_register(life);
+    life->online_at_start = directory_sets(node).online;
+    life->logs_watch.offline = on_directory_offline;
+    logs_watch_add(node->logs, &life->logs_watch);
+    (void)lifecycle_turn(node);
     return true;
 }
 
-void lifecycle_image_moved(struct node *node)
+void lifecycle_ready(struct node *node)
+{
+    lifecycle_of(node)->ready = true;
+    process_wake_metadata(node->process);
+}
+
+static int64_t shutdown_timeout_ms(const struct node *node)
+{
+    if (view_is(broker_setting(node, VIEW("controlled.shutdown.enable")), "false")) return 0;
+    if (!raft_sole_voter(node->process->raft)) return SHUTDOWN_MS;
+    return find_peers(node).unfenced ? SOLE_VOTER_SHUTDOWN_MS : 0;
+}
+
+bool lifecycle_shut_down(struct node *node)
 {
     struct lifecycle *life = lifecycle_of(node);
-    if (life == NULL || life->in_flight || node->broker_epoch < 0) return;
-    if (life->renew) {
-        lifecycle_register(life);
-        return;
-    }
-    if ((!life->unfenced || life->news) && node->image_offset > node->broker_epoch)
-        lifecycle_beat(life);
+    if (life == NULL) return true;
+    if (life->machine.state >= BROKER_PENDING_SHUTDOWN)
+        return life->machine.state == BROKER_STOPPED;
+    broker_lifecycle_shut_down(&life->machine, io_now_ms(node->io), shutdown_timeout_ms(node));
+    if (life->machine.state == BROKER_STOPPED) return true;
+    say(node->say, SAY_INFO, SAY_IN_BROKER, "controlled shutdown: moving partition leadership");
+    process_wake_metadata(node->process);
+    return false;
 }
 
 void lifecycle_listeners(struct node *node)
 {
     if (lifecycle_of(node) == NULL) return;
-    lifecycle_of(node)->renew = true;
-    lifecycle_image_moved(node);
+    broker_lifecycle_renew(&lifecycle_of(node)->machine);
+    process_wake_metadata(node->process);
 }
 
 void lifecycle_cordoned(struct node *node)
 {
-    if (lifecycle_of(node) == NULL) return;
-    lifecycle_of(node)->news = true;
-    lifecycle_image_moved(node);
+    if (lifecycle_of(node) != NULL) process_wake_metadata(node->process);
 }
 
 void lifecycle_follow(struct node *node, const struct image_change *change)
 {
     struct lifecycle *life = lifecycle_of(node);
-    if (change->kind != IMAGE_BROKER || life == NULL) return;
-    bool before = life->beside_others;
-    look_around(life);
-    if (before && !life->beside_others)
-        say(node->say, SAY_INFO, SAY_IN_BROKER,
-            "no other broker is registered: this broker is available for replica placement again");
+    if (change->kind != IMAGE_FEATURE || life == NULL) return;
+    /* The registration record of an older metadata.version has no log directories. */
+    if (life->registered_level > 0 && life->registered_level < FEATURE_METADATA_DIRECTORIES &&
+        image_metadata_version(node->image) >= FEATURE_METADATA_DIRECTORIES)
+        broker_lifecycle_renew(&life->machine);
+}
+
+/* ---- state ----------------------------------------------------------------------------------- */
+
+bool lifecycle_registered(const struct node *node)
+{
+    const struct lifecycle *life = lifecycle_of(node);
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    return life != NULL && self != NULL && self->epoch == life->machine.epoch;
 }
 
 const char *lifecycle_failure(const struct node *node)
 {
-    return lifecycle_of(node) == NULL ? NULL : lifecycle_of(node)->failed;
+    const struct lifecycle *life = lifecycle_of(node);
+    if (life == NULL) return NULL;
+    switch (life->machine.stop_reason) {
+    case BROKER_STOP_REJECTED: return registration_error(life->machine.error);
+    case BROKER_STOP_REPLACED: return "duplicate node.id: another process has registered with it";
+    case BROKER_STOP_DIRECTORY_UNREPORTED:
+        return "a failed log directory could not be reported to the controller within "
+               "log.dir.failure.timeout.ms";
+    default: return life->failed;
+    }
 }
 
 const char *lifecycle_not_ready(const struct node *node)
 {
     const struct lifecycle *life = lifecycle_of(node);
-    if (life == NULL) return "the broker is not registered";
-    if (life->failed != NULL) return life->failed;
-    const struct image_node *self = image_broker(node->image, node->options.node_id);
-    if (node->broker_epoch < 0 || self == NULL) return "the broker is not registered";
-    return self->fenced ? "the broker is fenced" : NULL;
+    if (lifecycle_failure(node) != NULL) return lifecycle_failure(node);
+    if (life != NULL && life->machine.epoch < 0) return registration_error(life->machine.error);
+    if (life == NULL || !lifecycle_registered(node)) return "the broker is not registered";
+    if (life->machine.state >= BROKER_PENDING_SHUTDOWN) return "the broker is shutting down";
+    return image_broker(node->image, node->options.node_id)->fenced ? "the broker is fenced" : NULL;
+}
+
+const struct broker_lifecycle *lifecycle_state(const struct node *node)
+{
+    return lifecycle_of(node) == NULL ? NULL : &lifecycle_of(node)->machine;
 }
 
 void lifecycle_stop(struct node *node)
 {
     struct lifecycle *life = lifecycle_of(node);
     if (life == NULL) return;
+    list_remove(&life->logs_watch.link);
     arena_free(&life->arena);
     node->process->lifecycle = mem_put(node->mem, life, sizeof(*life));
 }

@@ -1,37 +1,43 @@
-/* lifecycle.h - the broker part's life under the controller: register, catch up, unfence.
+/* lifecycle.h - runs core/lifecycle for this node: gathers its facts and sends its requests.
  *
- * With the control part in the same process a node waits for events, not for timers: it registers
- * as soon as the control part leads, and beats when its image has reached the registration. Its
- * session is not timed (the lock on the directory proves an earlier run dead), so it beats no more,
- * but for what it has to tell: this build does not replicate, so beside other brokers it keeps what
- * it has and cordons its log directories, and takes no new replicas. */
+ * Thread: the first shard's. On other shards, and before lifecycle_start(), the notifications have
+ * no effect. */
 #pragma once
 
-#include "base/view.h"
+#include "core/lifecycle/broker_lifecycle.h"
 
+struct image_change;
 struct node;
 
-/* Register; the rest follows from the calls' answers. False: no memory. */
+/* Begin to register. The broker listeners must be open. False: no memory. */
 MUST_USE bool lifecycle_start(struct node *node);
 
 /* Free it; no call may be in flight. */
 void lifecycle_stop(struct node *node);
 
-/* The image has moved: beat if that lets the broker be unfenced. */
-void lifecycle_image_moved(struct node *node);
+/* Call after raft_turn(), and at the returned deadline (monotonic ms). */
+int64_t lifecycle_turn(struct node *node);
 
-/* Other listeners are open than were registered: register anew, as the same incarnation. */
+/* Does the image contain this process's registration? From then on it no longer shows the
+ * leaderships of the previous run. */
+bool lifecycle_registered(const struct node *node);
+
+/* The replicas are loaded: give the shards the broker epoch, once known, and ask to be unfenced. */
+void lifecycle_ready(struct node *node);
+
+/* Begin or continue the controlled shutdown. True once it has ended, which takes at most 30 s. */
+bool lifecycle_shut_down(struct node *node);
+
+/* Notifications: the open listeners, the cordoned directories or the image have changed. */
 void lifecycle_listeners(struct node *node);
-
-/* Other log directories are cordoned than before: tell it with a heartbeat. */
 void lifecycle_cordoned(struct node *node);
-
-/* Another broker has come or gone: directories are cordoned, or not any more. */
-struct image_change;
 void lifecycle_follow(struct node *node, const struct image_change *change);
 
-/* What is missing to serve, in words; NULL: registered and unfenced. */
+/* What is missing to serve, as a literal; NULL: registered and unfenced. */
 const char *lifecycle_not_ready(const struct node *node);
 
-/* Why the broker part will never serve, or NULL. */
+/* Why the broker must exit, as a literal, or NULL. */
 const char *lifecycle_failure(const struct node *node);
+
+/* For monitoring; NULL without a running broker. */
+const struct broker_lifecycle *lifecycle_state(const struct node *node);

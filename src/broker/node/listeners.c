@@ -337,9 +337,14 @@ static void check_controllers(struct reading *r)
     const char *setting = "controller.listener.names";
     struct view rest = value_of(r, view_of_string(setting)), item;
     char name[NODE_NAME_BYTES];
-    for (uint32_t entry = 1; config_list_next(&rest, &item); entry++)
-        if (!copy_upper(item, name, sizeof(name)) || listener_by_name(r, name) == NULL)
-            fault(r, setting, "entry %u is not in listeners", entry);
+    struct view roles = value_of(r, VIEW("process.roles"));
+    bool broker_only = !roles.null && !config_list_has(roles, VIEW("controller"));
+    for (uint32_t entry = 1; config_list_next(&rest, &item); entry++) {
+        bool listed = copy_upper(item, name, sizeof(name)) && listener_by_name(r, name) != NULL;
+        if (listed && broker_only)
+            fault(r, setting, "entry %u is in listeners, but process.roles is broker", entry);
+        if (!listed && !broker_only) fault(r, setting, "entry %u is not in listeners", entry);
+    }
 }
 
 /* A controller's port stands in the record of the voters, which brokers go by. */

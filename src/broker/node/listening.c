@@ -326,6 +326,14 @@ static bool take_back(struct node *first)
     return true;
 }
 
+int listening_open_controller(struct node *first)
+{
+    int result = 0;
+    for (uint32_t i = 0; i < first->options.listener_count && result == 0; i++)
+        if (first->options.listeners[i].controller) result = open_one(first, i);
+    return result;
+}
+
 int listening_open(struct node *first)
 {
     struct listeners_set *given = mem_get(first->mem, sizeof(*given));
@@ -337,7 +345,7 @@ int listening_open(struct node *first)
     bool back = take_back(first);
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
         const struct node_listener *in = &first->options.listeners[i];
-        if (in->name[0] == '\0') continue;
+        if (in->name[0] == '\0' || first->listeners[i] != NULL) continue;
         int result = open_one(first, i);
         /* Who set one that does not go any more can only change it while the node runs. */
         bool needed = !back || in->inter_broker || find_in(given, in->name) != NULL;

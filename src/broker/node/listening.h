@@ -19,6 +19,9 @@ struct request;
  * told: a listener that the file does not have is only told. */
 MUST_USE int listening_open(struct node *first);
 
+/* The same for the controller listeners alone, which an election needs earlier. */
+MUST_USE int listening_open_controller(struct node *first);
+
 void listening_close(struct node *first);
 
 /* Settings of the broker have changed: open, close and move listeners. At the end of a turn, when

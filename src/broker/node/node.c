@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
+#include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/fetch/fetches.h"
@@ -95,7 +96,7 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
     struct node *node = &container_of(watch, struct node_private, image_watch)->node;
     replicas_follow(node, change);
     if (change->kind == IMAGE_QUOTA) quotas_follow(node, change);
-    controller_follow(node, change);
+    if (!node->options.broker_only) controller_follow(node, change);
     lifecycle_follow(node, change);
     if (node->coordinator != NULL) coordinator_follow(node, change);
     if (change->kind != IMAGE_CONFIGS) return;
@@ -161,8 +162,12 @@ static void node_metadata_turn(struct node *first)
     if (process->metadata_due_ms > io_now_ms(first->io)) return;
     process->metadata_due_ms = INT64_MAX;
     int64_t next_ms = raft_turn(process->raft);
-    next_ms = sooner_ms(next_ms, controller_turn(first));
-    lifecycle_image_moved(first);
+    if (process->controller != NULL) {
+        next_ms = sooner_ms(next_ms, controller_turn(first));
+        next_ms = sooner_ms(next_ms, controller_self_turn(first));
+    }
+    next_ms = sooner_ms(next_ms, lifecycle_turn(first));
+    next_ms = sooner_ms(next_ms, channel_turn(first));
     process->metadata_due_ms = sooner_ms(process->metadata_due_ms, next_ms);
 }
 
@@ -211,6 +216,16 @@ static uint32_t node_request_max(const struct node *node)
     return (uint32_t)(most > 0 ? MIN(bytes, most) : bytes);
 }
 
+/* Until it is registered, the image may still show the leaderships of a broker's previous run. */
+static struct shard_admission node_admit(struct shard *shard,
+                                         const struct listener *listener,
+                                         const struct io_address *peer)
+{
+    if (listener->kind == WIRE_BROKER && !private_of(node_of(shard))->started)
+        return (struct shard_admission){.close = true};
+    return admission_admit(shard, listener, peer);
+}
+
 static int node_shard(struct node *node)
 {
     struct shard_options options = {
@@ -238,7 +253,7 @@ static int node_shard(struct node *node)
                        .turn_end = node_turn_end,
                        .api_versions = node_api_versions,
                        .charge = quotas_charge,
-                       .admit = admission_admit                         },
+                       .admit = node_admit                         },
     };
     int result = shard_open(&options, &node->shard);
     node->process->shards[node->index] = node->shard;

@@ -26,7 +26,7 @@ MUST_USE int node_open(const struct node_options *options, struct process **out)
 void node_run(struct process *process);
 void node_run_shard(struct process *process, uint32_t index);
 
-/* End node_run() after draining. Any thread, async-signal-safe. */
+/* End node_run() after the controlled shutdown. Any thread, async-signal-safe. */
 void node_stop(struct process *process);
 
 /* One turn of one shard, or of all, for who drives the node itself (the simulator, tests). */

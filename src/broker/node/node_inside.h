@@ -15,7 +15,10 @@ struct node_private {
     struct shards_watch logs_watch;
     struct image_watch image_watch;
     struct arena host_limits;  /* Of max.connections.per.ip.overrides. */
-    bool started;              /* The metadata is loaded and the listeners were opened. */
+    bool started;              /* The replicas are loaded and clients are accepted. */
+    bool shutdown_pending;     /* First shard: node_shutdown() waits for the hand-over. */
+    bool resigning;            /* First shard: raft_hand_over() was called. */
+    int64_t catch_up_offset;   /* First shard: image_offset when the startup deadline was set. */
     bool listeners_due;        /* Configs have changed: see listening.h. */
     uint32_t listener_changes; /* Listeners closed since startup. */
     int64_t next_ms;           /* When the event loop must run next, on the monotonic clock. */
@@ -35,6 +38,9 @@ MUST_USE struct node *node_new(const struct node_options *options,
 
 /* Open its logs, event loop and coordinators. 0, -ENOMEM, or another -errno that was logged. */
 MUST_USE int node_open_shard(struct node *node);
+
+/* Log why a serving node cannot go on, once, and stop it without a controlled shutdown. */
+void process_fail(struct node *node, const char *reason);
 
 /* Free what node_new() allocated. */
 void node_free(struct node *node);

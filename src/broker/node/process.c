@@ -6,6 +6,7 @@
 
 #include <errno.h>
 
+#include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/follower/followers.h"
@@ -54,10 +55,41 @@ static uint32_t offline_directories(const struct process *process)
     return count;
 }
 
+/* While still serving, give up the leadership of partitions and then that of the quorum. True once
+ * that has ended. */
+static bool hand_over(struct process *process)
+{
+    struct node *first = process->peers[0];
+    if (process->handed_over) return true;
+    if (process->error == 0) {
+        if (!lifecycle_shut_down(first)) return false;
+        if (!private_of(first)->resigning) {
+            private_of(first)->resigning = true;
+            raft_hand_over(process->raft);
+            process_wake_metadata(process);
+        }
+        if (!raft_handed_over(process->raft)) return false;
+    }
+    process->handed_over = true;
+    node_stop(process);
+    return true;
+}
+
+static void end_controller_calls(struct node *first)
+{
+    if (first->process->controller != NULL) controller_stop(first);
+    channel_stop(first);
+}
+
 void node_shutdown(struct process *process)
 {
     struct node *first = process->peers[0];
     if (process->state >= PROCESS_DRAINING) return;
+    if (process->state == PROCESS_SERVING && !hand_over(process)) {
+        private_of(first)->shutdown_pending = true;
+        node_stop(process);
+        return;
+    }
     process->offline_at_shutdown = offline_directories(process);
     if (process->state < PROCESS_SERVING) raft_stop(process->raft);
     for (uint32_t i = 0; i < process->shard_count; i++)
@@ -78,7 +110,7 @@ static void advance_draining(struct process *process)
     if (!all_shards(process, is_drained) && io_now_ms(first->io) < process->deadline_ms) return;
     process->deadline_ms = INT64_MAX;
     raft_stop(process->raft);
-    controller_stop(first);
+    end_controller_calls(first);
     for (uint32_t i = 0; i < process->shard_count; i++) {
         produces_stop(process->peers[i]);
         followers_close(process->peers[i]);
@@ -102,6 +134,7 @@ static void begin_syncing(struct process *process)
         coordinator_close(process->peers[i]);
         process->peers[i]->shard = shard_close(process->peers[i]->shard);
     }
+    channel_close(first);
     controller_close(first);
     process->raft = raft_free(process->raft);
     lifecycle_stop(first);
@@ -114,7 +147,7 @@ static void begin_syncing(struct process *process)
 static void advance_disconnecting(struct process *process)
 {
     struct node *first = process->peers[0];
-    controller_stop(first); /* Cross-shard messages may have brought more calls. */
+    end_controller_calls(first); /* Cross-shard messages may have brought more calls. */
     if (all_shards(process, is_quiet) && raft_idle(process->raft)) begin_syncing(process);
 }
 
@@ -140,7 +173,9 @@ static void advance_syncing(struct process *process)
     }
     for (uint32_t i = process->shard_count; i-- > 1;)
         if (process->peers[i]->logs != NULL) logs_close_part(process->peers[i]->logs);
-    logs_close(first->logs, first->broker_epoch);
+    int64_t epoch = first->broker_epoch; /* A run that never served keeps the marker it found. */
+    if (epoch < 0 && first->logs != NULL) epoch = logs_previous_broker_epoch(first->logs);
+    logs_close(first->logs, epoch);
     enter(process, PROCESS_STOPPED);
 }
 
@@ -169,13 +204,51 @@ static bool has_caught_up(const struct node *node)
     return node->image_offset == node->process->peers[0]->image_offset;
 }
 
+static bool has_registration(const struct node *node)
+{
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    return self != NULL && self->epoch == lifecycle_state(node->process->peers[0])->epoch;
+}
+
+/* Only with current metadata: replaying an old deletion could remove a newer topic's directory. */
+static void start_shards(struct process *process)
+{
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        replicas_loaded(process->peers[i]);
+        private_of(process->peers[i])->started = true;
+        private_of(process->peers[i])->next_ms = 0;
+        io_wake(process->peers[i]->io);
+    }
+    if (process->lifecycle != NULL) lifecycle_ready(process->peers[0]);
+}
+
+/* A controller with peers has no deadline: they may need its vote, however late they start. */
+static void set_deadline(struct process *process)
+{
+    struct node *first = process->peers[0];
+    if (!first->options.broker_only && !raft_sole_voter(process->raft)) return;
+    private_of(first)->catch_up_offset = first->image_offset;
+    process->deadline_ms = io_now_ms(first->io) +
+                           broker_setting_number(first, "initial.broker.registration.timeout.ms");
+}
+
+static int check_deadline(const struct process *process, const char *reason)
+{
+    struct node *first = process->peers[0];
+    if (io_now_ms(first->io) < process->deadline_ms) return 0;
+    say(first->say, SAY_ERROR, SAY_IN_NODE,
+        "not ready within initial.broker.registration.timeout.ms: %s", reason);
+    return -ETIMEDOUT;
+}
+
 static int advance_loading(struct process *process)
 {
     struct node *first = process->peers[0];
     if (subscribers_not_following(first) != NULL) return -ENOMEM;
     if (!raft_loaded(process->raft) || !all_shards(process, has_caught_up)) return 0;
-    for (uint32_t i = 0; i < process->shard_count; i++)
-        replicas_loaded(process->peers[i]);
+    int result = raft_sole_voter(process->raft) ? 0 : listening_open_controller(first);
+    if (result != 0) return result;
+    if (first->options.broker_only) set_deadline(process);
     raft_join(process->raft);
     enter(process, PROCESS_ELECTING);
     return 0;
@@ -184,16 +257,20 @@ static int advance_loading(struct process *process)
 static int advance_electing(struct process *process)
 {
     struct node *first = process->peers[0];
-    if (!controller_active(first)) return 0;
+    bool sole_voter = raft_sole_voter(process->raft);
+    if (sole_voter && (!controller_active(first) || !all_shards(process, has_caught_up))) return 0;
+    if (!sole_voter && !raft_caught_up(process->raft)) {
+        if (first->image_offset > private_of(first)->catch_up_offset) set_deadline(process);
+        return check_deadline(process, node_not_ready(process));
+    }
     int result = listening_open(first);
     if (result != 0) return result;
-    for (uint32_t i = 0; i < process->shard_count; i++) {
+    for (uint32_t i = 0; i < process->shard_count; i++)
         dynamic_apply(process->peers[i]);
-        private_of(process->peers[i])->started = true;
-    }
     if (!first->options.controller_only && !lifecycle_start(first)) return -ENOMEM;
-    process->deadline_ms = io_now_ms(first->io) +
-                           broker_setting_number(first, "initial.broker.registration.timeout.ms");
+    if (sole_voter || first->options.controller_only) start_shards(process);
+    set_deadline(process);
+    process_wake_metadata(process);
     enter(process, PROCESS_REGISTERING);
     return 0;
 }
@@ -202,24 +279,23 @@ static int advance_electing(struct process *process)
 static bool elections_pending(const struct node *first)
 {
     int64_t end;
+    if (!raft_sole_voter(first->process->raft)) return false;
     return image_leaderless(first->image) > image_leaderless(controller_image(first, &end));
 }
 
 static int advance_registering(struct process *process)
 {
     struct node *first = process->peers[0];
+    if (!private_of(first)->started && lifecycle_registered(first) &&
+        all_shards(process, has_registration))
+        start_shards(process);
     const char *reason = node_not_ready(process);
     if (lifecycle_failure(first) != NULL) {
         say(first->say, SAY_ERROR, SAY_IN_NODE, "could not start: %s", lifecycle_failure(first));
         return -EIO;
     }
     if (reason == NULL && elections_pending(first)) reason = "leader elections are not applied yet";
-    if (reason != NULL) {
-        if (io_now_ms(first->io) < process->deadline_ms) return 0;
-        say(first->say, SAY_ERROR, SAY_IN_NODE,
-            "not ready within initial.broker.registration.timeout.ms: %s", reason);
-        return -ETIMEDOUT;
-    }
+    if (reason != NULL) return check_deadline(process, reason);
     for (uint32_t i = 0; i < process->shard_count && !first->options.controller_only; i++)
         replicas_settle(process->peers[i]);
     process->deadline_ms = INT64_MAX;
@@ -235,7 +311,8 @@ static int open_parts(struct process *process)
     int result = directories_open(first);
     for (uint32_t i = 0; result == 0 && i < process->shard_count; i++)
         result = node_open_shard(process->peers[i]);
-    if (result == 0)
+    if (result == 0) result = channel_open(first);
+    if (result == 0 && !first->options.broker_only)
         result = controller_open(
             first, (struct controller_validators){dynamic_judge, dynamic_judge_all}, &listener);
     if (result != 0) return result;
@@ -300,17 +377,21 @@ static int advance(struct process *process)
     return 0;
 }
 
+void process_fail(struct node *node, const char *reason)
+{
+    if (node->process->error != 0) return;
+    say(node->say, SAY_ERROR, SAY_IN_NODE, "shutting down: %s", reason);
+    node->process->error = -EIO;
+    node_stop(node->process);
+}
+
 /* Without its metadata a node cannot serve, and only a restart reads it again. The metadata log is
  * in a log directory, so this also covers the failure of the last one. */
 static void exit_if_failed(struct node *node)
 {
     struct process *process = node->process;
     const char *reason = node->index == 0 ? raft_failure(process->raft) : node->subscriber->failed;
-    if (reason == NULL || process->error != 0) return;
-    say(node->say, SAY_ERROR, SAY_IN_NODE,
-        "shutting down: the node cannot run without its metadata log");
-    process->error = -EIO;
-    node_stop(process);
+    if (reason != NULL) process_fail(node, "the node cannot run without its metadata log");
 }
 
 uint32_t node_turn_shard(struct process *process, uint32_t index, int64_t until_ms)
@@ -324,6 +405,9 @@ uint32_t node_turn_shard(struct process *process, uint32_t index, int64_t until_
                           : shard_turn(node->shard, MIN(until_ms, private_of(node)->next_ms));
     if (process->state == PROCESS_SERVING) {
         exit_if_failed(node);
+        if (process->stop_requested && index == 0 && hand_over(process) &&
+            private_of(node)->shutdown_pending)
+            node_shutdown(process);
         return events;
     }
     int result = advance(process);
@@ -384,7 +468,7 @@ void node_stop(struct process *process)
 void node_run_shard(struct process *process, uint32_t index)
 {
     assert(process->state == PROCESS_SERVING);
-    while (!process->stop_requested)
+    while (!process->handed_over)
         (void)node_turn_shard(process, index, INT64_MAX);
 }
 
@@ -402,7 +486,7 @@ const char *node_not_ready(const struct process *process)
 {
     struct node *first = process->peers[0];
     const char *reason = raft_not_ready(process->raft);
-    if (reason == NULL) reason = controller_not_ready(first);
+    if (reason == NULL && process->controller != NULL) reason = controller_not_ready(first);
     if (reason == NULL) reason = subscribers_not_following(first);
     if (reason != NULL || first->options.controller_only) return reason;
     return lifecycle_not_ready(first);

@@ -1,7 +1,10 @@
 /* raft_format.c - this node as a voter, and the bootstrap checkpoint of a new cluster. */
 #include <errno.h>
 
+#include "broker/raft/raft_format.h"
 #include "broker/raft/raft_inside.h"
+#include "gen/feature_level_record.h"
+#include "gen/user_scram_credential_record.h"
 
 static const char *listener_host(const struct node_listener *listener)
 {
@@ -49,7 +52,26 @@ static const struct image_range served_features[] = {
     {VIEW("metadata.version"),                 CLUSTER_METADATA_VERSION_MIN, CLUSTER_METADATA_VERSION},
     {VIEW("eligible.leader.replicas.version"), 0,                            1                       },
     {VIEW("group.version"),                    0,                            1                       },
+    {VIEW("transaction.version"),              0,                            2                       },
 };
+
+static enum step_result raft_format_given(const struct node_format *format, struct step *step)
+{
+    for (uint32_t i = 0; i < format->feature_count; i++) {
+        if (format->features[i].level == 0) continue;
+        struct feature_level_record *record = step_add(step, &wire_feature_level_record, 0);
+        if (record == NULL) return STEP_E_MEMORY;
+        record->name = format->features[i].name;
+        record->feature_level = format->features[i].level;
+    }
+    for (uint32_t i = 0; i < format->credential_count; i++) {
+        struct user_scram_credential_record *record =
+            step_add(step, &wire_user_scram_credential_record, 0);
+        if (record == NULL) return STEP_E_MEMORY;
+        *record = format->credentials[i];
+    }
+    return STEP_DONE;
+}
 
 /* Without a broker part of ours the features are those of the brokers to come: as Apache Kafka's
  * own format picks them. */
@@ -58,7 +80,33 @@ static enum step_result raft_format_features(const struct node *node, struct ste
     uint32_t count = ARRAY_SIZE(served_features);
     const struct image_range *served = served_features;
     if (node->options.controller_only) served = cluster_features(&count);
-    return cluster_format(step, node->options.metadata_version, served, count);
+    if (node->options.format == NULL)
+        return cluster_format(step, node->options.metadata_version, served, count);
+    struct image_range defaulted[16];
+    assert(count <= ARRAY_SIZE(defaulted));
+    for (uint32_t i = 0; i < count; i++) {
+        defaulted[i] = served[i];
+        for (uint32_t k = 0; k < node->options.format->feature_count; k++)
+            if (view_equal(node->options.format->features[k].name, served[i].name))
+                defaulted[i].max = 0;
+    }
+    enum step_result result =
+        cluster_format(step, node->options.metadata_version, defaulted, count);
+    return result == STEP_DONE ? raft_format_given(node->options.format, step) : result;
+}
+
+static enum step_result raft_format_voters(const struct node_options *options,
+                                           struct step *step,
+                                           const struct quorum_voter *self)
+{
+    switch (options->quorum) {
+    case NODE_QUORUM_STATIC: return quorum_format_head(step, step->wall_ms, NULL, 0);
+    case NODE_QUORUM_JOIN: return quorum_format_head(step, step->wall_ms, self, 0);
+    case NODE_QUORUM_INITIAL:
+        return quorum_format_head(step, step->wall_ms, options->format->voters,
+                                  options->format->voter_count);
+    default: return quorum_format_head(step, step->wall_ms, self, 1);
+    }
 }
 
 int raft_format(struct node *node,
@@ -78,7 +126,7 @@ int raft_format(struct node *node,
     step_begin(&head, &arena, io_now_ms(node->io), wall_ms);
     step_begin(&data, &arena, io_now_ms(node->io), wall_ms);
     step_begin(&foot, &arena, io_now_ms(node->io), wall_ms);
-    bool made = quorum_format_head(&head, wall_ms, &self, 1) == STEP_DONE &&
+    bool made = raft_format_voters(&node->options, &head, &self) == STEP_DONE &&
                 raft_format_features(node, &data) == STEP_DONE &&
                 quorum_snapshot_foot(&foot) == STEP_DONE;
     int64_t offset = 0;

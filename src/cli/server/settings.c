@@ -169,14 +169,13 @@ static void check_ids(struct settings *settings)
     settings->node_id = (int32_t)broker_id;
 }
 
-/* A broker part of ours has its controller in the same process; a controller may stand alone. */
 static void check_roles(struct settings *settings)
 {
     struct view roles = settings_given(settings, VIEW("process.roles"));
-    if (!roles.null && !config_list_has(roles, VIEW("controller")))
-        settings_fault(settings, "process.roles",
-                       "broker-only nodes are not supported; use broker,controller or controller");
     settings->controller_only = !roles.null && !config_list_has(roles, VIEW("broker"));
+    settings->broker_only = !roles.null && !config_list_has(roles, VIEW("controller"));
+    if (settings->controller_only && settings->broker_only)
+        settings_fault(settings, "process.roles", "must contain broker, controller or both");
 }
 
 static void check_limits(struct settings *settings)

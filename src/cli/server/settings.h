@@ -31,6 +31,9 @@ struct settings {
     struct node_listener listeners[NODE_LISTENERS_MAX];
     uint32_t listener_count;
     bool controller_only;               /* process.roles=controller */
+    bool broker_only;                   /* process.roles=broker */
+    uint32_t voter_count;               /* In controller.quorum.voters. */
+    enum node_quorum quorum;            /* What `dohle start` formats an empty directory with. */
     bool loopback;                      /* `listeners` is not given. */
     const char *log_dirs[LOG_DIRS_MAX]; /* Absolute. */
     uint32_t log_dir_count;
@@ -68,13 +71,21 @@ void settings_report(struct settings *settings,
  * listeners. */
 void settings_check_unsupported(struct settings *settings);
 
-/* settings_quorum.c: refuse voters and bootstrap servers other than this node. Needs the
+/* settings_quorum.c: validate voters and bootstrap servers, and set `quorum`. Needs the
  * listeners. May block on name resolution. */
 void settings_check_quorum(struct settings *settings);
 
-/* Is controller.quorum.voters unset, or exactly `node_id`? False: an error was logged. Call it
- * once the node id is known, which may come from meta.properties. Negative: any one voter. */
+/* Does controller.quorum.voters agree with the roles of `node_id`? False: an error was logged. Call
+ * it once the node id is known, which may come from meta.properties. Negative: only the syntax. */
 bool settings_check_voter(struct settings *settings, int32_t node_id);
+
+/* "ID@HOST:PORT". False: it is malformed. */
+struct settings_voter {
+    int32_t id;
+    uint16_t port;
+    char host[256];
+};
+MUST_USE bool settings_parse_voter(struct view text, struct settings_voter *out);
 
 /* settings_listeners.c: the listener settings together. Fills `listeners`, the one between brokers
  * first. */

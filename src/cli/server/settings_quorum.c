@@ -1,7 +1,7 @@
-/* settings_quorum.c - refuses a controller quorum that contains another node.
+/* settings_quorum.c - validates the controller quorum, and finds out whether it has other nodes.
  *
- * A node always elects itself. One that was configured to join another controller would become a
- * second leader of that cluster. A voter is identified by its id, a bootstrap server by its
+ * Only a node without any may format itself as the sole voter; otherwise a wiped controller would
+ * become a second leader of its cluster. A voter is identified by its id, a bootstrap server by its
  * address. */
 #include <netdb.h>
 #include <stdio.h>
@@ -13,8 +13,7 @@
 #include "cli/server/settings.h"
 #include "core/config.h"
 
-#define SINGLE_NODE "only a single-node controller quorum is supported"
-#define HOST_BYTES  256
+#define HOST_BYTES 256
 
 static bool parse_address(struct view text, char host[HOST_BYTES], int64_t *port)
 {
@@ -30,25 +29,48 @@ static bool parse_address(struct view text, char host[HOST_BYTES], int64_t *port
     return name.size < HOST_BYTES && *port >= 0 && *port <= UINT16_MAX;
 }
 
+bool settings_parse_voter(struct view text, struct settings_voter *out)
+{
+    const uint8_t *at = memchr(text.data, '@', text.size);
+    if (at == NULL) return false;
+    uint32_t size = (uint32_t)(at - text.data);
+    int64_t id, port;
+    if (!config_parse_int64(view_of(text.data, size), &id) || id < 0 || id > INT32_MAX ||
+        !parse_address(view_of(at + 1, text.size - size - 1), out->host, &port))
+        return false;
+    out->id = (int32_t)id;
+    out->port = (uint16_t)port;
+    return true;
+}
+
+static bool has_voter(struct view list, int32_t id)
+{
+    struct settings_voter voter;
+    for (struct view item; config_list_next(&list, &item);)
+        if (settings_parse_voter(item, &voter) && voter.id == id) return true;
+    return false;
+}
+
 bool settings_check_voter(struct settings *settings, int32_t node_id)
 {
     static const char setting[] = "controller.quorum.voters";
-    struct view rest = config_list(settings_value(settings, setting)), voter;
-    if (!config_list_next(&rest, &voter)) return true;
-    const uint8_t *at = memchr(voter.data, '@', voter.size);
-    char host[HOST_BYTES];
-    int64_t id, port;
-    if (!rest.null)
-        settings_fault(settings, setting, "more than one voter; " SINGLE_NODE);
-    else if (at == NULL ||
-             !config_parse_int64(view_of(voter.data, (uint32_t)(at - voter.data)), &id) ||
-             !parse_address(voter, host, &port))
-        settings_fault(settings, setting, "must be ID@HOST:PORT");
-    else if (node_id >= 0 && id != node_id)
-        settings_fault(settings, setting, "voter %lld is not this node (node.id %d); " SINGLE_NODE,
-                       (long long)id, node_id);
-    else
-        return true;
+    struct view all = config_list(settings_value(settings, setting));
+    settings->voter_count = 0;
+    for (struct view rest = all, item; config_list_next(&rest, &item); settings->voter_count++) {
+        struct settings_voter voter;
+        if (!settings_parse_voter(item, &voter))
+            settings_fault(settings, setting, "must be ID@HOST:PORT, separated by commas");
+        else if (has_voter(rest, voter.id))
+            settings_fault(settings, setting, "duplicate voter id %d", voter.id);
+        else
+            continue;
+        return false;
+    }
+    if (node_id < 0 || settings->voter_count == 0) return true;
+    if (has_voter(all, node_id) != settings->broker_only) return true;
+    settings_fault(
+        settings, setting, "must %scontain node.id %d, because this node is %sa controller",
+        settings->broker_only ? "not " : "", node_id, settings->broker_only ? "not " : "");
     return false;
 }
 
@@ -113,6 +135,20 @@ static bool is_this_controller(const struct settings *settings, const char *host
     return false;
 }
 
+/* Settings whose defaults suit only a standalone node. */
+static void check_member(struct settings *settings)
+{
+    static const char required[] = "is required when the controller quorum has other nodes";
+    if (settings->quorum == NODE_QUORUM_JOIN && settings->voter_count == 1)
+        settings_fault(
+            settings, "controller.quorum.bootstrap.servers",
+            "names another node, but this node is the only one in controller.quorum.voters");
+    if (settings->node_id < 0) settings_fault(settings, "node.id", "%s", required);
+    if (settings_value(settings, "controller.listener.names").size == 0)
+        settings_fault(settings, "controller.listener.names", "%s", required);
+    if (settings->loopback) settings_fault(settings, "listeners", "%s", required);
+}
+
 void settings_check_quorum(struct settings *settings)
 {
     static const char setting[] = "controller.quorum.bootstrap.servers";
@@ -123,10 +159,16 @@ void settings_check_quorum(struct settings *settings)
         int64_t port;
         if (!parse_address(server, host, &port))
             settings_fault(settings, setting, "entry %u is not HOST:PORT", entry);
-        else if (!is_this_controller(settings, host, port))
-            settings_fault(settings, setting,
-                           "entry %u is not a controller listener of this node, and " SINGLE_NODE
-                           "; use this node's address or remove the setting",
-                           entry);
+        else if (settings->quorum == NODE_QUORUM_STANDALONE &&
+                 !is_this_controller(settings, host, port))
+            settings->quorum = NODE_QUORUM_JOIN;
     }
+    if (settings->voter_count > (settings->broker_only ? 0 : 1))
+        settings->quorum = NODE_QUORUM_STATIC;
+    if (settings->wrong) return;
+    if (settings->quorum != NODE_QUORUM_STANDALONE)
+        check_member(settings);
+    else if (settings->broker_only)
+        settings_fault(settings, "process.roles", "a broker needs %s or controller.quorum.voters",
+                       setting);
 }

@@ -19,19 +19,16 @@
 #include "base/limits.h"
 #include "broker/monitoring/explain.h"
 #include "broker/monitoring/stats.h"
+#include "broker/raft/raft.h"
 #include "console/console.h"
-#include "core/metadata/feature.h"
 #include "io/posix/posix.h"
-#include "log/directory/log_dir.h"
 #include "sys/memory.h"
-
-#define START_FILE_BYTES (16u * 1024u * 1024u)
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
 static struct {
     volatile sig_atomic_t asked;
-    struct process *volatile node; /* NULL while it is being opened. */
+    struct process *volatile node;
 } stopping;
 
 static void on_signal(int number)
@@ -113,96 +110,19 @@ static enum cli_exit load_settings(struct start *start)
                                      .set = start->set,
                                      .set_count = start->set_count};
     if (start->test.on) source.data = start->test.directory;
-    size_t room = 0;
-    if (source.file != NULL) {
-        source.text = cli_read_file(cli, source.file, START_FILE_BYTES, &room);
-        if (source.text.null) return CLI_FAILED;
-    }
-    bool fine = settings_load(&start->settings, &source, &start->config, &start->say);
-    char *text;
-    memcpy(&text, &source.text.data, sizeof(text)); /* Ours to give back. */
-    mem_put(cli->mem, text, room);
-    if (fine) return CLI_OK;
-    cli_hint(cli, "run `dohle config explain NAME` for the valid values");
-    return CLI_FAILED;
-}
-
-/* The node's id: as set, else as a directory has it, else 1. */
-static int32_t choose_node_id(const struct start *start)
-{
-    const struct settings *settings = &start->settings;
-    if (settings->node_id >= 0) return settings->node_id;
-    for (uint32_t i = 0; i < settings->log_dir_count; i++) {
-        struct log_meta meta;
-        if (log_meta_read(start->ios[0], settings->log_dirs[i], &meta) == LOG_META_OK &&
-            meta.node_id >= 0)
-            return meta.node_id;
-    }
-    return 1;
-}
-
-/* --cluster-id, NULL without; `*fine` false: said what is wrong. It stands in meta.properties. */
-static const char *choose_cluster_id(const struct start *start, bool *fine)
-{
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.";
-    const char *id = cli_value(start->cli, "cluster-id");
-    size_t size = id == NULL ? 1 : strlen(id);
-    *fine = size > 0 && size < LOG_CLUSTER_ID_MAX && (id == NULL || strspn(id, letters) == size);
-    if (!*fine)
-        (void)cli_fail(start->cli, CLI_USAGE,
-                       "--cluster-id takes 1 to %u letters, digits, '_', '-' and '.', not \"%s\"",
-                       LOG_CLUSTER_ID_MAX - 1, id);
-    return id;
-}
-
-/* --release-version as a level, 0 without; -1: said what is wrong. */
-static int16_t choose_metadata_version(const struct start *start)
-{
-    const char *release = cli_value(start->cli, "release-version");
-    if (release == NULL) return 0;
-    int16_t level = feature_metadata_level(view_of_string(release));
-    if (level > 0) return level;
-    (void)cli_fail(start->cli, CLI_USAGE,
-                   "--release-version %s is not a Kafka release from 3.3 to 4.4", release);
-    return -1;
+    return start_load_settings(cli, source, &start->settings, &start->config, &start->say);
 }
 
 static enum cli_exit open_node(struct start *start)
 {
-    struct settings *settings = &start->settings;
-    int16_t metadata_version = choose_metadata_version(start);
-    if (metadata_version < 0) return CLI_USAGE;
-    bool fine;
-    const char *cluster_id = choose_cluster_id(start, &fine);
-    if (!fine) return CLI_USAGE;
-    struct node_options options = {
-        .io = start->ios[0],
-        .ios = start->ios,
-        .shard_count = start->shard_count,
-        .say = &start->say,
-        .node_id = choose_node_id(start),
-        .log_dirs = settings->log_dirs,
-        .log_dir_count = settings->log_dir_count,
-        .cluster_id = cluster_id,
-        .metadata_version = metadata_version,
-        .listener_count = settings->listener_count,
-        .controller_only = settings->controller_only,
-        .loopback = settings->loopback,
-        .ack_replicated = view_is(settings_value(settings, "dohle.ack.durability"), "replicated"),
-        .auto_create_topics = settings_switch(settings, "auto.create.topics.enable"),
-        .num_partitions = (int32_t)settings_number(settings, "num.partitions"),
-        .default_replication = (int16_t)settings_number(settings, "default.replication.factor"),
-        .rack = settings_value(settings, "broker.rack"),
-        .setting = settings_given,
-        .setting_context = settings,
-    };
-    memcpy(options.listeners, settings->listeners, sizeof(options.listeners));
-    settings->node_id = options.node_id;
-    if (!settings_check_voter(settings, options.node_id)) return CLI_FAILED;
-    if (node_open(&options, &start->node) == 0) return CLI_OK;
-    start->node = NULL;
-    return CLI_FAILED; /* It has said why. */
+    struct node_options options;
+    enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
+    if (code != CLI_OK) return code;
+    options.ios = start->ios;
+    options.shard_count = start->shard_count;
+    start->node = node_start(&options);
+    stopping.node = start->node;
+    return start->node != NULL ? CLI_OK : CLI_FAILED;
 }
 
 /* Pages that a shard writes; `dohle explain` asks for them. */
@@ -232,7 +152,23 @@ static enum cli_exit open_console(struct start *start)
     if (console_address(start->console)[0] != '\0')
         say(&start->say, SAY_INFO, SAY_IN_START, "health and metrics on http://%s",
             console_address(start->console));
+    console_attach(start->console, stats_shard(start->node));
     return CLI_OK;
+}
+
+/* A node that waits for others serves HTTP meanwhile, and a signal ends the wait with CLI_OK. */
+static enum cli_exit await_ready(struct start *start)
+{
+    struct process *node = start->node;
+    while (node->state < PROCESS_SERVING) {
+        if (node->state >= PROCESS_ELECTING && !raft_sole_voter(node->raft)) {
+            if (stopping.asked > 0) return CLI_OK;
+            if (start->console == NULL && open_console(start) != CLI_OK) return CLI_FAILED;
+        }
+        (void)node_turn(node, INT64_MAX);
+    }
+    if (node_error(node) != 0) return CLI_FAILED;
+    return start->console == NULL ? open_console(start) : CLI_OK;
 }
 
 /* ---- the ready line -------------------------------------------------------------------------- */
@@ -341,8 +277,6 @@ static enum cli_exit run_shards(struct start *start)
 
 static enum cli_exit serve(struct start *start)
 {
-    stopping.node = start->node;
-    console_attach(start->console, stats_shard(start->node));
     if (stopping.asked > 0) node_stop(start->node);
     if (start->test.on) {
         if (!start_test_topics(&start->test, start->node, &start->say)) return CLI_FAILED;
@@ -401,8 +335,8 @@ static enum cli_exit run_node(struct start *start)
             posix_forgo_sync(start->ios[i]);
     }
     if (code == CLI_OK) code = open_node(start);
-    if (code == CLI_OK) code = open_console(start);
-    if (code == CLI_OK) code = serve(start);
+    if (code == CLI_OK) code = await_ready(start);
+    if (code == CLI_OK && start->node->state == PROCESS_SERVING) code = serve(start);
     stopping.node = NULL;
     start->console = console_stop(start->console);
     start_test_unwatch();

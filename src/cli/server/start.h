@@ -1,9 +1,23 @@
-/* start.h - what `dohle start` and its test mode share. */
+/* start.h - what `dohle start`, its test mode and `dohle format` share. */
 #pragma once
 
 #include "broker/node/node.h"
 #include "cli/cli.h"
 #include "cli/server/settings.h"
+
+/* Read `source.file`, if any, and load the settings. Errors are printed. */
+MUST_USE enum cli_exit start_load_settings(struct cli *cli,
+                                           struct settings_source source,
+                                           struct settings *settings,
+                                           struct arena *config,
+                                           const struct say *say);
+
+/* The options of a node with one shard, from the settings, which they borrow, --cluster-id and
+ * --release-version. Errors are printed. */
+MUST_USE enum cli_exit start_options(struct cli *cli,
+                                     struct settings *settings,
+                                     struct io *io,
+                                     struct node_options *out);
 
 /* A topic asked for by --topic NAME:PARTITIONS. */
 struct start_topic {

@@ -1,0 +1,22 @@
+/* channel_codec.h - the wire form of a call to a controller on another node. */
+#pragma once
+
+#include "broker/controller/controller.h"
+#include "net/client.h"
+
+/* Is the call made for a client, and therefore sent in an Envelope? */
+static inline bool channel_enveloped(const struct controller_call *call)
+{
+    return call->client != NULL || call->on_behalf_of != NULL;
+}
+
+/* The Envelope request for the call at `version`, in `arena`. NULL without memory. */
+const void *channel_envelope(const struct controller_call *call,
+                             int16_t version,
+                             struct arena *arena);
+
+/* Copy a successful response into `call->out` and the call's arena. `version` is the one given to
+ * channel_envelope(). Returns 0, NOT_CONTROLLER, or the error of the Envelope or of decoding it. */
+int16_t channel_take_response(struct controller_call *call,
+                              int16_t version,
+                              const struct net_response *response);

@@ -1,0 +1,271 @@
+/* format.c - `dohle format`: the counterpart of `kafka-storage.sh format`. */
+#include <ctype.h>
+#include <errno.h>
+#include <unistd.h>
+
+#include "broker/node/directories.h"
+#include "broker/raft/raft_format.h"
+#include "cli/server/start.h"
+#include "core/config.h"
+#include "core/metadata/feature.h"
+#include "io/posix/posix.h"
+
+#define INITIAL_VOTERS_MAX 16u
+
+struct format {
+    struct cli *cli;
+    struct arena arena;
+    struct settings settings;
+    struct node_options options;
+    struct node_format contents;
+    struct quorum_voter voters[INITIAL_VOTERS_MAX];
+    struct quorum_endpoint endpoints[INITIAL_VOTERS_MAX];
+    struct settings_voter addresses[INITIAL_VOTERS_MAX];
+    struct node_feature features[CLI_GIVEN_MAX];
+};
+
+/* ---- voters ---------------------------------------------------------------------------------- */
+
+/* The first of controller.listener.names, as the listeners spell it. */
+static struct view controller_listener(const struct settings *settings)
+{
+    struct view rest = config_list(settings_value(settings, "controller.listener.names")), name;
+    if (!config_list_next(&rest, &name)) return VIEW_NULL;
+    uint8_t *upper = arena_get(settings->config, name.size);
+    if (upper == NULL) return VIEW_NULL;
+    for (uint32_t i = 0; i < name.size; i++)
+        upper[i] = (uint8_t)toupper(name.data[i]);
+    return view_of(upper, name.size);
+}
+
+/* Returns what is wrong with the entry, or NULL. */
+static const char *add_voter(struct format *format, struct view entry)
+{
+    uint32_t index = format->contents.voter_count;
+    if (index == INITIAL_VOTERS_MAX) return "too many controllers";
+    struct settings_voter *address = &format->addresses[index];
+    struct quorum_voter *voter = &format->voters[index];
+    struct view front, directory, listener = controller_listener(&format->settings);
+    if (listener.null) return "controller.listener.names is not set";
+    if (!config_map_entry(entry, &front, &directory) || !settings_parse_voter(front, address) ||
+        address->host[0] == '\0' || address->port == 0)
+        return "expected ID@HOST:PORT:DIRECTORY-ID";
+    if (!log_uuid_parse(directory, &voter->directory) || load_be64(voter->directory.bytes) == 0)
+        return "invalid directory id; `dohle format --random-uuid` prints one";
+    for (uint32_t i = 0; i < index; i++) {
+        if (format->voters[i].id == address->id) return "duplicate node id";
+        if (uuid_equal(format->voters[i].directory, voter->directory))
+            return "duplicate directory id";
+    }
+    format->endpoints[index] =
+        (struct quorum_endpoint){listener, view_of_string(address->host), address->port};
+    voter->id = address->id;
+    voter->endpoints = &format->endpoints[index];
+    voter->endpoint_count = 1;
+    voter->kraft_max = 1;
+    format->contents.voter_count++;
+    return NULL;
+}
+
+static int read_initial_voters(struct format *format, const char *list)
+{
+    for (struct view rest = view_of_string(list), entry; config_list_next(&rest, &entry);) {
+        const char *error = add_voter(format, entry);
+        if (error != NULL)
+            return cli_fail(format->cli, CLI_USAGE, "--initial-controllers: \"%.*s\": %s",
+                            (int)entry.size, (const char *)entry.data, error);
+    }
+    format->options.quorum = NODE_QUORUM_INITIAL;
+    bool listed = false;
+    for (uint32_t i = 0; i < format->contents.voter_count; i++)
+        listed = listed || format->voters[i].id == format->options.node_id;
+    if (listed != format->settings.broker_only) return CLI_OK;
+    return cli_fail(format->cli, CLI_USAGE, "--initial-controllers: node.id %d is %s",
+                    format->options.node_id,
+                    listed ? "listed, but process.roles is broker"
+                           : "not listed; use --no-initial-controllers to add it later");
+}
+
+static int read_quorum(struct format *format)
+{
+    static const char *const modes[] = {"standalone", "initial-controllers",
+                                        "no-initial-controllers", NULL};
+    struct cli *cli = format->cli;
+    const struct settings *settings = &format->settings;
+    const char *mode, *initial = cli_value(cli, "initial-controllers");
+    bool standalone = cli_has(cli, "standalone");
+    if (cli_only_one(cli, modes, &mode) != CLI_OK) return CLI_USAGE;
+    if (settings->voter_count > 0) {
+        format->options.quorum = NODE_QUORUM_STATIC;
+        if (!standalone && initial == NULL) return CLI_OK;
+        return cli_fail(cli, CLI_USAGE,
+                        "--%s creates a dynamic quorum; omit it, or replace "
+                        "controller.quorum.voters with controller.quorum.bootstrap.servers",
+                        mode);
+    }
+    if (initial != NULL) return read_initial_voters(format, initial);
+    if (standalone && settings->broker_only)
+        return cli_fail(cli, CLI_USAGE, "--standalone requires the controller role");
+    if (mode == NULL && !settings->broker_only)
+        return cli_fail(cli, CLI_USAGE,
+                        "a controller without controller.quorum.voters needs --standalone, "
+                        "--initial-controllers or --no-initial-controllers");
+    if (!standalone && settings->quorum != NODE_QUORUM_JOIN)
+        return cli_fail(cli, CLI_USAGE,
+                        "--no-initial-controllers needs another node in "
+                        "controller.quorum.bootstrap.servers");
+    format->options.quorum = standalone ? NODE_QUORUM_STANDALONE : NODE_QUORUM_JOIN;
+    return CLI_OK;
+}
+
+/* ---- features -------------------------------------------------------------------------------- */
+
+static int16_t metadata_version(const struct format *format)
+{
+    if (format->options.metadata_version == 0) return FEATURE_METADATA_MAX;
+    return format->options.metadata_version;
+}
+
+/* Returns why the level cannot be used, or NULL. */
+static const char *add_feature(struct format *format, struct view name, int16_t level)
+{
+    if (view_is(name, FEATURE_KRAFT))
+        return level == (format->options.quorum != NODE_QUORUM_STATIC)
+                   ? NULL
+                   : "it is 0 with controller.quorum.voters and 1 without";
+    if (view_is(name, FEATURE_METADATA)) {
+        if (format->options.metadata_version != 0) return "the release version is already given";
+        format->options.metadata_version = level;
+        return NULL;
+    }
+    for (uint32_t i = 0; i < format->contents.feature_count; i++)
+        if (view_equal(format->features[i].name, name)) return "the feature is given twice";
+    format->features[format->contents.feature_count++] = (struct node_feature){name, level};
+    return NULL;
+}
+
+static int read_feature(struct format *format, const char *text)
+{
+    struct cli *cli = format->cli;
+    const char *sign = strchr(text, '=');
+    int64_t level;
+    if (sign == NULL || !config_parse_int64(view_of_string(sign + 1), &level))
+        return cli_fail(cli, CLI_USAGE, "--feature %s: expected NAME=LEVEL", text);
+    const struct feature *feature = feature_find(view_of(text, (uint32_t)(sign - text)));
+    if (feature == NULL) return cli_fail(cli, CLI_USAGE, "--feature %s: unknown feature", text);
+    if (level < feature->min || level > feature->max)
+        return cli_fail(cli, CLI_USAGE, "--feature %s: the supported levels are %d to %d", text,
+                        feature->min, feature->max);
+    const char *error = add_feature(format, view_of_string(feature->name), (int16_t)level);
+    return error == NULL ? CLI_OK : cli_fail(cli, CLI_USAGE, "--feature %s: %s", text, error);
+}
+
+static int read_features(struct format *format)
+{
+    int at = 0;
+    for (const char *text; (text = cli_next(format->cli, "feature", &at)) != NULL;)
+        if (read_feature(format, text) != CLI_OK) return CLI_USAGE;
+    for (uint32_t i = 0; i < format->contents.feature_count; i++) {
+        const struct feature *feature = feature_find(format->features[i].name);
+        int16_t needed = feature_needs(feature, format->features[i].level);
+        if (needed > metadata_version(format))
+            return cli_fail(format->cli, CLI_USAGE, "--feature %s requires release version %s",
+                            feature->name, feature_metadata_name(needed));
+    }
+    return CLI_OK;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int read_options(struct format *format, struct io *io, const struct say *say)
+{
+    struct cli *cli = format->cli;
+    const char *set[CLI_GIVEN_MAX];
+    struct settings_source source = {
+        .file = cli_value(cli, "config"), .data = cli_value(cli, "data"), .set = set};
+    int at = 0;
+    for (const char *text; (text = cli_next(cli, "set", &at)) != NULL;)
+        set[source.set_count++] = text;
+    if (!cli_has(cli, "cluster-id"))
+        return cli_fail(cli, CLI_USAGE,
+                        "--cluster-id is required; `dohle format --random-uuid` prints a new one");
+    int code = (int)start_load_settings(cli, source, &format->settings, &format->arena, say);
+    if (code == CLI_OK) code = (int)start_options(cli, &format->settings, io, &format->options);
+    format->contents = (struct node_format){.voters = format->voters, .features = format->features};
+    format->options.format = &format->contents;
+    if (code == CLI_OK) code = read_quorum(format);
+    if (code == CLI_OK) code = read_features(format);
+    return code;
+}
+
+static int format_directories(struct cli *cli, struct io *io)
+{
+    struct format format = {.cli = cli};
+    struct say_levels levels;
+    struct say say = {.fd = STDERR_FILENO, .levels = &levels};
+    const struct node_options *node = &format.options;
+    bool formatted[LOG_DIRS_MAX] = {false};
+    say_levels_init(&levels, SAY_WARN);
+    arena_init(&format.arena, cli->mem, 0);
+    int code = read_options(&format, io, &say);
+    if (code == CLI_OK &&
+        directories_format_all(node, cli_has(cli, "ignore-formatted"), formatted) != 0)
+        code = CLI_FAILED;
+    for (uint32_t i = 0; code == CLI_OK && i < node->log_dir_count; i++)
+        out_format(&cli->out, "%s: %sformatted for node %d of cluster %s\n", node->log_dirs[i],
+                   formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
+    arena_free(&format.arena);
+    return code;
+}
+
+static int print_uuid(struct cli *cli, struct io *io)
+{
+    char text[23];
+    if (cli->given_count > 1)
+        return cli_fail(cli, CLI_USAGE, "--random-uuid takes no other option");
+    log_uuid_print(io_random_uuid(io), text);
+    out_format(&cli->out, "%s\n", text);
+    return CLI_OK;
+}
+
+static int run(struct cli *cli)
+{
+    struct io *io = posix_new(cli->mem);
+    if (io == NULL) return cli_fail(cli, CLI_FAILED, "could not set up I/O: %s", strerror(errno));
+    int code = cli_has(cli, "random-uuid") ? print_uuid(cli, io) : format_directories(cli, io);
+    io_free(io);
+    return code;
+}
+
+static const struct cli_option options[] = {
+    CLI_OPTION("config", 'c', "FILE", "the node's server.properties"),
+    CLI_OPTION("cluster-id", 't', "ID", "the same on every node of the cluster"),
+    CLI_FLAG("standalone", 's', "this node is the only initial controller"),
+    CLI_OPTION("initial-controllers",
+               'I',
+               "LIST",
+               "ID@HOST:PORT:DIRECTORY-ID,... of all initial controllers"),
+    CLI_FLAG("no-initial-controllers", 'N', "this node joins an existing quorum"),
+    CLI_OPTION("release-version", 'r', "RELEASE", "4.2 or 4.2-IV1 (the newest otherwise)"),
+    CLI_OPTION("feature", 'f', "NAME=LEVEL", "initial level of a feature; may be repeated"),
+    CLI_FLAG("ignore-formatted", 'g', "skip directories that are already formatted"),
+    CLI_OPTION("data", 'd', "DIR", "data directory, instead of log.dirs"),
+    CLI_OPTION("set", 0, "NAME=VALUE", "override one setting of the file; may be repeated"),
+    CLI_FLAG("random-uuid", 0, "only print a new cluster id or directory id"),
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_format;
+const struct cli_command command_format = {
+    .name = "format",
+    .group = CLI_RUN,
+    .summary = "format the log directories of a cluster's node",
+    .arguments = "--config FILE --cluster-id ID [OPTION]...\n--random-uuid",
+    .about = "Takes the options of `kafka-storage.sh format`, and never overwrites data. `dohle "
+             "start` formats empty directories itself; use this command for the first controllers "
+             "of a dynamic quorum, feature levels and SCRAM users.\n\n"
+             "    dohle format --random-uuid\n"
+             "    dohle format -c server.properties -t $CLUSTER_ID --standalone",
+    .options = options,
+    .run = run,
+};

@@ -1,0 +1,171 @@
+/* broker_lifecycle.c - see broker_lifecycle.h. */
+#include "core/lifecycle/broker_lifecycle.h"
+
+#include "gen/broker_heartbeat_response.h"
+#include "gen/errors.h"
+
+#define RETRY_MS 250 /* Kafka waits a whole interval, which leaves two attempts per session. */
+#define POLL_MS  10  /* The shortest gap between heartbeats that only report progress. */
+
+void broker_lifecycle_init(struct broker_lifecycle *life,
+                           const struct broker_lifecycle_options *options)
+{
+    assert(options->interval_ms > 0);
+    *life = (struct broker_lifecycle){
+        .options = *options,
+        .state = BROKER_STARTING,
+        .report = {.metadata_offset = -1, .want_fence = true},
+        .epoch = -1,
+        .must_register = true,
+        .directory_deadline_ms = INT64_MAX,
+    };
+}
+
+static void stop(struct broker_lifecycle *life, enum broker_stop_reason reason)
+{
+    if (life->state == BROKER_STOPPED) return;
+    life->state = BROKER_STOPPED;
+    life->stop_reason = reason;
+}
+
+static struct broker_report report_of(const struct broker_lifecycle *life,
+                                      const struct broker_facts *facts)
+{
+    bool has_cordons = facts->cordons_supported && facts->ready;
+    return (struct broker_report){
+        .metadata_offset = facts->metadata_offset,
+        .want_fence = !facts->ready,
+        .want_shut_down = life->state == BROKER_PENDING_SHUTDOWN,
+        .has_cordons = has_cordons,
+        .offline = life->report.offline | facts->offline,
+        .cordoned = has_cordons ? facts->cordoned & ~facts->offline : 0,
+    };
+}
+
+static bool has_news(const struct broker_report *last, const struct broker_report *now)
+{
+    return last->want_fence != now->want_fence || last->want_shut_down != now->want_shut_down ||
+           last->has_cordons != now->has_cordons || last->offline != now->offline ||
+           last->cordoned != now->cordoned;
+}
+
+static int64_t request_due_ms(const struct broker_lifecycle *life,
+                              const struct broker_facts *facts,
+                              const struct broker_report *report)
+{
+    int64_t interval_ms = life->options.interval_ms, retry_ms = MIN(interval_ms, RETRY_MS);
+    if (life->error == KAFKA_STALE_BROKER_EPOCH && !has_news(&life->report, report))
+        return life->sent_ms + interval_ms;
+    if (life->error != KAFKA_NONE) return life->sent_ms + retry_ms;
+    if (life->must_register || has_news(&life->report, report)) return 0;
+    if (life->state == BROKER_PENDING_SHUTDOWN)
+        return life->sent_ms + MIN(POLL_MS + life->sent_ms - life->shutdown_began_ms, retry_ms);
+    bool unfencing = facts->ready && (facts->fenced || life->state < BROKER_RUNNING);
+    if ((unfencing || facts->peer_shutting_down) &&
+        report->metadata_offset > life->report.metadata_offset)
+        return life->sent_ms + POLL_MS;
+    return facts->sessionless && !unfencing ? INT64_MAX : life->sent_ms + interval_ms;
+}
+
+/* Stop if a deadline has passed. Returns the nearest one. */
+static int64_t check_deadlines(struct broker_lifecycle *life, const struct broker_facts *facts)
+{
+    if ((facts->offline & ~life->offline_delivered) == 0)
+        life->directory_deadline_ms = INT64_MAX;
+    else if (life->directory_deadline_ms == INT64_MAX)
+        life->directory_deadline_ms =
+            facts->now_ms + MIN(life->options.directory_timeout_ms, INT64_MAX / 2);
+    if (facts->now_ms >= life->directory_deadline_ms) stop(life, BROKER_STOP_DIRECTORY_UNREPORTED);
+    if (life->state != BROKER_PENDING_SHUTDOWN) return life->directory_deadline_ms;
+
+    /* When the session ends, a controller that is alive moves the leaders anyway. */
+    int64_t deadline_ms = life->shutdown_deadline_ms;
+    if (!facts->sessionless)
+        deadline_ms = MIN(deadline_ms, life->contact_ms + life->options.session_ms);
+    if (facts->now_ms >= deadline_ms) stop(life, BROKER_STOP_TIMED_OUT);
+    return MIN(deadline_ms, life->directory_deadline_ms);
+}
+
+enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
+                                          const struct broker_facts *facts)
+{
+    /* A renewal after UnregisterBroker gets a new epoch, which the metadata may show first. */
+    bool renewing = life->must_register || life->in_flight == BROKER_SEND_REGISTRATION;
+    if (!renewing && facts->registered_epoch > life->epoch) stop(life, BROKER_STOP_REPLACED);
+    life->next_ms = check_deadlines(life, facts);
+    if (life->state == BROKER_STOPPED) life->next_ms = INT64_MAX;
+    if (life->state == BROKER_STOPPED || life->in_flight != BROKER_SEND_NOTHING)
+        return BROKER_SEND_NOTHING;
+    struct broker_report report = report_of(life, facts);
+    int64_t due_ms = request_due_ms(life, facts, &report);
+    if (due_ms > facts->now_ms) {
+        life->next_ms = MIN(life->next_ms, due_ms);
+        return BROKER_SEND_NOTHING;
+    }
+    assert(life->must_register || life->epoch >= 0);
+    life->in_flight = life->must_register ? BROKER_SEND_REGISTRATION : BROKER_SEND_HEARTBEAT;
+    if (!life->must_register) life->report = report;
+    life->must_register = false;
+    life->sent_ms = facts->now_ms;
+    return life->in_flight;
+}
+
+/* A duplicate is not among these: the session of this broker's previous run may still be open. */
+static bool is_permanent(int16_t error)
+{
+    return error == KAFKA_INCONSISTENT_CLUSTER_ID || error == KAFKA_UNSUPPORTED_VERSION ||
+           error == KAFKA_INVALID_REGISTRATION;
+}
+
+void broker_lifecycle_registered(struct broker_lifecycle *life, int16_t error, int64_t epoch)
+{
+    assert(life->in_flight == BROKER_SEND_REGISTRATION);
+    life->in_flight = BROKER_SEND_NOTHING;
+    life->error = error;
+    if (error == KAFKA_NONE && epoch < 0) life->error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (life->error == KAFKA_NONE) {
+        life->epoch = epoch;
+        life->contact_ms = life->sent_ms;
+        life->report.has_cordons = false; /* A registration resets the controller's list. */
+    } else if (life->epoch < 0 && is_permanent(error)) {
+        stop(life, BROKER_STOP_REJECTED);
+    } else if (life->epoch >= 0 && error == KAFKA_DUPLICATE_BROKER_REGISTRATION) {
+        stop(life, BROKER_STOP_REPLACED);
+    } else if (!is_permanent(error)) {
+        life->must_register = true;
+    }
+}
+
+void broker_lifecycle_heartbeat(struct broker_lifecycle *life,
+                                int16_t error,
+                                const struct broker_heartbeat_response *response)
+{
+    assert(life->in_flight == BROKER_SEND_HEARTBEAT);
+    life->in_flight = BROKER_SEND_NOTHING;
+    life->error = error;
+    if (error == KAFKA_STALE_BROKER_EPOCH && life->report.want_shut_down)
+        stop(life, BROKER_STOP_CLEAN); /* It was unregistered and leads nothing. */
+    if (error != KAFKA_NONE) return;
+    life->contact_ms = life->sent_ms;
+    life->offline_delivered = life->report.offline;
+    if (life->state == BROKER_STARTING && response->is_caught_up) life->state = BROKER_RECOVERY;
+    if (life->state == BROKER_RECOVERY && !response->is_fenced) life->state = BROKER_RUNNING;
+    if (life->report.want_shut_down && response->should_shut_down) stop(life, BROKER_STOP_CLEAN);
+}
+
+void broker_lifecycle_renew(struct broker_lifecycle *life)
+{
+    life->must_register = true;
+}
+
+void broker_lifecycle_shut_down(struct broker_lifecycle *life, int64_t now_ms, int64_t timeout_ms)
+{
+    if (life->state >= BROKER_PENDING_SHUTDOWN) return;
+    if (life->report.want_fence || timeout_ms == 0) { /* Never unfenced, it leads nothing. */
+        stop(life, BROKER_STOP_CLEAN);
+        return;
+    }
+    life->state = BROKER_PENDING_SHUTDOWN;
+    life->shutdown_began_ms = now_ms;
+    life->shutdown_deadline_ms = now_ms + timeout_ms;
+}

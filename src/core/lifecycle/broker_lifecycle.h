@@ -1,0 +1,98 @@
+/* broker_lifecycle.h - a broker's side of BrokerRegistration and BrokerHeartbeat.
+ *
+ *   STARTING --IsCaughtUp--> RECOVERY --!IsFenced--> RUNNING --> PENDING_SHUTDOWN --> STOPPED
+ *
+ * The state never goes back: a RUNNING broker that is fenced is unfenced by its next heartbeat.
+ * Any state can go to STOPPED. One request is in flight at a time. A heartbeat is sent at every
+ * interval, and at once when it has something new to report.
+ *
+ * Pure; allocates nothing. Times are monotonic milliseconds. */
+#pragma once
+
+#include "base/base.h"
+
+struct broker_heartbeat_response;
+
+enum broker_state { /* The values of Kafka's BrokerState metric. */
+                    BROKER_STARTING = 1,
+                    BROKER_RECOVERY = 2,
+                    BROKER_RUNNING = 3,
+                    BROKER_PENDING_SHUTDOWN = 6,
+                    BROKER_STOPPED = 7,
+};
+
+enum broker_stop_reason {
+    BROKER_STOP_NONE,
+    BROKER_STOP_CLEAN,                /* The controller approved, or no approval was needed. */
+    BROKER_STOP_TIMED_OUT,            /* The controlled shutdown was not approved in time. */
+    BROKER_STOP_REJECTED,             /* The first registration failed for good: see `error`. */
+    BROKER_STOP_REPLACED,             /* Another process has registered with this id. */
+    BROKER_STOP_DIRECTORY_UNREPORTED, /* The controller did not learn of a failed directory. */
+};
+
+enum broker_request { BROKER_SEND_NOTHING, BROKER_SEND_REGISTRATION, BROKER_SEND_HEARTBEAT };
+
+struct broker_lifecycle_options {
+    int64_t interval_ms;          /* broker.heartbeat.interval.ms */
+    int64_t session_ms;           /* broker.session.timeout.ms */
+    int64_t directory_timeout_ms; /* log.dir.failure.timeout.ms */
+};
+
+/* What the broker knows at the moment. Sets of log directories have a bit for each index. */
+struct broker_facts {
+    int64_t now_ms;
+    int64_t metadata_offset;  /* The last one applied. */
+    int64_t registered_epoch; /* Of this broker id in the metadata; -1: not registered. */
+    bool fenced;              /* In the metadata. */
+    bool ready;               /* It may be unfenced. */
+    bool sessionless;         /* It is the only voter, so its session cannot expire. */
+    bool peer_shutting_down;  /* Another broker waits until this one has applied its changes. */
+    bool cordons_supported;   /* By the metadata.version. */
+    uint32_t offline, cordoned;
+};
+
+/* The contents of a heartbeat. */
+struct broker_report {
+    int64_t metadata_offset;
+    bool want_fence, want_shut_down;
+    bool has_cordons; /* False: CordonedLogDirs is null. */
+    uint32_t offline, cordoned;
+};
+
+/* Callers may read all fields. */
+struct broker_lifecycle {
+    struct broker_lifecycle_options options;
+    enum broker_state state;
+    enum broker_stop_reason stop_reason;
+    enum broker_request in_flight;
+    struct broker_report report; /* Of the heartbeat in flight, or the last one. */
+    int64_t epoch;               /* -1 until registered. */
+    int16_t error;               /* Of the last request. */
+    bool must_register;
+    uint32_t offline_delivered;
+    int64_t sent_ms;    /* Of the last request. */
+    int64_t contact_ms; /* When the last successful one was sent. */
+    int64_t next_ms;    /* Poll again by then; INT64_MAX: only when something changes. */
+    int64_t directory_deadline_ms, shutdown_began_ms, shutdown_deadline_ms;
+};
+
+void broker_lifecycle_init(struct broker_lifecycle *life,
+                           const struct broker_lifecycle_options *options);
+
+/* Returns the request to send now. Call it after each other function, when a fact changes, and at
+ * `next_ms`. */
+enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
+                                          const struct broker_facts *facts);
+
+/* The outcome of the request in flight. The last argument is read only if `error` is 0. */
+void broker_lifecycle_registered(struct broker_lifecycle *life, int16_t error, int64_t epoch);
+void broker_lifecycle_heartbeat(struct broker_lifecycle *life,
+                                int16_t error,
+                                const struct broker_heartbeat_response *response);
+
+/* Register again as the same incarnation, because the registration's contents have changed. */
+void broker_lifecycle_renew(struct broker_lifecycle *life);
+
+/* Begin the controlled shutdown. It ends after `timeout_ms` (0: at once), or earlier when no
+ * heartbeat has succeeded for a session. Further calls have no effect. */
+void broker_lifecycle_shut_down(struct broker_lifecycle *life, int64_t now_ms, int64_t timeout_ms);
