@@ -15,7 +15,10 @@
 #include "broker/quota/quotas.h"
 #include "broker/security/auth.h"
 #include "broker/security/scram_keys.h"
+#include "core/raft/quorum_answer.h"
+#include "gen/add_raft_voter_response.h"
 #include "gen/broker_heartbeat_request.h"
+#include "gen/remove_raft_voter_response.h"
 
 #define BUSY_MS 5 /* Until a call is decided again that the log had no room for at the moment. */
 
@@ -115,6 +118,57 @@ static bool call_decide(struct controller *c, struct controller_call *call)
     return true;
 }
 
+/* ---- calls that the quorum decides, on a standby too ----------------------------------------- */
+
+static bool changes_voters(const struct controller_call *call)
+{
+    return call->api_key == API_ADD_RAFT_VOTER || call->api_key == API_REMOVE_RAFT_VOTER;
+}
+
+static bool is_quorum_call(const struct controller_call *call)
+{
+    return changes_voters(call) || call->api_key == API_UPDATE_RAFT_VOTER ||
+           call->api_key == API_DESCRIBE_QUORUM;
+}
+
+static void complete_voter_change(struct controller *c)
+{
+    struct controller_call *call = c->voter_change;
+    int16_t error;
+    struct view message;
+    if (call == NULL) return;
+    bool ended = quorum_change_result(raft_quorum(controller_raft(c)), &error, &message);
+    if (!ended && !controller_stopped(c)) return;
+    if (ended && call->api_key == API_ADD_RAFT_VOTER)
+        *(struct add_raft_voter_response *)call->out =
+            (struct add_raft_voter_response){.error_code = error, .error_message = message};
+    else if (ended)
+        *(struct remove_raft_voter_response *)call->out =
+            (struct remove_raft_voter_response){.error_code = error, .error_message = message};
+    c->voter_change = NULL;
+    call_end(c, call, ended ? KAFKA_NONE : KAFKA_NOT_CONTROLLER);
+}
+
+static void decide_quorum_call(struct controller *c, struct controller_call *call)
+{
+    struct quorum *quorum = raft_quorum(controller_raft(c));
+    struct step step;
+    int16_t error;
+    struct view message;
+    process_wake_metadata(c->node->process);
+    if (call->forwarded && !quorum_leads(quorum))
+        call_end(c, call, KAFKA_NOT_CONTROLLER);
+    else if (call_step(c, &step, call) != STEP_DONE)
+        call_end(c, call, KAFKA_UNKNOWN_SERVER_ERROR);
+    else if (changes_voters(call) && c->voter_change == NULL &&
+             !quorum_change_result(quorum, &error, &message))
+        c->voter_change = call;
+    else
+        call_end(c, call, KAFKA_NONE);
+}
+
+/* ---- the queue ------------------------------------------------------------------------------- */
+
 /* What this process asks could have come from another one: its version carries all that it says
  * (decisions/0003). What clients ask was decoded, and is not asserted. */
 static void controller_check_own(const struct controller_call *call)
@@ -162,10 +216,16 @@ static void controller_tick(struct controller *c)
 static int64_t controller_decide(struct controller *c)
 {
     uint32_t work = 0;
+    complete_voter_change(c);
     while (!list_empty(&c->queue) && (c->unapplied == NULL || controller_stopped(c))) {
         if (work >= SLICE_WORK) return 0;
         struct controller_call *call =
             container_of(list_pop(&c->queue), struct controller_call, link);
+        if (!controller_stopped(c) && is_quorum_call(call)) {
+            decide_quorum_call(c, call);
+            work += CALL_WORK;
+            continue;
+        }
         if (controller_stopped(c) || !cluster_active(c->cluster)) {
             call_end(c, call, KAFKA_NOT_CONTROLLER);
             continue;
@@ -187,6 +247,8 @@ int64_t controller_turn(struct node *node)
     if (active) {
         arena_reset(&c->arena);
         cluster_commit(c->cluster, node->image_offset);
+        cluster_set_kraft_version(c->cluster,
+                                  quorum_kraft_version(raft_quorum(controller_raft(c))));
         if (c->unapplied != NULL) controller_retry_unapplied(c);
         controller_refused_turn(c);
         controller_tick(c);
@@ -215,7 +277,8 @@ bool controller_active(const struct node *node)
 const char *controller_not_ready(const struct node *node)
 {
     const struct controller *c = controller_of(node);
-    if (!controller_active(node)) return "the controller is not active yet";
+    if (!controller_active(node) && controller_leader(node) == node->options.node_id)
+        return "the controller is not active yet";
     if (c->unapplied != NULL)
         return "the controller does not have enough memory to apply metadata; retrying";
     return controller_self_waits(c) ? "the controller is not registered yet" : NULL;

@@ -11,9 +11,10 @@ struct controller {
     struct cluster *cluster;
     struct raft_listener listener;
     struct controller_validators validators;
-    struct list queue;          /* Calls to decide. */
-    struct list waits;          /* Calls decided, in the order of their offsets. */
-    struct arena arena;         /* Of the controller's own steps. */
+    struct list queue;                    /* Calls to decide. */
+    struct list waits;                    /* Calls decided, in the order of their offsets. */
+    struct controller_call *voter_change; /* Waits for quorum_change_result(), or NULL. */
+    struct arena arena;                   /* Of the controller's own steps. */
     struct buf *unapplied;      /* The last batch, if there was no memory to apply it to the
                                        controller's own image: nothing is decided before it is. */
     struct follow_again behind; /* When to retry that. */

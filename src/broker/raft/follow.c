@@ -54,6 +54,20 @@ enum follow_result follow_batches(struct mem *mem, struct image *image, struct v
     return following.result;
 }
 
+enum follow_result follow_snapshot(struct mem *mem,
+                                   struct image *image,
+                                   struct view snapshot,
+                                   uint64_t seed)
+{
+    struct image *loaded = image_new(mem, seed);
+    if (loaded == NULL) return FOLLOW_MEMORY;
+    enum follow_result result = follow_batches(mem, loaded, snapshot);
+    if (result == FOLLOW_DONE && image_transaction(loaded) >= 0) result = FOLLOW_FAULT;
+    if (result == FOLLOW_DONE && !image_become(image, loaded)) result = FOLLOW_MEMORY;
+    image_free(loaded);
+    return result;
+}
+
 bool follow_again_set(struct follow_again *again, int64_t now_ms)
 {
     bool first = again->at_ms == 0;

@@ -18,6 +18,13 @@ MUST_USE enum follow_result follow_batches(struct mem *mem,
                                            struct image *image,
                                            struct view batches);
 
+/* Make the image equal to a snapshot file's content; its watches are told what differs. The image
+ * has no freeze. After FOLLOW_MEMORY it may have changed in part: call again. Cost: O(both). */
+MUST_USE enum follow_result follow_snapshot(struct mem *mem,
+                                            struct image *image,
+                                            struct view snapshot,
+                                            uint64_t seed);
+
 /* When to try again after FOLLOW_MEMORY: a back-off that doubles, in [10, 1000] ms. */
 struct follow_again {
     int64_t at_ms;    /* Of the next try; 0: nothing waits. */

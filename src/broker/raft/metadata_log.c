@@ -10,7 +10,6 @@
 #define CHECKPOINT_SUFFIX     ".checkpoint"
 #define CHECKPOINT_NAME_BYTES 42 /* %020d-%010d.checkpoint */
 #define PART_SUFFIX           ".part"
-#define CHECKPOINT_BYTES_MAX  (1u << 30)
 
 static int path_of(char *out, const char *dir, const char *name)
 {
@@ -145,7 +144,7 @@ static int file_read(struct io *io, const char *path, struct view *out)
     if (result != 0) return result;
     int64_t size = io_disk_size(io, file);
     *out = VIEW_EMPTY;
-    if (size > CHECKPOINT_BYTES_MAX) size = -EFBIG;
+    if (size > METADATA_CHECKPOINT_BYTES_MAX) size = -EFBIG;
     uint8_t *bytes = size > 0 ? mem_get(io_mem(io), (size_t)size) : NULL;
     int64_t got =
         size > 0 ? bytes == NULL ? -ENOMEM : io_disk_read(io, file, bytes, (size_t)size, 0) : size;
@@ -163,20 +162,29 @@ static void file_free(struct io *io, struct view bytes)
     if (bytes.size > 0) mem_put(io_mem(io), (void *)(uintptr_t)bytes.data, bytes.size);
 }
 
-int metadata_checkpoint_read(struct io *io,
-                             const char *dir,
-                             struct metadata_checkpoint id,
-                             const struct metadata_reader *reader)
+int metadata_file_read(struct io *io,
+                       const char *dir,
+                       const char *name,
+                       const struct metadata_reader *reader)
 {
-    char name[64], path[METADATA_PATH_BYTES];
+    char path[METADATA_PATH_BYTES];
     struct view bytes;
-    checkpoint_name(id, name);
     int result = path_of(path, dir, name);
     if (result == 0) result = file_read(io, path, &bytes);
     if (result != 0) return result;
     result = metadata_batches_read(io_mem(io), bytes, reader);
     file_free(io, bytes);
     return result;
+}
+
+int metadata_checkpoint_read(struct io *io,
+                             const char *dir,
+                             struct metadata_checkpoint id,
+                             const struct metadata_reader *reader)
+{
+    char name[64];
+    checkpoint_name(id, name);
+    return metadata_file_read(io, dir, name, reader);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */

@@ -12,7 +12,8 @@
 #include "record/batch.h"
 #include "record/sink.h"
 
-#define METADATA_PATH_BYTES 4096u
+#define METADATA_PATH_BYTES           4096u
+#define METADATA_CHECKPOINT_BYTES_MAX (1u << 30)
 
 /* One checkpoint's name. */
 struct metadata_checkpoint {
@@ -66,6 +67,12 @@ MUST_USE int metadata_checkpoint_read(struct io *io,
                                       const char *dir,
                                       struct metadata_checkpoint id,
                                       const struct metadata_reader *reader);
+
+/* The same for a file of batches with any name. */
+MUST_USE int metadata_file_read(struct io *io,
+                                const char *dir,
+                                const char *name,
+                                const struct metadata_reader *reader);
 
 /* A batch of a step's records behind what the sink holds. False: no memory. */
 MUST_USE bool metadata_batch_put(struct sink *out,

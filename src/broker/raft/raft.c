@@ -1,4 +1,4 @@
-/* raft.c - runs core/raft over the metadata log: appends, and the effects of the quorum. */
+/* raft.c - the life of the metadata log, its state as core/raft sees it, and appends. */
 #include "broker/raft/raft.h"
 
 #include <errno.h>
@@ -6,23 +6,42 @@
 
 #include "broker/raft/raft_inside.h"
 
+#define WARNING_INTERVAL_MS 10000
+
 /* ---- the quorum's view of the log ------------------------------------------------------------ */
+
+/* Of the last record. The log's newest epoch may have no record yet. */
+static int32_t last_epoch(const struct raft *raft)
+{
+    int64_t end = log_end_assigned(raft->log);
+    return end > log_start(raft->log) ? MAX(log_epoch_at(raft->log, end - 1), 0)
+                                      : raft->newest.epoch;
+}
 
 static void log_epoch_lookup(void *context, int32_t epoch, int32_t *found, int64_t *end)
 {
     struct raft *raft = context;
-    struct log_epoch_end answer = log_epoch_end(raft->log, epoch);
+    struct log_epoch_end answer = {last_epoch(raft), log_end_assigned(raft->log)};
+    if (epoch < answer.epoch) answer = log_epoch_end(raft->log, epoch);
+    /* The log forgets the epochs before its start, and repeats the one it was asked for. */
+    if (answer.end > 0 && answer.end == raft->oldest.end)
+        answer.epoch = MIN(epoch, raft->oldest.epoch);
     *found = answer.epoch;
     *end = answer.end;
 }
 
 static void quorum_log_of(struct raft *raft, struct quorum_log *out)
 {
+    if (raft->rewrite.state != REWRITE_NONE) {
+        *out = raft->rewrite.before;
+        out->busy = true;
+        return;
+    }
     *out = (struct quorum_log){
         .start = log_start(raft->log),
         .end = log_end_assigned(raft->log),
         .durable = log_end_durable(raft->log),
-        .last_epoch = MAX(log_epoch_latest(raft->log), 0),
+        .last_epoch = last_epoch(raft),
         .snapshot_end = raft->newest.end > 0 ? raft->newest.end : -1,
         .snapshot_epoch = raft->newest.epoch,
         .first_snapshot_end = raft->oldest.end > 0 ? raft->oldest.end : -1,
@@ -72,6 +91,32 @@ const char *raft_error_text(int result)
     }
 }
 
+bool raft_error_is_temporary(int result)
+{
+    return result == LOG_LATER || result == LOG_E_BUSY || result == LOG_E_FULL ||
+           result == LOG_E_MEMORY || result == -ENOSPC || result == -EDQUOT || result == -ENOMEM ||
+           result == -EMFILE || result == -ENFILE;
+}
+
+void raft_retry_or_fail(struct raft *raft, const char *action, int result)
+{
+    struct node *node = raft->node;
+    if (result == LOG_LATER || result == LOG_E_BUSY) return;
+    if (!raft_error_is_temporary(result) || node->process->state < PROCESS_SERVING)
+        raft_fail(raft, raft_error_text(result));
+    else if (raft_may_warn(raft))
+        say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "could not %s in \"%s\", retrying: %s", action,
+            raft->dir, raft_error_text(result));
+}
+
+bool raft_may_warn(struct raft *raft)
+{
+    int64_t now_ms = io_now_ms(raft->node->io);
+    if (now_ms < raft->warn_ms) return false;
+    raft->warn_ms = now_ms + WARNING_INTERVAL_MS;
+    return true;
+}
+
 void raft_fail(struct raft *raft, const char *reason)
 {
     if (raft->failed != NULL) return;
@@ -91,115 +136,86 @@ const char *raft_not_ready(const struct raft *raft)
 {
     if (raft->failed != NULL) return raft->failed;
     if (raft->state != RAFT_JOINED) return "the metadata log is loading";
-    return raft->behind.at_ms != 0 ? "not enough memory to apply metadata; retrying" : NULL;
+    if (raft->behind.at_ms != 0) return "not enough memory to apply metadata; retrying";
+    if (!quorum_has_leader(raft->quorum, io_now_ms(raft->node->io)))
+        return "the controller quorum has no leader that this node can reach; see `dohle explain quorum`";
+    return raft_caught_up(raft) ? NULL : "the metadata log has not caught up with the leader";
 }
 
 /* ---- appending ------------------------------------------------------------------------------- */
 
-int raft_append(struct raft *raft, const struct step *step, int flags, struct raft_appended *out)
+struct control_reader {
+    struct quorum *quorum;
+    int64_t offset;
+};
+
+static bool control_record(void *context,
+                           const struct batch_header *batch,
+                           int64_t offset,
+                           bool control,
+                           struct view key,
+                           struct view value)
 {
-    assert(quorum_leads(raft->quorum));
-    int32_t epoch = quorum_epoch(raft->quorum);
-    sink_reset(&raft->sink);
-    if (!metadata_batch_put(&raft->sink, step->arena, step, (flags & APPEND_CONTROL) != 0, 0,
-                            epoch))
-        return raft->sink.fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY;
-    struct view bytes = sink_view(&raft->sink);
+    const struct control_reader *reader = context;
+    return !control ||
+           quorum_control(reader->quorum, key, value, reader->offset < 0 ? offset : reader->offset);
+}
+
+int raft_read_control(struct raft *raft, struct view batches, int64_t offset)
+{
+    struct control_reader context = {raft->quorum, offset};
+    struct metadata_reader reader = {control_record, &context};
+    int result = metadata_batches_read(raft->node->mem, batches, &reader);
+    if (quorum_failure(raft->quorum) != NULL) raft_fail(raft, quorum_failure(raft->quorum));
+    return result == -ECANCELED ? -ENOMEM : result;
+}
+
+int raft_batches_append(struct raft *raft, struct view bytes, struct log_append in, bool control)
+{
     struct raft_batches *batches = raft_batches_new(raft, bytes.size);
     if (batches == NULL) return LOG_E_MEMORY;
     memcpy(batches->buf->data, bytes.data, bytes.size);
-    struct log_append in = {
-        .buf = batches->buf,
-        .size_bytes = bytes.size,
-        .leader_epoch = epoch,
-        .wall_ms = step->wall_ms,
-        .origin = LOG_COORDINATOR,
-        .produce_version = INT16_MAX,
-        .last_room = (flags & APPEND_LAST_ROOM) != 0,
-    };
+    batches->offset = log_end_assigned(raft->log);
+    in.buf = batches->buf;
+    in.size_bytes = bytes.size;
+    in.produce_version = INT16_MAX;
     struct log_appended appended;
-    int result = log_append(raft->log, &in, &appended);
+    int result = control ? raft_read_control(raft, bytes, -1) : LOG_OK;
+    if (result == LOG_OK) result = log_append(raft->log, &in, &appended);
     if (result != LOG_OK) {
+        quorum_truncated(raft->quorum, batches->offset);
         raft_batches_free(raft, batches);
         return result;
     }
-    batches->offset = appended.offset_first;
-    batches->offset_end = appended.offset_end;
-    batches->listener_applied = true;
+    batches->offset_end = log_end_assigned(raft->log);
+    batches->listener_applied = in.origin != LOG_FOLLOWER;
     list_append(&raft->unpublished, &batches->link);
-    *out = (struct raft_appended){batches->offset, batches->buf};
     return LOG_OK;
 }
 
-/* ---- the quorum's effects -------------------------------------------------------------------- */
-
-static int effect_persist(struct raft *raft, const struct quorum_stored *stored)
+int raft_append(struct raft *raft, const struct step *step, int flags, struct raft_appended *out)
 {
-    struct view text = quorum_stored_write(raft->quorum, stored, &raft->arena);
-    int result = text.null ? -ENOMEM : metadata_quorum_write(raft->node->io, raft->dir, text);
-    if (result == 0) quorum_persisted(raft->quorum);
-    return result;
-}
-
-static int effect_lead(struct raft *raft, int32_t epoch)
-{
-    struct step step;
-    struct raft_appended appended = {0};
-    int result = log_epoch_begin(raft->log, epoch);
+    assert(quorum_leads(raft->quorum));
+    bool control = (flags & APPEND_CONTROL) != 0;
+    int64_t offset = log_end_assigned(raft->log);
+    struct log_append in = {
+        .leader_epoch = quorum_epoch(raft->quorum),
+        .wall_ms = step->wall_ms,
+        .origin = LOG_COORDINATOR,
+        .last_room = (flags & APPEND_LAST_ROOM) != 0,
+    };
+    sink_reset(&raft->sink);
+    if (!metadata_batch_put(&raft->sink, step->arena, step, control, control ? offset : 0,
+                            in.leader_epoch))
+        return raft->sink.fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY;
+    int result = raft_batches_append(raft, sink_view(&raft->sink), in, control);
     if (result != LOG_OK) return result;
-    step_begin(&step, &raft->arena, io_now_ms(raft->node->io), io_wall_ms(raft->node->io));
-    if (quorum_begin_records(raft->quorum, &step) != STEP_DONE) return LOG_E_MEMORY;
-    result = raft_append(raft, &step, APPEND_CONTROL | APPEND_LAST_ROOM, &appended);
-    for (uint32_t i = 0; result == LOG_OK && i < step.record_count; i++) {
-        struct view key = step_encode(&raft->arena, &step.records[i].key);
-        struct view value = step_encode(&raft->arena, &step.records[i].value);
-        if (!quorum_control(raft->quorum, key, value, appended.base_offset + i))
-            result = LOG_E_MEMORY;
-    }
-    return result;
+    *out = (struct raft_appended){
+        offset, container_of(raft->unpublished.previous, struct raft_batches, link)->buf};
+    return LOG_OK;
 }
 
-/* The listener undoes its uncommitted batches, so it needs them again if they commit after all. */
-static void effect_drop(struct raft *raft)
-{
-    list_foreach (link, &raft->unpublished) {
-        struct raft_batches *batches = container_of(link, struct raft_batches, link);
-        batches->listener_applied = false;
-    }
-    if (raft->listener != NULL) raft->listener->resigned(raft->listener, raft->node->image_offset);
-    raft->election_reported = false;
-    raft->fetches_due = true;
-}
-
-static void effect_commit(struct raft *raft, int64_t high_watermark)
-{
-    assert(high_watermark >= raft->committed);
-    log_set_high_watermark(raft->log, high_watermark);
-    raft->committed = high_watermark;
-    raft->fetches_due = true;
-}
-
-static void run_quorum(struct raft *raft)
-{
-    struct raft_event storage;
-    struct quorum_effect effect;
-    int result = LOG_OK;
-    if (quorum_deadline(raft->quorum) <= io_now_ms(raft->node->io))
-        quorum_tick(raft->quorum, raft_event(raft, &storage));
-    if (log_end_durable(raft->log) > raft->committed)
-        quorum_durable(raft->quorum, raft_event(raft, &storage));
-    while (result == LOG_OK && quorum_effect(raft->quorum, &effect)) {
-        switch (effect.kind) {
-        case QUORUM_PERSIST: result = effect_persist(raft, &effect.stored); break;
-        case QUORUM_LEAD: result = effect_lead(raft, effect.epoch); break;
-        case QUORUM_DROP: effect_drop(raft); break;
-        case QUORUM_COMMIT: effect_commit(raft, effect.high_watermark); break;
-        case QUORUM_NOTHING: break;
-        }
-        arena_reset(&raft->arena);
-    }
-    if (result != LOG_OK) raft_fail(raft, raft_error_text(result));
-}
+/* ---- each iteration -------------------------------------------------------------------------- */
 
 static void report_election(struct raft *raft)
 {
@@ -217,14 +233,15 @@ int64_t raft_turn(struct raft *raft)
         raft_stop(raft);
         return INT64_MAX;
     }
-    if (raft->state <= RAFT_SCANNING) return raft_load(raft) ? 0 : INT64_MAX;
-    if (raft->state == RAFT_REPLAYING) return raft_publish(raft);
-    run_quorum(raft);
-    int64_t next_ms = raft->failed == NULL ? raft_publish(raft) : 0;
+    int64_t next_ms = raft_rewrite_turn(raft);
+    if (raft->state == RAFT_JOINED) next_ms = sooner_ms(next_ms, raft_run_quorum(raft));
     if (raft->failed != NULL) return 0;
+    if (raft->rewrite.state != REWRITE_NONE) return next_ms;
+    if (raft->state <= RAFT_SCANNING) return raft_load(raft) ? 0 : INT64_MAX;
+    next_ms = sooner_ms(next_ms, raft_publish(raft));
+    if (raft->failed != NULL || raft->state == RAFT_REPLAYING) return next_ms;
     report_election(raft);
     if (raft->fetches_due) raft_fetches_turn(raft, false);
-    next_ms = sooner_ms(next_ms, quorum_deadline(raft->quorum));
     return sooner_ms(next_ms, raft_snapshot_turn(raft));
 }
 
@@ -236,7 +253,7 @@ static void on_log_event(struct log_watch *watch, struct log *log, int events)
     /* While it opens, log_open() gives the exact reason. */
     if (events & LOG_EVENT_FAILED && raft->state != RAFT_OPENING)
         raft_fail(raft, "its log directory is offline or a segment is unreadable");
-    if (events & LOG_EVENT_READY) raft->fetches_due = true;
+    if (events & (LOG_EVENT_READY | LOG_EVENT_WRITTEN)) raft->fetches_due = true;
     process_wake_metadata(raft->node->process);
 }
 
@@ -261,25 +278,40 @@ static int attach_log(struct raft *raft)
     return result;
 }
 
+/* Formatting does not create it for a broker, nor before Kafka 4.4 for a static voter. */
+static int create_directory(struct raft *raft)
+{
+    int result = io_disk_mkdir(raft->node->io, raft->dir);
+    if (result == 0) result = io_disk_sync_dir(raft->node->io, raft->node->options.log_dirs[0]);
+    return result == -EEXIST ? 0 : result;
+}
+
 struct raft *raft_new(struct node *node, struct raft_listener *listener)
 {
     struct raft *raft = mem_get(node->mem, sizeof(*raft));
     if (raft == NULL) return NULL;
     raft->node = node;
     raft->listener = listener;
+    raft->persist.due_ms = INT64_MAX;
+    raft->catch_up_offset = raft->logged_leader = -1;
     raft->watch.moved = on_log_event;
     raft->snapshot_ms = io_now_ms(node->io);
     raft->snapshot_bytes_max.name = "metadata.log.max.record.bytes.between.snapshots";
     raft->snapshot_interval_ms.name = "metadata.log.max.snapshot.interval.ms";
     list_init(&raft->unpublished);
     list_init(&raft->fetches);
+    list_init(&raft->peers);
+    list_init(&raft->responses);
     list_init(&raft->watch.link);
     arena_init(&raft->arena, node->mem, 0);
     arena_init(&raft->bootstrap_arena, node->mem, 0);
     sink_init(&raft->sink, node->mem, METADATA_BATCH_BYTES_MAX);
     (void)snprintf(raft->dir, sizeof(raft->dir), "%s/%s-0", node->options.log_dirs[0],
                    QUORUM_TOPIC);
-    int result = attach_log(raft);
+    int result = listener == NULL || node->options.quorum != NODE_QUORUM_STANDALONE
+                     ? create_directory(raft)
+                     : 0;
+    if (result == 0) result = attach_log(raft);
     if (result != LOG_OK) raft_fail(raft, raft_error_text(result));
     return raft;
 }
@@ -293,7 +325,9 @@ bool raft_loaded(const struct raft *raft)
 void raft_join(struct raft *raft)
 {
     assert(raft_loaded(raft));
+    struct raft_event storage;
     raft->state = RAFT_JOINED;
+    quorum_tick(raft->quorum, raft_event(raft, &storage));
     process_wake_metadata(raft->node->process);
 }
 
@@ -304,24 +338,58 @@ bool raft_sole_voter(const struct raft *raft)
 
 bool raft_caught_up(const struct raft *raft)
 {
-    return raft->election_reported && image_metadata_version(raft->node->image) > 0;
+    return raft->catch_up_offset >= 0 && raft->node->image_offset >= raft->catch_up_offset &&
+           image_metadata_version(raft->node->image) > 0;
 }
 
 struct raft_leader raft_leader(const struct raft *raft)
 {
-    if (raft->quorum == NULL || !quorum_leads(raft->quorum)) return (struct raft_leader){.id = -1};
-    return (struct raft_leader){.id = quorum_leader(raft->quorum),
-                                .epoch = quorum_epoch(raft->quorum)};
+    if (raft->state != RAFT_JOINED) return (struct raft_leader){.id = -1};
+    struct quorum_endpoint address = quorum_leader_address(raft->quorum);
+    return (struct raft_leader){quorum_leader(raft->quorum), quorum_epoch(raft->quorum),
+                                address.host, address.port};
+}
+
+struct raft_status raft_status(struct raft *raft)
+{
+    static const char *const roles[] = {
+        [QUORUM_UNATTACHED] = "unattached", [QUORUM_PROSPECTIVE] = "prospective",
+        [QUORUM_CANDIDATE] = "candidate",   [QUORUM_LEADER] = "leader",
+        [QUORUM_FOLLOWER] = "follower",     [QUORUM_RESIGNED] = "resigned",
+    };
+    struct raft_status status = {
+        .role = "loading",
+        .leader_id = raft_leader(raft).id,
+        .epoch = raft_leader(raft).epoch,
+        .leader_changes = raft->leader_changes,
+        .log_end = -1,
+        .high_watermark = -1,
+        .applied = raft->node->image_offset,
+        .snapshot_end = raft->newest.end > 0 ? raft->newest.end : -1,
+    };
+    if (raft->state != RAFT_JOINED) return status;
+    const struct quorum *quorum = raft->quorum;
+    struct raft_event storage;
+    status.role =
+        quorum_is_voter(quorum) || quorum_leads(quorum) ? roles[quorum_role(quorum)] : "observer";
+    status.has_leader = quorum_has_leader(quorum, io_now_ms(raft->node->io));
+    status.log_end = raft_event(raft, &storage)->log->end;
+    status.high_watermark = quorum_high_watermark(quorum);
+    (void)quorum_voters(quorum, &status.voter_count);
+    return status;
 }
 
 void raft_hand_over(struct raft *raft)
 {
-    assert(raft_handed_over(raft));
+    struct raft_event storage;
+    if (raft->state != RAFT_JOINED || raft->failed != NULL) return;
+    quorum_hand_over(raft->quorum, raft_event(raft, &storage));
+    process_wake_metadata(raft->node->process);
 }
 
 bool raft_handed_over(const struct raft *raft)
 {
-    return raft->state != RAFT_JOINED || raft_sole_voter(raft);
+    return raft->state != RAFT_JOINED || raft->failed != NULL || quorum_handed_over(raft->quorum);
 }
 
 void raft_stop(struct raft *raft)
@@ -329,12 +397,15 @@ void raft_stop(struct raft *raft)
     if (raft == NULL) return;
     if (raft->failed == NULL) raft->failed = "the node is stopping";
     raft_fetches_turn(raft, true);
+    raft_release_responses(raft);
+    raft_peers_close(raft);
     raft_snapshot_give_up(raft);
 }
 
 bool raft_idle(const struct raft *raft)
 {
-    return raft == NULL || (raft->reads == 0 && raft->snapshot == NULL);
+    return raft == NULL || (raft->reads == 0 && raft->snapshot == NULL &&
+                            raft->persist.text == NULL && raft->rewrite.state != REWRITE_RUNNING);
 }
 
 struct raft *raft_free(struct raft *raft)
@@ -345,6 +416,7 @@ struct raft *raft_free(struct raft *raft)
     if (!list_empty(&raft->watch.link)) log_watch_remove(&raft->watch);
     list_foreach (link, &raft->unpublished)
         raft_batches_free(raft, container_of(link, struct raft_batches, link));
+    if (raft->rewrite.snapshot != NULL) raft_batches_free(raft, raft->rewrite.snapshot);
     quorum_free(raft->quorum);
     sink_free(&raft->sink);
     arena_free(&raft->arena);

@@ -104,6 +104,10 @@ MUST_USE int raft_append(struct raft *raft,
                          int flags,
                          struct raft_appended *out);
 
+/* As the leader, append the upgrade to kraft.version 1. Returns null, or a literal with the reason
+ * why not. */
+struct view raft_upgrade(struct raft *raft, bool validate_only);
+
 /* Both are owned by `raft` and exist once it is loaded. */
 const struct log *raft_log(const struct raft *raft);
 struct quorum *raft_quorum(const struct raft *raft);
@@ -120,6 +124,32 @@ struct quorum_event *raft_event(struct raft *raft, struct raft_event *storage);
 /* The endpoint under which the node's listener `index` is known to the quorum. Views borrow from
  * the node's options. */
 struct quorum_endpoint raft_endpoint(const struct node *node, uint32_t index);
+
+/* The figures that an operator alerts on. Offsets are -1 if unknown. */
+struct raft_status {
+    const char *role; /* A literal: "leader", "follower", "observer", "candidate", ... */
+    bool has_leader;  /* This node leads, or the leader responds. */
+    int32_t leader_id;
+    int32_t epoch;
+    uint32_t voter_count;
+    uint64_t leader_changes;
+    int64_t log_end;
+    int64_t high_watermark;
+    int64_t applied;
+    int64_t snapshot_end;
+};
+struct raft_status raft_status(struct raft *raft);
+
+/* The outcome of the last request to another node. Borrowed until the next event. */
+struct raft_contact {
+    struct view host;
+    uint16_t port;
+    const char *error; /* NULL: it responded. */
+    int64_t at_ms;     /* Monotonic. */
+};
+
+/* Fill `out` with at most `capacity` addresses, each once, and return their number. */
+uint32_t raft_contacts(const struct raft *raft, struct raft_contact *out, uint32_t capacity);
 
 /* A Fetch on a controller listener. */
 void raft_handle_fetch(struct shard *shard, struct request *request);

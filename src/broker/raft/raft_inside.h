@@ -6,9 +6,11 @@
 #include "broker/raft/follow.h"
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/raft.h"
+#include "core/raft/quorum_client.h"
 
 #define METADATA_BATCH_BYTES_MAX (8u * 1024u * 1024u)
 #define RAFT_BOOTSTRAP_RECORDS   64u
+#define RAFT_RETRY_MS            20 /* After a temporary failure of the disk or of an allocation. */
 
 enum raft_state {
     RAFT_OPENING,   /* The log is being recovered. */
@@ -23,8 +25,37 @@ struct raft_batches {
     struct buf *buf;
     int64_t offset;
     int64_t offset_end;
+    bool snapshot; /* `buf` is the leader's snapshot at `offset_end`; it replaces the image. */
     bool listener_applied;
     struct list letters; /* To the other shards: subscribers_prepare(). */
+};
+
+enum raft_rewrite_state {
+    REWRITE_NONE,
+    REWRITE_DOWNLOADED, /* The leader's snapshot waits for a local one to be abandoned. */
+    REWRITE_RUNNING,    /* A job stores the snapshot, or a task changes the log. */
+    REWRITE_STORED,     /* The log is to begin again at the newest snapshot. */
+    REWRITE_REOPENING,
+};
+
+/* A follower truncates its log or replaces it. Meanwhile nothing else may use the log. */
+struct raft_rewrite {
+    enum raft_rewrite_state state;
+    struct quorum_log before;
+    struct log_task task;
+    bool restarts;
+    int64_t retry_ms;
+    struct io_op op;
+    struct raft_batches *snapshot; /* From its first downloaded byte until it is installed. */
+    struct metadata_checkpoint id;
+};
+
+/* The write of quorum-state. */
+struct raft_persist {
+    struct io_op op;
+    struct quorum_stored stored;
+    struct buf *text; /* While the job runs. */
+    int64_t due_ms;   /* When to start it; INT64_MAX: nothing waits. */
 };
 
 struct raft {
@@ -34,8 +65,23 @@ struct raft {
     const char *failed;
     char dir[METADATA_PATH_BYTES];
     struct quorum *quorum;
+    struct quorum_config config;
     bool election_reported; /* The listener knows that this node leads the current epoch. */
     struct arena arena;     /* Of one effect of the quorum. */
+
+    bool epoch_records_due; /* The leader has not appended its first batch yet. */
+    struct raft_persist persist;
+    struct raft_rewrite rewrite;
+    struct list peers;       /* Outbound connections, the one used last at the end. */
+    struct list responses;   /* Held until quorum-state is durable. */
+    int64_t catch_up_offset; /* The first high watermark of a leader; -1: none yet. */
+    int32_t logged_epoch;
+    int32_t logged_leader;
+    uint64_t leader_changes;
+    int64_t warn_ms;       /* No warning before this. */
+    bool stored_as_leader; /* What quorum-state said at startup. */
+    bool stored_with_others;
+    bool stored_invalid;
 
     struct log *log;
     struct log_watch watch;
@@ -68,6 +114,45 @@ void raft_self_voter(const struct node *node,
                      struct uuid directory,
                      struct quorum_endpoint *endpoints,
                      struct quorum_voter *out);
+
+/* Is this log result or -errno worth a retry? */
+bool raft_error_is_temporary(int result);
+
+/* The rate limit of warnings that repeat. */
+bool raft_may_warn(struct raft *raft);
+
+/* Log a rate-limited warning that `action` failed and is retried, or fail if `result` is final. */
+void raft_retry_or_fail(struct raft *raft, const char *action, int result);
+
+/* Pass the control records of whole batches to the quorum, at `offset` if it is not negative and
+ * else at their own. 0 or -errno. */
+MUST_USE int raft_read_control(struct raft *raft, struct view batches, int64_t offset);
+
+/* Append a copy of whole batches, and queue it for publishing. `in` needs no buffer. With
+ * `control`, their control records take effect. On failure nothing has changed. */
+MUST_USE int raft_batches_append(struct raft *raft,
+                                 struct view bytes,
+                                 struct log_append in,
+                                 bool control);
+
+/* Run the quorum's timers and effects. Returns the next deadline in monotonic ms. */
+int64_t raft_run_quorum(struct raft *raft);
+
+/* Send the requests that are due. / Close all outbound connections. */
+void raft_peers_send(struct raft *raft);
+void raft_peers_close(struct raft *raft);
+
+/* Carry out what a response of the leader requires. */
+void raft_follow(struct raft *raft, const struct quorum_update *update);
+
+/* Begin to discard the log, so that it continues the newest snapshot. */
+void raft_restart_log(struct raft *raft);
+
+/* Continue a rewrite. Returns the next deadline in monotonic ms. */
+int64_t raft_rewrite_turn(struct raft *raft);
+
+/* Send the held responses, or close their connections if the log has stopped. */
+void raft_release_responses(struct raft *raft);
 
 /* One step of RAFT_OPENING or RAFT_SCANNING. True if the next can follow without an event. */
 bool raft_load(struct raft *raft);

@@ -1,11 +1,18 @@
 /* raft_load.c - startup of the metadata log: quorum-state, the newest snapshot, the voters. */
+#include <ctype.h>
 #include <errno.h>
 
 #include "broker/raft/raft_inside.h"
 
 #define QUORUM_STATE_BYTES 4096u
 #define OTHER_VOTERS                                                                               \
-    "it belongs to a quorum with other voters, and Dohle supports only a single controller; run this node with Apache Kafka, or remove the other voters first"
+    "it belongs to a quorum with other voters; start with that cluster's settings (process.roles, listeners, controller.listener.names, and controller.quorum.voters or controller.quorum.bootstrap.servers)"
+
+#define INVALID_SERVERS                                                                            \
+    "controller.quorum.voters must list at most 32 id@host:port, and controller.quorum.bootstrap.servers at most 32 host:port"
+
+#define GAP                                                                                        \
+    "its segments do not continue its newest snapshot; restore the missing .log or .checkpoint files"
 
 #define NO_METADATA                                                                                \
     "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs"
@@ -16,39 +23,88 @@ struct loading {
     bool out_of_memory;
 };
 
+static struct quorum_config read_config(const struct node *node)
+{
+    return (struct quorum_config){
+        .election_timeout_ms = broker_setting_number(node, "controller.quorum.election.timeout.ms"),
+        .election_backoff_max_ms =
+            broker_setting_number(node, "controller.quorum.election.backoff.max.ms"),
+        .fetch_timeout_ms = broker_setting_number(node, "controller.quorum.fetch.timeout.ms"),
+        .request_timeout_ms = broker_setting_number(node, "controller.quorum.request.timeout.ms"),
+        .retry_backoff_ms = broker_setting_number(node, "controller.quorum.retry.backoff.ms"),
+        .fetch_max_bytes =
+            (int32_t)broker_setting_number(node, "controller.quorum.fetch.max.bytes"),
+        .fetch_snapshot_max_bytes =
+            (int32_t)broker_setting_number(node, "controller.quorum.fetch.snapshot.max.bytes"),
+        .auto_join =
+            view_is(broker_setting(node, VIEW("controller.quorum.auto.join.enable")), "true"),
+    };
+}
+
+struct own_entry {
+    struct quorum_voter voter;
+    struct quorum_endpoint endpoints[NODE_LISTENERS_MAX];
+    char listener[NODE_NAME_BYTES];
+};
+
+/* The first endpoint is that of the first of controller.listener.names. */
+static void describe_self(const struct node *node, struct own_entry *out)
+{
+    struct log_dir_info dir;
+    struct view names = broker_setting(node, VIEW("controller.listener.names"));
+    *out = (struct own_entry){0};
+    logs_dir_info(node->logs, 0, &dir);
+    raft_self_voter(node, dir.directory_id, out->endpoints, &out->voter);
+    for (uint32_t i = 0; i < MIN(names.size, NODE_NAME_BYTES - 1) && names.data[i] != ','; i++)
+        out->listener[i] = (char)toupper(names.data[i]);
+    if (node->options.broker_only && names.size > 0)
+        out->endpoints[0].name = view_of_string(out->listener);
+    for (uint32_t i = 1; i < out->voter.endpoint_count; i++) {
+        struct quorum_endpoint endpoint = out->endpoints[i];
+        if (!view_is(endpoint.name, out->listener)) continue;
+        out->endpoints[i] = out->endpoints[0];
+        out->endpoints[0] = endpoint;
+    }
+}
+
 static int open_quorum(struct raft *raft)
 {
     struct node *node = raft->node;
-    struct log_dir_info dir;
-    struct quorum_endpoint endpoints[NODE_LISTENERS_MAX];
+    struct own_entry self;
+    describe_self(node, &self);
+    raft->config = read_config(node);
     struct quorum_options options = {
+        .self = self.voter,
         .cluster_id = node_cluster_id(node),
-        .is_voter = true,
-        .kraft_version = 1,
-        .voters_from_checkpoint = log_end_assigned(raft->log) == 0,
-        .election_timeout_ms = broker_setting_number(node, "controller.quorum.election.timeout.ms"),
-        .fetch_timeout_ms = broker_setting_number(node, "controller.quorum.fetch.timeout.ms"),
+        .is_voter = raft->listener != NULL,
+        .config = raft->config,
+        .seed = io_random(node->io, IO_RANDOM_IDS),
     };
-    options.random[0] = io_random(node->io, IO_RANDOM_IDS) | 1;
-    options.random[1] = io_random(node->io, IO_RANDOM_IDS);
-    logs_dir_info(node->logs, 0, &dir);
-    raft_self_voter(node, dir.directory_id, endpoints, &options.self);
-    options.voters = &options.self;
-    options.voter_count = 1;
+    struct view voters = broker_setting(node, VIEW("controller.quorum.voters"));
+    struct view servers = broker_setting(node, VIEW("controller.quorum.bootstrap.servers"));
+    options.voters =
+        quorum_voters_parse(voters, self.endpoints[0].name, &raft->arena, &options.voter_count);
+    options.bootstrap_servers = quorum_voters_parse(servers, self.endpoints[0].name, &raft->arena,
+                                                    &options.bootstrap_server_count);
+    if (raft->arena.failed) return -ENOMEM;
+    if (options.voters == NULL || options.bootstrap_servers == NULL) {
+        raft_fail(raft, INVALID_SERVERS);
+        return -EINVAL;
+    }
 
     char text[QUORUM_STATE_BYTES] = "";
     struct quorum_stored stored;
     struct raft_event event;
     int result = metadata_quorum_read(node->io, raft->dir, text, sizeof(text));
     if (result != 0 && result != -ENOENT) return result;
-    /* A static quorum has no voter records: only this file names its members. */
-    if (quorum_stored_has_other_voter(view_of_string(text), options.self.id)) {
-        raft_fail(raft, OTHER_VOTERS);
-        return -EINVAL;
-    }
     bool known = quorum_stored_read(view_of_string(text), &stored);
-    raft->quorum =
-        quorum_new(node->mem, &options, known ? &stored : NULL, raft_event(raft, &event)->log);
+    raft->stored_invalid = result == 0 && !known;
+    raft->stored_as_leader = known && stored.leader_id == self.voter.id;
+    raft->stored_with_others = quorum_stored_has_other_voter(view_of_string(text), self.voter.id) ||
+                               (known && stored.leader_id >= 0 && !raft->stored_as_leader);
+    (void)raft_event(raft, &event);
+    event.log.last_epoch = MAX(event.log.last_epoch, raft->newest.epoch);
+    raft->quorum = quorum_new(node->mem, &options, known ? &stored : NULL, &event.log);
     return raft->quorum == NULL ? -ENOMEM : 0;
 }
 
@@ -78,7 +134,7 @@ static bool snapshot_record(void *context,
     struct loading *loading = context;
     struct raft *raft = loading->raft;
     struct step_record record;
-    if (control) return quorum_control(raft->quorum, key, value, offset);
+    if (control) return quorum_control(raft->quorum, key, value, raft->newest.end - 1);
     arena_reset(&loading->arena);
     enum image_result result =
         step_decode(value, &loading->arena, &record) ? IMAGE_OK : IMAGE_E_FAULT;
@@ -97,10 +153,14 @@ static int load_snapshots(struct raft *raft)
     struct metadata_reader reader = {.record = bootstrap_record, .context = raft};
     int result =
         metadata_checkpoint_read(io, raft->dir, (struct metadata_checkpoint){0, 0}, &reader);
+    /* Before Kafka 4.4 the bootstrap records had a file of their own. */
+    if ((result == 0 || result == -ENOENT) && raft->bootstrap_count == 0 &&
+        raft->listener != NULL && raft->newest.end == 0)
+        result = metadata_file_read(io, raft->node->options.log_dirs[0], "bootstrap.checkpoint",
+                                    &reader);
     if (raft->bootstrap_arena.failed) return -ENOMEM;
     if (result != 0 && result != -ENOENT) return result; /* A later snapshot replaces it. */
-    result = metadata_checkpoint_range(io, raft->dir, &raft->oldest, &raft->newest);
-    if (result != 0) return result == -ENOENT ? 0 : result;
+    if (raft->newest.end == 0) return 0;
 
     struct loading loading = {.raft = raft};
     reader = (struct metadata_reader){.record = snapshot_record, .context = &loading};
@@ -110,67 +170,149 @@ static int load_snapshots(struct raft *raft)
     return loading.out_of_memory ? -ENOMEM : result;
 }
 
+static uint32_t voter_count(const struct raft *raft)
+{
+    uint32_t count;
+    (void)quorum_voters(raft->quorum, &count);
+    return count;
+}
+
+static int find_snapshots(struct raft *raft)
+{
+    int result = metadata_checkpoint_range(raft->node->io, raft->dir, &raft->oldest, &raft->newest);
+    if (raft->oldest.end < log_start(raft->log)) raft->oldest = raft->newest;
+    return result == -ENOENT ? 0 : result;
+}
+
+/* Not if a follower stopped between storing the leader's snapshot and discarding its own log. */
+static bool log_reaches_snapshot(const struct raft *raft)
+{
+    int64_t end = raft->newest.end;
+    if (end > log_end_assigned(raft->log)) return false;
+    int32_t epoch = end > log_start(raft->log) ? log_epoch_at(raft->log, end - 1) : -1;
+    return epoch < 0 || epoch == raft->newest.epoch || quorum_sole_voter(raft->quorum);
+}
+
 static int open_log(struct raft *raft)
 {
     struct node *node = raft->node;
     int result = log_open(raft->log);
     if (result == -ENOENT) raft_fail(raft, NO_METADATA);
+    if (result == LOG_OK) result = find_snapshots(raft);
     if (result == LOG_OK) result = open_quorum(raft);
     if (result == LOG_OK) result = load_snapshots(raft);
     if (result != LOG_OK) return result;
     /* With a gap, topics would be missing from the image and their partitions taken for strays. */
-    if (raft->newest.end < log_start(raft->log) || raft->newest.end > log_end_assigned(raft->log)) {
-        raft_fail(
-            raft,
-            "its segments do not continue its newest snapshot; restore the missing .log or .checkpoint files");
+    bool complete = log_reaches_snapshot(raft);
+    bool alone = raft->listener != NULL && !raft->stored_with_others &&
+                 node->options.quorum == NODE_QUORUM_STANDALONE && voter_count(raft) <= 1;
+    if (raft->newest.end < log_start(raft->log) ||
+        (!complete && (alone || quorum_sole_voter(raft->quorum)))) {
+        raft_fail(raft, GAP);
         return -EBADMSG;
     }
     raft->scan_offset = raft->committed = raft->newest.end;
     for (uint32_t i = 0; i < node->count; i++) {
         node->process->peers[i]->image_offset = raft->committed;
+        node->process->peers[i]->kraft_version = quorum_kraft_version(raft->quorum);
         image_keep_undo(node->process->peers[i]->image); /* Of the batch that is being applied. */
     }
     if (raft->listener != NULL) image_keep_undo(raft->listener->image);
     log_commit_eagerly(raft->log); /* The high watermark always waits for the sync. */
     raft->state = RAFT_SCANNING;
-    return LOG_OK;
-}
-
-static bool control_record(void *context,
-                           const struct batch_header *batch,
-                           int64_t offset,
-                           bool control,
-                           struct view key,
-                           struct view value)
-{
-    return !control || quorum_control(context, key, value, offset);
+    if (complete) return LOG_OK;
+    raft_restart_log(raft);
+    return LOG_LATER;
 }
 
 /* Voter sets take effect when they are appended, so the scan goes past the high watermark. */
 static int scan(struct raft *raft)
 {
     struct raft_batches *batches = NULL;
-    struct metadata_reader reader = {.record = control_record, .context = raft->quorum};
     int result = raft_batches_read(raft, raft->scan_offset, INT64_MAX, &batches);
     if (result != LOG_OK) return result;
-    result = metadata_batches_read(raft->node->mem,
-                                   view_of(batches->buf->data, batches->buf->size_bytes), &reader);
+    result = raft_read_control(raft, view_of(batches->buf->data, batches->buf->size_bytes), -1);
     raft->scan_offset = batches->offset_end;
     raft_batches_free(raft, batches);
     return result;
 }
 
+/* Is this a single node that the voter set does not describe? One with a static quorum may run
+ * without its settings, and one that has moved its metadata log has another directory id. */
+static bool runs_alone(const struct raft *raft)
+{
+    uint32_t count;
+    const struct quorum_voter *voters = quorum_voters(raft->quorum, &count);
+    if (raft->stored_with_others || quorum_is_voter(raft->quorum)) return false;
+    if (count > 0)
+        return count == 1 && voters[0].id == raft->node->options.node_id && raft->stored_as_leader;
+    return raft->node->options.quorum == NODE_QUORUM_STANDALONE &&
+           (raft->stored_as_leader || quorum_kraft_version(raft->quorum) == 0);
+}
+
+/* A listener without a host keeps the host under which the other voters know it. */
+static void keep_listed_hosts(const struct raft *raft,
+                              const struct quorum_voter *listed,
+                              struct own_entry *self)
+{
+    const struct node_options *options = &raft->node->options;
+    for (uint32_t i = 0; i < options->listener_count; i++) {
+        const struct node_listener *listener = &options->listeners[i];
+        const struct quorum_endpoint *known =
+            quorum_voter_endpoint(listed, view_of_string(listener->name));
+        if (known == NULL || listener->advertised_host[0] != '\0') continue;
+        for (uint32_t k = 0; k < self->voter.endpoint_count; k++)
+            if (view_equal(self->endpoints[k].name, known->name))
+                self->endpoints[k].host = known->host;
+    }
+}
+
+static bool has_controller_listener(const struct node_options *options)
+{
+    for (uint32_t i = 0; i < options->listener_count; i++)
+        if (options->listeners[i].controller) return true;
+    return false;
+}
+
+/* Why this controller cannot take part in the quorum that its directory describes, or NULL. */
+static const char *admit_controller(struct raft *raft)
+{
+    const struct node_options *options = &raft->node->options;
+    struct cluster_bootstrap bootstrap = {raft->bootstrap, raft->bootstrap_count};
+    struct own_entry self;
+    uint32_t count;
+    const struct quorum_voter *voters = quorum_voters(raft->quorum, &count);
+    describe_self(raft->node, &self);
+    for (uint32_t i = 0; i < count; i++)
+        if (voters[i].id == self.voter.id && (count > 1 || quorum_kraft_version(raft->quorum) == 0))
+            keep_listed_hosts(raft, &voters[i], &self);
+    if (!quorum_set_self(raft->quorum, &self.voter, runs_alone(raft)))
+        return raft_error_text(-ENOMEM);
+    if (quorum_sole_voter(raft->quorum)) {
+        /* A static quorum has no voter records: only quorum-state names its members. */
+        if (quorum_kraft_version(raft->quorum) == 0 && raft->stored_with_others)
+            return OTHER_VOTERS;
+        return raft->scan_offset == 0 && !cluster_bootstrap_ok(&bootstrap) ? NO_METADATA : NULL;
+    }
+    if (!has_controller_listener(options) ||
+        (count == 0 && options->quorum == NODE_QUORUM_STANDALONE))
+        return OTHER_VOTERS;
+    return raft->stored_invalid
+               ? "quorum-state is corrupt, so this node could vote twice; delete the file once the other voters have a leader"
+               : NULL;
+}
+
 static void finish_scan(struct raft *raft)
 {
-    struct cluster_bootstrap bootstrap = {raft->bootstrap, raft->bootstrap_count};
-    if (!quorum_sole_voter(raft->quorum)) {
-        raft_fail(raft, OTHER_VOTERS);
-    } else if (raft->scan_offset == 0 && !cluster_bootstrap_ok(&bootstrap)) {
-        raft_fail(raft, NO_METADATA);
-    } else {
-        raft->committed = raft->scan_offset; /* No other leader can truncate a sole voter's log. */
-        raft->state = RAFT_REPLAYING;
+    const char *reason = raft->listener != NULL ? admit_controller(raft) : NULL;
+    if (reason != NULL) {
+        raft_fail(raft, reason);
+        return;
     }
+    /* No other leader can truncate a sole voter's log. */
+    if (quorum_sole_voter(raft->quorum)) raft->committed = raft->scan_offset;
+    quorum_committed(raft->quorum, raft->committed);
+    raft->state = RAFT_REPLAYING;
 }
 
 bool raft_load(struct raft *raft)

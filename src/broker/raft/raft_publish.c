@@ -76,7 +76,15 @@ static int next_batches(struct raft *raft, struct raft_batches **out)
 static int apply(struct raft *raft, struct image *image, const struct raft_batches *batches)
 {
     struct view bytes = view_of(batches->buf->data, batches->buf->size_bytes);
-    enum follow_result result = follow_batches(raft->node->mem, image, bytes);
+    struct node *node = raft->node;
+    enum follow_result result =
+        batches->snapshot
+            ? follow_snapshot(node->mem, image, bytes, io_random(node->io, IO_RANDOM_HASH))
+            : follow_batches(node->mem, image, bytes);
+    if (result == FOLLOW_FAULT && !batches->snapshot && image_fault(image) != NULL)
+        say(node->say, SAY_ERROR, SAY_IN_CONTROLLER,
+            "the metadata between offsets %lld and %lld has %s", (long long)batches->offset,
+            (long long)batches->offset_end, image_fault(image));
     if (result != FOLLOW_DONE) return result == FOLLOW_MEMORY ? LOG_E_MEMORY : -ECANCELED;
     image_commit(image, batches->offset_end);
     return LOG_OK;
@@ -88,7 +96,7 @@ static int publish_next(struct raft *raft)
     struct raft_batches *batches = NULL;
     int result = next_batches(raft, &batches);
     if (result != LOG_OK) return result;
-    assert(batches->offset_end <= raft->committed);
+    if (batches->offset_end > raft->committed) return LOG_LATER; /* Only from a faulty leader. */
     if (raft->listener != NULL && !batches->listener_applied) {
         result = apply(raft, raft->listener->image, batches);
         if (result != LOG_OK) return result;
@@ -98,8 +106,10 @@ static int publish_next(struct raft *raft)
     if (result != LOG_OK) return result;
     node->image_offset = batches->offset_end;
     node->kraft_version = quorum_kraft_version(raft->quorum);
-    subscribers_publish(node, &batches->letters, batches->buf, batches->offset_end);
-    if (raft->state == RAFT_JOINED) raft->snapshot_bytes += batches->buf->size_bytes;
+    subscribers_publish(node, &batches->letters, batches->buf, batches->offset_end,
+                        batches->snapshot);
+    if (raft->state == RAFT_JOINED && !batches->snapshot)
+        raft->snapshot_bytes += batches->buf->size_bytes;
     raft_batches_free(raft, batches);
     return LOG_OK;
 }

@@ -2,7 +2,7 @@
  * FetchSnapshot, Vote, BeginQuorumEpoch, EndQuorumEpoch. The decisions are core/quorum_answer's;
  * here are the bytes and the waiting.
  *
- * A Fetch that finds nothing waits in the log's list until the high watermark moves, a place
+ * A Fetch that finds nothing waits in the log's list until its end or high watermark moves, a place
  * in a file has been looked up, or its time is over, and is then decided anew. A piece of a
  * snapshot is read by a job. */
 #include "broker/raft/raft.h"
@@ -54,8 +54,10 @@ struct raft_fetch {
     struct request *request;
     struct raft *raft;
     struct shard_timer timeout;
-    int64_t until_ms; /* When it ends. */
-    bool looking;     /* It waits for a place in a file, also if it would not wait for news. */
+    int64_t until_ms;       /* When it ends. */
+    int64_t high_watermark; /* When it began to wait. */
+    bool repeated;
+    bool looking; /* It waits for a place in a file, also if it would not wait for news. */
 };
 
 /* The batches of the read, if there are any; LOG_LATER: they are being looked up. */
@@ -82,8 +84,13 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
         request_close(request, "not enough memory for a Fetch of the metadata log");
         return true;
     }
-    enum quorum_answer answer = quorum_fetch(raft->quorum, request_event(raft, &moment, request),
-                                             request->message, response, &read);
+    (void)request_event(raft, &moment, request);
+    moment.event.repeated = fetch->repeated;
+    enum quorum_answer answer =
+        quorum_fetch(raft->quorum, &moment.event, request->message, response, &read);
+    if (!fetch->repeated) fetch->high_watermark = quorum_high_watermark(raft->quorum);
+    if (fetch->high_watermark != quorum_high_watermark(raft->quorum)) read.wait = false;
+    fetch->repeated = true;
     int result = answer == QUORUM_READ ? raft_read(raft, &read, &range) : LOG_OK;
     bool empty = range.size_bytes == 0;
     fetch->looking = result == LOG_LATER;
@@ -157,7 +164,8 @@ void raft_handle_fetch(struct shard *shard, struct request *request)
     *fetch = (struct raft_fetch){.request = request, .raft = raft};
     list_init(&fetch->link);
     shard_timer_init(&fetch->timeout, raft_fetch_expired);
-    if (raft_fetch_try(fetch, false)) return;
+    if (!quorum_sole_voter(raft->quorum)) process_wake_metadata(raft->node->process);
+    if (raft_fetch_try(fetch, raft->failed != NULL)) return;
     int64_t wait_ms = fetch->looking ? MAX(in->max_wait_ms, RAFT_LOOK_MS) : in->max_wait_ms;
     request->parked = fetch;
     request->gone = raft_fetch_gone;
@@ -242,6 +250,37 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
 
 /* ---- Vote, BeginQuorumEpoch, EndQuorumEpoch -------------------------------------------------- */
 
+struct held_response {
+    struct list link;
+    struct request *request;
+    void *response;
+};
+
+void raft_release_responses(struct raft *raft)
+{
+    while (!list_empty(&raft->responses)) {
+        struct held_response *held =
+            container_of(list_pop(&raft->responses), struct held_response, link);
+        if (raft->failed != NULL)
+            request_close(held->request, raft->failed);
+        else
+            request_reply(held->request, held->response);
+    }
+}
+
+/* raft_turn() sends it, once quorum-state has everything that it promises. */
+static void hold_response(struct raft *raft, struct request *request, void *response)
+{
+    struct held_response *held = broker_array(request, 1, sizeof(*held));
+    process_wake_metadata(raft->node->process);
+    if (held == NULL || response == NULL) {
+        request_close(request, "not enough memory for a quorum response");
+        return;
+    }
+    *held = (struct held_response){.request = request, .response = response};
+    list_append(&raft->responses, &held->link);
+}
+
 #define RAFT_HANDLER(name, answer, response_type)                                                  \
     void name(struct shard *shard, struct request *request)                                        \
     {                                                                                              \
@@ -250,15 +289,12 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
         int16_t error;                                                                             \
         struct response_type *response = raft_response(request, &error);                           \
         if (response == NULL) return;                                                              \
-        process_wake_metadata(raft->node->process);                                                \
         response->error_code = error;                                                              \
-        if (error == KAFKA_NONE && answer(raft->quorum, request_event(raft, &moment, request),     \
-                                          request->message, response) != QUORUM_ANSWERED) {        \
-            request_close(request, "not enough memory for a quorum response");                     \
-            return;                                                                                \
-        }                                                                                          \
+        bool made =                                                                                \
+            error != KAFKA_NONE || answer(raft->quorum, request_event(raft, &moment, request),     \
+                                          request->message, response) == QUORUM_ANSWERED;          \
         if (response->error_code != KAFKA_NONE) request_error(request, response->error_code);      \
-        request_reply(request, response);                                                          \
+        hold_response(raft, request, made ? response : NULL);                                      \
     }
 
 RAFT_HANDLER(raft_handle_vote, quorum_vote, vote_response)

@@ -77,9 +77,9 @@ static bool snapshot_control(struct raft_snapshot *snapshot, bool head)
 {
     struct step step;
     step_begin(&step, &snapshot->arena, io_now_ms(snapshot->raft->node->io), snapshot->wall_ms);
-    enum step_result result =
-        head ? quorum_snapshot_head(snapshot->raft->quorum, &step, snapshot->wall_ms)
-             : quorum_snapshot_foot(&step);
+    enum step_result result = head ? quorum_snapshot_head(snapshot->raft->quorum, &step,
+                                                          snapshot->id.end, snapshot->wall_ms)
+                                   : quorum_snapshot_foot(&step);
     bool made =
         result == STEP_DONE && metadata_batch_put(snapshot_piece(snapshot), &snapshot->arena, &step,
                                                   true, snapshot->offset, snapshot->id.epoch);
@@ -192,7 +192,7 @@ static void snapshot_done(struct io_op *op)
 void raft_trim(struct raft *raft)
 {
     if (raft->failed != NULL || raft->oldest.end == raft->newest.end) return;
-    if (raft->oldest.end <= log_start(raft->log)) return;
+    if (raft->rewrite.state != REWRITE_NONE || raft->oldest.end <= log_start(raft->log)) return;
     int result = log_delete_records(raft->log, raft->oldest.end);
     if (result == LOG_OK)
         result = log_roll(raft->log); /* Whole segments go: below a snapshot to come. */
@@ -260,7 +260,8 @@ int64_t raft_snapshot_turn(struct raft *raft)
     if (snapshot_is_due(raft)) snapshot_begin(raft);
     if (raft->snapshot != NULL && raft->snapshot->freeze != NULL)
         return snapshot_go_on(raft->snapshot) ? io_now_ms(node->io) : INT64_MAX;
-    bool counting = raft->snapshot == NULL && raft->snapshot_bytes > 0 && raft->failed == NULL;
+    bool counting = raft->snapshot == NULL && raft->snapshot_bytes > 0 && raft->failed == NULL &&
+                    image_transaction(node->image) < 0;
     return counting ? raft->snapshot_ms + broker_setting_kept(node, &raft->snapshot_interval_ms)
                     : INT64_MAX;
 }

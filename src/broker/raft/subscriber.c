@@ -9,6 +9,7 @@ struct published {
     struct buf *batches;
     int64_t offset_end;
     int16_t kraft_version;
+    bool snapshot;
 };
 
 static void published_free(struct node *node, struct published *published)
@@ -22,7 +23,12 @@ static bool published_apply(struct node *node, const struct published *published
 {
     struct buf *batches = published->batches;
     int64_t now_ms = io_now_ms(node->io);
-    switch (follow_batches(node->mem, node->image, view_of(batches->data, batches->size_bytes))) {
+    struct view bytes = view_of(batches->data, batches->size_bytes);
+    enum follow_result result =
+        published->snapshot
+            ? follow_snapshot(node->mem, node->image, bytes, io_random(node->io, IO_RANDOM_HASH))
+            : follow_batches(node->mem, node->image, bytes);
+    switch (result) {
     case FOLLOW_DONE:
         node->kraft_version = published->kraft_version;
         image_commit(node->image, published->offset_end);
@@ -119,12 +125,14 @@ bool subscribers_prepare(struct node *first, struct list *letters)
 void subscribers_publish(struct node *first,
                          struct list *letters,
                          struct buf *batches,
-                         int64_t offset_end)
+                         int64_t offset_end,
+                         bool snapshot)
 {
     for (uint32_t i = 1; i < first->count; i++) {
         struct published *published = container_of(list_pop(letters), struct published, link);
         published->batches = buf_hold(batches);
         published->offset_end = offset_end;
+        published->snapshot = snapshot;
         published->kraft_version = first->kraft_version;
         shard_post(first->process->peers[i]->shard, &published->letter);
     }

@@ -21,11 +21,13 @@ void subscribers_unpublish(struct node *node, struct list *letters);
 
 /* The first shard has committed these batches of the metadata log, and set its kraft_version: the
  * others apply them, in order. One that has no memory for it tries again (struct follow_again).
- * `letters` are those of subscribers_prepare(), and empty afterwards. */
+ * `letters` are those of subscribers_prepare(), and empty afterwards. A `snapshot` replaces the
+ * image. */
 void subscribers_publish(struct node *first,
                          struct list *letters,
                          struct buf *batches,
-                         int64_t offset_end);
+                         int64_t offset_end,
+                         bool snapshot);
 
 /* Of any shard, in each turn: try again what it had no memory to follow. When to be called next. */
 int64_t subscribers_turn(struct node *node);

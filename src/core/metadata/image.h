@@ -296,7 +296,7 @@ MUST_USE enum image_freeze_result image_freeze_slice(struct image_freeze *freeze
 struct image_freeze *image_freeze_end(struct image_freeze *freeze);
 
 /* Take over the content of `other` (a freshly loaded snapshot): watches are told of what differs.
- * Only between images without undo and with the same struct mem; `other` is only good to be freed
+ * It cannot be undone. `other` has no undo and the same struct mem, and is only good to be freed
  * afterwards. False: no memory; part of it was taken over, load anew. Cost: O(both). */
 MUST_USE bool image_become(struct image *image, struct image *other);
 

@@ -134,8 +134,10 @@ static void image_take_out(struct image *image, struct image_object *object)
     struct image_slot *slot = &image_keyed(object)->slot;
     map_remove(&image->maps[object->kind], &slot->node);
     list_remove(&slot->link);
-    if (object->kind == IMAGE_TOPIC)
-        map_remove(&image->topics_by_id, &((struct image_topic *)(void *)object)->by_id);
+    if (object->kind != IMAGE_TOPIC) return;
+    struct image_topic *topic = (struct image_topic *)(void *)object;
+    map_remove(&image->topics_by_id, &topic->by_id);
+    map_remove(&image->topics_by_collision, &topic->by_collision);
 }
 
 /* Is `now` what `before` can have become: the same topic, no partition lost? */
@@ -203,7 +205,7 @@ static bool image_become_set(struct image *image, struct image *other, uint8_t k
     return true;
 }
 
-bool image_become(struct image *image, struct image *other)
+static bool image_become_all(struct image *image, struct image *other)
 {
     assert(image->undo.off);
     assert(other->undo.off);
@@ -221,4 +223,14 @@ bool image_become(struct image *image, struct image *other)
     for (int kind = 0; kind < IMAGE_KINDS; kind++)
         if (kind != IMAGE_PARTITION && !image_become_set(image, other, (uint8_t)kind)) return false;
     return true;
+}
+
+bool image_become(struct image *image, struct image *other)
+{
+    bool off = image->undo.off;
+    image_commit(image, INT64_MAX);
+    image->undo.off = true;
+    bool done = image_become_all(image, other);
+    image->undo.off = off;
+    return done;
 }

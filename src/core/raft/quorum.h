@@ -1,28 +1,26 @@
 /* quorum.h - who leads the metadata log, and how far it is committed: KRaft's state machine.
  *
- * Shaped for N voters, run with one: a node that is the only voter passes from any state to leader
- * without waiting. What other nodes may ask of it (Vote, Fetch of the log) is quorum_answer.h. The
- * controller (cluster.h) learns leadership and the committed offset from here and nowhere else.
+ *                  timeout              pre-votes             votes
+ *      UNATTACHED ---------> PROSPECTIVE ---------> CANDIDATE ------> LEADER
+ *          ^                  ^   |    ^   timeout      |               | shutdown, removal,
+ *          |    fetch timeout |   v    +----------------+               v check-quorum
+ *          |                 FOLLOWER                                RESIGNED
+ *          +------------------------------------------------------------+ timeout, epoch + 1
  *
- *               higher epoch seen, from any state
- *                            |
- *                            v        election timeout          majority
- *      start ----------> UNATTACHED ------------> PROSPECTIVE ------------> CANDIDATE
- *        |                |      ^                  (sole voter: at once)       | majority
- *        v                v      |                                              v
- *      RESIGNED        FOLLOWER -+  election timeout, epoch + 1              LEADER
- *        ^--------------------------------------------------------------------- resigns
+ * A higher epoch leads from any state to UNATTACHED or FOLLOWER, the only states of an observer. A
+ * sole voter becomes the leader without waiting. Inbound requests are in quorum_answer.h, outbound
+ * ones in quorum_client.h.
  *
- * The machine does no I/O. Each call may leave *effects*: after every call the owner takes them one
- * by one with quorum_effect() and carries them out in this order; QUORUM_PERSIST holds the rest
- * back until quorum_persisted() says that the file is durable. Answers that a call wrote must not
- * be sent before that either.
+ * The machine does no I/O. After any event the owner calls quorum_tick(), carries out every
+ * quorum_effect(), and sends every quorum_next_request().
  *
  * Pure. Memory: the struct mem of quorum_new(). Thread: the node's control part. */
 #pragma once
 
 #include "base/mem.h"
 #include "core/step.h"
+
+#define QUORUM_VOTERS_MAX 32u /* Also of bootstrap servers. */
 
 struct quorum;
 
@@ -50,6 +48,17 @@ struct quorum_voter {
     int16_t kraft_max;
 };
 
+/* Parse "id@host:port,..." or "host:port,..." (the ids are then -1) into the arena; views borrow
+ * from the arguments. Returns NULL if the list is invalid or too long, or without memory. */
+MUST_USE struct quorum_voter *quorum_voters_parse(struct view text,
+                                                  struct view listener,
+                                                  struct arena *arena,
+                                                  uint32_t *count);
+
+/* The voter's endpoint on this listener, or NULL. `voter` may be NULL. */
+const struct quorum_endpoint *quorum_voter_endpoint(const struct quorum_voter *voter,
+                                                    struct view listener);
+
 /* The content of the file quorum-state. */
 struct quorum_stored {
     int32_t leader_id; /* -1: unknown. */
@@ -76,6 +85,7 @@ struct quorum_log {
     int64_t end;        /* Assigned. */
     int64_t durable;    /* The leader counts itself with this. */
     int32_t last_epoch; /* Of the last record; of the snapshot if the log begins at one; else 0. */
+    bool busy; /* It is being truncated or replaced; the fields describe it as it was before. */
     int64_t snapshot_end; /* The newest snapshot's id; -1: there is none. */
     int32_t snapshot_epoch;
     int64_t first_snapshot_end; /* The oldest one's. */
@@ -93,27 +103,46 @@ struct quorum_event {
     int16_t version;      /* Of the request, if there is one. */
     struct view listener; /* On which it came: says which endpoints the answer names. */
     struct arena *arena;  /* For the answer. */
+    bool repeated;        /* A Fetch that has waited: it is no new sign of life. */
+};
+
+/* The controller.quorum.* settings of the same names. */
+struct quorum_config {
+    int64_t election_timeout_ms;
+    int64_t election_backoff_max_ms;
+    int64_t fetch_timeout_ms;
+    int64_t request_timeout_ms;
+    int64_t retry_backoff_ms;
+    int32_t fetch_max_bytes;
+    int32_t fetch_snapshot_max_bytes;
+    bool auto_join;
 };
 
 struct quorum_options {
-    struct quorum_voter self; /* Its endpoints are those of the controller listeners. */
+    /* Its first endpoint names the listener on which other nodes are contacted. */
+    struct quorum_voter self;
     struct view cluster_id;
     bool is_voter;                     /* The node has the controller role. */
-    const struct quorum_voter *voters; /* controller.quorum.voters, or from the (0,0) checkpoint. */
+    const struct quorum_voter *voters; /* In force until quorum_control() brings a voter set. */
     uint32_t voter_count;
-    int16_t kraft_version;       /* From the checkpoint or log; 0 with static voters. */
-    bool voters_from_checkpoint; /* The log has no voter set yet: the leader writes it. */
-    int64_t election_timeout_ms; /* controller.quorum.election.timeout.ms */
-    int64_t fetch_timeout_ms;    /* controller.quorum.fetch.timeout.ms */
-    uint64_t random[2];
+    const struct quorum_voter *bootstrap_servers;
+    uint32_t bootstrap_server_count;
+    int16_t kraft_version; /* Likewise until quorum_control(). */
+    struct quorum_config config;
+    uint64_t seed; /* Of the election timeouts. */
 };
 
 /* The machine as it comes up: `stored` is NULL without a quorum-state file. What the options point
- * to is copied. NULL: no memory. Call quorum_tick() next: a sole voter leads at once. */
+ * to is copied. NULL: no memory. Pass the control records of the snapshot and the log
+ * to quorum_control() before the first quorum_tick(). */
 MUST_USE struct quorum *quorum_new(struct mem *mem,
                                    const struct quorum_options *options,
                                    const struct quorum_stored *stored,
                                    const struct quorum_log *log);
+
+/* Before the first tick: replace this node's own entry; with `sole`, also make it the only static
+ * voter. False without memory. */
+MUST_USE bool quorum_set_self(struct quorum *quorum, const struct quorum_voter *self, bool sole);
 
 /* Returns NULL. */
 struct quorum *quorum_free(struct quorum *quorum);
@@ -141,7 +170,11 @@ bool quorum_effect(struct quorum *quorum, struct quorum_effect *out);
 /* The last QUORUM_PERSIST is durable. */
 void quorum_persisted(struct quorum *quorum);
 
-/* Timers. Call at quorum_deadline(), and once after quorum_new(). */
+/* Is quorum-state up to date? Responses to Vote, BeginQuorumEpoch and EndQuorumEpoch wait for it.
+ */
+bool quorum_is_persisted(const struct quorum *quorum);
+
+/* Run the timers. Call after every event and at quorum_deadline(). */
 void quorum_tick(struct quorum *quorum, const struct quorum_event *event);
 
 /* When the next tick is due; INT64_MAX: no timer runs. */
@@ -153,28 +186,41 @@ void quorum_durable(struct quorum *quorum, const struct quorum_event *event);
 /* Give up leadership (shutting down, or the controller met a fault). */
 void quorum_resign(struct quorum *quorum, const struct quorum_event *event);
 
+/* Stand in no more elections. A leader with other voters resigns; quorum_handed_over() is then
+ * false until a successor is known, cannot be elected, or has not appeared in time. */
+void quorum_hand_over(struct quorum *quorum, const struct quorum_event *event);
+bool quorum_handed_over(const struct quorum *quorum);
+
 /* The control records that open the epoch of QUORUM_LEAD, added to the step as key and value:
  * LEADER_CHANGE, and KRAFT_VERSION with KRAFT_VOTERS where the log lacks the voter set or the
  * leader's own entry is out of date. STEP_DONE or STEP_E_MEMORY. */
 MUST_USE enum step_result quorum_begin_records(const struct quorum *quorum, struct step *step);
 
-/* The control records at the head of a snapshot (SNAPSHOT_HEADER with this timestamp, and the voter
- * set at kraft.version 1), and the one at its end. Also of the bootstrap checkpoint. */
+/* Is a change of the voters waiting to be appended? Then append quorum_change_records() as one
+ * control batch and pass them to quorum_control(). The change times out if that keeps failing. */
+bool quorum_change_due(const struct quorum *quorum);
+MUST_USE enum step_result quorum_change_records(const struct quorum *quorum, struct step *step);
+
+/* The control records at the head of a snapshot (SNAPSHOT_HEADER with this timestamp, and at
+ * kraft.version 1 the voter set below the snapshot's `end` offset), and the one at its end. Also of
+ * the bootstrap checkpoint. */
 MUST_USE enum step_result quorum_snapshot_head(const struct quorum *quorum,
                                                struct step *step,
+                                               int64_t end,
                                                int64_t last_contained_ms);
 MUST_USE enum step_result quorum_snapshot_foot(struct step *step);
 
-/* The same head for formatting a directory, where no quorum runs yet. */
+/* The same head for formatting a directory, where no quorum runs yet. NULL `voters` selects
+ * kraft.version 0; a count of 0 omits the voter set. */
 MUST_USE enum step_result quorum_format_head(struct step *step,
                                              int64_t wall_ms,
                                              const struct quorum_voter *voters,
                                              uint32_t voter_count);
 
 /* A control record that was appended or loaded, or that stands in a snapshot that was loaded
- * (`offset` -1 for the bootstrap checkpoint's): voter sets and kraft.version act from the append
- * on. `key` and `value` are the record's bytes. False: corrupt, or no memory. Types that are not
- * known are skipped. */
+ * (`offset` -1 for the bootstrap checkpoint, else the snapshot's last offset): voter sets and
+ * kraft.version act from the append on. `key` and `value` are the record's bytes. False: no memory,
+ * or see quorum_failure(). Types that are not known are skipped. */
 MUST_USE bool quorum_control(struct quorum *quorum,
                              struct view key,
                              struct view value,
@@ -186,12 +232,32 @@ void quorum_truncated(struct quorum *quorum, int64_t offset);
 /* Is this node the only member of the current voter set? */
 bool quorum_sole_voter(const struct quorum *q);
 
+/* Is this node, with its directory id, in the current voter set? */
+bool quorum_is_voter(const struct quorum *q);
+
+/* Does this node lead, or has its leader responded within the fetch timeout? */
+bool quorum_has_leader(const struct quorum *quorum, int64_t now_ms);
+
+/* Where the leader is contacted; the host is empty if unknown. Valid until the next event. */
+struct quorum_endpoint quorum_leader_address(const struct quorum *quorum);
+
+/* A literal that says why this node must stop, or NULL. */
+const char *quorum_failure(const struct quorum *quorum);
+
+/* What the leader knows of a voter: -1 in both if it has not fetched in this epoch. */
+struct quorum_progress {
+    int64_t end;
+    int64_t fetched_ms; /* Monotonic. */
+};
+struct quorum_progress quorum_voter_progress(const struct quorum *quorum,
+                                             const struct quorum_voter *voter);
+
 enum quorum_role quorum_role(const struct quorum *quorum);
 bool quorum_leads(const struct quorum *quorum);
 int32_t quorum_epoch(const struct quorum *quorum);
 int32_t quorum_leader(const struct quorum *quorum);         /* -1: unknown. */
 int64_t quorum_epoch_start(const struct quorum *quorum);    /* Of the leader: its first offset. */
-int64_t quorum_high_watermark(const struct quorum *quorum); /* -1: unknown in this epoch. */
+int64_t quorum_high_watermark(const struct quorum *quorum); /* The leader's; -1: unknown. */
 int16_t quorum_kraft_version(const struct quorum *quorum);
 const struct quorum_voter *quorum_voters(const struct quorum *quorum, uint32_t *count);
 

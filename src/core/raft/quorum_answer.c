@@ -14,89 +14,77 @@
 #include "gen/vote_request.h"
 #include "gen/vote_response.h"
 
-/* A null id is accepted, an empty one is not. */
-static bool cluster_fits(const struct quorum *q, struct view cluster_id)
-{
-    return cluster_id.null || view_equal(cluster_id, q->cluster_id);
-}
-
-#define ASKS_ONE_PARTITION(in)                                                                     \
-    ((in)->topics.count == 1 && (in)->topics.items[0].partitions.count == 1)
 #define ASKS_METADATA(in)                                                                          \
-    (ASKS_ONE_PARTITION(in) && view_is((in)->topics.items[0].topic_name, QUORUM_TOPIC) &&          \
+    (QUORUM_HAS_ONE_PARTITION((in)->topics) &&                                                     \
+     view_is((in)->topics.items[0].topic_name, QUORUM_TOPIC) &&                                    \
      (in)->topics.items[0].partitions.items[0].partition_index == 0)
 
 /* What is wrong with a request as a whole. */
 static int16_t check_whole(const struct quorum *q, bool asks_right, struct view cluster_id)
 {
-    if (!cluster_fits(q, cluster_id)) return KAFKA_INCONSISTENT_CLUSTER_ID;
+    if (!quorum_cluster_matches(q, cluster_id)) return KAFKA_INCONSISTENT_CLUSTER_ID;
     return asks_right ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
-/* The endpoint of the leader on the listener that was asked, or NULL. */
-static const struct quorum_endpoint *leader_endpoint(const struct quorum *q,
-                                                     const struct quorum_event *event)
+void *quorum_list_of_one(struct arena *arena,
+                         void *list,
+                         const struct wire_struct *shape,
+                         size_t size_bytes)
 {
-    const struct voter_set *set = quorum_set(q);
-    for (uint32_t i = 0; i < set->count; i++) {
-        const struct quorum_voter *voter = &set->voters[i];
-        for (uint32_t k = 0; voter->id == q->leader_id && k < voter->endpoint_count; k++)
-            if (view_equal(voter->endpoints[k].name, event->listener)) return &voter->endpoints[k];
-    }
-    return NULL;
+    void *item = arena_get(arena, size_bytes);
+    if (item == NULL) return NULL;
+    wire_struct_defaults(shape, item);
+    struct wire_array array = {item, 1};
+    memcpy(list, &array, sizeof(array));
+    return item;
 }
 
-/* May this node answer as the leader of the epoch that the asker believes in? */
-static int16_t check_leader(const struct quorum *q, int32_t epoch)
+const struct quorum_endpoint *quorum_leader_endpoint(const struct quorum *q, struct view listener)
 {
-    if (epoch < q->epoch) return KAFKA_FENCED_LEADER_EPOCH;
-    if (epoch > q->epoch) return KAFKA_UNKNOWN_LEADER_EPOCH;
+    if (q->leader_id == quorum_self(q)->id) return quorum_voter_endpoint(quorum_self(q), listener);
+    if (q->leader.host.size > 0 && view_equal(listener, q->leader.name)) return &q->leader;
+    return quorum_voter_endpoint(quorum_voters_find(quorum_set(q), q->leader_id), listener);
+}
+
+struct quorum_claim quorum_announced(const struct quorum *q)
+{
+    return (struct quorum_claim){.epoch = q->persisted_epoch,
+                                 .leader_id = quorum_is_persisted(q) ? q->leader_id : -1};
+}
+
+int16_t quorum_check_leader(const struct quorum *q, int32_t epoch)
+{
+    if (epoch < q->persisted_epoch) return KAFKA_FENCED_LEADER_EPOCH;
+    if (epoch > q->persisted_epoch) return KAFKA_UNKNOWN_LEADER_EPOCH;
     return quorum_leads(q) ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-/* One item of an answer's list of endpoints, in the arena: `list` is the response's, `type` its
- * item's. Without an endpoint the list stays empty. */
-#define ANSWER_ENDPOINT(q, event, list, shape)                                                     \
+/* Put the leader's endpoint, if it is known, into a response of the type `response`. */
+#define ANSWER_ENDPOINT(q, event, out, response)                                                   \
     do {                                                                                           \
-        const struct quorum_endpoint *at_ = leader_endpoint(q, event);                             \
-        if (at_ == NULL) break;                                                                    \
-        (list)->items = arena_get((event)->arena, sizeof(*(list)->items));                         \
-        if ((list)->items == NULL) break;                                                          \
-        wire_struct_defaults(shape, (list)->items);                                                \
-        (list)->items[0].node_id = (q)->leader_id;                                                 \
-        (list)->items[0].host = at_->host;                                                         \
-        (list)->items[0].port = at_->port;                                                         \
-        (list)->count = 1;                                                                         \
+        const struct quorum_endpoint *at_ = quorum_leader_endpoint(q, (event)->listener);          \
+        if (at_ == NULL ||                                                                         \
+            QUORUM_ONE((event)->arena, &(out)->node_endpoints, response##_node_endpoint) == NULL)  \
+            break;                                                                                 \
+        (out)->node_endpoints.items[0].node_id = (q)->leader_id;                                   \
+        (out)->node_endpoints.items[0].host = arena_copy((event)->arena, at_->host);               \
+        (out)->node_endpoints.items[0].port = at_->port;                                           \
     } while (0)
-
-/* The one topic of an answer with its one partition, in the arena; false: no memory. */
-#define ANSWER_PARTITION(event, list, topic_shape, partition_shape)                                \
-    ((list)->items = arena_get((event)->arena, sizeof(*(list)->items)),                            \
-     (list)->items != NULL &&                                                                      \
-         (wire_struct_defaults(topic_shape, (list)->items), (list)->count = 1,                     \
-          (list)->items[0].partitions.items =                                                      \
-              arena_get((event)->arena, sizeof(*(list)->items[0].partitions.items)),               \
-          (list)->items[0].partitions.items != NULL) &&                                            \
-         (wire_struct_defaults(partition_shape, (list)->items[0].partitions.items),                \
-          (list)->items[0].partitions.count = 1, true))
 
 /* The answer of Vote, BeginQuorumEpoch and EndQuorumEpoch, whose types are `response`'s: the
  * metadata partition with its error, who leads, and where. */
 #define ANSWER_LEADER(q, event, out, response, error)                                              \
     ({                                                                                             \
-        bool made_ = ANSWER_PARTITION(event, &(out)->topics, &wire_##response##_topic_data_shape,  \
-                                      &wire_##response##_partition_data_shape);                    \
-        if (made_) {                                                                               \
-            struct response##_partition_data *answer_ = (out)->topics.items[0].partitions.items;   \
+        struct response##_partition_data *answer_ = QUORUM_ONE_PARTITION(                          \
+            (event)->arena, &(out)->topics, response##_topic_data, response##_partition_data);     \
+        if (answer_ != NULL) {                                                                     \
             (out)->topics.items[0].topic_name = VIEW(QUORUM_TOPIC);                                \
             answer_->error_code = (error);                                                         \
             answer_->leader_id = (q)->leader_id;                                                   \
             answer_->leader_epoch = (q)->epoch;                                                    \
-            if ((event)->version >= 1)                                                             \
-                ANSWER_ENDPOINT(q, event, &(out)->node_endpoints,                                  \
-                                &wire_##response##_node_endpoint_shape);                           \
+            if ((event)->version >= 1) ANSWER_ENDPOINT(q, event, out, response);                   \
         }                                                                                          \
-        made_ && !(event)->arena->failed ? QUORUM_ANSWERED : QUORUM_E_MEMORY;                      \
+        (event)->arena->failed ? QUORUM_E_MEMORY : QUORUM_ANSWERED;                                \
     })
 
 /* ---- Fetch ----------------------------------------------------------------------------------- */
@@ -119,7 +107,7 @@ static int16_t fetch_check(const struct quorum *q,
     if (in->max_wait_ms < 0 || wanted->fetch_offset < 0 || wanted->last_fetched_epoch < 0 ||
         wanted->last_fetched_epoch > wanted->current_leader_epoch)
         return KAFKA_INVALID_REQUEST;
-    return check_leader(q, wanted->current_leader_epoch);
+    return quorum_check_leader(q, wanted->current_leader_epoch);
 }
 
 /* Is the asker below what the log still has, so that it must begin at a snapshot? */
@@ -157,15 +145,16 @@ static bool fetch_redirect(const struct quorum_event *event,
 static void fetch_plan(const struct quorum *q,
                        const struct fetch_request *in,
                        const struct fetch_request_fetch_partition *wanted,
+                       int64_t end,
                        struct quorum_read *read)
 {
     *read = (struct quorum_read){
         .offset = wanted->fetch_offset,
-        .offset_end = MAX(q->high_watermark, wanted->fetch_offset),
+        .offset_end = MAX(end, wanted->fetch_offset),
         .max_bytes = (uint32_t)MAX(in->max_bytes, 0),
     };
     /* Who knows an older high watermark is told of the newer one at once (version 18). */
-    read->wait = read->offset == read->offset_end && in->max_wait_ms > 0 &&
+    read->wait = read->offset >= q->high_watermark && in->max_wait_ms > 0 &&
                  wanted->high_watermark >= q->high_watermark;
 }
 
@@ -181,30 +170,30 @@ enum quorum_answer quorum_fetch(struct quorum *quorum,
     if (out->error_code == KAFKA_NONE && replica == quorum->self->voters[0].id)
         out->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
-    if (!ANSWER_PARTITION(event, &out->responses,
-                          &wire_fetch_response_fetchable_topic_response_shape,
-                          &wire_fetch_response_partition_data_shape))
+    if (QUORUM_ONE_PARTITION(event->arena, &out->responses, fetch_response_fetchable_topic_response,
+                             fetch_response_partition_data) == NULL)
         return QUORUM_E_MEMORY;
     out->responses.items[0].topic = VIEW(QUORUM_TOPIC);
     out->responses.items[0].topic_id = quorum_topic_id;
     struct fetch_response_partition_data *answer = &out->responses.items[0].partitions.items[0];
     answer->error_code = fetch_check(quorum, in, wanted);
-    answer->current_leader.leader_id = quorum->leader_id;
-    answer->current_leader.leader_epoch = quorum->epoch;
+    answer->current_leader.leader_id = quorum_announced(quorum).leader_id;
+    answer->current_leader.leader_epoch = quorum_announced(quorum).epoch;
     answer->records = VIEW_EMPTY;
     answer->high_watermark = -1;
     answer->log_start_offset = -1;
-    if (event->version >= 17)
-        ANSWER_ENDPOINT(quorum, event, &out->node_endpoints,
-                        &wire_fetch_response_node_endpoint_shape);
+    if (event->version >= 17) ANSWER_ENDPOINT(quorum, event, out, fetch_response);
     if (event->arena->failed) return QUORUM_E_MEMORY;
     if (answer->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
+    struct uuid directory = wanted->replica_directory_id;
+    bool redirected = fetch_redirect(event, wanted, answer);
+    if (!redirected) quorum_replica_seen(quorum, event, replica, directory, wanted->fetch_offset);
     answer->high_watermark = quorum->high_watermark;
     answer->log_start_offset = event->log->start;
-    if (fetch_redirect(event, wanted, answer)) return QUORUM_ANSWERED;
-    if (replica >= 0)
-        quorum_observed(quorum, event, replica, wanted->replica_directory_id, wanted->fetch_offset);
-    fetch_plan(quorum, in, wanted, read);
+    if (redirected) return QUORUM_ANSWERED;
+    bool votes =
+        quorum_voter_matches(quorum_voters_find(quorum_set(quorum), replica), replica, directory);
+    fetch_plan(quorum, in, wanted, votes ? event->log->end : quorum->high_watermark, read);
     return QUORUM_READ;
 }
 
@@ -216,7 +205,7 @@ static int16_t snapshot_check(const struct quorum *q,
     const struct fetch_snapshot_request_partition_snapshot *wanted = &topic->partitions.items[0];
     if (!view_is(topic->name, QUORUM_TOPIC) || wanted->partition != 0)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    int16_t error = check_leader(q, wanted->current_leader_epoch);
+    int16_t error = quorum_check_leader(q, wanted->current_leader_epoch);
     if (error != KAFKA_NONE) return error;
     /* What format wrote is bootstrap data and nobody's image. */
     if (wanted->snapshot_id.end_offset <= 0) return KAFKA_SNAPSHOT_NOT_FOUND;
@@ -229,12 +218,12 @@ enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
                                          struct fetch_snapshot_response *out,
                                          struct quorum_read *read)
 {
-    out->error_code = check_whole(quorum, ASKS_ONE_PARTITION(in), in->cluster_id);
+    out->error_code = check_whole(quorum, QUORUM_HAS_ONE_PARTITION(in->topics), in->cluster_id);
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
     const struct fetch_snapshot_request_topic_snapshot *topic = &in->topics.items[0];
     const struct fetch_snapshot_request_partition_snapshot *wanted = &topic->partitions.items[0];
-    if (!ANSWER_PARTITION(event, &out->topics, &wire_fetch_snapshot_response_topic_snapshot_shape,
-                          &wire_fetch_snapshot_response_partition_snapshot_shape))
+    if (QUORUM_ONE_PARTITION(event->arena, &out->topics, fetch_snapshot_response_topic_snapshot,
+                             fetch_snapshot_response_partition_snapshot) == NULL)
         return QUORUM_E_MEMORY;
     out->topics.items[0].name = topic->name;
     struct fetch_snapshot_response_partition_snapshot *answer =
@@ -243,14 +232,13 @@ enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
     answer->error_code = snapshot_check(quorum, topic);
     answer->snapshot_id.end_offset = wanted->snapshot_id.end_offset;
     answer->snapshot_id.epoch = wanted->snapshot_id.epoch;
-    answer->current_leader.leader_id = quorum->leader_id;
-    answer->current_leader.leader_epoch = quorum->epoch;
+    answer->current_leader.leader_id = quorum_announced(quorum).leader_id;
+    answer->current_leader.leader_epoch = quorum_announced(quorum).epoch;
     answer->unaligned_records = VIEW_EMPTY;
-    if (event->version >= 1)
-        ANSWER_ENDPOINT(quorum, event, &out->node_endpoints,
-                        &wire_fetch_snapshot_response_node_endpoint_shape);
+    if (event->version >= 1) ANSWER_ENDPOINT(quorum, event, out, fetch_snapshot_response);
     if (event->arena->failed) return QUORUM_E_MEMORY;
     if (answer->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
+    quorum_replica_seen(quorum, event, in->replica_id, wanted->replica_directory_id, -1);
     answer->position = wanted->position;
     *read = (struct quorum_read){
         .position = wanted->position,
@@ -262,22 +250,33 @@ enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
 
 /* ---- Vote ------------------------------------------------------------------------------------ */
 
-/* NONE: the answer may say whether the vote is granted. */
-static int16_t vote_check(const struct quorum *q,
-                          const struct vote_request *in,
-                          const struct vote_request_partition_data *wanted)
+static int16_t check_sender(const struct quorum *q, int32_t id, int32_t epoch)
 {
-    const struct quorum_voter *self = &q->self->voters[0];
-    bool later = wanted->pre_vote ? wanted->last_offset_epoch > wanted->replica_epoch
-                                  : wanted->last_offset_epoch >= wanted->replica_epoch;
-    if (wanted->last_offset < 0 || wanted->last_offset_epoch < 0 || later)
-        return KAFKA_INVALID_REQUEST;
-    if (wanted->replica_epoch < q->epoch) return KAFKA_FENCED_LEADER_EPOCH;
-    if (wanted->replica_id < 0) return KAFKA_INVALID_REQUEST;
-    bool other = in->voter_id >= 0 && in->voter_id != self->id;
-    bool directory = !uuid_is_zero(wanted->voter_directory_id) &&
-                     !uuid_equal(wanted->voter_directory_id, self->directory);
-    return other || (in->voter_id >= 0 && directory) ? KAFKA_INVALID_VOTER_KEY : KAFKA_NONE;
+    if (epoch < q->epoch) return KAFKA_FENCED_LEADER_EPOCH;
+    return id < 0 || !quorum_epoch_plausible(q, epoch) ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
+}
+
+/* Is the request meant for this node and this directory? */
+static int16_t check_voter_key(const struct quorum *q, int32_t id, struct uuid directory)
+{
+    struct quorum_voter key = {.id = id, .directory = directory};
+    bool own = id < 0 || quorum_voter_matches(&key, quorum_self(q)->id, quorum_self(q)->directory);
+    return own ? KAFKA_NONE : KAFKA_INVALID_VOTER_KEY;
+}
+
+static int16_t accept_vote_request(struct quorum *q,
+                                   const struct quorum_event *event,
+                                   const struct vote_request *in)
+{
+    const struct vote_request_partition_data *vote = in->topics.items[0].partitions.items;
+    bool later = vote->pre_vote ? vote->last_offset_epoch > vote->replica_epoch
+                                : vote->last_offset_epoch >= vote->replica_epoch;
+    if (vote->last_offset < 0 || vote->last_offset_epoch < 0 || later) return KAFKA_INVALID_REQUEST;
+    int16_t error = check_sender(q, vote->replica_id, vote->replica_epoch);
+    if (error != KAFKA_NONE) return error;
+    (void)quorum_learn(q, event,
+                       (struct quorum_claim){.epoch = vote->replica_epoch, .leader_id = -1});
+    return check_voter_key(q, in->voter_id, vote->voter_directory_id);
 }
 
 enum quorum_answer quorum_vote(struct quorum *quorum,
@@ -287,20 +286,37 @@ enum quorum_answer quorum_vote(struct quorum *quorum,
 {
     out->error_code = check_whole(quorum, ASKS_METADATA(in), in->cluster_id);
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
-    /* Granted is false, as by default: the one voter votes for itself. */
-    return ANSWER_LEADER(quorum, event, out, vote_response,
-                         vote_check(quorum, in, &in->topics.items[0].partitions.items[0]));
+    int16_t error = accept_vote_request(quorum, event, in);
+    enum quorum_answer answer = ANSWER_LEADER(quorum, event, out, vote_response, error);
+    if (answer == QUORUM_ANSWERED && error == KAFKA_NONE)
+        out->topics.items[0].partitions.items[0].vote_granted =
+            quorum_grant(quorum, event, in->topics.items[0].partitions.items);
+    return answer;
 }
 
 /* ---- BeginQuorumEpoch, EndQuorumEpoch -------------------------------------------------------- */
 
-/* Who says that it leads, or leads no more. Nobody but this node can have been elected. */
-static int16_t claim_check(const struct quorum *q, int32_t leader_id, int32_t epoch)
+/* The leader that a request of either type names. */
+#define REQUEST_CLAIM(q, in)                                                                       \
+    ({                                                                                             \
+        struct quorum_claim claim_ = {                                                             \
+            .epoch = (in)->topics.items[0].partitions.items[0].leader_epoch,                       \
+            .leader_id = (in)->topics.items[0].partitions.items[0].leader_id};                     \
+        for (int32_t i_ = 0; i_ < (in)->leader_endpoints.count; i_++) {                            \
+            if (!view_equal((in)->leader_endpoints.items[i_].name, quorum_listener(q))) continue;  \
+            claim_.host = (in)->leader_endpoints.items[i_].host;                                   \
+            claim_.port = (in)->leader_endpoints.items[i_].port;                                   \
+        }                                                                                          \
+        claim_;                                                                                    \
+    })
+
+static int16_t accept_claim(struct quorum *q,
+                            const struct quorum_event *event,
+                            struct quorum_claim claim)
 {
-    if (epoch < q->epoch) return KAFKA_FENCED_LEADER_EPOCH;
-    if (leader_id < 0) return KAFKA_INVALID_REQUEST;
-    bool own = epoch == q->epoch && leader_id == q->self->voters[0].id;
-    return own ? KAFKA_NONE : KAFKA_INCONSISTENT_VOTER_SET;
+    int16_t error = check_sender(q, claim.leader_id, claim.epoch);
+    if (error != KAFKA_NONE) return error;
+    return quorum_learn(q, event, claim) ? KAFKA_NONE : KAFKA_INCONSISTENT_VOTER_SET;
 }
 
 enum quorum_answer quorum_begin_epoch(struct quorum *quorum,
@@ -310,10 +326,28 @@ enum quorum_answer quorum_begin_epoch(struct quorum *quorum,
 {
     out->error_code = check_whole(quorum, ASKS_METADATA(in), in->cluster_id);
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
-    const struct begin_quorum_epoch_request_partition_data *claim =
-        &in->topics.items[0].partitions.items[0];
-    return ANSWER_LEADER(quorum, event, out, begin_quorum_epoch_response,
-                         claim_check(quorum, claim->leader_id, claim->leader_epoch));
+    int16_t error = accept_claim(quorum, event, REQUEST_CLAIM(quorum, in));
+    if (error == KAFKA_NONE)
+        error = check_voter_key(quorum, in->voter_id,
+                                in->topics.items[0].partitions.items[0].voter_directory_id);
+    return ANSWER_LEADER(quorum, event, out, begin_quorum_epoch_response, error);
+}
+
+/* The preferred successor stands at once, each later one after twice the wait of the one before. */
+static int64_t succession_delay_ms(const struct quorum *q,
+                                   const struct end_quorum_epoch_request_partition_data *in)
+{
+    bool keyed = in->preferred_candidates.count > 0;
+    int32_t count = MIN(keyed ? in->preferred_candidates.count : in->preferred_successors.count,
+                        (int32_t)QUORUM_VOTERS_MAX);
+    for (int32_t i = 0; i < count; i++) {
+        struct quorum_voter key = {.id = keyed ? in->preferred_candidates.items[i].candidate_id
+                                               : in->preferred_successors.items[i]};
+        if (keyed) key.directory = in->preferred_candidates.items[i].candidate_directory_id;
+        if (quorum_voter_matches(&key, quorum_self(q)->id, quorum_self(q)->directory))
+            return i == 0 ? 0 : (q->config.election_backoff_max_ms >> (count - 1)) << (i - 1);
+    }
+    return q->config.election_backoff_max_ms;
 }
 
 enum quorum_answer quorum_end_epoch(struct quorum *quorum,
@@ -323,8 +357,12 @@ enum quorum_answer quorum_end_epoch(struct quorum *quorum,
 {
     out->error_code = check_whole(quorum, ASKS_METADATA(in), in->cluster_id);
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
-    const struct end_quorum_epoch_request_partition_data *claim =
-        &in->topics.items[0].partitions.items[0];
-    return ANSWER_LEADER(quorum, event, out, end_quorum_epoch_response,
-                         claim_check(quorum, claim->leader_id, claim->leader_epoch));
+    int16_t error = accept_claim(quorum, event, REQUEST_CLAIM(quorum, in));
+    if (error == KAFKA_NONE && quorum->role == QUORUM_FOLLOWER) {
+        quorum->timeout_ms =
+            event->now_ms + succession_delay_ms(quorum, in->topics.items[0].partitions.items);
+        quorum->fetcher.has_fetched = false; /* The successor gets this node's pre-vote. */
+        quorum->channels[QUORUM_CHANNEL_FETCH].stale = true; /* It must not restart the timer. */
+    }
+    return ANSWER_LEADER(quorum, event, out, end_quorum_epoch_response, error);
 }

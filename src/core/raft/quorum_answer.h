@@ -6,9 +6,6 @@
  * partition answer names the leader and the answer its endpoint on the listener that was asked:
  * Apache Kafka's nodes end where one is missing.
  *
- * A quorum of one is not unseated by a message: a vote for a higher epoch or a leader that nobody
- * elected is refused, and the epoch stays (docs/decisions.md).
- *
  * Pure. Thread: the node's control part. */
 #pragma once
 
@@ -54,8 +51,8 @@ struct quorum_read {
 };
 
 /* Fetch 4-18. With QUORUM_READ the caller puts the batches of [offset, offset_end) into
- * `responses.items[0].partitions.items[0].records`. An observer is served what is committed: what a
- * crash may take back from this node, nobody else has. */
+ * `responses.items[0].partitions.items[0].records`. A voter is served the whole log, an observer
+ * only what is committed. */
 MUST_USE enum quorum_answer quorum_fetch(struct quorum *quorum,
                                          const struct quorum_event *event,
                                          const struct fetch_request *in,
@@ -70,7 +67,8 @@ MUST_USE enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
                                                   struct fetch_snapshot_response *out,
                                                   struct quorum_read *read);
 
-/* Vote 0-2, BeginQuorumEpoch 0-1, EndQuorumEpoch 0-1. QUORUM_ANSWERED or QUORUM_E_MEMORY. */
+/* Vote 0-2, BeginQuorumEpoch 0-1, EndQuorumEpoch 0-1. QUORUM_ANSWERED or QUORUM_E_MEMORY. Send the
+ * response only when quorum_is_persisted(). */
 MUST_USE enum quorum_answer quorum_vote(struct quorum *quorum,
                                         const struct quorum_event *event,
                                         const struct vote_request *in,
@@ -90,9 +88,8 @@ MUST_USE enum quorum_answer quorum_describe(struct quorum *quorum,
                                             const struct describe_quorum_request *in,
                                             struct describe_quorum_response *out);
 
-/* AddRaftVoter 0-1: what is wrong with it; a voter that could be added gets REQUEST_TIMED_OUT, as
- * one that cannot be reached. RemoveRaftVoter 0: the last voter is VOTER_NOT_FOUND. UpdateRaftVoter
- * 0: this node's own entry is INVALID_REQUEST, since it follows its settings. */
+/* AddRaftVoter 0-1, RemoveRaftVoter 0, UpdateRaftVoter 0. If one of the first two sets no error,
+ * the change has begun and its response waits for quorum_change_result(). */
 void quorum_add_voter(struct quorum *quorum,
                       const struct add_raft_voter_request *in,
                       struct add_raft_voter_response *out);
@@ -103,3 +100,9 @@ void quorum_update_voter(struct quorum *quorum,
                          const struct quorum_event *event,
                          const struct update_raft_voter_request *in,
                          struct update_raft_voter_response *out);
+
+/* False while the last added or removed voter is in progress. `message` is a literal or null. */
+bool quorum_change_result(const struct quorum *quorum, int16_t *error, struct view *message);
+
+/* Begin the upgrade from kraft.version 0 to 1. Returns null, or a literal that says why not. */
+struct view quorum_upgrade(struct quorum *quorum, bool validate_only);

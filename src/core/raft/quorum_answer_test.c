@@ -353,12 +353,13 @@ static void test_vote(void **state)
     struct rig rig;
     rig_open(&rig);
     static const struct voting cases[] = {
-        {4, 2,  1, 3, false, KAFKA_FENCED_LEADER_EPOCH},
-        {6, 2,  1, 6, false, KAFKA_INVALID_REQUEST    },
-        {6, 2,  1, 6, true,  KAFKA_NONE               },
-        {6, 2,  9, 5, false, KAFKA_INVALID_VOTER_KEY  },
-        {6, -1, 1, 5, false, KAFKA_INVALID_REQUEST    },
-        {6, 2,  1, 5, false, KAFKA_NONE               }, /* Refused, and the epoch stays. */
+        {4,         2,  1, 3, false, KAFKA_FENCED_LEADER_EPOCH},
+        {6,         2,  1, 6, false, KAFKA_INVALID_REQUEST    },
+        {5,         2,  1, 5, true,  KAFKA_NONE               },
+        {5,         2,  9, 4, false, KAFKA_INVALID_VOTER_KEY  },
+        {INT32_MAX, 2,  1, 5, false, KAFKA_INVALID_REQUEST    },
+        {6,         -1, 1, 5, false, KAFKA_INVALID_REQUEST    },
+        {5,         2,  1, 4, false, KAFKA_NONE               },
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
         vote(&rig, &cases[i]);
@@ -378,11 +379,11 @@ static void test_begin(void **state)
         int32_t leader, epoch;
         int16_t error;
     } cases[] = {
-        {2,  4, KAFKA_FENCED_LEADER_EPOCH   },
-        {-1, 5, KAFKA_INVALID_REQUEST       },
-        {1,  5, KAFKA_NONE                  },
-        {2,  5, KAFKA_INCONSISTENT_VOTER_SET},
-        {2,  9, KAFKA_INCONSISTENT_VOTER_SET},
+        {2,  4,         KAFKA_FENCED_LEADER_EPOCH   },
+        {-1, 5,         KAFKA_INVALID_REQUEST       },
+        {1,  5,         KAFKA_NONE                  },
+        {2,  5,         KAFKA_INCONSISTENT_VOTER_SET},
+        {2,  INT32_MAX, KAFKA_INVALID_REQUEST       },
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct begin_quorum_epoch_request in;
@@ -527,7 +528,6 @@ static void test_voters(void **unused)
     assert_int_equal(add_voter(rig, -1, "CONTROLLER", NULL), KAFKA_INVALID_REQUEST);
     assert_int_equal(add_voter(rig, 2, "OTHER", NULL), KAFKA_INVALID_REQUEST);
     assert_int_equal(add_voter(rig, 1, "CONTROLLER", NULL), KAFKA_DUPLICATE_VOTER);
-    assert_int_equal(add_voter(rig, 2, "CONTROLLER", NULL), KAFKA_REQUEST_TIMED_OUT);
     assert_int_equal(remove_voter(rig, -1, 7), KAFKA_INVALID_REQUEST);
     assert_int_equal(remove_voter(rig, 1, 8), KAFKA_VOTER_NOT_FOUND);
     assert_int_equal(remove_voter(rig, 1, 7), KAFKA_VOTER_NOT_FOUND); /* The last one stays. */
@@ -537,6 +537,8 @@ static void test_voters(void **unused)
     assert_int_equal(update_voter(rig, 1, 5, 0), KAFKA_INVALID_REQUEST);
     assert_int_equal(update_voter(rig, 1, 5, -1), KAFKA_INVALID_REQUEST);
     assert_int_equal(update_voter(rig, 1, 5, 1), KAFKA_INVALID_REQUEST); /* It is this node's. */
+    assert_int_equal(add_voter(rig, 2, "CONTROLLER", NULL), KAFKA_NONE);
+    assert_int_equal(add_voter(rig, 3, "CONTROLLER", NULL), KAFKA_REQUEST_TIMED_OUT);
     rig_close(rig);
 }
 

@@ -1,132 +1,285 @@
-/* quorum_change.c - adding, removing and changing voters, as a quorum of one answers: the checks in
- * Kafka's order, and what follows where there is nobody to add (docs/decisions.md, 10). */
+/* quorum_change.c - the leader adds, removes and updates voters, and upgrades kraft.version.
+ *
+ * One voter changes at a time, and only when the previous set and a record of this epoch are
+ * committed: so any two sets that can be in force have overlapping majorities. A set takes effect
+ * when it is appended. The checks are in Kafka's order. */
 #include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_internal.h"
 
 #include "gen/add_raft_voter_request.h"
 #include "gen/add_raft_voter_response.h"
+#include "gen/api_versions_response.h"
 #include "gen/errors.h"
 #include "gen/remove_raft_voter_request.h"
 #include "gen/remove_raft_voter_response.h"
 #include "gen/update_raft_voter_request.h"
 #include "gen/update_raft_voter_response.h"
 
-static bool change_cluster_fits(const struct quorum *q, struct view cluster_id)
-{
-    return cluster_id.null || view_equal(cluster_id, q->cluster_id);
-}
+#define LISTENERS_MAX 16
+#define RETRY_LATER   "the voter set cannot be changed yet; retry later"
+#define NO_MEMORY     "the controller is out of memory"
 
-/* The listener on which voters speak to each other: the first that this node has. */
-static bool change_is_default(const struct quorum *q, struct view listener)
-{
-    const struct quorum_voter *self = &q->self->voters[0];
-    return self->endpoint_count > 0 && view_equal(self->endpoints[0].name, listener);
-}
+struct verdict {
+    int16_t error;
+    struct view message;
+};
 
-/* What must hold before any change of the set. */
-static int16_t change_check(const struct quorum *q)
-{
-    if (q->high_watermark < q->epoch_start) return KAFKA_REQUEST_TIMED_OUT;
-    if (q->kraft_version == 0) return KAFKA_UNSUPPORTED_VERSION;
-    return q->high_watermark <= quorum_set(q)->offset ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE;
-}
+#define REJECT(error, text) ((struct verdict){KAFKA_##error, VIEW(text)})
+#define ACCEPT              ((struct verdict){KAFKA_NONE, VIEW_NULL})
 
-static struct view change_says(int16_t error)
+/* The voter of an AddRaftVoter or UpdateRaftVoter; without endpoints if there are too many. */
+#define REQUEST_VOTER(in, storage)                                                                 \
+    ({                                                                                             \
+        int32_t count_ =                                                                           \
+            (in)->listeners.count > LISTENERS_MAX ? 0 : MAX((in)->listeners.count, 0);             \
+        for (int32_t i_ = 0; i_ < count_; i_++)                                                    \
+            (storage)[i_] = (struct quorum_endpoint){(in)->listeners.items[i_].name,               \
+                                                     (in)->listeners.items[i_].host,               \
+                                                     (in)->listeners.items[i_].port};              \
+        (struct quorum_voter){                                                                     \
+            (in)->voter_id, (in)->voter_directory_id, storage, (uint32_t)count_, 0, 0};            \
+    })
+
+/* A copy of the set with voter `id` replaced, added at the end, or removed if `voter` is NULL. */
+static struct voter_set *set_with(struct quorum *q,
+                                  const struct voter_set *set,
+                                  int32_t id,
+                                  const struct quorum_voter *voter)
 {
-    switch (error) {
-    case KAFKA_INCONSISTENT_CLUSTER_ID:
-        return VIEW("the cluster id in the request does not match this cluster");
-    case KAFKA_UNSUPPORTED_VERSION: return VIEW("changing voters requires kraft.version 1");
-    case KAFKA_REQUEST_TIMED_OUT: return VIEW("the voter set cannot be changed yet; retry later");
-    default: return VIEW_NULL;
+    struct quorum_voter voters[QUORUM_VOTERS_MAX + 1];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        const struct quorum_voter *next = set->voters[i].id == id ? voter : &set->voters[i];
+        if (next != NULL) voters[count++] = *next;
     }
+    if (voter != NULL && quorum_voters_find(set, id) == NULL) voters[count++] = *voter;
+    return quorum_voters_copy(q->mem, voters, count, set->offset);
 }
 
-static const struct quorum_voter *change_voter(const struct quorum *q, int32_t id)
+/* ---- the change in progress ------------------------------------------------------------------ */
+
+static bool can_change(const struct quorum *q)
 {
+    return q->change.state == VOTERS_IDLE && q->high_watermark > q->epoch_start &&
+           q->high_watermark > quorum_set(q)->offset && quorum_is_voter(q);
+}
+
+/* `voters` has the offset of the set that it replaces. */
+static struct verdict begin(struct quorum *q,
+                            enum quorum_change_state state,
+                            struct voter_set *voters,
+                            bool awaited)
+{
+    assert(quorum_leads(q) && can_change(q));
+    if (voters == NULL) return REJECT(REQUEST_TIMED_OUT, NO_MEMORY);
+    q->change.state = state;
+    q->change.voters = voters;
+    q->change.deadline_ms = 0;
+    q->change.awaited = awaited;
+    q->change.ack_on_append = false;
+    q->channels[QUORUM_CHANNEL_PROBE] = (struct quorum_channel){0};
+    return ACCEPT;
+}
+
+static void set_result(struct quorum *q, int16_t error, struct view message)
+{
+    if (!q->change.awaited) return;
+    q->change.awaited = false;
+    q->change.error = error;
+    q->change.message = message;
+}
+
+void quorum_change_end(struct quorum *q, int16_t error, struct view message)
+{
+    set_result(q, error, message);
+    q->change.state = VOTERS_IDLE;
+    q->change.voters = quorum_voters_free(q->mem, q->change.voters);
+}
+
+bool quorum_change_result(const struct quorum *quorum, int16_t *error, struct view *message)
+{
+    *error = quorum->change.error;
+    *message = quorum->change.message;
+    return !quorum->change.awaited;
+}
+
+bool quorum_change_due(const struct quorum *quorum)
+{
+    return quorum->change.state == VOTERS_APPENDING &&
+           quorum->change.voters->offset == quorum_set(quorum)->offset;
+}
+
+void quorum_change_tick(struct quorum *q, const struct quorum_event *event)
+{
+    struct quorum_change *change = &q->change;
+    if (change->state == VOTERS_IDLE) return;
+    if (change->deadline_ms == 0)
+        change->deadline_ms = event->now_ms + q->config.request_timeout_ms;
+    if (change->state == VOTERS_APPENDING && !quorum_change_due(q)) {
+        change->state = VOTERS_COMMITTING;
+        if (change->ack_on_append) set_result(q, KAFKA_NONE, VIEW_NULL);
+    }
+    if (change->state == VOTERS_COMMITTING && q->high_watermark > quorum_set(q)->offset)
+        quorum_change_end(q, KAFKA_NONE, VIEW_NULL);
+    else if (change->deadline_ms <= event->now_ms)
+        quorum_change_end(
+            q, KAFKA_REQUEST_TIMED_OUT,
+            VIEW(
+                "the change was not committed within controller.quorum.request.timeout.ms; it may still take effect"));
+}
+
+static bool supports(const struct quorum_voter *voter, int16_t kraft_version)
+{
+    return voter->kraft_min <= kraft_version && kraft_version <= voter->kraft_max;
+}
+
+static struct verdict check_probe(const struct quorum *q,
+                                  const struct api_versions_response *response,
+                                  struct quorum_voter *voter)
+{
+    if (response == NULL || response->error_code != KAFKA_NONE)
+        return REJECT(REQUEST_TIMED_OUT, "the leader cannot reach the new voter at its endpoint");
+    for (int32_t i = 0; i < response->supported_features.count; i++) {
+        if (!view_is(response->supported_features.items[i].name, "kraft.version")) continue;
+        voter->kraft_min = response->supported_features.items[i].min_version;
+        voter->kraft_max = response->supported_features.items[i].max_version;
+    }
+    if (!supports(voter, q->kraft_version))
+        return REJECT(INVALID_REQUEST,
+                      "the new voter does not support the cluster's kraft.version");
+    const struct quorum_replica *replica = quorum_replica_of(q, voter);
+    if (replica == NULL || replica->caught_up_wall_ms < 0)
+        return REJECT(
+            REQUEST_TIMED_OUT,
+            "no observer with this node id and directory id has caught up with the leader");
+    return ACCEPT;
+}
+
+void quorum_change_probed(struct quorum *q, const struct api_versions_response *response)
+{
+    if (q->change.state != VOTERS_PROBING) return;
+    struct voter_set *set = q->change.voters;
+    struct verdict verdict = check_probe(q, response, &set->voters[set->count - 1]);
+    if (verdict.error == KAFKA_NONE)
+        q->change.state = VOTERS_APPENDING;
+    else
+        quorum_change_end(q, verdict.error, verdict.message);
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static bool is_complete(const struct quorum *q, const struct quorum_voter *voter)
+{
+    const struct quorum_endpoint *endpoint = quorum_voter_endpoint(voter, quorum_listener(q));
+    return voter->id >= 0 && !uuid_is_zero(voter->directory) && endpoint != NULL &&
+           endpoint->host.size <= QUORUM_HOST_BYTES;
+}
+
+/* `invalid` says what the request lacks, or is null. */
+static struct verdict check_request(const struct quorum *q,
+                                    struct view cluster_id,
+                                    struct view invalid)
+{
+    if (!quorum_cluster_matches(q, cluster_id))
+        return REJECT(INCONSISTENT_CLUSTER_ID,
+                      "the cluster id in the request does not match this cluster");
+    if (!quorum_leads(q)) return (struct verdict){KAFKA_NOT_LEADER_OR_FOLLOWER, VIEW_NULL};
+    if (!invalid.null) return (struct verdict){KAFKA_INVALID_REQUEST, invalid};
+    if (!can_change(q)) return REJECT(REQUEST_TIMED_OUT, RETRY_LATER);
+    if (q->kraft_version == 0)
+        return REJECT(UNSUPPORTED_VERSION, "changing voters requires kraft.version 1");
+    return ACCEPT;
+}
+
+static struct verdict add_voter(struct quorum *q, const struct add_raft_voter_request *in)
+{
+    struct quorum_endpoint endpoints[LISTENERS_MAX];
+    struct quorum_voter voter = REQUEST_VOTER(in, endpoints);
     const struct voter_set *set = quorum_set(q);
-    for (uint32_t i = 0; i < set->count; i++)
-        if (set->voters[i].id == id) return &set->voters[i];
-    return NULL;
+    struct view incomplete =
+        VIEW("a voter requires a node id, a directory id and a controller listener endpoint");
+    struct verdict verdict =
+        check_request(q, in->cluster_id, is_complete(q, &voter) ? VIEW_NULL : incomplete);
+    if (verdict.error != KAFKA_NONE) return verdict;
+    if (quorum_voters_find(set, voter.id) != NULL)
+        return REJECT(DUPLICATE_VOTER, "a voter with this id already exists");
+    if (set->count == QUORUM_VOTERS_MAX)
+        return REJECT(INVALID_REQUEST, "a quorum can have at most 32 voters");
+    verdict = begin(q, VOTERS_PROBING, set_with(q, set, voter.id, &voter), true);
+    q->change.ack_on_append = !in->ack_when_committed;
+    return verdict;
 }
 
 void quorum_add_voter(struct quorum *quorum,
                       const struct add_raft_voter_request *in,
                       struct add_raft_voter_response *out)
 {
-    bool reachable = false;
-    for (int32_t i = 0; i < in->listeners.count; i++)
-        reachable = reachable || change_is_default(quorum, in->listeners.items[i].name);
-    out->error_message = VIEW_NULL;
-    if (!change_cluster_fits(quorum, in->cluster_id)) {
-        out->error_code = KAFKA_INCONSISTENT_CLUSTER_ID;
-    } else if (!quorum_leads(quorum)) {
-        out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    } else if (in->voter_id < 0 || uuid_is_zero(in->voter_directory_id) || !reachable) {
-        out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message =
-            VIEW("a voter requires a node id, a directory id and a controller listener endpoint");
-        return;
-    } else {
-        out->error_code = change_check(quorum);
-    }
-    out->error_message = change_says(out->error_code);
-    if (out->error_code != KAFKA_NONE) return;
-    bool known = change_voter(quorum, in->voter_id) != NULL;
-    out->error_code = known ? KAFKA_DUPLICATE_VOTER : KAFKA_REQUEST_TIMED_OUT;
-    out->error_message = known ? VIEW("a voter with this id already exists")
-                               : VIEW("cannot add a voter: only a single controller is supported");
+    struct verdict verdict = add_voter(quorum, in);
+    out->error_code = verdict.error;
+    out->error_message = verdict.message;
+}
+
+static struct verdict remove_voter(struct quorum *q, const struct remove_raft_voter_request *in)
+{
+    const struct voter_set *set = quorum_set(q);
+    bool complete = in->voter_id >= 0 && !uuid_is_zero(in->voter_directory_id);
+    struct verdict verdict =
+        check_request(q, in->cluster_id,
+                      complete ? VIEW_NULL : VIEW("a voter requires a node id and a directory id"));
+    if (verdict.error != KAFKA_NONE) return verdict;
+    const struct quorum_voter *voter = quorum_voters_find(set, in->voter_id);
+    if (voter == NULL || !uuid_equal(voter->directory, in->voter_directory_id))
+        return REJECT(VOTER_NOT_FOUND, "no voter has this node id and directory id");
+    if (set->count == 1) return REJECT(VOTER_NOT_FOUND, "the last voter cannot be removed");
+    return begin(q, VOTERS_APPENDING, set_with(q, set, voter->id, NULL), true);
 }
 
 void quorum_remove_voter(struct quorum *quorum,
                          const struct remove_raft_voter_request *in,
                          struct remove_raft_voter_response *out)
 {
-    if (!change_cluster_fits(quorum, in->cluster_id)) {
-        out->error_code = KAFKA_INCONSISTENT_CLUSTER_ID;
-    } else if (!quorum_leads(quorum)) {
-        out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    } else if (in->voter_id < 0 || uuid_is_zero(in->voter_directory_id)) {
-        out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message = VIEW("a voter requires a node id and a directory id");
-        return;
-    } else {
-        out->error_code = change_check(quorum);
-    }
-    out->error_message = change_says(out->error_code);
-    if (out->error_code != KAFKA_NONE) return;
-    const struct quorum_voter *voter = change_voter(quorum, in->voter_id);
-    bool found = voter != NULL && uuid_equal(voter->directory, in->voter_directory_id);
-    out->error_code = KAFKA_VOTER_NOT_FOUND;
-    out->error_message = found ? VIEW("the last voter cannot be removed")
-                               : VIEW("no voter has this node id and directory id");
+    struct verdict verdict = remove_voter(quorum, in);
+    out->error_code = verdict.error;
+    out->error_message = verdict.message;
 }
 
-static int16_t update_check(const struct quorum *q, const struct update_raft_voter_request *in)
+/* The static voters, with what they have reported of themselves in this epoch. */
+static const struct voter_set *reported_voters(const struct quorum *q)
 {
-    const struct update_raft_voter_request_k_raft_version_feature *range =
-        &in->k_raft_version_feature;
-    bool reachable = false;
-    for (int32_t i = 0; i < in->listeners.count; i++)
-        reachable = reachable || change_is_default(q, in->listeners.items[i].name);
-    if (!change_cluster_fits(q, in->cluster_id)) return KAFKA_INCONSISTENT_CLUSTER_ID;
-    if (in->current_leader_epoch < q->epoch) return KAFKA_FENCED_LEADER_EPOCH;
-    if (in->current_leader_epoch > q->epoch) return KAFKA_UNKNOWN_LEADER_EPOCH;
-    if (!quorum_leads(q)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (in->voter_id < 0 || uuid_is_zero(in->voter_directory_id) || !reachable)
+    return q->reported != NULL ? q->reported : quorum_set(q);
+}
+
+static int16_t store_update(struct quorum *q, const struct quorum_voter *voter)
+{
+    const struct quorum_voter *listed = quorum_voters_find(quorum_set(q), voter->id);
+    if (!quorum_voter_matches(listed, voter->id, voter->directory)) return KAFKA_VOTER_NOT_FOUND;
+    if (voter->id == quorum_self(q)->id)
+        return KAFKA_INVALID_REQUEST; /* It follows the settings. */
+    if (q->kraft_version > 0) {
+        if (quorum_voter_equal(listed, voter)) return KAFKA_NONE;
+        return begin(q, VOTERS_APPENDING, set_with(q, quorum_set(q), voter->id, voter), false)
+            .error;
+    }
+    struct voter_set *set = set_with(q, reported_voters(q), voter->id, voter);
+    if (set == NULL) return KAFKA_REQUEST_TIMED_OUT;
+    quorum_voters_free(q->mem, q->reported);
+    q->reported = set;
+    return KAFKA_NONE;
+}
+
+static int16_t update_voter(struct quorum *q, const struct update_raft_voter_request *in)
+{
+    struct quorum_endpoint endpoints[LISTENERS_MAX];
+    struct quorum_voter voter = REQUEST_VOTER(in, endpoints);
+    voter.kraft_min = in->k_raft_version_feature.min_supported_version;
+    voter.kraft_max = in->k_raft_version_feature.max_supported_version;
+    if (!quorum_cluster_matches(q, in->cluster_id)) return KAFKA_INCONSISTENT_CLUSTER_ID;
+    int16_t error = quorum_check_leader(q, in->current_leader_epoch);
+    if (error != KAFKA_NONE) return error;
+    if (!is_complete(q, &voter) || voter.kraft_min < 0 || voter.kraft_max < voter.kraft_min)
         return KAFKA_INVALID_REQUEST;
-    if (range->min_supported_version < 0 ||
-        range->max_supported_version < range->min_supported_version)
-        return KAFKA_INVALID_REQUEST;
-    if (q->high_watermark < q->epoch_start || q->high_watermark <= quorum_set(q)->offset)
-        return KAFKA_REQUEST_TIMED_OUT;
-    if (q->kraft_version < range->min_supported_version ||
-        q->kraft_version > range->max_supported_version)
-        return KAFKA_INVALID_REQUEST;
-    const struct quorum_voter *voter = change_voter(q, in->voter_id);
-    if (voter == NULL || !uuid_equal(voter->directory, in->voter_directory_id))
-        return KAFKA_VOTER_NOT_FOUND;
-    return KAFKA_INVALID_REQUEST; /* This node's own entry follows its settings. */
+    if (!can_change(q)) return KAFKA_REQUEST_TIMED_OUT;
+    return supports(&voter, q->kraft_version) ? store_update(q, &voter) : KAFKA_INVALID_REQUEST;
 }
 
 void quorum_update_voter(struct quorum *quorum,
@@ -134,15 +287,29 @@ void quorum_update_voter(struct quorum *quorum,
                          const struct update_raft_voter_request *in,
                          struct update_raft_voter_response *out)
 {
-    const struct quorum_voter *self = &quorum->self->voters[0];
-    out->error_code = update_check(quorum, in);
+    out->error_code = update_voter(quorum, in);
     if (out->error_code == KAFKA_INCONSISTENT_CLUSTER_ID) return;
-    out->current_leader.leader_id = quorum->leader_id;
-    out->current_leader.leader_epoch = quorum->epoch;
-    for (uint32_t i = 0; i < self->endpoint_count; i++) {
-        if (quorum->leader_id != self->id || !view_equal(self->endpoints[i].name, event->listener))
-            continue;
-        out->current_leader.host = self->endpoints[i].host;
-        out->current_leader.port = self->endpoints[i].port;
-    }
+    if (out->error_code == KAFKA_NONE)
+        quorum_replica_seen(quorum, event, in->voter_id, in->voter_directory_id, -1);
+    out->current_leader.leader_id = quorum_announced(quorum).leader_id;
+    out->current_leader.leader_epoch = quorum_announced(quorum).epoch;
+    const struct quorum_endpoint *endpoint =
+        quorum_leader_endpoint(quorum, quorum_listener(quorum));
+    if (endpoint == NULL || out->current_leader.leader_id < 0) return;
+    out->current_leader.host = endpoint->host;
+    out->current_leader.port = endpoint->port;
+}
+
+struct view quorum_upgrade(struct quorum *quorum, bool validate_only)
+{
+    const struct quorum_voter *self = quorum_self(quorum);
+    const struct voter_set *set = reported_voters(quorum);
+    if (quorum->kraft_version > 0) return VIEW_NULL;
+    if (!quorum_leads(quorum) || !can_change(quorum)) return VIEW(RETRY_LATER);
+    for (uint32_t i = 0; i < set->count; i++)
+        if (set->voters[i].id != self->id && !supports(&set->voters[i], 1))
+            return VIEW(
+                "not every voter has reported support for kraft.version 1; start all voters and retry");
+    if (validate_only) return VIEW_NULL;
+    return begin(quorum, VOTERS_APPENDING, set_with(quorum, set, self->id, self), false).message;
 }

@@ -5,79 +5,10 @@
 #include "gen/describe_quorum_response.h"
 #include "gen/errors.h"
 
-/* ---- observers ------------------------------------------------------------------------------- */
-
-static struct quorum_observer *observer_find(struct quorum *q, int32_t id, struct uuid directory)
-{
-    list_foreach (link, &q->observers) {
-        struct quorum_observer *observer = container_of(link, struct quorum_observer, link);
-        if (observer->id == id && uuid_equal(observer->directory, directory)) return observer;
-    }
-    return NULL;
-}
-
-static void observer_remove(struct quorum *q, struct quorum_observer *observer)
-{
-    list_remove(&observer->link);
-    q->observer_count--;
-    mem_put(q->mem, observer, sizeof(*observer));
-}
-
-/* Those that have not fetched for long stand first. */
-static void observers_expire(struct quorum *q, int64_t now_ms)
-{
-    while (!list_empty(&q->observers)) {
-        struct quorum_observer *oldest =
-            container_of(q->observers.next, struct quorum_observer, link);
-        if (now_ms - oldest->fetched_ms < QUORUM_OBSERVER_MS) return;
-        observer_remove(q, oldest);
-    }
-}
-
-void quorum_observed(struct quorum *quorum,
-                     const struct quorum_event *event,
-                     int32_t id,
-                     struct uuid directory,
-                     int64_t end)
-{
-    observers_expire(quorum, event->now_ms);
-    struct quorum_observer *observer = observer_find(quorum, id, directory);
-    if (observer == NULL) {
-        if (quorum->observer_count == QUORUM_OBSERVERS_MAX) return;
-        observer = mem_get(quorum->mem, sizeof(*observer));
-        if (observer == NULL) return;
-        *observer = (struct quorum_observer){.id = id,
-                                             .directory = directory,
-                                             .leader_end = -1,
-                                             .fetched_wall_ms = -1,
-                                             .caught_up_wall_ms = -1};
-        quorum->observer_count++;
-    } else {
-        list_remove(&observer->link);
-    }
-    if (end >= event->log->end)
-        observer->caught_up_wall_ms = MAX(observer->caught_up_wall_ms, event->wall_ms);
-    else if (observer->leader_end >= 0 && end >= observer->leader_end)
-        observer->caught_up_wall_ms = MAX(observer->caught_up_wall_ms, observer->fetched_wall_ms);
-    observer->end = end;
-    observer->leader_end = event->log->end;
-    observer->fetched_ms = event->now_ms;
-    observer->fetched_wall_ms = event->wall_ms;
-    list_append(&quorum->observers, &observer->link);
-}
-
-void quorum_observers_free(struct quorum *quorum)
-{
-    while (!list_empty(&quorum->observers))
-        observer_remove(quorum, container_of(quorum->observers.next, struct quorum_observer, link));
-}
-
-/* ---- the answer ------------------------------------------------------------------------------ */
-
 static void put_state(struct describe_quorum_response_replica_state *out,
                       int32_t id,
                       struct uuid directory,
-                      const struct quorum_observer *seen)
+                      const struct quorum_replica *seen)
 {
     wire_struct_defaults(&wire_describe_quorum_response_replica_state_shape, out);
     out->replica_id = id;
@@ -95,20 +26,27 @@ static bool put_replicas(const struct quorum *q,
     struct describe_quorum_response_replica_state *voters =
         arena_get(event->arena, (set->count + 1) * sizeof(*voters));
     struct describe_quorum_response_replica_state *observers =
-        arena_get(event->arena, (q->observer_count + 1) * sizeof(*observers));
+        arena_get(event->arena, (q->replica_count + 2) * sizeof(*observers));
     if (voters == NULL || observers == NULL) return false;
+    const struct quorum_voter *self = quorum_self(q);
+    struct quorum_replica own = {.end = event->log->end,
+                                 .fetched_wall_ms = event->wall_ms,
+                                 .caught_up_wall_ms = event->wall_ms};
+    struct quorum_replica unknown = {.end = -1, .fetched_wall_ms = -1, .caught_up_wall_ms = -1};
     for (uint32_t i = 0; i < set->count; i++) {
-        bool own = set->voters[i].id == q->self->voters[0].id;
-        struct quorum_observer seen = {.end = own ? event->log->end : -1,
-                                       .fetched_wall_ms = own ? event->wall_ms : -1,
-                                       .caught_up_wall_ms = own ? event->wall_ms : -1};
-        put_state(&voters[i], set->voters[i].id, set->voters[i].directory, &seen);
+        const struct quorum_voter *voter = &set->voters[i];
+        const struct quorum_replica *seen =
+            voter->id == self->id ? &own : quorum_replica_of(q, voter);
+        put_state(&voters[i], voter->id, voter->directory, seen != NULL ? seen : &unknown);
     }
     out->current_voters.items = voters;
     out->current_voters.count = (int32_t)set->count;
-    list_foreach (link, &q->observers) {
-        const struct quorum_observer *seen = container_of(link, struct quorum_observer, link);
-        put_state(&observers[out->observers.count++], seen->id, seen->directory, seen);
+    if (!quorum_is_voter(q))
+        put_state(&observers[out->observers.count++], self->id, self->directory, &own);
+    list_foreach (link, &q->replicas) {
+        const struct quorum_replica *seen = container_of(link, struct quorum_replica, link);
+        if (!quorum_voter_matches(quorum_voters_find(set, seen->id), seen->id, seen->directory))
+            put_state(&observers[out->observers.count++], seen->id, seen->directory, seen);
     }
     out->observers.items = observers;
     return true;
@@ -187,7 +125,7 @@ enum quorum_answer quorum_describe(struct quorum *quorum,
                                    const struct describe_quorum_request *in,
                                    struct describe_quorum_response *out)
 {
-    observers_expire(quorum, event->now_ms);
+    quorum_replicas_expire(quorum, event->now_ms);
     int16_t error = describe_check(quorum, in);
     size_t count = (size_t)MAX(in->topics.count, 0);
     out->topics.items = arena_get(event->arena, (count + 1) * sizeof(*out->topics.items));

@@ -1,42 +1,108 @@
 /* quorum_internal.h - what the files quorum*.c share: the machine's state. */
 #pragma once
 
+#include "core/raft/quorum_client.h"
 #include "core/raft/quorum_voters.h"
 
-#define QUORUM_EFFECTS_MAX 8u
+#define QUORUM_HOST_BYTES 255u
 
-/* A node that fetches the log and is no voter. */
-struct quorum_observer {
-    struct list link; /* In `observers`, the one that fetched last at the end. */
+/* A voter or observer that fetches from this leader. */
+struct quorum_replica {
+    struct list link; /* In `replicas`, the one that fetched last at the end. */
     int32_t id;
     struct uuid directory;
-    int64_t end;        /* Its log end: where it fetched last. */
+    int64_t end;        /* Its log end: where it fetched last; -1: unknown. */
     int64_t leader_end; /* This log's end then. */
-    int64_t fetched_ms; /* Monotonic: for forgetting it. */
+    int64_t fetched_ms; /* Monotonic. */
     int64_t fetched_wall_ms;
     int64_t caught_up_wall_ms; /* When it had all that there was; -1: not yet. */
+};
+
+/* A voter's response in the current role. */
+enum quorum_reply { REPLY_NONE, REPLY_UNREACHABLE, REPLY_GRANTED, REPLY_REJECTED };
+
+struct quorum_channel {
+    const struct wire_message *pending; /* The request in flight, or NULL. */
+    int64_t due_ms;                     /* Nothing is sent earlier. */
+    enum quorum_reply reply;
+    bool stale; /* The request is from an earlier role. */
+};
+
+/* What a follower knows of its exchange with the leader. Zeroed at every change of role. */
+struct quorum_fetcher {
+    bool has_fetched;
+    bool leader_failed; /* The next Fetch goes to another node. */
+    bool discovering;   /* The Fetch in flight did. */
+    bool voter_updated; /* kraft.version 0: the leader has our UpdateRaftVoter. */
+    int64_t fetched_ms;
+    int64_t membership_ms;              /* When to compare the voter set with this node again. */
+    struct quorum_snapshot_id snapshot; /* Being fetched, unless `end` is 0. */
+    int64_t snapshot_position;
+    int64_t snapshot_bytes;
+};
+
+enum quorum_change_state { VOTERS_IDLE, VOTERS_PROBING, VOTERS_APPENDING, VOTERS_COMMITTING };
+
+/* The leader's one change of the voter set at a time. */
+struct quorum_change {
+    enum quorum_change_state state;
+    struct voter_set *voters; /* The set to append; an added voter is its last. */
+    int64_t deadline_ms;      /* 0 until the next tick. */
+    bool ack_on_append;
+    bool awaited; /* A request waits for the result. */
+    int16_t error;
+    struct view message;
 };
 
 struct quorum {
     struct mem *mem;
     struct view cluster_id;
+    struct quorum_config config;
+    struct voter_set *self; /* One voter: this node, as it is now. */
+    struct voter_set *bootstrap_servers;
+    bool is_voter; /* It may become one. */
+    uint64_t random;
+    const char *failure;
+
+    struct list sets; /* Of voter_set, oldest first; never empty. */
+    int16_t kraft_version;
+    int64_t kraft_version_offset; /* Where it became 1. */
+
+    bool started;
     enum quorum_role role;
     int32_t epoch;
     int32_t leader_id;
     int32_t voted_id;
     struct uuid voted_directory;
-    int64_t epoch_start; /* -1: not leading. */
+    struct quorum_endpoint leader; /* Its host is in `leader_host`, and empty if unknown. */
+    uint8_t leader_host[QUORUM_HOST_BYTES];
+    int64_t timeout_ms; /* When the role times out. */
+    bool stopping;
+    int64_t hand_over_ms; /* Until when to wait for a successor; INT64_MAX: not waiting. */
+
+    bool dirty;              /* A QUORUM_PERSIST is due. */
+    bool persisting;         /* One was taken and is not durable yet. */
+    int32_t persisted_epoch; /* At most that of quorum-state. */
+    int32_t led_epoch;       /* Of the last QUORUM_LEAD; -1 after QUORUM_DROP. */
     int64_t high_watermark;
-    struct voter_set *self; /* One voter: this node, as it is now. */
-    struct list sets;       /* Of voter_set, oldest first. */
-    struct list observers;  /* Of quorum_observer. */
-    uint32_t observer_count;
-    int16_t kraft_version;
-    bool is_voter;
-    bool voters_from_checkpoint;
-    bool persisting; /* A QUORUM_PERSIST was taken and is not durable yet. */
-    struct quorum_effect effects[QUORUM_EFFECTS_MAX];
-    uint32_t effect_count;
+    int64_t committed; /* In the local log; never falls. */
+    int64_t committed_reported;
+
+    struct quorum_channel channels[QUORUM_CHANNELS];
+    int64_t send_ms; /* When the next request is due. */
+    struct quorum_fetcher fetcher;
+    uint32_t discovery;       /* The last node asked: a bootstrap server, or a voter after them. */
+    uint64_t foreign_servers; /* By that index: it has another cluster id. */
+    bool cluster_confirmed;   /* Some node has accepted ours. */
+
+    /* Of the leader. */
+    int64_t epoch_start;
+    int64_t elected_ms;
+    uint32_t granted; /* By index in the voter set. */
+    struct list replicas;
+    uint32_t replica_count;
+    struct quorum_change change;
+    struct voter_set *reported; /* kraft.version 0: the voters by UpdateRaftVoter, or NULL. */
 };
 
 /* The newest voter set. */
@@ -46,11 +112,101 @@ static inline const struct voter_set *quorum_set(const struct quorum *q)
                                                     offsetof(struct voter_set, link));
 }
 
-/* quorum_describe.c: this node has fetched up to `end`. Without memory, or beyond the cap, it is
- * not remembered, which only DescribeQuorum shows. */
-void quorum_observed(struct quorum *quorum,
-                     const struct quorum_event *event,
-                     int32_t id,
-                     struct uuid directory,
-                     int64_t end);
-void quorum_observers_free(struct quorum *quorum);
+static inline const struct quorum_voter *quorum_self(const struct quorum *q)
+{
+    return &q->self->voters[0];
+}
+
+/* The listener on which nodes contact each other. */
+static inline struct view quorum_listener(const struct quorum *q)
+{
+    return quorum_self(q)->endpoints[0].name;
+}
+
+/* A null id is accepted, an empty one is not. */
+static inline bool quorum_cluster_matches(const struct quorum *q, struct view cluster_id)
+{
+    return cluster_id.null || view_equal(cluster_id, q->cluster_id);
+}
+
+/* Give a message's `list` one element of the struct `name`, with its defaults, and return it. */
+#define QUORUM_ONE(arena, list, name)                                                              \
+    ((struct name *)quorum_list_of_one(arena, list, &wire_##name##_shape, sizeof(*(list)->items)))
+
+/* The same for a list of topics; returns the one partition of its one topic. NULL: no memory. */
+#define QUORUM_ONE_PARTITION(arena, list, topic, partition)                                        \
+    (QUORUM_ONE(arena, list, topic) == NULL                                                        \
+         ? NULL                                                                                    \
+         : QUORUM_ONE(arena, &(list)->items[0].partitions, partition))
+
+#define QUORUM_HAS_ONE_PARTITION(topics)                                                           \
+    ((topics).count == 1 && (topics).items[0].partitions.count == 1)
+
+void *quorum_list_of_one(struct arena *arena,
+                         void *list,
+                         const struct wire_struct *shape,
+                         size_t size_bytes);
+
+/* ---- quorum_election.c ---- */
+
+/* The leader of an epoch according to another node. */
+struct quorum_claim {
+    int32_t epoch;
+    int32_t leader_id; /* Negative: unknown. */
+    struct view host;  /* Empty: unknown. */
+    uint16_t port;
+};
+
+/* False for an epoch so far ahead that it would use up the 31 bits. */
+bool quorum_epoch_plausible(const struct quorum *q, int32_t epoch);
+
+/* Change role as the claim requires. False, without a change, if it names a second leader. */
+bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quorum_claim claim);
+
+/* Decide a vote or pre-vote in the current epoch. */
+struct vote_request_partition_data;
+bool quorum_grant(struct quorum *q,
+                  const struct quorum_event *event,
+                  const struct vote_request_partition_data *vote);
+
+void quorum_count_votes(struct quorum *q, const struct quorum_event *event);
+void quorum_become_candidate(struct quorum *q, const struct quorum_event *event);
+
+/* ---- quorum_leader.c ---- */
+
+/* A replica has fetched up to `end`, or only shown that it is alive (-1). Without memory, or as an
+ * observer beyond the cap, it is not recorded. */
+void quorum_replica_seen(struct quorum *q,
+                         const struct quorum_event *event,
+                         int32_t id,
+                         struct uuid directory,
+                         int64_t end);
+const struct quorum_replica *quorum_replica_of(const struct quorum *q,
+                                               const struct quorum_voter *voter);
+
+/* Forget the replicas that have been silent for long; all of them for INT64_MAX. */
+void quorum_replicas_expire(struct quorum *q, int64_t now_ms);
+
+void quorum_leader_tick(struct quorum *q, const struct quorum_event *event);
+
+/* ---- quorum_change.c ---- */
+
+void quorum_change_tick(struct quorum *q, const struct quorum_event *event);
+
+/* End the change in progress, if there is one. `message` is a literal or null. */
+void quorum_change_end(struct quorum *q, int16_t error, struct view message);
+
+/* `response` is NULL if the new voter could not be reached. */
+struct api_versions_response;
+void quorum_change_probed(struct quorum *q, const struct api_versions_response *response);
+
+/* ---- quorum_answer.c ---- */
+
+/* The leader's endpoint on a listener, or NULL. */
+const struct quorum_endpoint *quorum_leader_endpoint(const struct quorum *q, struct view listener);
+
+/* The error for a request that only the leader of `epoch` may handle. */
+int16_t quorum_check_leader(const struct quorum *q, int32_t epoch);
+
+/* The epoch and leader for a response that is sent at once: nothing that a crash could undo. */
+struct quorum_claim quorum_announced(const struct quorum *q);

@@ -34,14 +34,16 @@ static void rig_open(struct rig *rig,
     rig->log = (struct quorum_log){
         .end = log_end, .durable = log_end, .last_epoch = last_epoch, .snapshot_end = -1};
     rig->event = (struct quorum_event){.log = &rig->log, .arena = &rig->arena};
-    struct quorum_options options = {.self = self,
-                                     .is_voter = true,
-                                     .voters = &self,
-                                     .voter_count = 1,
-                                     .kraft_version = 1,
-                                     .voters_from_checkpoint = log_end == 0};
+    struct quorum_options options = {
+        .self = self, .is_voter = true, .voters = &self, .voter_count = 1, .kraft_version = 1};
     rig->quorum = quorum_new(&rig->mem, &options, stored, &rig->log);
     assert_non_null(rig->quorum);
+    struct step step;
+    step_begin(&step, &rig->arena, 0, 0);
+    assert_int_equal(quorum_format_head(&step, 0, &self, 1), STEP_DONE);
+    assert_true(quorum_control(rig->quorum, step_encode(&rig->arena, &step.records[2].key),
+                               step_encode(&rig->arena, &step.records[2].value),
+                               log_end == 0 ? -1 : 2));
 }
 
 static void rig_close(struct rig *rig)

@@ -76,21 +76,26 @@ static bool voter_from(const struct voters_record_voter *in,
     return true;
 }
 
-struct voter_set *quorum_voters_decode(struct mem *mem, struct view record, int64_t offset)
+struct voter_set *quorum_voters_decode(struct mem *mem,
+                                       struct view record,
+                                       int64_t offset,
+                                       bool *corrupt)
 {
     struct arena arena;
     struct voters_record decoded;
     struct voter_set *set = NULL;
     struct reader in = reader_of(record);
+    bool whole = false;
     arena_init(&arena, mem, 0);
     if (wire_decode(&in, wire_form(&wire_voters_record, 0), &arena, &decoded)) {
         uint32_t count = (uint32_t)MAX(decoded.voters.count, 0);
         struct quorum_voter *voters = arena_get(&arena, (count + 1) * sizeof(*voters));
-        bool whole = voters != NULL;
+        whole = voters != NULL && count > 0 && count <= QUORUM_VOTERS_MAX;
         for (uint32_t i = 0; whole && i < count; i++)
             whole = voter_from(&decoded.voters.items[i], &arena, &voters[i]);
         if (whole) set = quorum_voters_copy(mem, voters, count, offset);
     }
+    *corrupt = !whole && !arena.failed;
     arena_free(&arena);
     return set;
 }
@@ -101,12 +106,91 @@ bool quorum_voter_equal(const struct quorum_voter *a, const struct quorum_voter 
         a->endpoint_count != b->endpoint_count || a->kraft_min != b->kraft_min ||
         a->kraft_max != b->kraft_max)
         return false;
-    for (uint32_t i = 0; i < a->endpoint_count; i++)
-        if (!view_equal(a->endpoints[i].name, b->endpoints[i].name) ||
-            !view_equal(a->endpoints[i].host, b->endpoints[i].host) ||
-            a->endpoints[i].port != b->endpoints[i].port)
+    for (uint32_t i = 0; i < a->endpoint_count; i++) {
+        const struct quorum_endpoint *other = quorum_voter_endpoint(b, a->endpoints[i].name);
+        if (other == NULL || !view_equal(a->endpoints[i].host, other->host) ||
+            a->endpoints[i].port != other->port)
             return false;
+    }
     return true;
+}
+
+const struct quorum_endpoint *quorum_voter_endpoint(const struct quorum_voter *voter,
+                                                    struct view listener)
+{
+    for (uint32_t i = 0; voter != NULL && i < voter->endpoint_count; i++)
+        if (view_equal(voter->endpoints[i].name, listener)) return &voter->endpoints[i];
+    return NULL;
+}
+
+const struct quorum_voter *quorum_voters_find(const struct voter_set *set, int32_t id)
+{
+    for (uint32_t i = 0; i < set->count; i++)
+        if (set->voters[i].id == id) return &set->voters[i];
+    return NULL;
+}
+
+bool quorum_voter_matches(const struct quorum_voter *voter, int32_t id, struct uuid directory)
+{
+    return voter != NULL && voter->id == id &&
+           (uuid_is_zero(voter->directory) || uuid_equal(voter->directory, directory));
+}
+
+/* Remove and return what follows the last `separator`, or everything if there is none. */
+static struct view take_last(struct view *text, uint8_t separator)
+{
+    uint32_t at = text->size;
+    while (at > 0 && text->data[at - 1] != separator)
+        at--;
+    struct view last = view_of(text->data + at, text->size - at);
+    text->size = at > 0 ? at - 1 : 0;
+    return last;
+}
+
+/* -1 unless it is a decimal number of at most `max`. */
+static int32_t parse_number(struct view text, int32_t max)
+{
+    int64_t value = 0;
+    for (uint32_t i = 0; i < text.size; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9') return -1;
+        value = value * 10 + (text.data[i] - '0');
+        if (value > max) return -1;
+    }
+    return text.size == 0 ? -1 : (int32_t)value;
+}
+
+static bool parse_voter(struct view text,
+                        struct quorum_voter *voter,
+                        struct quorum_endpoint *endpoint)
+{
+    int32_t port = parse_number(take_last(&text, ':'), UINT16_MAX);
+    struct view address = take_last(&text, '@');
+    struct view host = take_last(&address, '/'); /* Kafka ignores a scheme. */
+    if (host.size > 2 && host.data[0] == '[') host = view_of(host.data + 1, host.size - 2);
+    endpoint->host = host;
+    endpoint->port = (uint16_t)port;
+    *voter = (struct quorum_voter){
+        .id = parse_number(text, INT32_MAX), .endpoints = endpoint, .endpoint_count = 1};
+    return port >= 0 && (text.size == 0 || voter->id >= 0);
+}
+
+struct quorum_voter *quorum_voters_parse(struct view text,
+                                         struct view listener,
+                                         struct arena *arena,
+                                         uint32_t *count)
+{
+    *count = text.size > 0;
+    for (uint32_t i = 0; i < text.size; i++)
+        *count += text.data[i] == ',';
+    if (*count > QUORUM_VOTERS_MAX) return NULL;
+    struct quorum_voter *voters = arena_get(arena, (*count + 1) * sizeof(*voters));
+    struct quorum_endpoint *endpoints = arena_get(arena, (*count + 1) * sizeof(*endpoints));
+    if (voters == NULL || endpoints == NULL) return NULL;
+    for (uint32_t i = *count; i-- > 0;) {
+        endpoints[i].name = listener;
+        if (!parse_voter(take_last(&text, ','), &voters[i], &endpoints[i])) return NULL;
+    }
+    return voters;
 }
 
 bool quorum_control_add(struct step *step,

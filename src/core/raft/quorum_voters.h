@@ -21,7 +21,16 @@ struct voter_set *quorum_voters_copy(struct mem *mem,
 struct voter_set *quorum_voters_free(struct mem *mem, struct voter_set *set); /* Returns NULL. */
 
 /* Decode a VotersRecord. NULL: corrupt, or no memory. */
-struct voter_set *quorum_voters_decode(struct mem *mem, struct view record, int64_t offset);
+struct voter_set *quorum_voters_decode(struct mem *mem,
+                                       struct view record,
+                                       int64_t offset,
+                                       bool *corrupt);
+
+/* The voter with this id, or NULL. */
+const struct quorum_voter *quorum_voters_find(const struct voter_set *set, int32_t id);
+
+/* Is this replica the voter? A voter without a directory id matches by id. `voter` may be NULL. */
+bool quorum_voter_matches(const struct quorum_voter *voter, int32_t id, struct uuid directory);
 
 /* Same id, directory, endpoints and versions? */
 bool quorum_voter_equal(const struct quorum_voter *a, const struct quorum_voter *b);

@@ -1,0 +1,163 @@
+/* raft_peers.c - outbound connections of the quorum: one for each channel and address in use. */
+#include <stdio.h>
+
+#include "broker/raft/raft_inside.h"
+#include "net/client.h"
+
+#define PEERS_MAX                (4u * QUORUM_VOTERS_MAX)
+#define RECONNECT_BACKOFF_MAX_MS 500
+
+struct raft_peer {
+    struct list link;
+    struct raft *raft;
+    uint32_t channel;
+    struct net_client *client;
+    struct net_call call;
+    struct arena arena; /* Of the request. */
+    int64_t done_ms;    /* Of the last call; -1: none has ended. */
+    char error[200];    /* Why it failed, or empty. */
+};
+
+static void peer_close(struct raft_peer *peer)
+{
+    list_remove(&peer->link);
+    net_client_close(peer->client);
+    arena_free(&peer->arena);
+    mem_put(peer->raft->node->mem, peer, sizeof(*peer));
+}
+
+void raft_peers_close(struct raft *raft)
+{
+    list_foreach (link, &raft->peers)
+        peer_close(container_of(link, struct raft_peer, link));
+}
+
+/* Other errors are part of every election. */
+static bool needs_operator(int16_t error)
+{
+    return error == KAFKA_INCONSISTENT_CLUSTER_ID || error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ||
+           error == KAFKA_INCONSISTENT_VOTER_SET || error == KAFKA_INVALID_VOTER_KEY ||
+           error == KAFKA_INVALID_REQUEST || error == KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+static void note_outcome(struct raft_peer *peer, const struct net_response *response, int16_t error)
+{
+    struct node *node = peer->raft->node;
+    bool rejected = needs_operator(error);
+    const char *failure = response->status == NET_CALL_UNSUPPORTED_VERSION ? "" : response->error;
+    peer->done_ms = io_now_ms(node->io);
+    (void)snprintf(peer->error, sizeof(peer->error), "%s",
+                   rejected ? kafka_error_name(error) : failure);
+    if (!rejected || !raft_may_warn(peer->raft)) return;
+    struct net_endpoint to = net_client_status(peer->client).endpoint;
+    say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "the controller at %.*s:%u rejected %s: %s",
+        (int)to.host.size, (const char *)to.host.data, to.port, wire_api(peer->call.api_key)->name,
+        peer->error);
+}
+
+static void peer_done(struct net_call *call, struct net_response *response)
+{
+    struct raft_peer *peer = container_of(call, struct raft_peer, call);
+    struct raft *raft = peer->raft;
+    struct raft_event storage;
+    if (raft->failed != NULL) return;
+    struct quorum_update update =
+        quorum_response(raft->quorum, raft_event(raft, &storage), peer->channel, response->body,
+                        response->status == NET_CALL_UNSUPPORTED_VERSION);
+    note_outcome(peer, response, update.error);
+    raft_follow(raft, &update);
+    process_wake_metadata(raft->node->process);
+}
+
+static struct raft_peer *peer_open(struct raft *raft, const struct quorum_request *request)
+{
+    struct node *node = raft->node;
+    char client_id[32];
+    (void)snprintf(client_id, sizeof(client_id), "raft-client-%d", node->options.node_id);
+    int32_t timeout_ms = (int32_t)MAX(raft->config.request_timeout_ms, 1);
+    int32_t backoff_max_ms =
+        (int32_t)MIN(raft->config.election_timeout_ms / 4 + 1, RECONNECT_BACKOFF_MAX_MS);
+    struct net_client_options options = {
+        .endpoint = {request->to.host, request->to.port, request->to.name},
+        .client_id = client_id,
+        .connect_timeout_ms = timeout_ms,
+        .backoff_ms = (int32_t)MIN(raft->config.retry_backoff_ms + 1, backoff_max_ms),
+        .backoff_max_ms = backoff_max_ms,
+    };
+    struct raft_peer *peer = mem_get(node->mem, sizeof(*peer));
+    if (peer == NULL) return NULL;
+    if (net_client_open(node->shard, &options, &peer->client) != 0)
+        return mem_put(node->mem, peer, sizeof(*peer));
+    peer->raft = raft;
+    peer->channel = request->channel;
+    peer->call.timeout_ms = timeout_ms;
+    peer->call.done = peer_done;
+    peer->done_ms = -1;
+    list_init(&peer->link);
+    arena_init(&peer->arena, node->mem, 0);
+    return peer;
+}
+
+/* Also cancels the channel's previous request. NULL without memory. */
+static struct raft_peer *peer_for(struct raft *raft, const struct quorum_request *request)
+{
+    struct raft_peer *found = NULL, *oldest_idle = NULL;
+    uint32_t count = 0;
+    list_foreach (link, &raft->peers) {
+        struct raft_peer *peer = container_of(link, struct raft_peer, link);
+        count++;
+        if (oldest_idle == NULL && !net_call_pending(&peer->call)) oldest_idle = peer;
+        if (peer->channel != request->channel) continue;
+        net_call_cancel(&peer->call);
+        struct net_endpoint to = net_client_status(peer->client).endpoint;
+        if (to.port == request->to.port && view_equal(to.host, request->to.host)) found = peer;
+    }
+    if (found != NULL) return found;
+    if (count >= PEERS_MAX && oldest_idle != NULL) peer_close(oldest_idle);
+    return peer_open(raft, request);
+}
+
+static bool send_request(struct raft *raft,
+                         struct quorum_event event,
+                         const struct quorum_request *request)
+{
+    struct raft_peer *peer = peer_for(raft, request);
+    if (peer == NULL) return false;
+    list_remove(&peer->link);
+    list_append(&raft->peers, &peer->link);
+    arena_reset(&peer->arena);
+    event.arena = &peer->arena;
+    peer->call.api_key = request->message->api_key;
+    peer->call.version_min = request->version_min;
+    peer->call.version_max = request->message->version_max;
+    peer->call.request = quorum_request_body(raft->quorum, &event, request->channel);
+    return peer->call.request != NULL && net_client_send(peer->client, &peer->call) == 0;
+}
+
+void raft_peers_send(struct raft *raft)
+{
+    struct raft_event storage;
+    struct quorum_request request;
+    const struct quorum_event *event = raft_event(raft, &storage);
+    while (quorum_next_request(raft->quorum, event, &request))
+        if (!send_request(raft, *event, &request))
+            (void)quorum_response(raft->quorum, event, request.channel, NULL, false);
+}
+
+uint32_t raft_contacts(const struct raft *raft, struct raft_contact *out, uint32_t capacity)
+{
+    uint32_t count = 0;
+    list_foreach (link, &raft->peers) {
+        const struct raft_peer *peer = container_of(link, struct raft_peer, link);
+        struct net_endpoint to = net_client_status(peer->client).endpoint;
+        uint32_t at = 0;
+        while (at < count && (out[at].port != to.port || !view_equal(out[at].host, to.host)))
+            at++;
+        if (peer->done_ms < 0 || at == capacity || (at < count && out[at].at_ms > peer->done_ms))
+            continue;
+        out[at] = (struct raft_contact){to.host, to.port,
+                                        peer->error[0] != '\0' ? peer->error : NULL, peer->done_ms};
+        count = MAX(count, at + 1);
+    }
+    return count;
+}

@@ -1,0 +1,76 @@
+/* quorum_client.h - the requests that a node sends to others, and their responses.
+ *
+ * Requests travel on numbered channels. Each channel has one request at a time: a new one replaces
+ * the previous one, whose response must then be dropped. Every other request gets exactly one
+ * quorum_response(), at the latest after controller.quorum.request.timeout.ms.
+ *
+ * Pure. Thread: the quorum's. */
+#pragma once
+
+#include "core/raft/quorum.h"
+
+enum {
+    QUORUM_CHANNEL_FETCH, /* To the leader, or in search of it. */
+    QUORUM_CHANNEL_PROBE, /* ApiVersions to a voter that is being added. */
+    QUORUM_CHANNEL_VOTER, /* And up: one for each voter. */
+    QUORUM_CHANNELS = QUORUM_CHANNEL_VOTER + QUORUM_VOTERS_MAX
+};
+
+struct quorum_request {
+    uint32_t channel;
+    struct quorum_endpoint to; /* Valid until the next event. */
+    const struct wire_message *message;
+    int16_t version_min; /* Any later version will do. */
+};
+
+/* Take the next request that is due. Call until it returns false. */
+bool quorum_next_request(struct quorum *quorum,
+                         const struct quorum_event *event,
+                         struct quorum_request *out);
+
+/* The struct of the request just taken, in the event's arena; it borrows from the quorum until
+ * quorum_free(). NULL without memory. */
+MUST_USE const void *quorum_request_body(const struct quorum *quorum,
+                                         const struct quorum_event *event,
+                                         uint32_t channel);
+
+struct quorum_snapshot_id {
+    int64_t end;
+    int32_t epoch;
+};
+
+enum quorum_update_kind {
+    QUORUM_UPDATE_NONE,
+    QUORUM_UPDATE_APPEND,   /* Append the valid batches of `bytes`, then quorum_appended(). */
+    QUORUM_UPDATE_TRUNCATE, /* Truncate the log to `offset`, then quorum_truncated(). */
+    /* `bytes` stand at position `offset` of a snapshot. After the last ones: store it, replace the
+     * log, quorum_truncated(0), quorum_control() for its records, and quorum_committed(). */
+    QUORUM_UPDATE_SNAPSHOT,
+};
+
+/* What a response means for the local log. `bytes` borrows from the response. */
+struct quorum_update {
+    enum quorum_update_kind kind;
+    int16_t error; /* Of the response, for diagnostics. */
+    struct view bytes;
+    int64_t offset;
+    struct quorum_snapshot_id snapshot;
+    int64_t snapshot_bytes;
+};
+
+/* `body` is the response's struct, or NULL if the request failed; `unsupported` then says that the
+ * peer has no suitable version. */
+struct quorum_update quorum_response(struct quorum *quorum,
+                                     const struct quorum_event *event,
+                                     uint32_t channel,
+                                     const void *body,
+                                     bool unsupported);
+
+/* Call right after QUORUM_UPDATE_APPEND, with the log as it is then. */
+void quorum_appended(struct quorum *quorum, const struct quorum_event *event);
+
+/* An update could not be carried out: fetch again after a backoff. */
+void quorum_update_failed(struct quorum *quorum, const struct quorum_event *event);
+
+/* Everything below `offset` is known to be committed, for example by a snapshot. */
+void quorum_committed(struct quorum *quorum, int64_t offset);

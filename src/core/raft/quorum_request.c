@@ -1,0 +1,350 @@
+/* quorum_request.c - which request is due on each channel, and its content. */
+#include "core/raft/quorum_internal.h"
+#include "gen/add_raft_voter_request.h"
+#include "gen/api/keys.h"
+#include "gen/api_versions_request.h"
+#include "gen/begin_quorum_epoch_request.h"
+#include "gen/end_quorum_epoch_request.h"
+#include "gen/fetch_request.h"
+#include "gen/fetch_snapshot_request.h"
+#include "gen/remove_raft_voter_request.h"
+#include "gen/update_raft_voter_request.h"
+#include "gen/vote_request.h"
+
+#define FETCH_WAIT_MAX_MS 500
+#define FETCH_VERSION_MIN 13 /* Topic ids. */
+#define PRE_VOTE_VERSION  2
+
+/* ---- what is due ----------------------------------------------------------------------------- */
+
+static bool is_due(struct quorum *q, const struct quorum_event *event, int64_t due_ms)
+{
+    if (due_ms > event->now_ms) q->send_ms = sooner_ms(q->send_ms, due_ms);
+    return due_ms <= event->now_ms;
+}
+
+static bool address_to(const struct quorum *q,
+                       const struct quorum_voter *node,
+                       struct quorum_request *out)
+{
+    const struct quorum_endpoint *endpoint = quorum_voter_endpoint(node, quorum_listener(q));
+    if (endpoint == NULL || node->id == quorum_self(q)->id) return false;
+    out->to = *endpoint;
+    return true;
+}
+
+static bool same_address(const struct quorum_endpoint *a, const struct quorum_endpoint *b)
+{
+    return a->port == b->port && view_equal(a->host, b->host);
+}
+
+/* The bootstrap servers and the voters in turn, without this node and the leader that failed. */
+static bool address_discovery(struct quorum *q, struct quorum_request *out)
+{
+    const struct voter_set *servers = q->bootstrap_servers, *set = quorum_set(q);
+    uint32_t count = servers->count + set->count;
+    for (uint32_t tries = 0; tries < count; tries++) {
+        uint32_t i = q->discovery = (q->discovery + 1) % count;
+        if (!address_to(q,
+                        i < servers->count ? &servers->voters[i] : &set->voters[i - servers->count],
+                        out))
+            continue;
+        if (q->is_voter && same_address(&out->to, quorum_self(q)->endpoints)) continue;
+        if (!q->cluster_confirmed || !same_address(&out->to, &q->leader)) return true;
+    }
+    return false;
+}
+
+/* The request that brings the voter set in line with this follower, or NULL. */
+static const struct wire_message *membership_request(const struct quorum *q)
+{
+    const struct quorum_voter *listed = quorum_voters_find(quorum_set(q), quorum_self(q)->id);
+    if (!q->is_voter || q->stopping) return NULL;
+    if (quorum_is_voter(q)) {
+        bool current = q->kraft_version == 0 ? q->fetcher.voter_updated
+                                             : quorum_voter_equal(listed, quorum_self(q));
+        return current ? NULL : &wire_update_raft_voter_request;
+    }
+    if (!q->config.auto_join || q->kraft_version == 0) return NULL;
+    return listed != NULL ? &wire_remove_raft_voter_request : &wire_add_raft_voter_request;
+}
+
+static const struct wire_message *plan_fetch(struct quorum *q,
+                                             const struct quorum_event *event,
+                                             struct quorum_request *out)
+{
+    struct quorum_fetcher *fetcher = &q->fetcher;
+    bool follows = q->role == QUORUM_FOLLOWER;
+    if (!follows && q->role != QUORUM_UNATTACHED) return NULL;
+    /* The fetch offset acknowledges the log, even for an observer that is about to be added. */
+    if (event->log->busy || (q->is_voter && event->log->durable < event->log->end)) return NULL;
+    if (!is_due(q, event, q->channels[QUORUM_CHANNEL_FETCH].due_ms)) return NULL;
+    fetcher->discovering = (!follows || fetcher->leader_failed) && address_discovery(q, out);
+    if (fetcher->discovering) return &wire_fetch_request;
+    if (!follows) return NULL;
+    out->to = q->leader;
+    if (fetcher->snapshot.end > 0) return &wire_fetch_snapshot_request;
+    if (!fetcher->has_fetched || fetcher->membership_ms > event->now_ms) return &wire_fetch_request;
+    const struct wire_message *membership = membership_request(q);
+    return membership != NULL ? membership : &wire_fetch_request;
+}
+
+static const struct wire_message *plan_probe(struct quorum *q, struct quorum_request *out)
+{
+    if (q->change.state != VOTERS_PROBING) return NULL;
+    const struct voter_set *set = q->change.voters;
+    return address_to(q, &set->voters[set->count - 1], out) ? &wire_api_versions_request : NULL;
+}
+
+static const struct wire_message *plan_voter(struct quorum *q,
+                                             const struct quorum_event *event,
+                                             struct quorum_request *out)
+{
+    const struct quorum_voter *voter = &quorum_set(q)->voters[out->channel - QUORUM_CHANNEL_VOTER];
+    const struct quorum_channel *channel = &q->channels[out->channel];
+    if (q->role == QUORUM_FOLLOWER || q->role == QUORUM_UNATTACHED || !address_to(q, voter, out))
+        return NULL;
+    if (q->role == QUORUM_LEADER) {
+        const struct quorum_replica *replica = quorum_replica_of(q, voter);
+        int64_t silent_ms =
+            replica == NULL ? 0 : replica->fetched_ms + q->config.fetch_timeout_ms / 2;
+        return is_due(q, event, MAX(channel->due_ms, silent_ms)) ? &wire_begin_quorum_epoch_request
+                                                                 : NULL;
+    }
+    if (channel->reply >= REPLY_GRANTED || !is_due(q, event, channel->due_ms)) return NULL;
+    return q->role == QUORUM_RESIGNED ? &wire_end_quorum_epoch_request : &wire_vote_request;
+}
+
+static int16_t lowest_version(const struct quorum *q, const struct wire_message *message)
+{
+    if (message == &wire_fetch_request) return FETCH_VERSION_MIN;
+    if (message == &wire_add_raft_voter_request) return 1; /* AckWhenCommitted. */
+    return q->role == QUORUM_PROSPECTIVE ? PRE_VOTE_VERSION : 0;
+}
+
+bool quorum_next_request(struct quorum *quorum,
+                         const struct quorum_event *event,
+                         struct quorum_request *out)
+{
+    quorum->send_ms = INT64_MAX;
+    if (!quorum_is_persisted(quorum)) return false;
+    for (uint32_t i = 0; i < QUORUM_CHANNEL_VOTER + quorum_set(quorum)->count; i++) {
+        if (quorum->channels[i].pending != NULL) continue;
+        out->channel = i;
+        switch (i) {
+        case QUORUM_CHANNEL_FETCH: out->message = plan_fetch(quorum, event, out); break;
+        case QUORUM_CHANNEL_PROBE: out->message = plan_probe(quorum, out); break;
+        default: out->message = plan_voter(quorum, event, out); break;
+        }
+        if (out->message == NULL) continue;
+        out->version_min = lowest_version(quorum, out->message);
+        quorum->channels[i].pending = out->message;
+        quorum->channels[i].stale = false;
+        return true;
+    }
+    return false;
+}
+
+/* ---- bodies; a lack of memory shows in the arena --------------------------------------------- */
+
+#define PUT_OWN_ENDPOINTS(q, arena, list)                                                          \
+    do {                                                                                           \
+        const struct quorum_voter *self_ = quorum_self(q);                                         \
+        (list)->items = arena_get(arena, self_->endpoint_count * sizeof(*(list)->items));          \
+        for (uint32_t i_ = 0; (list)->items != NULL && i_ < self_->endpoint_count; i_++) {         \
+            (list)->items[i_].name = self_->endpoints[i_].name;                                    \
+            (list)->items[i_].host = self_->endpoints[i_].host;                                    \
+            (list)->items[i_].port = self_->endpoints[i_].port;                                    \
+            (list)->count++;                                                                       \
+        }                                                                                          \
+    } while (0)
+
+static void build_fetch(const struct quorum *q,
+                        const struct quorum_event *event,
+                        struct fetch_request *out)
+{
+    struct fetch_request_fetch_partition *partition = QUORUM_ONE_PARTITION(
+        event->arena, &out->topics, fetch_request_fetch_topic, fetch_request_fetch_partition);
+    if (partition == NULL) return;
+    int64_t timeout_ms = MIN(q->config.fetch_timeout_ms, q->config.request_timeout_ms);
+    out->cluster_id = q->cluster_id;
+    out->replica_id = out->replica_state.replica_id = quorum_self(q)->id;
+    out->max_wait_ms = (int32_t)MIN(timeout_ms / 4, FETCH_WAIT_MAX_MS);
+    out->max_bytes = q->config.fetch_max_bytes;
+    out->topics.items[0].topic_id = quorum_topic_id;
+    partition->current_leader_epoch = q->epoch;
+    partition->fetch_offset = event->log->end;
+    partition->last_fetched_epoch = event->log->last_epoch;
+    partition->replica_directory_id = quorum_self(q)->directory;
+    partition->high_watermark = q->high_watermark;
+}
+
+static void build_fetch_snapshot(const struct quorum *q,
+                                 struct arena *arena,
+                                 struct fetch_snapshot_request *out)
+{
+    struct fetch_snapshot_request_partition_snapshot *partition =
+        QUORUM_ONE_PARTITION(arena, &out->topics, fetch_snapshot_request_topic_snapshot,
+                             fetch_snapshot_request_partition_snapshot);
+    if (partition == NULL) return;
+    out->cluster_id = q->cluster_id;
+    out->replica_id = quorum_self(q)->id;
+    out->max_bytes = q->config.fetch_snapshot_max_bytes;
+    out->topics.items[0].name = VIEW(QUORUM_TOPIC);
+    partition->current_leader_epoch = q->epoch;
+    partition->snapshot_id.end_offset = q->fetcher.snapshot.end;
+    partition->snapshot_id.epoch = q->fetcher.snapshot.epoch;
+    partition->position = q->fetcher.snapshot_position;
+    partition->replica_directory_id = quorum_self(q)->directory;
+}
+
+static void build_vote(const struct quorum *q,
+                       const struct quorum_event *event,
+                       const struct quorum_voter *to,
+                       struct vote_request *out)
+{
+    struct vote_request_partition_data *partition = QUORUM_ONE_PARTITION(
+        event->arena, &out->topics, vote_request_topic_data, vote_request_partition_data);
+    if (partition == NULL) return;
+    out->cluster_id = q->cluster_id;
+    out->voter_id = to->id;
+    out->topics.items[0].topic_name = VIEW(QUORUM_TOPIC);
+    partition->replica_epoch = q->epoch;
+    partition->replica_id = quorum_self(q)->id;
+    partition->replica_directory_id = quorum_self(q)->directory;
+    partition->voter_directory_id = to->directory;
+    partition->last_offset_epoch = event->log->last_epoch;
+    partition->last_offset = event->log->end;
+    partition->pre_vote = q->role == QUORUM_PROSPECTIVE;
+}
+
+static void build_begin_epoch(const struct quorum *q,
+                              struct arena *arena,
+                              const struct quorum_voter *to,
+                              struct begin_quorum_epoch_request *out)
+{
+    struct begin_quorum_epoch_request_partition_data *partition =
+        QUORUM_ONE_PARTITION(arena, &out->topics, begin_quorum_epoch_request_topic_data,
+                             begin_quorum_epoch_request_partition_data);
+    if (partition == NULL) return;
+    out->cluster_id = q->cluster_id;
+    out->voter_id = to->id;
+    out->topics.items[0].topic_name = VIEW(QUORUM_TOPIC);
+    partition->voter_directory_id = to->directory;
+    partition->leader_id = q->leader_id;
+    partition->leader_epoch = q->epoch;
+    PUT_OWN_ENDPOINTS(q, arena, &out->leader_endpoints);
+}
+
+/* Between equal logs, the voter that fetched later is more likely to be running. */
+static bool is_better_successor(const struct quorum *q,
+                                const struct quorum_voter *a,
+                                const struct quorum_voter *b)
+{
+    struct quorum_progress left = quorum_voter_progress(q, a), right = quorum_voter_progress(q, b);
+    return left.end != right.end ? left.end > right.end : left.fetched_ms > right.fetched_ms;
+}
+
+static int32_t rank_successors(const struct quorum *q, const struct quorum_voter **ranked)
+{
+    const struct voter_set *set = quorum_set(q);
+    int32_t count = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (set->voters[i].id == quorum_self(q)->id) continue;
+        int32_t at = count++;
+        for (; at > 0 && is_better_successor(q, &set->voters[i], ranked[at - 1]); at--)
+            ranked[at] = ranked[at - 1];
+        ranked[at] = &set->voters[i];
+    }
+    return count;
+}
+
+static void build_end_epoch(const struct quorum *q,
+                            struct arena *arena,
+                            struct end_quorum_epoch_request *out)
+{
+    const struct quorum_voter *ranked[QUORUM_VOTERS_MAX];
+    int32_t count = rank_successors(q, ranked);
+    struct end_quorum_epoch_request_partition_data *partition =
+        QUORUM_ONE_PARTITION(arena, &out->topics, end_quorum_epoch_request_topic_data,
+                             end_quorum_epoch_request_partition_data);
+    int32_t *ids = arena_get(arena, (size_t)count * sizeof(*ids));
+    struct end_quorum_epoch_request_replica_info *keys =
+        arena_get(arena, (size_t)count * sizeof(*keys));
+    if (partition == NULL || ids == NULL || keys == NULL) return;
+    out->cluster_id = q->cluster_id;
+    out->topics.items[0].topic_name = VIEW(QUORUM_TOPIC);
+    partition->leader_id = q->leader_id;
+    partition->leader_epoch = q->epoch;
+    partition->preferred_successors.items = ids;
+    partition->preferred_candidates.items = keys;
+    partition->preferred_successors.count = partition->preferred_candidates.count = count;
+    for (int32_t i = 0; i < count; i++) {
+        ids[i] = keys[i].candidate_id = ranked[i]->id;
+        keys[i].candidate_directory_id = ranked[i]->directory;
+    }
+}
+
+static void build_add_voter(const struct quorum *q,
+                            struct arena *arena,
+                            struct add_raft_voter_request *out)
+{
+    out->cluster_id = q->cluster_id;
+    out->timeout_ms = (int32_t)q->config.request_timeout_ms;
+    out->voter_id = quorum_self(q)->id;
+    out->voter_directory_id = quorum_self(q)->directory;
+    out->ack_when_committed = false; /* The commit may need this node's next Fetch. */
+    PUT_OWN_ENDPOINTS(q, arena, &out->listeners);
+}
+
+static void build_remove_voter(const struct quorum *q, struct remove_raft_voter_request *out)
+{
+    out->cluster_id = q->cluster_id;
+    out->voter_id = quorum_self(q)->id;
+    out->voter_directory_id = quorum_voters_find(quorum_set(q), out->voter_id)->directory;
+}
+
+static void build_update_voter(const struct quorum *q,
+                               struct arena *arena,
+                               struct update_raft_voter_request *out)
+{
+    out->cluster_id = q->cluster_id;
+    out->current_leader_epoch = q->epoch;
+    out->voter_id = quorum_self(q)->id;
+    out->voter_directory_id = quorum_self(q)->directory;
+    out->k_raft_version_feature.min_supported_version = quorum_self(q)->kraft_min;
+    out->k_raft_version_feature.max_supported_version = quorum_self(q)->kraft_max;
+    PUT_OWN_ENDPOINTS(q, arena, &out->listeners);
+}
+
+static void build_probe(struct api_versions_request *out)
+{
+    out->client_software_name = VIEW("dohle-raft");
+    out->client_software_version = VIEW("1");
+}
+
+const void *quorum_request_body(const struct quorum *quorum,
+                                const struct quorum_event *event,
+                                uint32_t channel)
+{
+    const struct wire_message *message = quorum->channels[channel].pending;
+    const struct quorum_voter *voters = quorum_set(quorum)->voters;
+    struct arena *arena = event->arena;
+    void *out = arena_get(arena, message->size_bytes);
+    if (out == NULL) return NULL;
+    wire_defaults(message, out);
+    switch (message->api_key) {
+    case API_FETCH: build_fetch(quorum, event, out); break;
+    case API_FETCH_SNAPSHOT: build_fetch_snapshot(quorum, arena, out); break;
+    case API_VOTE: build_vote(quorum, event, &voters[channel - QUORUM_CHANNEL_VOTER], out); break;
+    case API_BEGIN_QUORUM_EPOCH:
+        build_begin_epoch(quorum, arena, &voters[channel - QUORUM_CHANNEL_VOTER], out);
+        break;
+    case API_END_QUORUM_EPOCH: build_end_epoch(quorum, arena, out); break;
+    case API_ADD_RAFT_VOTER: build_add_voter(quorum, arena, out); break;
+    case API_REMOVE_RAFT_VOTER: build_remove_voter(quorum, out); break;
+    case API_UPDATE_RAFT_VOTER: build_update_voter(quorum, arena, out); break;
+    default: build_probe(out); break;
+    }
+    return arena->failed ? NULL : out;
+}

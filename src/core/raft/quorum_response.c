@@ -1,0 +1,268 @@
+/* quorum_response.c - what the responses of other nodes mean for the role and the local log. */
+#include "core/raft/quorum_internal.h"
+#include "gen/add_raft_voter_response.h"
+#include "gen/api/keys.h"
+#include "gen/api_versions_response.h"
+#include "gen/begin_quorum_epoch_response.h"
+#include "gen/end_quorum_epoch_response.h"
+#include "gen/errors.h"
+#include "gen/fetch_response.h"
+#include "gen/fetch_snapshot_response.h"
+#include "gen/remove_raft_voter_response.h"
+#include "gen/update_raft_voter_response.h"
+#include "gen/vote_response.h"
+
+/* What all responses have in common. The epoch is -1 if the response has none. */
+struct summary {
+    int16_t error;
+    struct quorum_claim claim;
+};
+
+static struct summary error_only(int16_t error)
+{
+    return (struct summary){
+        error, {.epoch = -1, .leader_id = -1}
+    };
+}
+
+/* Defines summarize_NAME(). `leader` is the expression, in `partition`, with the id and epoch. */
+#define DEFINE_SUMMARY(name, topics, leader)                                                       \
+    static struct summary summarize_##name(const struct name##_response *in)                       \
+    {                                                                                              \
+        if (in->error_code != KAFKA_NONE) return error_only(in->error_code);                       \
+        if (!QUORUM_HAS_ONE_PARTITION(in->topics)) return error_only(KAFKA_CORRUPT_MESSAGE);       \
+        __auto_type partition = in->topics.items[0].partitions.items;                              \
+        struct quorum_claim claim = {.epoch = (leader).leader_epoch,                               \
+                                     .leader_id = (leader).leader_id};                             \
+        for (int32_t i = 0; i < in->node_endpoints.count; i++) {                                   \
+            if (in->node_endpoints.items[i].node_id != claim.leader_id) continue;                  \
+            claim.host = in->node_endpoints.items[i].host;                                         \
+            claim.port = (uint16_t)in->node_endpoints.items[i].port;                               \
+        }                                                                                          \
+        return (struct summary){partition->error_code, claim};                                     \
+    }
+
+DEFINE_SUMMARY(fetch, responses, partition->current_leader)
+DEFINE_SUMMARY(fetch_snapshot, topics, partition->current_leader)
+DEFINE_SUMMARY(vote, topics, *partition)
+DEFINE_SUMMARY(begin_quorum_epoch, topics, *partition)
+DEFINE_SUMMARY(end_quorum_epoch, topics, *partition)
+
+static struct summary summarize_update_voter(const struct update_raft_voter_response *in)
+{
+    const struct update_raft_voter_response_current_leader *leader = &in->current_leader;
+    struct quorum_claim claim = {leader->leader_epoch, leader->leader_id, leader->host,
+                                 (uint16_t)leader->port};
+    return (struct summary){in->error_code, claim};
+}
+
+static struct summary summarize(int16_t api_key, const void *body)
+{
+    switch (api_key) {
+    case API_FETCH: return summarize_fetch(body);
+    case API_FETCH_SNAPSHOT: return summarize_fetch_snapshot(body);
+    case API_VOTE: return summarize_vote(body);
+    case API_BEGIN_QUORUM_EPOCH: return summarize_begin_quorum_epoch(body);
+    case API_END_QUORUM_EPOCH: return summarize_end_quorum_epoch(body);
+    case API_UPDATE_RAFT_VOTER: return summarize_update_voter(body);
+    case API_ADD_RAFT_VOTER:
+        return error_only(((const struct add_raft_voter_response *)body)->error_code);
+    case API_REMOVE_RAFT_VOTER:
+        return error_only(((const struct remove_raft_voter_response *)body)->error_code);
+    default: return error_only(((const struct api_versions_response *)body)->error_code);
+    }
+}
+
+/* ---- the follower ---------------------------------------------------------------------------- */
+
+static bool on_divergence(struct quorum *q,
+                          const struct quorum_log *log,
+                          const struct fetch_response_partition_data *in,
+                          struct quorum_update *out)
+{
+    int32_t epoch;
+    int64_t end;
+    log->epoch_end(log->context, in->diverging_epoch.epoch, &epoch, &end);
+    if (epoch == in->diverging_epoch.epoch) end = MIN(end, in->diverging_epoch.end_offset);
+    end = MAX(end, 0);
+    if (end < q->committed) {
+        q->failure =
+            "the leader lacks records that this node knows to be committed; the controllers have lost data or were formatted again";
+        return false;
+    }
+    if (end >= log->end) return false;
+    out->kind = QUORUM_UPDATE_TRUNCATE;
+    out->offset = end;
+    return true;
+}
+
+/* False: the response is of no use. */
+static bool on_fetch(struct quorum *q,
+                     const struct quorum_log *log,
+                     const struct fetch_response *response,
+                     struct quorum_update *out)
+{
+    const struct fetch_response_partition_data *in = response->responses.items[0].partitions.items;
+    q->fetcher.snapshot.end = q->fetcher.snapshot_position = 0;
+    if (in->diverging_epoch.epoch >= 0) return on_divergence(q, log, in, out);
+    if (in->snapshot_id.epoch >= 0 || in->snapshot_id.end_offset >= 0) {
+        if (in->snapshot_id.epoch < 0 || in->snapshot_id.epoch > q->epoch ||
+            in->snapshot_id.end_offset <= q->committed)
+            return false;
+        q->fetcher.snapshot =
+            (struct quorum_snapshot_id){in->snapshot_id.end_offset, in->snapshot_id.epoch};
+        return true;
+    }
+    /* Only now is the local log known to be a prefix of the leader's. */
+    q->high_watermark = MAX(q->high_watermark, in->high_watermark);
+    out->kind = QUORUM_UPDATE_APPEND;
+    out->bytes = in->records;
+    return true;
+}
+
+static bool on_fetch_snapshot(struct quorum *q,
+                              const struct fetch_snapshot_response *response,
+                              struct quorum_update *out)
+{
+    const struct fetch_snapshot_response_partition_snapshot *in =
+        response->topics.items[0].partitions.items;
+    struct quorum_fetcher *fetcher = &q->fetcher;
+    int64_t next = fetcher->snapshot_position + in->unaligned_records.size;
+    if (fetcher->snapshot_position == 0) fetcher->snapshot_bytes = in->size;
+    if (in->snapshot_id.end_offset != fetcher->snapshot.end ||
+        in->snapshot_id.epoch != fetcher->snapshot.epoch ||
+        in->position != fetcher->snapshot_position || in->size != fetcher->snapshot_bytes ||
+        next == in->position || next > in->size)
+        return false;
+    out->kind = QUORUM_UPDATE_SNAPSHOT;
+    out->bytes = in->unaligned_records;
+    out->offset = in->position;
+    out->snapshot = fetcher->snapshot;
+    out->snapshot_bytes = in->size;
+    fetcher->snapshot_position = next;
+    if (next == in->size) fetcher->snapshot.end = 0;
+    return true;
+}
+
+/* One misconfigured peer must not stop this node: only a majority does, and only at startup. */
+static void on_foreign_cluster(struct quorum *q, uint32_t index)
+{
+    uint32_t server_count = q->bootstrap_servers->count;
+    if (q->cluster_confirmed) return;
+    q->foreign_servers |= 1ull << index;
+    uint32_t voters = (uint32_t)__builtin_popcountll(q->foreign_servers >> server_count);
+    uint32_t servers = (uint32_t)__builtin_popcountll(q->foreign_servers) - voters;
+    if (servers > server_count / 2 || voters > quorum_set(q)->count / 2)
+        q->failure =
+            "the controllers have another cluster id (INCONSISTENT_CLUSTER_ID); check cluster.id in meta.properties and the controller.quorum settings";
+}
+
+static void on_fetch_channel(struct quorum *q,
+                             const struct quorum_event *event,
+                             int16_t api_key,
+                             const void *body,
+                             struct quorum_update *out)
+{
+    struct quorum_fetcher *fetcher = &q->fetcher;
+    if (api_key != API_FETCH && api_key != API_FETCH_SNAPSHOT) {
+        fetcher->voter_updated =
+            out->error == KAFKA_NONE || out->error == KAFKA_UNSUPPORTED_VERSION;
+        fetcher->membership_ms = event->now_ms + q->config.fetch_timeout_ms;
+        q->channels[QUORUM_CHANNEL_FETCH].due_ms = 0;
+        return;
+    }
+    if (out->error == KAFKA_INCONSISTENT_CLUSTER_ID && fetcher->discovering)
+        on_foreign_cluster(q, q->discovery);
+    bool useful = out->error == KAFKA_NONE && q->role == QUORUM_FOLLOWER &&
+                  (api_key == API_FETCH ? on_fetch(q, event->log, body, out)
+                                        : on_fetch_snapshot(q, body, out));
+    fetcher->leader_failed = !useful && !fetcher->discovering;
+    if (!useful) {
+        if (api_key == API_FETCH_SNAPSHOT && body != NULL) fetcher->snapshot.end = 0;
+        return;
+    }
+    fetcher->has_fetched = true;
+    fetcher->fetched_ms = event->now_ms;
+    q->timeout_ms = event->now_ms + q->config.fetch_timeout_ms;
+    q->channels[QUORUM_CHANNEL_FETCH].due_ms = 0;
+}
+
+void quorum_appended(struct quorum *quorum, const struct quorum_event *event)
+{
+    assert(quorum->role == QUORUM_FOLLOWER);
+    quorum_committed(quorum, MIN(quorum->high_watermark, event->log->end));
+}
+
+void quorum_update_failed(struct quorum *quorum, const struct quorum_event *event)
+{
+    quorum->fetcher.snapshot.end = 0;
+    quorum->channels[QUORUM_CHANNEL_FETCH].due_ms = event->now_ms + quorum->config.retry_backoff_ms;
+}
+
+/* ---- Vote, BeginQuorumEpoch, EndQuorumEpoch -------------------------------------------------- */
+
+static void on_voter_channel(struct quorum *q,
+                             const struct quorum_event *event,
+                             uint32_t index,
+                             const void *body,
+                             int16_t error)
+{
+    struct quorum_channel *channel = &q->channels[index];
+    if (error == KAFKA_INCONSISTENT_CLUSTER_ID)
+        on_foreign_cluster(q, q->bootstrap_servers->count + index - QUORUM_CHANNEL_VOTER);
+    if (q->role == QUORUM_LEADER) {
+        if (body != NULL) channel->due_ms += q->config.fetch_timeout_ms / 2;
+    } else if (error == KAFKA_UNSUPPORTED_VERSION && q->role == QUORUM_PROSPECTIVE) {
+        quorum_become_candidate(q, event); /* Kafka 3.9 has no pre-vote. */
+    } else if (error == KAFKA_INVALID_VOTER_KEY) {
+        channel->reply = REPLY_REJECTED;
+    } else if (error != KAFKA_NONE) {
+        channel->reply = REPLY_UNREACHABLE;
+    } else if (q->role == QUORUM_RESIGNED) {
+        channel->reply = REPLY_GRANTED;
+    } else {
+        const struct vote_response *vote = body;
+        channel->reply =
+            vote->topics.items[0].partitions.items[0].vote_granted ? REPLY_GRANTED : REPLY_REJECTED;
+    }
+    quorum_count_votes(q, event);
+}
+
+/* Follow the response's leader and epoch. Returns its error, which is never 0 for another epoch. */
+static int16_t learn_from(struct quorum *q,
+                          const struct quorum_event *event,
+                          int16_t api_key,
+                          const void *body)
+{
+    struct summary summary = summarize(api_key, body);
+    if (api_key == wire_api_versions_response.api_key || api_key == API_ADD_RAFT_VOTER ||
+        api_key == API_REMOVE_RAFT_VOTER)
+        return summary.error;
+    if (summary.claim.epoch >= 0) q->cluster_confirmed = true;
+    if (summary.claim.epoch < q->epoch || !quorum_epoch_plausible(q, summary.claim.epoch))
+        return summary.error != KAFKA_NONE ? summary.error : KAFKA_UNKNOWN_LEADER_EPOCH;
+    return quorum_learn(q, event, summary.claim) ? summary.error : KAFKA_INCONSISTENT_VOTER_SET;
+}
+
+struct quorum_update quorum_response(struct quorum *quorum,
+                                     const struct quorum_event *event,
+                                     uint32_t channel,
+                                     const void *body,
+                                     bool unsupported)
+{
+    struct quorum_channel *state = &quorum->channels[channel];
+    struct quorum_update update = {0};
+    if (state->pending == NULL) return update;
+    int16_t api_key = state->pending->api_key;
+    state->pending = NULL;
+    update.error = unsupported ? KAFKA_UNSUPPORTED_VERSION : KAFKA_NETWORK_EXCEPTION;
+    if (body != NULL) update.error = learn_from(quorum, event, api_key, body);
+    if (state->stale) return update;
+    state->due_ms = event->now_ms + quorum->config.retry_backoff_ms;
+    switch (channel) {
+    case QUORUM_CHANNEL_FETCH: on_fetch_channel(quorum, event, api_key, body, &update); break;
+    case QUORUM_CHANNEL_PROBE: quorum_change_probed(quorum, body); break;
+    default: on_voter_channel(quorum, event, channel, body, update.error); break;
+    }
+    return update;
+}
