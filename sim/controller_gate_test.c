@@ -100,6 +100,7 @@ static int scene_new(void **state)
                                .host = sim_node_host(scene->stage.cluster.machine),
                                .port = CLUSTER_CONTROLLER_PORT};
     scene->stage.caller = client_caller_new(&seat);
+    cluster_set(&scene->stage.cluster, "authorizer.class.name", 1); /* Any value enables it. */
     assert_true(cluster_start(&scene->stage.cluster));
     stage_pass(&scene->stage, 1000);
     const struct broker_registration_response *made =

@@ -236,6 +236,7 @@ static struct scene *scene_new(uint32_t shards)
                                .seed = 7,
                                .host = sim_node_host(scene->stage.cluster.machine)};
     scene->stage.caller = client_caller_new(&seat);
+    cluster_set(&scene->stage.cluster, "authorizer.class.name", 1); /* Any value enables it. */
     assert_true(cluster_start(&scene->stage.cluster));
     scene_topics(scene);
     scene_classic(scene);

@@ -13,6 +13,7 @@
 
 #include "broker/broker.h"
 #include "broker/security/auth.h"
+#include "core/acl/acl.h"
 
 #define RIGHTS_MAX 4u
 
@@ -43,6 +44,28 @@ bool auth_allows(const struct request *request,
         return false;
     }
     return true;
+}
+
+bool auth_probe(const struct request *request,
+                enum auth_operation operation,
+                enum auth_resource resource,
+                struct view name)
+{
+    return auth_allows(request, operation, resource, name);
+}
+
+bool auth_allows_any(const struct request *request,
+                     enum auth_operation operation,
+                     enum auth_resource resource)
+{
+    return auth_allows(request, operation, resource, VIEW("*"));
+}
+
+int32_t auth_operations(const struct request *request,
+                        enum auth_resource resource,
+                        struct view name)
+{
+    return (int32_t)acl_type_operations((int8_t)resource);
 }
 
 static void refuse(enum auth_operation operation, enum auth_resource resource, const char *name)

@@ -58,7 +58,6 @@ static const struct choice forms[] = {
 };
 static const struct choice needs[] = {
     {"nothing",        "CONFIG_NEEDS_NOTHING"       },
-    {"authorizer",     "CONFIG_NEEDS_AUTHORIZER"    },
     {"policy",         "CONFIG_NEEDS_POLICY"        },
     {"plugin",         "CONFIG_NEEDS_PLUGIN"        },
     {"tls",            "CONFIG_NEEDS_TLS"           },

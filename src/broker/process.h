@@ -8,6 +8,8 @@
  * runs them all, so the state changes without a lock. */
 #pragma once
 
+#include <pthread.h>
+
 #include "base/list.h"
 #include "broker/api.h"
 #include "log/directory/log_dir.h"
@@ -49,6 +51,7 @@ struct process {
     uint32_t offline_at_shutdown; /* Log directories that had failed before DRAINING. */
 
     /* Any thread. */
+    pthread_mutex_t quota_lock; /* Guards the first shard's quotas, which all shards charge. */
     _Atomic bool stop_requested; /* The controlled shutdown is to begin, in SERVING. */
     _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
     _Atomic int error;           /* Negative errno once the node has failed. */

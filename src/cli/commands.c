@@ -2,6 +2,9 @@
  * list at its place on the screen. */
 #include "cli/cli.h"
 
+extern const struct cli_command command_acl_add;
+extern const struct cli_command command_acl_list;
+extern const struct cli_command command_acl_remove;
 extern const struct cli_command command_check_broker_liveness;
 extern const struct cli_command command_check_liveness;
 extern const struct cli_command command_cluster_brokers;
@@ -13,6 +16,7 @@ extern const struct cli_command command_config_explain;
 extern const struct cli_command command_config_list;
 extern const struct cli_command command_consume;
 extern const struct cli_command command_doctor;
+extern const struct cli_command command_explain_access;
 extern const struct cli_command command_explain_broker;
 extern const struct cli_command command_explain_member;
 extern const struct cli_command command_format;
@@ -65,6 +69,10 @@ const struct cli_command *const cli_commands[] = {
     &command_group_describe,
     &command_group_reset_offsets,
     &command_group_delete,
+    &command_acl_add,
+    &command_acl_list,
+    &command_acl_remove,
+    &command_explain_access,
     &command_explain_broker,
     &command_explain_member,
     &command_log_check,
@@ -89,8 +97,9 @@ const struct cli_family cli_families[] = {
     {"config", CLI_RUN, "broker configs: list, explain"},
     {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
     {"group", CLI_TALK, "consumer groups: list, describe, reset-offsets, delete"},
+    {"acl", CLI_TALK, "access control: add, list, remove"},
     {"cluster", CLI_TALK, "clusters: describe, brokers, quorum, health, rebalance"},
-    {"explain", CLI_LOOK, "why a broker was fenced or a group member removed"},
+    {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},
     {"log", CLI_LOOK, "log segments and indexes: dump, check"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
     {"check", CLI_CHECK, "test a running server for conformance with Apache Kafka"},

@@ -37,6 +37,7 @@ struct console_options {
     const struct say *say;
     const char *address;              /* "127.0.0.1:9644", "[::1]:9644", or "": none. */
     bool address_is_default;          /* Then it is no error if it is taken: only said. */
+    bool address_restricted;          /* Only the socket serves `pages` and per-client metrics. */
     const char *socket_path;          /* NULL: none. */
     const struct console_page *pages; /* Borrowed for the console's life. */
     uint32_t page_count;

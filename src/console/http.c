@@ -14,10 +14,16 @@
 #define HTTP_IDLE_S   30
 #define HTTP_BODY_MAX (16ull * 1024 * 1024)
 
+struct endpoint {
+    struct console_http *http;
+    bool restricted;
+};
+
 struct console_http {
     struct console *console;
     void *library;
     struct MHD_Daemon *daemons[2];
+    struct endpoint endpoints[2];
     __typeof__(&MHD_start_daemon) start;
     __typeof__(&MHD_stop_daemon) stop;
     __typeof__(&MHD_create_response_from_buffer) response_new;
@@ -54,8 +60,9 @@ static enum MHD_Result asked(void *context,
                              size_t *upload_size,
                              void **request)
 {
-    struct console_http *http = context;
-    struct console_reply reply = {0};
+    const struct endpoint *endpoint = context;
+    struct console_http *http = endpoint->http;
+    struct console_reply reply = {.restricted = endpoint->restricted};
     (void)version;
     (void)upload;
     if (*request == NULL) { /* The first call has the head only. */
@@ -110,9 +117,9 @@ static bool load(struct console_http *http)
     return true;
 }
 
-static struct MHD_Daemon *daemon_start(struct console_http *http, int fd)
+static struct MHD_Daemon *daemon_start(struct console_http *http, struct endpoint *endpoint, int fd)
 {
-    return http->start(MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, 0, NULL, NULL, asked, http,
+    return http->start(MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, 0, NULL, NULL, asked, endpoint,
                        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
                        descriptors_http_connections(descriptors_limit()),
                        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)HTTP_IDLE_S,
@@ -127,7 +134,8 @@ struct console_http *http_start(struct console *console)
     bool fine = load(http);
     for (size_t i = 0; i < ARRAY_SIZE(console->fds) && fine; i++) {
         if (console->fds[i] < 0) continue;
-        http->daemons[i] = daemon_start(http, console->fds[i]);
+        http->endpoints[i] = (struct endpoint){http, i == 0 && console->options.address_restricted};
+        http->daemons[i] = daemon_start(http, &http->endpoints[i], console->fds[i]);
         fine = http->daemons[i] != NULL;
     }
     if (fine) return http;

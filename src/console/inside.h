@@ -21,6 +21,7 @@ struct console {
 };
 
 struct console_reply {
+    bool restricted; /* Set by the caller: it must name no topic, group or client. */
     int status;
     const char *type;
     struct out body;

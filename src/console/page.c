@@ -177,8 +177,10 @@ static void metrics_page(struct console *console, struct console_reply *reply)
     put_values(&reply->body, &question->metrics);
     put_requests(&reply->body, &question->metrics);
     put_process(&reply->body);
-    out_view(&reply->body, out_so_far(&question->quotas));
-    out_view(&reply->body, out_so_far(&question->clients));
+    if (!reply->restricted) {
+        out_view(&reply->body, out_so_far(&question->quotas));
+        out_view(&reply->body, out_so_far(&question->clients));
+    }
     drop_metrics(question);
 }
 
@@ -187,7 +189,7 @@ static void metrics_page(struct console *console, struct console_reply *reply)
 struct page_question {
     struct mem mem;
     const struct console_page *page;
-    char rest[512];
+    char rest[1600];
     struct out out;
     int status;
 };
@@ -252,7 +254,6 @@ void page_make(struct console *console,
         {"/readyz",  ready_page  },
         {"/metrics", metrics_page},
     };
-    *reply = (struct console_reply){0};
     out_init(&reply->body, mem);
     for (size_t i = 0; i < ARRAY_SIZE(pages); i++) {
         if (strcmp(path, pages[i].path) != 0) continue;
@@ -262,7 +263,12 @@ void page_make(struct console *console,
     for (uint32_t i = 0; i < console->options.page_count; i++) {
         const struct console_page *page = &console->options.pages[i];
         if (strncmp(path, page->prefix, strlen(page->prefix)) != 0) continue;
-        other_page(console, page, path, reply);
+        if (reply->restricted)
+            text_reply(
+                reply, 403,
+                "ACLs are enabled and this listener has no authentication; use --data DIR on the node, or set dohle.http.trusted");
+        else
+            other_page(console, page, path, reply);
         return;
     }
     text_reply(reply, 404, "not found; use /healthz, /readyz or /metrics");

@@ -507,7 +507,6 @@ struct view config_requirement(const struct config_def *def,
 
 static const char *const config_reasons[] = {
     [CONFIG_NEEDS_NOTHING] = "Dohle does not use it",
-    [CONFIG_NEEDS_AUTHORIZER] = "authorization is not supported, so no ACL would be enforced",
     [CONFIG_NEEDS_POLICY] = "Java plugins are not supported, so the policy would not be enforced",
     [CONFIG_NEEDS_PLUGIN] = "Java plugins are not supported",
     [CONFIG_NEEDS_TLS] = "TLS is not supported; connections are not encrypted or authenticated",

@@ -52,7 +52,6 @@ enum config_form {
 /* The missing feature that makes it unsafe to ignore a config: "needs" in the table. */
 enum config_needs {
     CONFIG_NEEDS_NOTHING,
-    CONFIG_NEEDS_AUTHORIZER,
     CONFIG_NEEDS_POLICY,
     CONFIG_NEEDS_PLUGIN,
     CONFIG_NEEDS_TLS,

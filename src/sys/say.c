@@ -10,17 +10,12 @@
 static const char *const level_names[] = {"trace", "debug", "info", "warn", "error", "fatal"};
 
 static const char *const area_names[] = {
-    [SAY_IN_ROOT] = "root",
-    [SAY_IN_BROKER] = "broker",
-    [SAY_IN_CONFIG] = "config",
-    [SAY_IN_CONSOLE] = "console",
-    [SAY_IN_CONTROLLER] = "controller",
-    [SAY_IN_GROUP] = "group",
-    [SAY_IN_LOG] = "log",
-    [SAY_IN_NET] = "net",
-    [SAY_IN_NODE] = "node",
-    [SAY_IN_QUOTA] = "quota",
-    [SAY_IN_REQUEST] = "request",
+    [SAY_IN_ROOT] = "root",       [SAY_IN_AUTHORIZER] = "authorizer",
+    [SAY_IN_BROKER] = "broker",   [SAY_IN_CONFIG] = "config",
+    [SAY_IN_CONSOLE] = "console", [SAY_IN_CONTROLLER] = "controller",
+    [SAY_IN_GROUP] = "group",     [SAY_IN_LOG] = "log",
+    [SAY_IN_NET] = "net",         [SAY_IN_NODE] = "node",
+    [SAY_IN_QUOTA] = "quota",     [SAY_IN_REQUEST] = "request",
     [SAY_IN_START] = "start",
 };
 _Static_assert(ARRAY_SIZE(area_names) == SAY_AREAS, "each area has its word");

@@ -44,14 +44,6 @@ enum step_result controller_step_list_reassignments(struct controller *c,
     return cluster_list_reassignments(c->node->image, step, in, out);
 }
 
-enum step_result controller_step_describe_acls(struct controller *c,
-                                               struct step *step,
-                                               const void *in,
-                                               void *out)
-{
-    return cluster_describe_acls(c->cluster, c->node->image, step, in, out);
-}
-
 enum step_result controller_step_describe_quorum(struct controller *c,
                                                  struct step *step,
                                                  const void *in,

@@ -4,31 +4,62 @@
  * of the controller, and its answer, header and body, goes back in the envelope's. */
 #include "broker/controller/controller_steps.h"
 
+#include <arpa/inet.h>
+
 #include "broker/broker.h"
-#include "broker/security/auth.h"
 #include "gen/default_principal_data.h"
 #include "gen/envelope_request.h"
 #include "gen/envelope_response.h"
 #include "gen/request_header.h"
 #include "gen/response_header.h"
 
+/* What authorization, quotas and the audit log read of a request. */
+struct origin {
+    const struct wire_api *api;
+    int16_t version;
+    const void *message;
+    struct view client_id;
+    struct principal principal;
+};
+
 struct envelope {
     struct controller_call call;
     struct request *request;
     struct envelope_response *response;
-    const struct wire_api *api; /* Of what lies inside. */
+    struct origin broker, client; /* During the call, `request` has the client's. */
     int32_t correlation_id;
-    int16_t version;
 };
 
-static bool envelope_principal(struct request *request, struct view bytes)
+static void set_origin(struct request *request, const struct origin *origin)
+{
+    request->api = origin->api;
+    request->version = origin->version;
+    request->message = origin->message;
+    request->client_id = origin->client_id;
+    request->principal = origin->principal;
+}
+
+static bool envelope_principal(struct request *request, struct view bytes, struct principal *out)
 {
     struct default_principal_data principal;
     if (bytes.null || bytes.size < 2) return false;
     int16_t version = (int16_t)load_be16(bytes.data);
     const struct wire_form *form = wire_form(&wire_default_principal_data, version);
     struct reader in = reader_of(view_of(bytes.data + 2, bytes.size - 2));
-    return form != NULL && wire_decode(&in, form, &request->arena, &principal);
+    if (form == NULL || !wire_decode(&in, form, &request->arena, &principal)) return false;
+    out->type = principal.type;
+    out->name = principal.name;
+    out->token_authenticated = principal.token_authenticated;
+    return true;
+}
+
+static bool envelope_address(struct view bytes, struct principal *out)
+{
+    struct in6_addr aligned;
+    if (bytes.size != 4 && bytes.size != 16) return false;
+    memcpy(&aligned, bytes.data, bytes.size);
+    return inet_ntop(bytes.size == 4 ? AF_INET : AF_INET6, &aligned, out->host,
+                     sizeof(out->host)) != NULL;
 }
 
 /* Header and body of the request inside. NONE, or what the envelope is answered with. */
@@ -39,21 +70,25 @@ static int16_t envelope_open(struct envelope *envelope, struct view data, void *
     struct request_header header;
     if (data.size < 4) return KAFKA_UNSUPPORTED_VERSION;
     int16_t key = (int16_t)load_be16(data.data);
-    envelope->version = (int16_t)load_be16(data.data + 2);
-    envelope->api = wire_api(key);
+    envelope->client.version = (int16_t)load_be16(data.data + 2);
+    envelope->client.api = wire_api(key);
     const struct api *api = node_api(node_of(request->shard), key);
     if (api == NULL || !(api->net.listeners & WIRE_CONTROLLER)) return KAFKA_INVALID_REQUEST;
-    if (envelope->version < api->net.version_min || envelope->version > api->net.version_max)
+    if (envelope->client.version < api->net.version_min ||
+        envelope->client.version > api->net.version_max)
         return api->forwardable ? KAFKA_UNSUPPORTED_VERSION : KAFKA_INVALID_REQUEST;
-    int16_t header_version = wire_request_header_version(envelope->api, envelope->version);
-    *message = broker_array(request, 1, envelope->api->request->size_bytes);
+    int16_t header_version =
+        wire_request_header_version(envelope->client.api, envelope->client.version);
+    *message = broker_array(request, 1, envelope->client.api->request->size_bytes);
     if (*message == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     if (!wire_decode(&in, wire_form(&wire_request_header, header_version), &request->arena,
                      &header) ||
-        !wire_decode(&in, wire_form(envelope->api->request, envelope->version), &request->arena,
-                     *message))
+        !wire_decode(&in, wire_form(envelope->client.api->request, envelope->client.version),
+                     &request->arena, *message))
         return KAFKA_UNSUPPORTED_VERSION;
     envelope->correlation_id = header.correlation_id;
+    envelope->client.client_id = header.client_id;
+    envelope->client.message = *message;
     return KAFKA_NONE;
 }
 
@@ -68,13 +103,23 @@ static void envelope_done(struct controller_call *call, int16_t error)
 {
     struct envelope *envelope = container_of(call, struct envelope, call);
     struct request *request = envelope->request;
+    /* The client is throttled, not the broker's connection. */
+    int32_t throttle_ms = (int32_t)MIN(request->throttle_ms, (int64_t)INT32_MAX);
+    if (envelope->client.api->throttle_at != WIRE_NO_THROTTLE)
+        memcpy((uint8_t *)call->out + envelope->client.api->throttle_at, &throttle_ms,
+               sizeof(throttle_ms));
+    request->throttle_ms = 0;
+    request->errors_counted = false;
+    set_origin(request, &envelope->broker);
     if (error != KAFKA_NONE) {
         envelope_end(envelope, error); /* NOT_CONTROLLER: the broker looks for another one. */
         return;
     }
-    const struct wire_form *head = wire_form(
-        &wire_response_header, wire_response_header_version(envelope->api, envelope->version));
-    const struct wire_form *body = wire_form(envelope->api->response, envelope->version);
+    const struct wire_form *head =
+        wire_form(&wire_response_header,
+                  wire_response_header_version(envelope->client.api, envelope->client.version));
+    const struct wire_form *body =
+        wire_form(envelope->client.api->response, envelope->client.version);
     struct response_header header = {.correlation_id = envelope->correlation_id,
                                      .tags = VIEW_EMPTY};
     size_t head_bytes = wire_size(head, &header), body_bytes = wire_size(body, call->out);
@@ -101,26 +146,26 @@ void handle_envelope(struct shard *shard, struct request *request)
     *envelope = (struct envelope){.request = request, .response = response};
     void *message = NULL;
     int16_t error = KAFKA_NONE;
-    if (!auth_is_broker(request))
-        error = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    else if (in->client_host_address.size != 4 && in->client_host_address.size != 16)
+    if (!envelope_address(in->client_host_address, &envelope->client.principal))
         error = KAFKA_INVALID_REQUEST;
     if (error == KAFKA_NONE) error = envelope_open(envelope, in->request_data, &message);
-    if (error == KAFKA_NONE && !envelope_principal(request, in->request_principal))
+    if (error == KAFKA_NONE &&
+        !envelope_principal(request, in->request_principal, &envelope->client.principal))
         error = KAFKA_PRINCIPAL_DESERIALIZATION_FAILURE;
-    if (error == KAFKA_NONE && !node_api(node_of(shard), envelope->api->key)->forwardable)
+    if (error == KAFKA_NONE && !node_api(node_of(shard), envelope->client.api->key)->forwardable)
         error = KAFKA_INVALID_REQUEST;
-    void *out =
-        error == KAFKA_NONE ? broker_array(request, 1, envelope->api->response->size_bytes) : NULL;
+    void *out = error == KAFKA_NONE
+                    ? broker_array(request, 1, envelope->client.api->response->size_bytes)
+                    : NULL;
     if (error == KAFKA_NONE && out == NULL) error = KAFKA_UNKNOWN_SERVER_ERROR;
     if (error != KAFKA_NONE) {
         envelope_end(envelope, error);
         return;
     }
-    wire_defaults(envelope->api->response, out);
+    wire_defaults(envelope->client.api->response, out);
     envelope->call = (struct controller_call){
-        .api_key = envelope->api->key,
-        .version = envelope->version,
+        .api_key = envelope->client.api->key,
+        .version = envelope->client.version,
         .in = message,
         .out = out,
         .arena = &request->arena,
@@ -129,5 +174,8 @@ void handle_envelope(struct shard *shard, struct request *request)
         .forwarded = true,
         .done = envelope_done,
     };
+    envelope->broker =
+        (struct origin){request->api, request->version, in, request->client_id, request->principal};
+    set_origin(request, &envelope->client);
     controller_submit(node_of(shard), &envelope->call);
 }

@@ -36,7 +36,7 @@ static int hex(uint8_t c)
 }
 
 /* Percent-decoding; what is no escape stays as it is. */
-static uint32_t decode(struct view in, uint8_t *out)
+uint32_t explain_percent_decode(struct view in, uint8_t *out)
 {
     uint32_t size = 0;
     for (uint32_t i = 0; i < in.size; i++) {
@@ -55,9 +55,10 @@ static bool split(struct view rest, struct asked *out)
     while (at < rest.size && rest.data[at] != '/')
         at++;
     if (at == 0 || at + 1 >= rest.size || rest.size > sizeof(out->bytes)) return false;
-    uint32_t size = decode(view_of(rest.data, at), out->bytes);
+    uint32_t size = explain_percent_decode(view_of(rest.data, at), out->bytes);
     out->group = view_of(out->bytes, size);
-    uint32_t more = decode(view_of(rest.data + at + 1, rest.size - at - 1), out->bytes + size);
+    uint32_t more =
+        explain_percent_decode(view_of(rest.data + at + 1, rest.size - at - 1), out->bytes + size);
     out->member = view_of(out->bytes + size, more);
     return true;
 }

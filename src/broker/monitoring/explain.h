@@ -16,6 +16,14 @@ int explain_member_text(struct shard *shard, struct view rest, struct out *out);
 int explain_broker_json(struct shard *shard, struct view rest, struct out *out);
 int explain_broker_text(struct shard *shard, struct view rest, struct out *out);
 
+/* "PRINCIPAL/OPERATION/RESOURCE/ADDRESS", each percent-encoded: the authorizer's decision and the
+ * ACL behind it. On the shard's thread. 200, also if denied; 400. */
+int explain_access_json(struct shard *shard, struct view rest, struct out *out);
+int explain_access_text(struct shard *shard, struct view rest, struct out *out);
+
+/* `out` has room for in.size bytes. Returns the decoded size. */
+uint32_t explain_percent_decode(struct view in, uint8_t *out);
+
 /* For the pages here: a time in UTC; a member of a JSON object, with the comma before it, null for
  * the null view and for a negative time. */
 void explain_put_time(struct out *out, int64_t wall_ms);

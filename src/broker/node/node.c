@@ -22,6 +22,7 @@
 #include "broker/raft/raft.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/placed.h"
+#include "broker/security/authorizer.h"
 #include "broker/shard/shards.h"
 #include "broker/telemetry/client_metrics.h"
 
@@ -278,6 +279,7 @@ void node_free(struct node *node)
     produces_free(node, node->produces);
     fetches_free(node, node->fetches);
     quotas_close(node);
+    authorizer_close(node);
     if (node->index == 0) admission_close(node);
     moves_close(node);
     client_metrics_close(node);
@@ -316,7 +318,8 @@ struct node *node_new(const struct node_options *options, struct process *proces
         node->fetches = fetches_new(node);
     }
     if (node->produces != NULL && node->fetches != NULL && quotas_open(node) == 0 &&
-        client_metrics_open(node) == 0 && (index > 0 || admission_open(node) == 0))
+        authorizer_open(node) == 0 && client_metrics_open(node) == 0 &&
+        (index > 0 || admission_open(node) == 0))
         return node;
     node_free(node);
     return NULL;

@@ -11,6 +11,53 @@
 
 #define FETCH_RESPONSE_LENGTH 4u /* Counted with the answer, as Kafka does. */
 
+/* Every shard has the limits, so that a node without quotas takes no lock. Use is recorded in the
+ * first shard's, because a limit applies to the whole node. */
+static struct quota *lock(struct node *node)
+{
+    struct quota *shared = node->process->peers[0]->quota;
+    pthread_mutex_lock(&node->process->quota_lock);
+    return shared;
+}
+
+static void unlock(struct node *node)
+{
+    pthread_mutex_unlock(&node->process->quota_lock);
+}
+
+/* The gauge is a sum over shards, so each counts the buckets that it added or dropped. */
+static void count_buckets(struct node *node, const struct quota *shared, uint32_t before)
+{
+    node->shard->metrics.values[METRIC_QUOTA_BUCKETS] +=
+        (uint64_t)quota_bucket_count(shared) - before;
+}
+
+static int64_t charge(struct node *node,
+                      const struct quota_client *client,
+                      const struct quota_use *use)
+{
+    struct quota *shared = lock(node);
+    uint32_t before = quota_bucket_count(shared);
+    int64_t wait_ms = quota_charge(shared, client, use);
+    count_buckets(node, shared, before);
+    unlock(node);
+    return wait_ms;
+}
+
+static int64_t mutate(struct node *node,
+                      const struct quota_client *client,
+                      const struct quota_use *use,
+                      bool strict,
+                      bool *allowed)
+{
+    struct quota *shared = lock(node);
+    uint32_t before = quota_bucket_count(shared);
+    int64_t wait_ms = quota_mutate(shared, client, use, strict, allowed);
+    count_buckets(node, shared, before);
+    unlock(node);
+    return wait_ms;
+}
+
 /* ---- limits ---------------------------------------------------------------------------------- */
 
 /* What net has to ask about. */
@@ -70,10 +117,12 @@ void quotas_follow(struct node *node, const struct image_change *change)
         const struct client_quota_record *limit = record.value.value;
         const struct quota_key *key = quota_key(limit->key);
         if (key != NULL && quotas_entity(limit, &arena, &entity)) {
+            (void)lock(node);
             if (change->now != NULL)
                 done = quota_set(node->quota, (enum quota_kind)key->kind, &entity, limit->value);
             else
                 quota_unset(node->quota, (enum quota_kind)key->kind, &entity);
+            unlock(node);
         }
     }
     if (!done)
@@ -97,7 +146,6 @@ static void count_wait(struct node *node,
 {
     char user[100], id[100];
     struct metrics *metrics = &node->shard->metrics;
-    metric_set(metrics, METRIC_QUOTA_BUCKETS, quota_bucket_count(node->quota));
     if (wait_ms <= 0) return;
     metric_add(metrics, metric, 1);
     metric_add(metrics, METRIC_THROTTLE_MS, (uint64_t)wait_ms);
@@ -121,7 +169,7 @@ static int64_t charge_time(struct node *node, struct request *request)
         .amount = (double)request->cpu_ns * 100 / 1e9, /* A second of it is 100 percent. */
         .now_ms = io_now_ms(node->io),
     };
-    int64_t wait_ms = quota_charge(node->quota, &client, &use);
+    int64_t wait_ms = charge(node, &client, &use);
     count_wait(node, &client, METRIC_THROTTLED_REQUEST, wait_ms);
     return wait_ms;
 }
@@ -134,7 +182,7 @@ int64_t quotas_charge(struct shard *shard, struct request *request, bool answere
     if (request->api->key == API_PRODUCE && quota_any(node->quota, QUOTA_PRODUCE)) {
         struct quota_client client = client_of(request);
         struct quota_use use = {QUOTA_PRODUCE, request->frame_bytes, io_now_ms(node->io)};
-        wait_ms = quota_charge(node->quota, &client, &use);
+        wait_ms = charge(node, &client, &use);
         count_wait(node, &client, METRIC_THROTTLED_PRODUCE, wait_ms);
     }
     /* Without an answer a request is exempt from the quota on time. */
@@ -147,10 +195,10 @@ int64_t quotas_admit(struct node *node, const struct io_address *peer)
     if (!quota_any(node->quota, QUOTA_CONNECTION)) return 0;
     struct quota_client client = {view_of_string(peer->host), VIEW_EMPTY};
     struct quota_use use = {QUOTA_CONNECTION, 1, io_now_ms(node->io)};
-    int64_t wait_ms = quota_charge(node->quota, &client, &use);
+    int64_t wait_ms = charge(node, &client, &use);
     if (wait_ms <= 0) return 0;
     use.amount = -1; /* It does not come in. */
-    (void)quota_charge(node->quota, &client, &use);
+    (void)charge(node, &client, &use);
     return wait_ms;
 }
 
@@ -160,7 +208,8 @@ uint32_t quotas_fetch_max(struct node *node, const struct request *request, uint
     struct quota_client client = client_of(request);
     double window_s = (double)(broker_setting_number(node, "quota.window.num") - 1) *
                       (double)broker_setting_number(node, "quota.window.size.seconds");
-    double most = quota_limit(node->quota, QUOTA_FETCH, &client) * window_s;
+    double most = quota_limit(lock(node), QUOTA_FETCH, &client) * window_s;
+    unlock(node);
     return most < max_bytes ? (uint32_t)most : max_bytes;
 }
 
@@ -181,7 +230,7 @@ void quotas_fetch_forwarded(struct node *node,
         return;
     struct quota_client client = client_of(request);
     struct quota_use use = fetch_use(request, response);
-    int64_t wait_ms = quota_charge(node->quota, &client, &use);
+    int64_t wait_ms = charge(node, &client, &use);
     count_wait(node, &client, METRIC_THROTTLED_FETCH, wait_ms);
     request_throttle(request, wait_ms);
 }
@@ -193,7 +242,7 @@ bool quotas_fetch(struct node *node, struct request *request, const struct fetch
     struct quota_client client = client_of(request);
     bool limited = quota_any(node->quota, QUOTA_FETCH);
     struct quota_use use = limited ? fetch_use(request, response) : (struct quota_use){0};
-    if (limited) wait_ms = quota_charge(node->quota, &client, &use);
+    if (limited) wait_ms = charge(node, &client, &use);
     count_wait(node, &client, METRIC_THROTTLED_FETCH, wait_ms);
     request_rest(request);
     int64_t time_wait_ms = charge_time(node, request);
@@ -201,7 +250,7 @@ bool quotas_fetch(struct node *node, struct request *request, const struct fetch
     request->charged = true;
     if (wait_ms <= 0) return false;
     use.amount = -use.amount;
-    if (limited) (void)quota_charge(node->quota, &client, &use);
+    if (limited) (void)charge(node, &client, &use);
     request_throttle(request, wait_ms);
     return true;
 }
@@ -225,10 +274,9 @@ bool quotas_mutate(void *context, uint32_t partitions)
     struct node *node = node_of(request->shard);
     bool allowed;
     if (!quota_any(node->quota, QUOTA_MUTATION)) return true;
-    if (request->listener->kind == WIRE_CONTROLLER) return true; /* A broker's own connection. */
     struct quota_client client = client_of(request);
     struct quota_use use = {QUOTA_MUTATION, partitions, io_now_ms(node->io)};
-    int64_t wait_ms = quota_mutate(node->quota, &client, &use, is_strict(request), &allowed);
+    int64_t wait_ms = mutate(node, &client, &use, is_strict(request), &allowed);
     count_wait(node, &client, METRIC_THROTTLED_MUTATION, wait_ms);
     request_throttle(request, wait_ms);
     return allowed;
@@ -243,7 +291,7 @@ void quotas_mutated(struct node *node,
     if (!quota_any(node->quota, QUOTA_MUTATION)) return;
     struct quota_client client = {principal, client_id};
     struct quota_use use = {QUOTA_MUTATION, partitions, io_now_ms(node->io)};
-    (void)quota_mutate(node->quota, &client, &use, false, &allowed);
+    (void)mutate(node, &client, &use, false, &allowed);
 }
 
 /* ---- telling --------------------------------------------------------------------------------- */
@@ -283,10 +331,11 @@ void quotas_print(struct shard *shard, struct out *out, bool first)
 {
     struct node *node = node_of(shard);
     struct telling telling = {out, node};
-    if (first)
-        out_text(out, "# HELP dohle_client_quota Quota usage and throttle time per client.\n# "
-                      "TYPE dohle_client_quota untyped\n");
-    quota_each(node->quota, io_now_ms(node->io), TOLD_MAX / node->count, tell_one, &telling);
+    if (!first) return;
+    out_text(out, "# HELP dohle_client_quota Quota usage and throttle time per client.\n# "
+                  "TYPE dohle_client_quota untyped\n");
+    quota_each(lock(node), io_now_ms(node->io), TOLD_MAX, tell_one, &telling);
+    unlock(node);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -307,6 +356,7 @@ int quotas_open(struct node *node)
                                     "controller.quota.window.size.seconds"),
         .seed = io_random(node->io, IO_RANDOM_HASH),
     };
+    if (node->index == 0) node->process->quota_lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     node->quota = quota_new(node->mem, &options);
     return node->quota == NULL ? -ENOMEM : 0;
 }

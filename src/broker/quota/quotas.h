@@ -51,6 +51,6 @@ void quotas_mutated(struct node *node,
                     struct view client_id,
                     uint32_t partitions);
 
-/* Lines of Prometheus text, for the clients that used quotas last; `first`: what the metric is,
- * before them. */
+/* Lines of Prometheus text, for the clients that used quotas last. Only the `first` shard prints
+ * any. */
 void quotas_print(struct shard *shard, struct out *out, bool first);

@@ -3,6 +3,7 @@
 
 #include "broker/api_error.h"
 #include "broker/security/auth.h"
+#include "broker/security/authorizer.h"
 
 static int16_t denial(enum auth_resource resource)
 {
@@ -15,8 +16,16 @@ static int16_t denial(enum auth_resource resource)
     }
 }
 
+static bool must_wait_for_acls(const struct api *api, const struct request *client)
+{
+    struct node *node = node_of(client->shard);
+    return auth_applies(client) && api->permission_count > 0 && !authorizer_ready(node) &&
+           !authorizer_is_super_user(node, client->principal.type, client->principal.name);
+}
+
 int16_t api_checks_authorize(const struct api *api, const struct request *client, const void *in)
 {
+    if (must_wait_for_acls(api, client)) return KAFKA_UNKNOWN_SERVER_ERROR;
     for (uint32_t i = 0; i < api->permission_count; i++) {
         const struct api_permission *needed = &api->permissions[i];
         enum auth_resource resource = (enum auth_resource)needed->resource;
@@ -38,12 +47,18 @@ static bool gate_open(const struct node *node, const struct api *api)
 
 bool api_checks_pass(struct request *request)
 {
-    const struct node *node = node_of(request->shard);
+    struct node *node = node_of(request->shard);
     const struct api *api = &node->process->apis[request->api->key];
     int16_t error = KAFKA_NONE;
+    if (auth_applies(request) && !authorizer_ready(node) &&
+        !authorizer_serves_early(node, request->listener)) {
+        request_close(request,
+                      "ACLs are not loaded and the listener is not in early.start.listeners");
+        return false;
+    }
     if (!gate_open(node, api))
         error = KAFKA_UNSUPPORTED_VERSION;
-    else if (api->step == NULL)
+    else if (api->step == NULL || must_wait_for_acls(api, request))
         error = api_checks_authorize(api, request, request->message);
     if (error != KAFKA_NONE) api_error_reply(request, error);
     return error == KAFKA_NONE;

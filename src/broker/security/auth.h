@@ -1,11 +1,13 @@
-/* auth.h - authorization of requests. */
+/* auth.h - authorization of requests. Without an authorizer everything is allowed.
+ *
+ * Permissions that cover a whole request are in the API table. A handler checks the others here, at
+ * the place in its order of checks where Kafka does: a name is authorized before it is looked up.
+ * Thread: the request's shard, never a worker. */
 #pragma once
 
 #include "broker/broker.h"
 
-/* Does the request's principal have this operation (AclOperation) on this resource (ResourceType)?
- * Every handler asks here, at the place in its order of checks where Kafka asks. There is no
- * authorizer yet: as in Kafka then, everything is allowed. */
+/* The codes of Kafka's AclOperation and ResourceType. */
 enum auth_operation {
     AUTH_READ = 3,
     AUTH_WRITE = 4,
@@ -37,6 +39,14 @@ static inline bool auth_enabled(const struct node *node)
     return node->authorizer != NULL;
 }
 
+/* False without an authorizer, and for a request that the node sent to itself (shard/rpc.h). */
+static inline bool auth_applies(const struct request *request)
+{
+    return auth_enabled(node_of(request->shard)) &&
+           (request->connection_id != 0 || request->errand == NULL);
+}
+
+/* May the request's principal, from its address, do this? The decision goes to the audit log. */
 bool auth_allows(const struct request *request,
                  enum auth_operation operation,
                  enum auth_resource resource,
@@ -44,24 +54,23 @@ bool auth_allows(const struct request *request,
 
 /* The same, but a denial is not audited: for filtering a listing, or the first of two alternatives.
  */
-static inline bool auth_probe(const struct request *request,
-                              enum auth_operation operation,
-                              enum auth_resource resource,
-                              struct view name)
-{
-    return auth_allows(request, operation, resource, name);
-}
+bool auth_probe(const struct request *request,
+                enum auth_operation operation,
+                enum auth_resource resource,
+                struct view name);
 
 /* Is the operation allowed on at least one resource of this type? */
-static inline bool auth_allows_any(const struct request *request,
-                                   enum auth_operation operation,
-                                   enum auth_resource resource)
-{
-    return auth_allows(request, operation, resource, VIEW("*"));
-}
+bool auth_allows_any(const struct request *request,
+                     enum auth_operation operation,
+                     enum auth_resource resource);
 
 /* May it do what brokers do: CLUSTER_ACTION on the cluster. */
 bool auth_is_broker(const struct request *request);
+
+/* The value of an AuthorizedOperations field. */
+int32_t auth_operations(const struct request *request,
+                        enum auth_resource resource,
+                        struct view name);
 
 /* What Kafka reports as authorized operations without an authorizer. */
 #define AUTH_TOPIC_OPERATIONS   0x0df8

@@ -92,3 +92,31 @@ const struct cli_command command_explain_broker = {
     .words_max = 1,
     .run = run_broker,
 };
+
+static int run_access(struct cli *cli)
+{
+    cli->words[3] = cli_has(cli, "host") ? cli_value(cli, "host") : "127.0.0.1";
+    return ask(cli, "access", 4);
+}
+
+static const struct cli_option access_options[] = {
+    CLI_OPTION("host", 0, "ADDRESS", "The client's IP address (default: 127.0.0.1)."),
+    ASK_OPTIONS,
+    CLI_FLAG("json", 0, "Print one line of JSON."),
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_explain_access;
+const struct cli_command command_explain_access = {
+    .name = "explain access",
+    .group = CLI_LOOK,
+    .summary = "show why a principal is allowed or denied an operation",
+    .arguments = "PRINCIPAL OPERATION RESOURCE [--data DIR] [OPTIONS]",
+    .about =
+        "Asks a node's authorizer, and names the deciding ACL or the one to add. The arguments are those of `dohle acl add`: User:alice write topic:orders.\n\n"
+        "The exit code is 0 for either decision.",
+    .options = access_options,
+    .words_min = 3,
+    .words_max = 3,
+    .run = run_access,
+};

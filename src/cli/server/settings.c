@@ -304,6 +304,7 @@ bool settings_load(struct settings *settings,
     settings_listeners(settings);
     check_metadata_dir(settings);
     settings_check_quorum(settings);
+    settings_check_authorizer(settings);
     settings_check_unsupported(settings);
     return !settings->wrong && !config->failed;
 }

@@ -71,6 +71,9 @@ void settings_report(struct settings *settings,
  * listeners. */
 void settings_check_unsupported(struct settings *settings);
 
+/* Validate authorizer.class.name, super.users and early.start.listeners, after the listeners. */
+void settings_check_authorizer(struct settings *settings);
+
 /* settings_quorum.c: validate voters and bootstrap servers, and set `quorum`. Needs the
  * listeners. May block on name resolution. */
 void settings_check_quorum(struct settings *settings);

@@ -127,6 +127,8 @@ static enum cli_exit open_node(struct start *start)
 
 /* Pages that a shard writes; `dohle explain` asks for them. */
 static const struct console_page pages[] = {
+    {"/explain/access/",      "application/json; charset=utf-8", explain_access_json},
+    {"/explain/text/access/", "text/plain; charset=utf-8",       explain_access_text},
     {"/explain/broker/",      "application/json; charset=utf-8", explain_broker_json},
     {"/explain/text/broker/", "text/plain; charset=utf-8",       explain_broker_text},
     {"/explain/member/",      "application/json; charset=utf-8", explain_member_json},
@@ -144,6 +146,8 @@ static enum cli_exit open_console(struct start *start)
         .say = &start->say,
         .address = (const char *)settings_value(settings, setting).data,
         .address_is_default = settings_given(settings, VIEW("dohle.http.listener")).null,
+        .address_restricted = settings_value(settings, "authorizer.class.name").size > 0 &&
+                              !settings_switch(settings, "dohle.http.trusted"),
         .socket_path = path,
         .pages = pages,
         .page_count = ARRAY_SIZE(pages),

@@ -1,6 +1,7 @@
 /* cluster_acl_test.c - CreateAcls, DeleteAcls, DescribeAcls: checks in order, filters, doubles. */
 #include "core/controller/cluster_rig.h"
 
+#include "core/acl/acl_filter.h"
 #include "gen/access_control_entry_record.h"
 #include "gen/create_acls_request.h"
 #include "gen/create_acls_response.h"
@@ -123,9 +124,9 @@ static const char *describe(struct cluster_rig *rig, int8_t pattern, const char 
     struct describe_acls_response out;
     wire_defaults(&wire_describe_acls_response, &out);
     struct step *step = rig_step(rig);
-    assert_int_equal(
-        cluster_describe_acls(rig->cluster, cluster_image(rig->cluster), step, &in, &out),
-        STEP_DONE);
+    struct acl_selection selection;
+    assert_true(acl_filter_select(cluster_image(rig->cluster), &in, step->arena, &selection));
+    assert_true(acl_filter_describe(selection, step->arena, &out));
     rig->size = 0;
     rig_print(rig, "%d", out.error_code);
     for (int32_t i = 0; i < out.resources.count; i++)

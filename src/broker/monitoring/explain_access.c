@@ -1,0 +1,181 @@
+/* explain_access.c - why a principal is allowed or denied an operation on a resource. */
+#include <ctype.h>
+
+#include "broker/monitoring/explain.h"
+#include "broker/security/audit.h"
+
+enum word { PRINCIPAL, OPERATION, RESOURCE, HOST, WORDS };
+
+struct access {
+    uint8_t bytes[1500];
+    struct view words[WORDS];
+    struct acl_query query;
+    struct authorizer_decision decision;
+};
+
+static bool split(struct view rest, struct access *access)
+{
+    uint8_t *at = access->bytes;
+    struct view word;
+    if (rest.size > sizeof(access->bytes)) return false;
+    for (uint32_t i = 0; i < WORDS; i++) {
+        if (!authorizer_next_item(&rest, '/', &word)) return false;
+        access->words[i] = view_of(at, explain_percent_decode(word, at));
+        at += access->words[i].size;
+    }
+    return rest.size == 0;
+}
+
+/* NULL, or what is wrong. */
+static const char *parse(struct view rest, struct access *access)
+{
+    struct acl_query *query = &access->query;
+    if (!split(rest, access))
+        return "the path is /explain/access/PRINCIPAL/OPERATION/RESOURCE/ADDRESS, each percent-encoded";
+    if (!acl_split(access->words[PRINCIPAL], &query->principal_type, &query->principal_name))
+        return ACL_PRINCIPAL_SYNTAX;
+    if (!acl_parse_resource(access->words[RESOURCE], &query->resource_type, &query->resource_name))
+        return ACL_RESOURCE_SYNTAX;
+    query->operation = acl_code(ACL_OPERATIONS, access->words[OPERATION]);
+    if (query->operation <= ACL_ALL)
+        return "expected one operation, such as read, write or describe; see dohle help acl add";
+    query->address = authorizer_network(access->words[HOST]);
+    return query->address.bits == (query->address.family == ACL_IPV4 ? 32 : 128)
+               ? NULL
+               : "the host must be an IP address";
+}
+
+static int explain(struct shard *shard, struct view rest, struct out *out, struct access *access)
+{
+    const char *problem = parse(rest, access);
+    if (problem != NULL) {
+        out_format(out, "%s\n", problem);
+        return 400;
+    }
+    access->decision = authorizer_decide(node_of(shard), &access->query);
+    return 200;
+}
+
+static void put_code(struct out *out, enum acl_element element, int8_t code)
+{
+    for (const char *at = acl_name(element, code); *at != '\0'; at++)
+        out_char(out, (char)(*at == '_' ? '-' : tolower((unsigned char)*at)));
+}
+
+/* As one word that is safe to paste into a shell. */
+static void put_word(struct out *out, struct view text)
+{
+    bool plain = true;
+    for (uint32_t i = 0; i < text.size; i++)
+        plain = plain && (isalnum(text.data[i]) || memchr("-_.:/=,@", text.data[i], 8) != NULL);
+    if (!plain) out_char(out, '\'');
+    for (uint32_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '\'')
+            out_text(out, "'\\''");
+        else if (iscntrl(text.data[i]))
+            out_format(out, "'$'\\x%02x''", text.data[i]);
+        else
+            out_char(out, (char)text.data[i]);
+    }
+    if (!plain) out_char(out, '\'');
+}
+
+/* As the arguments of `dohle acl add`. */
+static void put_acl(struct out *out, const struct access_control_entry_record *acl)
+{
+    put_word(out, acl->principal);
+    out_char(out, ' ');
+    put_code(out, ACL_OPERATIONS, acl->operation);
+    out_char(out, ' ');
+    put_code(out, ACL_TYPES, acl->resource_type);
+    if (acl->resource_type != ACL_CLUSTER) {
+        out_char(out, ':');
+        put_word(out, acl->resource_name);
+    }
+    if (acl->pattern_type == ACL_PREFIXED) out_text(out, " --prefixed");
+    if (acl->permission_type != ACL_ALLOW) out_text(out, " --deny");
+    if (view_is(acl->host, "*")) return;
+    out_text(out, " --host ");
+    put_word(out, acl->host);
+}
+
+static bool has_fix(const struct access *access)
+{
+    return !access->decision.allowed && access->decision.rule != AUTHORIZER_NOT_READY;
+}
+
+static void put_fix(struct out *out, const struct access *access)
+{
+    const struct access_control_entry_record missing = {
+        .resource_type = access->query.resource_type,
+        .resource_name = access->query.resource_name,
+        .pattern_type = ACL_LITERAL,
+        .principal = access->words[PRINCIPAL],
+        .host = VIEW("*"),
+        .operation = access->query.operation,
+        .permission_type = ACL_ALLOW,
+    };
+    bool by_acl = access->decision.rule == AUTHORIZER_MATCHING_ACL;
+    out_text(out, by_acl ? "dohle acl remove " : "dohle acl add ");
+    put_acl(out, by_acl ? &access->decision.acl : &missing);
+}
+
+static const char *reason(const struct authorizer_decision *decision)
+{
+    switch (decision->rule) {
+    case AUTHORIZER_DISABLED: return "authorizer.class.name is not set, so ACLs are not enforced";
+    case AUTHORIZER_SUPER_USER: return "the principal is in super.users";
+    case AUTHORIZER_NOT_READY: return "ACLs are not loaded; see the node's log";
+    case AUTHORIZER_NONE_MATCHED:
+        return "the resource has ACLs, but none for this principal, operation and host";
+    case AUTHORIZER_NONE_FOUND:
+        return decision->allowed
+                   ? "no ACL covers the resource, and allow.everyone.if.no.acl.found is true"
+                   : "no ACL covers the resource";
+    default:
+        return decision->allowed ? "an ALLOW ACL matches"
+                                 : "a DENY ACL matches, which overrides any ALLOW";
+    }
+}
+
+int explain_access_text(struct shard *shard, struct view rest, struct out *out)
+{
+    struct access access;
+    int status = explain(shard, rest, out, &access);
+    if (status != 200) return status;
+    out_text(out, access.decision.allowed ? "allowed from " : "denied from ");
+    out_escaped(out, access.words[HOST]);
+    out_format(out, ": %s", reason(&access.decision));
+    if (access.decision.rule == AUTHORIZER_MATCHING_ACL) {
+        out_text(out, "\n  ACL: ");
+        put_acl(out, &access.decision.acl);
+    }
+    if (has_fix(&access)) {
+        out_text(out, "\n  to change that: ");
+        put_fix(out, &access);
+    }
+    out_char(out, '\n');
+    return status;
+}
+
+int explain_access_json(struct shard *shard, struct view rest, struct out *out)
+{
+    struct access access;
+    struct out text;
+    int status = explain(shard, rest, out, &access);
+    if (status != 200) return status;
+    bool by_acl = access.decision.rule == AUTHORIZER_MATCHING_ACL;
+    out_format(out, "{\"allowed\":%s,\"rule\":\"%s\",\"reason\":\"%s\"",
+               access.decision.allowed ? "true" : "false", audit_rule_name(&access.decision),
+               reason(&access.decision));
+    explain_json_text(out, "host", access.words[HOST]);
+    out_init(&text, out->mem);
+    if (by_acl) put_acl(&text, &access.decision.acl);
+    explain_json_text(out, "acl", by_acl ? out_so_far(&text) : VIEW_NULL);
+    out_reset(&text);
+    if (has_fix(&access)) put_fix(&text, &access);
+    explain_json_text(out, "fix", has_fix(&access) ? out_so_far(&text) : VIEW_NULL);
+    out_free(&text);
+    out_text(out, "}\n");
+    return status;
+}

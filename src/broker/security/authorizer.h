@@ -1,0 +1,53 @@
+/* authorizer.h - Kafka's StandardAuthorizer: each shard indexes the ACLs of its own metadata image.
+ * Handlers use auth.h. Thread: the shard's. */
+#pragma once
+
+#include "broker/broker.h"
+#include "core/acl/acl_index.h"
+
+#define AUTHORIZER_CLASS "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+/* Set node->authorizer if authorizer.class.name is set. The image must still be empty. Returns 0 or
+ * -ENOMEM; call authorizer_close() in either case, before the image is freed. */
+MUST_USE int authorizer_open(struct node *node);
+void authorizer_close(struct node *node);
+
+/* Are all ACLs loaded? Until then only super users are allowed. Requires an authorizer. */
+bool authorizer_ready(struct node *node);
+
+/* Does the listener serve super users while ACLs are not loaded? Requires an authorizer. */
+bool authorizer_serves_early(const struct node *node, const struct listener *listener);
+
+/* Requires an authorizer. */
+bool authorizer_is_super_user(const struct node *node, struct view type, struct view name);
+
+enum authorizer_rule {
+    AUTHORIZER_DISABLED,
+    AUTHORIZER_SUPER_USER,
+    AUTHORIZER_NOT_READY,
+    AUTHORIZER_NONE_FOUND, /* allow.everyone.if.no.acl.found decides. */
+    AUTHORIZER_NONE_MATCHED,
+    AUTHORIZER_MATCHING_ACL
+};
+
+struct authorizer_decision {
+    bool allowed;
+    enum authorizer_rule rule;
+    struct access_control_entry_record acl; /* Of MATCHING_ACL; valid until the image changes. */
+};
+
+/* Neither logs nor counts. */
+struct authorizer_decision authorizer_decide(struct node *node, const struct acl_query *query);
+
+/* Parse `*`, an IP address or a CIDR block. Anything else is ACL_NO_HOST. Any thread. */
+struct acl_network authorizer_network(struct view host);
+
+/* Take the next item off a list such as super.users, trimmed. False: none is left. Any thread. */
+bool authorizer_next_item(struct view *rest, char separator, struct view *item);
+
+struct authorizer_stats {
+    uint32_t acl_count;    /* The same on every shard. */
+    uint64_t denied_count; /* Audited denials on this shard, logged or suppressed. */
+};
+
+struct authorizer_stats authorizer_stats(const struct node *node);

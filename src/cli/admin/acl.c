@@ -1,0 +1,392 @@
+/* acl.c - `dohle acl add`, `list` and `remove`. */
+#include "core/acl/acl.h"
+
+#include <stdlib.h>
+
+#include "broker/security/authorizer.h"
+#include "cli/client/talk.h"
+#include "gen/create_acls_request.h"
+#include "gen/create_acls_response.h"
+#include "gen/delete_acls_request.h"
+#include "gen/delete_acls_response.h"
+#include "gen/describe_acls_request.h"
+#include "gen/describe_acls_response.h"
+
+#define API_VERSION 3
+
+struct acls {
+    struct access_control_entry_record items[CLI_WORDS_MAX * ACL_OPERATION_END];
+    int32_t count;
+};
+
+static void put_cell(struct out *out, struct view text, size_t end)
+{
+    out_escaped(out, text);
+    out_column(out, end);
+    out_char(out, ' ');
+}
+
+/* `done`: "added", "removed", or NULL in a listing. */
+static void print(struct cli *cli, const struct access_control_entry_record *acl, const char *done)
+{
+    struct out *out = &cli->out;
+    const char *permission = acl_name(ACL_PERMISSIONS, acl->permission_type);
+    const char *operation = acl_name(ACL_OPERATIONS, acl->operation);
+    const char *type = acl_name(ACL_TYPES, acl->resource_type);
+    if (cli_has(cli, "json")) {
+        out_text(out, "{\"principal\":");
+        out_quoted(out, acl->principal);
+        out_format(
+            out,
+            ",\"permission\":\"%s\",\"operation\":\"%s\",\"resourceType\":\"%s\",\"patternType\":\"%s\",\"resourceName\":",
+            permission, operation, type, acl_name(ACL_PATTERNS, acl->pattern_type));
+        out_quoted(out, acl->resource_name);
+        out_text(out, ",\"host\":");
+        out_quoted(out, acl->host);
+        if (done != NULL) out_format(out, ",\"done\":\"%s\"", done);
+        out_text(out, "}\n");
+        return;
+    }
+    if (done != NULL) out_format(out, "%s ", done);
+    put_cell(out, view_of_string(permission), 5);
+    put_cell(out, acl->principal, done == NULL ? 30 : 0);
+    put_cell(out, view_of_string(operation), done == NULL ? 47 : 0);
+    out_format(out, "%s:", type);
+    out_escaped(out, acl->resource_name);
+    if (acl->pattern_type == ACL_PREFIXED) out_text(out, " (prefixed)");
+    if (!view_is(acl->host, "*")) {
+        out_text(out, " from ");
+        out_escaped(out, acl->host);
+    }
+    out_char(out, '\n');
+}
+
+static int fail(struct talk *talk, const char *api, int16_t error, struct view message)
+{
+    char text[300];
+    (void)talk_fail(talk, api, error);
+    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        cli_hint(
+            talk->cli,
+            "connect as a super user, or with DESCRIBE on the cluster to list ACLs and ALTER to change them");
+    else if (message.size > 0)
+        cli_hint(talk->cli, "%s", say_bytes(message, text, sizeof(text)));
+    return CLI_FAILED;
+}
+
+static int invalid(struct cli *cli, const char *word, const char *expected)
+{
+    return cli_fail(cli, CLI_USAGE, "\"%s\": %s", word, expected);
+}
+
+/* ---- add and remove -------------------------------------------------------------------------- */
+
+/* A set of operation codes; 0: invalid. */
+static uint32_t parse_operations(struct view list)
+{
+    uint32_t set = 0;
+    for (struct view name; authorizer_next_item(&list, ',', &name);) {
+        int8_t code = acl_code(ACL_OPERATIONS, name);
+        if (code <= ACL_ANY) return 0;
+        set |= 1u << code;
+    }
+    return set;
+}
+
+/* One ACL for each operation on each resource. */
+static int parse(struct cli *cli, struct acls *out)
+{
+    struct view type, name;
+    struct access_control_entry_record acl = {
+        .pattern_type = cli_has(cli, "prefixed") ? ACL_PREFIXED : ACL_LITERAL,
+        .principal = view_of_string(cli->words[0]),
+        .host = view_of_string(cli_has(cli, "host") ? cli_value(cli, "host") : "*"),
+        .permission_type = cli_has(cli, "deny") ? ACL_DENY : ACL_ALLOW,
+    };
+    uint32_t operations = parse_operations(view_of_string(cli->words[1]));
+    out->count = 0;
+    if (!acl_split(acl.principal, &type, &name))
+        return invalid(cli, cli->words[0], ACL_PRINCIPAL_SYNTAX);
+    if (operations == 0)
+        return invalid(cli, cli->words[1],
+                       "expected operations such as read,write; see dohle help acl add");
+    for (int i = 2; i < cli->word_count; i++) {
+        if (!acl_parse_resource(view_of_string(cli->words[i]), &acl.resource_type,
+                                &acl.resource_name))
+            return invalid(cli, cli->words[i], ACL_RESOURCE_SYNTAX);
+        for (acl.operation = ACL_ALL; acl.operation < ACL_OPERATION_END; acl.operation++)
+            if (operations & 1u << acl.operation) out->items[out->count++] = acl;
+    }
+    return CLI_OK;
+}
+
+/* The server accepts these ACLs, but they do not do what their author meant. */
+static void warn_if_ineffective(struct cli *cli, const struct access_control_entry_record *acl)
+{
+    uint32_t used = acl_type_operations(acl->resource_type) | 1u << ACL_ALL;
+    struct view name = acl->resource_name;
+    if (acl->resource_type == ACL_CLUSTER) used |= 1u << ACL_DELETE;
+    if (!(used & 1u << acl->operation))
+        cli_warn(cli, "no request needs %s on a %s", acl_name(ACL_OPERATIONS, acl->operation),
+                 acl_name(ACL_TYPES, acl->resource_type));
+    if (name.data[name.size - 1] == '*' && (name.size > 1 || acl->pattern_type == ACL_PREFIXED))
+        cli_warn(
+            cli,
+            "* is a wildcard only as a whole literal name; for a prefix, omit it and use --prefixed");
+    if (authorizer_network(acl->host).family == ACL_NO_HOST)
+        cli_warn(cli, "the host is not an IP address or CIDR block, so this ACL matches no client");
+    if (acl->principal.size < 5 || memcmp(acl->principal.data, "User:", 5) != 0)
+        cli_warn(cli, "clients authenticate as User:NAME, and the type is case-sensitive");
+}
+
+static int add(struct talk *talk, const struct acls *acls)
+{
+    struct create_acls_request request = {.creations.count = acls->count};
+    request.creations.items =
+        talk_get(talk, (size_t)acls->count * sizeof(*request.creations.items));
+    if (request.creations.items == NULL) return CLI_FAILED;
+    for (int32_t i = 0; i < acls->count; i++) {
+        const struct access_control_entry_record *acl = &acls->items[i];
+        warn_if_ineffective(talk->cli, acl);
+        request.creations.items[i] = (struct create_acls_request_acl_creation){
+            .resource_type = acl->resource_type,
+            .resource_name = acl->resource_name,
+            .resource_pattern_type = acl->pattern_type,
+            .principal = acl->principal,
+            .host = acl->host,
+            .operation = acl->operation,
+            .permission_type = acl->permission_type,
+        };
+    }
+    const struct create_acls_response *response =
+        talk_ask(talk, &talk->boot,
+                 &(struct talk_question){&wire_create_acls_request, &request, API_VERSION, NULL});
+    if (response == NULL) return CLI_FAILED;
+    if (response->results.count != acls->count)
+        return cli_fail(talk->cli, CLI_FAILED, "the CreateAcls response is incomplete");
+    int code = CLI_OK;
+    for (int32_t i = 0; i < acls->count; i++) {
+        const struct create_acls_response_acl_creation_result *result = &response->results.items[i];
+        if (result->error_code == KAFKA_NONE)
+            print(talk->cli, &acls->items[i], "added");
+        else if (code == CLI_OK)
+            code = fail(talk, "CreateAcls", result->error_code, result->error_message);
+    }
+    return code;
+}
+
+static int report_removal(struct talk *talk,
+                          const struct access_control_entry_record *acl,
+                          const struct delete_acls_response_delete_acls_filter_result *result)
+{
+    if (result->error_code != KAFKA_NONE)
+        return fail(talk, "DeleteAcls", result->error_code, result->error_message);
+    if (result->matching_acls.count <= 0)
+        return cli_fail(
+            talk->cli, CLI_FAILED,
+            "no such ACL for %s on %.*s; --deny, --prefixed and --host must match too (see dohle acl list)",
+            acl_name(ACL_OPERATIONS, acl->operation), (int)acl->resource_name.size,
+            (const char *)acl->resource_name.data);
+    if (result->matching_acls.items[0].error_code != KAFKA_NONE)
+        return fail(talk, "DeleteAcls", result->matching_acls.items[0].error_code, VIEW_NULL);
+    print(talk->cli, acl, "removed");
+    return CLI_OK;
+}
+
+static int remove_acls(struct talk *talk, const struct acls *acls)
+{
+    struct delete_acls_request request = {.filters.count = acls->count};
+    request.filters.items = talk_get(talk, (size_t)acls->count * sizeof(*request.filters.items));
+    if (request.filters.items == NULL) return CLI_FAILED;
+    for (int32_t i = 0; i < acls->count; i++)
+        request.filters.items[i] = (struct delete_acls_request_delete_acls_filter){
+            .resource_type_filter = acls->items[i].resource_type,
+            .resource_name_filter = acls->items[i].resource_name,
+            .pattern_type_filter = acls->items[i].pattern_type,
+            .principal_filter = acls->items[i].principal,
+            .host_filter = acls->items[i].host,
+            .operation = acls->items[i].operation,
+            .permission_type = acls->items[i].permission_type,
+        };
+    const struct delete_acls_response *response =
+        talk_ask(talk, &talk->boot,
+                 &(struct talk_question){&wire_delete_acls_request, &request, API_VERSION, NULL});
+    if (response == NULL) return CLI_FAILED;
+    if (response->filter_results.count != acls->count)
+        return cli_fail(talk->cli, CLI_FAILED, "the DeleteAcls response is incomplete");
+    int code = CLI_OK;
+    for (int32_t i = 0; i < acls->count; i++)
+        if (report_removal(talk, &acls->items[i], &response->filter_results.items[i]) != CLI_OK)
+            code = CLI_FAILED;
+    return code;
+}
+
+static int run_change(struct cli *cli, int (*change)(struct talk *talk, const struct acls *acls))
+{
+    struct talk talk;
+    struct acls *acls = mem_get(cli->mem, sizeof(*acls));
+    if (acls == NULL) return cli_fail(cli, CLI_FAILED, "out of memory");
+    int code = parse(cli, acls);
+    if (code == CLI_OK) {
+        code = (int)talk_open(cli, &talk);
+        if (code == CLI_OK) code = change(&talk, acls);
+        talk_close(&talk);
+    }
+    mem_put(cli->mem, acls, sizeof(*acls));
+    return code;
+}
+
+static int run_add(struct cli *cli)
+{
+    return run_change(cli, add);
+}
+
+static int run_remove(struct cli *cli)
+{
+    return run_change(cli, remove_acls);
+}
+
+/* ---- list ------------------------------------------------------------------------------------ */
+
+static int by_resource(const void *left, const void *right)
+{
+    const struct describe_acls_response_describe_acls_resource *a = left, *b = right;
+    int order = a->resource_type - b->resource_type;
+    if (order == 0) order = view_compare(a->resource_name, b->resource_name);
+    return order != 0 ? order : a->pattern_type - b->pattern_type;
+}
+
+static int by_principal(const void *left, const void *right)
+{
+    const struct describe_acls_response_acl_description *a = left, *b = right;
+    int order = view_compare(a->principal, b->principal);
+    if (order == 0) order = a->operation - b->operation;
+    if (order == 0) order = a->permission_type - b->permission_type;
+    return order != 0 ? order : view_compare(a->host, b->host);
+}
+
+static void print_resource(struct cli *cli,
+                           const struct describe_acls_response_describe_acls_resource *resource)
+{
+    struct describe_acls_response_acl_description *items = resource->acls.items;
+    if (resource->acls.count > 0)
+        qsort(items, (size_t)resource->acls.count, sizeof(*items), by_principal);
+    for (int32_t i = 0; i < resource->acls.count; i++) {
+        struct access_control_entry_record acl = {
+            .resource_type = resource->resource_type,
+            .resource_name = resource->resource_name,
+            .pattern_type = resource->pattern_type,
+            .principal = items[i].principal,
+            .host = items[i].host,
+            .operation = items[i].operation,
+            .permission_type = items[i].permission_type,
+        };
+        print(cli, &acl, NULL);
+    }
+}
+
+static int list(struct talk *talk, const struct describe_acls_request *request)
+{
+    const struct describe_acls_response *response =
+        talk_ask(talk, &talk->boot,
+                 &(struct talk_question){&wire_describe_acls_request, request, API_VERSION, NULL});
+    if (response == NULL) return CLI_FAILED;
+    if (response->error_code != KAFKA_NONE)
+        return fail(talk, "DescribeAcls", response->error_code, response->error_message);
+    if (response->resources.count > 0)
+        qsort(response->resources.items, (size_t)response->resources.count,
+              sizeof(*response->resources.items), by_resource);
+    else if (!cli_has(talk->cli, "json"))
+        fputs("no ACLs\n", talk->cli->errors);
+    for (int32_t i = 0; i < response->resources.count; i++)
+        print_resource(talk->cli, &response->resources.items[i]);
+    return CLI_OK;
+}
+
+static int run_list(struct cli *cli)
+{
+    struct talk talk;
+    struct view type, name;
+    struct describe_acls_request request = {
+        .resource_type_filter = ACL_ANY,
+        .resource_name_filter = VIEW_NULL,
+        .pattern_type_filter = ACL_MATCH,
+        .principal_filter = view_of_string(cli_value(cli, "principal")),
+        .host_filter = VIEW_NULL,
+        .operation = ACL_ANY,
+        .permission_type = ACL_ANY,
+    };
+    if (!request.principal_filter.null && !acl_split(request.principal_filter, &type, &name))
+        return invalid(cli, cli_value(cli, "principal"), ACL_PRINCIPAL_SYNTAX);
+    if (cli->word_count > 0 &&
+        !acl_parse_resource(view_of_string(cli->words[0]), &request.resource_type_filter,
+                            &request.resource_name_filter))
+        return invalid(cli, cli->words[0], ACL_RESOURCE_SYNTAX);
+    int code = (int)talk_open(cli, &talk);
+    if (code == CLI_OK) code = list(&talk, &request);
+    talk_close(&talk);
+    return code;
+}
+
+/* ---- the commands ---------------------------------------------------------------------------- */
+
+#define CHANGE_ARGUMENTS "PRINCIPAL OPERATIONS RESOURCE... [OPTIONS]"
+
+static const struct cli_option change_options[] = {
+    CLI_FLAG("deny", 0, "A DENY ACL, which overrides any ALLOW."),
+    CLI_FLAG("prefixed", 0, "Resource names are prefixes."),
+    CLI_OPTION("host", 0, "ADDRESS", "The client's IP address or CIDR block (default: any)."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+static const struct cli_option list_options[] = {
+    CLI_OPTION("principal", 0, "PRINCIPAL", "Only ACLs that name exactly this principal."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_acl_add;
+const struct cli_command command_acl_add = {
+    .name = "acl add",
+    .group = CLI_TALK,
+    .summary = "allow or deny operations on resources",
+    .arguments = CHANGE_ARGUMENTS,
+    .about =
+        "Adds an ACL for each operation on each resource. For a consumer:\n\n"
+        "dohle acl add User:alice read topic:orders group:billing\n\n"
+        "PRINCIPAL is User:NAME, or User:* for everyone. OPERATIONS is a comma-separated list of all, read, write, create, delete, alter, describe, cluster-action, describe-configs, alter-configs, idempotent-write, create-tokens, describe-tokens and two-phase-commit.\n\n"
+        "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME, delegation-token:ID, user:PRINCIPAL or cluster. The name * means every resource of its type.",
+    .options = change_options,
+    .words_min = 3,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_add,
+};
+
+extern const struct cli_command command_acl_list;
+const struct cli_command command_acl_list = {
+    .name = "acl list",
+    .group = CLI_TALK,
+    .summary = "list ACLs",
+    .arguments = "[RESOURCE] [--principal PRINCIPAL] [-b HOST:PORT] [--json]",
+    .about =
+        "With a resource such as topic:orders, lists the ACLs that apply to it, including prefixes and the wildcard.",
+    .options = list_options,
+    .words_max = 1,
+    .run = run_list,
+};
+
+extern const struct cli_command command_acl_remove;
+const struct cli_command command_acl_remove = {
+    .name = "acl remove",
+    .destructive = true,
+    .group = CLI_TALK,
+    .summary = "remove ACLs",
+    .arguments = CHANGE_ARGUMENTS,
+    .about =
+        "Removes exactly the ACLs that `dohle acl add` adds with the same arguments. The exit code is 1 if one does not exist.",
+    .options = change_options,
+    .words_min = 3,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_remove,
+};

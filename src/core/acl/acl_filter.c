@@ -1,0 +1,150 @@
+/* acl_filter.c - see acl_filter.h. */
+#include "core/acl/acl_filter.h"
+
+/* The entry's name as a filter's pattern means it. */
+static bool filter_name(const struct delete_acls_request_delete_acls_filter *filter,
+                        const struct access_control_entry_record *entry)
+{
+    struct view name = filter->resource_name_filter;
+    if (filter->pattern_type_filter == ACL_LITERAL || filter->pattern_type_filter == ACL_PREFIXED)
+        if (entry->pattern_type != filter->pattern_type_filter) return false;
+    if (name.null) return true;
+    if (filter->pattern_type_filter != ACL_MATCH) return view_equal(name, entry->resource_name);
+    if (entry->pattern_type == ACL_PREFIXED)
+        return name.size >= entry->resource_name.size &&
+               memcmp(name.data, entry->resource_name.data, entry->resource_name.size) == 0;
+    return view_is(entry->resource_name, "*") || view_equal(name, entry->resource_name);
+}
+
+bool acl_filter_matches(const struct delete_acls_request_delete_acls_filter *filter,
+                        const struct access_control_entry_record *entry)
+{
+    return (filter->resource_type_filter == ACL_ANY ||
+            filter->resource_type_filter == entry->resource_type) &&
+           (filter->operation == ACL_ANY || filter->operation == entry->operation) &&
+           (filter->permission_type == ACL_ANY ||
+            filter->permission_type == entry->permission_type) &&
+           (filter->principal_filter.null ||
+            view_equal(filter->principal_filter, entry->principal)) &&
+           (filter->host_filter.null || view_equal(filter->host_filter, entry->host)) &&
+           filter_name(filter, entry);
+}
+
+struct view acl_filter_unknown(const struct delete_acls_request_delete_acls_filter *filter)
+{
+    bool pattern =
+        filter->resource_type_filter < ACL_ANY || filter->resource_type_filter >= ACL_TYPE_END ||
+        filter->pattern_type_filter < ACL_ANY || filter->pattern_type_filter > ACL_PREFIXED;
+    bool entry = filter->operation < ACL_ANY || filter->operation >= ACL_OPERATION_END ||
+                 filter->permission_type < ACL_ANY || filter->permission_type >= ACL_PERMISSION_END;
+    if (pattern) return VIEW("unknown resource type or pattern type in the ACL filter");
+    return entry ? VIEW("unknown operation or permission type in the ACL filter") : VIEW_NULL;
+}
+
+void acl_filter_detach(struct arena *arena, struct access_control_entry_record *entry)
+{
+    entry->resource_name = arena_copy(arena, entry->resource_name);
+    entry->principal = arena_copy(arena, entry->principal);
+    entry->host = arena_copy(arena, entry->host);
+}
+
+/* ---- DescribeAcls ---------------------------------------------------------------------------- */
+
+static int acl_compare(const struct access_control_entry_record *a,
+                       const struct access_control_entry_record *b)
+{
+    if (a->resource_type != b->resource_type) return a->resource_type - b->resource_type;
+    if (a->pattern_type != b->pattern_type) return a->pattern_type - b->pattern_type;
+    return view_compare(a->resource_name, b->resource_name);
+}
+
+/* By resource: a heap sort, for which no caller can choose a bad order. */
+static void acl_sift(struct access_control_entry_record *entries, uint32_t at, uint32_t count)
+{
+    for (uint32_t child = 2 * at + 1; child < count; at = child, child = 2 * at + 1) {
+        if (child + 1 < count && acl_compare(&entries[child], &entries[child + 1]) < 0) child++;
+        if (acl_compare(&entries[at], &entries[child]) >= 0) return;
+        struct access_control_entry_record swap = entries[at];
+        entries[at] = entries[child];
+        entries[child] = swap;
+    }
+}
+
+static void acl_sort(struct access_control_entry_record *entries, uint32_t count)
+{
+    for (uint32_t i = count / 2; i > 0; i--)
+        acl_sift(entries, i - 1, count);
+    for (uint32_t i = count; i > 1; i--) {
+        struct access_control_entry_record swap = entries[0];
+        entries[0] = entries[i - 1];
+        entries[i - 1] = swap;
+        acl_sift(entries, 0, i - 1);
+    }
+}
+
+bool acl_filter_describe(struct acl_selection selection,
+                         struct arena *arena,
+                         struct describe_acls_response *out)
+{
+    struct access_control_entry_record *entries = selection.entries;
+    uint32_t count = selection.count;
+    acl_sort(entries, count);
+    out->resources.items = arena_get(arena, (count + 1) * sizeof(out->resources.items[0]));
+    struct describe_acls_response_acl_description *items =
+        arena_get(arena, (count + 1) * sizeof(*items));
+    if (out->resources.items == NULL || items == NULL) return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (i == 0 || acl_compare(&entries[i - 1], &entries[i]) != 0) {
+            struct describe_acls_response_describe_acls_resource *resource =
+                &out->resources.items[out->resources.count++];
+            wire_struct_defaults(&wire_describe_acls_response_describe_acls_resource_shape,
+                                 resource);
+            resource->resource_type = entries[i].resource_type;
+            resource->resource_name = entries[i].resource_name;
+            resource->pattern_type = entries[i].pattern_type;
+            resource->acls.items = &items[i];
+        }
+        out->resources.items[out->resources.count - 1].acls.count++;
+        wire_struct_defaults(&wire_describe_acls_response_acl_description_shape, &items[i]);
+        items[i].principal = entries[i].principal;
+        items[i].host = entries[i].host;
+        items[i].operation = entries[i].operation;
+        items[i].permission_type = entries[i].permission_type;
+    }
+    return true;
+}
+
+bool acl_filter_select(const struct image *image,
+                       const struct describe_acls_request *in,
+                       struct arena *arena,
+                       struct acl_selection *out)
+{
+    const struct delete_acls_request_delete_acls_filter filter = {
+        .resource_type_filter = in->resource_type_filter,
+        .resource_name_filter = in->resource_name_filter,
+        .pattern_type_filter = in->pattern_type_filter,
+        .principal_filter = in->principal_filter,
+        .host_filter = in->host_filter,
+        .operation = in->operation,
+        .permission_type = in->permission_type,
+    };
+    uint32_t capacity = 0;
+    *out = (struct acl_selection){0};
+    if (!acl_filter_unknown(&filter).null) return true;
+    for (const struct image_object *object = NULL;
+         (object = image_next(image, IMAGE_ACL, object)) != NULL;) {
+        struct access_control_entry_record entry;
+        acl_decode(object, &entry);
+        if (!acl_filter_matches(&filter, &entry)) continue;
+        if (out->count == capacity) {
+            capacity = MIN(MAX(capacity * 8, 16u), image_count(image, IMAGE_ACL));
+            void *larger = arena_take(arena, capacity * sizeof(entry));
+            if (larger == NULL) return false;
+            if (out->count > 0) memcpy(larger, out->entries, out->count * sizeof(entry));
+            out->entries = larger;
+        }
+        acl_filter_detach(arena, &entry);
+        out->entries[out->count++] = entry;
+    }
+    return !arena->failed;
+}

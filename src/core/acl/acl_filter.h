@@ -1,0 +1,32 @@
+/* acl_filter.h - the filters of DescribeAcls and DeleteAcls. Pure. */
+#pragma once
+
+#include "core/acl/acl.h"
+#include "gen/delete_acls_request.h"
+#include "gen/describe_acls_request.h"
+#include "gen/describe_acls_response.h"
+
+bool acl_filter_matches(const struct delete_acls_request_delete_acls_filter *filter,
+                        const struct access_control_entry_record *entry);
+
+/* The error message for a filter with an unknown code, or null. */
+struct view acl_filter_unknown(const struct delete_acls_request_delete_acls_filter *filter);
+
+/* Copy the entry's strings into the arena, so that it outlives the image's. May fail the arena. */
+void acl_filter_detach(struct arena *arena, struct access_control_entry_record *entry);
+
+struct acl_selection {
+    struct access_control_entry_record *entries;
+    uint32_t count;
+};
+
+/* Copy the matching ACLs into the arena. False: no memory. O(all ACLs). */
+MUST_USE bool acl_filter_select(const struct image *image,
+                                const struct describe_acls_request *in,
+                                struct arena *arena,
+                                struct acl_selection *out);
+
+/* Sort the selection and list it by resource. False: no memory. Any thread. */
+MUST_USE bool acl_filter_describe(struct acl_selection selection,
+                                  struct arena *arena,
+                                  struct describe_acls_response *out);
