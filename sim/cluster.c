@@ -11,7 +11,9 @@ static void cluster_says(void *context, const char *line, size_t size)
     char *out = cluster->said[cluster->said_count++ % CLUSTER_SAID_MAX];
     size_t length = MIN(size, sizeof(cluster->said[0]));
     (void)snprintf(out, sizeof(cluster->said[0]), "%.*s", (int)length, line);
-    if (cluster->print) printf("%10lld us said %s", (long long)sim_now_us(cluster->world), out);
+    if (cluster->print)
+        printf("%10lld us %s logs %.*s", (long long)sim_now_us(cluster->world),
+               sim_node_name(cluster->machine), (int)size, line);
 }
 
 static int64_t cluster_wall_ms(void *context)
@@ -24,17 +26,24 @@ static struct view cluster_setting(void *context, struct view name)
 {
     const struct cluster *cluster = context;
     for (uint32_t i = 0; i < cluster->setting_count; i++)
-        if (view_is(name, cluster->settings[i].name))
+        if (view_equal(name, cluster->settings[i].name))
             return view_of_string(cluster->settings[i].value);
     return VIEW_NULL;
 }
 
-void cluster_set(struct cluster *cluster, const char *name, uint32_t value)
+void cluster_set_text(struct cluster *cluster, const char *name, const char *value)
 {
     uint32_t at = cluster->setting_count++;
-    assert(at < CLUSTER_SETTINGS_MAX);
-    cluster->settings[at].name = name;
-    (void)snprintf(cluster->settings[at].value, sizeof(cluster->settings[at].value), "%u", value);
+    assert(at < CLUSTER_SETTINGS_MAX && strlen(value) < CLUSTER_VALUE_BYTES);
+    cluster->settings[at].name = view_of_string(name);
+    memcpy(cluster->settings[at].value, value, strlen(value) + 1);
+}
+
+void cluster_set(struct cluster *cluster, const char *name, uint32_t value)
+{
+    char text[16];
+    (void)snprintf(text, sizeof(text), "%u", value);
+    cluster_set_text(cluster, name, text);
 }
 
 static NORETURN void cluster_dead(void *context, struct sim_node *machine)
@@ -54,7 +63,8 @@ void cluster_init(struct cluster *cluster, struct sim_world *world, struct histo
 {
     cluster->world = world;
     cluster->history = history;
-    cluster->machine = sim_node_new(world, "broker");
+    cluster->machine =
+        sim_node_new(world, cluster->shape.name != NULL ? cluster->shape.name : "broker");
     say_levels_init(&cluster->levels, SAY_INFO);
     cluster->say = (struct say){.fd = -1,
                                 .levels = &cluster->levels,
@@ -83,10 +93,13 @@ static struct node_options cluster_node_options(struct cluster *cluster)
         .ios = cluster->ios,
         .shard_count = cluster->shape.shards,
         .say = &cluster->say,
-        .node_id = 1,
+        .node_id = MAX(cluster->shape.node_id, 1),
         .log_dirs = dirs,
         .log_dir_count = 1,
-        .cluster_id = cluster->shape.controller ? CLUSTER_ID : NULL,
+        .cluster_id = cluster->shape.controller || cluster->shape.broker_only ? CLUSTER_ID : NULL,
+        .quorum = cluster->shape.quorum,
+        .format = cluster->shape.format,
+        .broker_only = cluster->shape.broker_only,
         .metadata_version = cluster->shape.metadata_version,
         .controller_only = cluster->shape.alone,
         .num_partitions = 1,
@@ -145,7 +158,6 @@ void cluster_launch(struct cluster *cluster)
     cluster_exec(cluster);
     struct node_options options = cluster_node_options(cluster);
     cluster->node = node_start(&options);
-    assert(cluster->node != NULL);
 }
 
 bool cluster_start(struct cluster *cluster)

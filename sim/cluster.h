@@ -13,7 +13,8 @@
 
 #define CLUSTER_SAID_MAX     16u
 #define CLUSTER_SHARDS_MAX   3u
-#define CLUSTER_SETTINGS_MAX 32u
+#define CLUSTER_SETTINGS_MAX 64u
+#define CLUSTER_VALUE_BYTES  96u
 
 #define CLUSTER_CONTROLLER_PORT 9093
 #define CLUSTER_ID              "Zm9sbG93ZXJzLWZvbGxvdw"
@@ -29,6 +30,13 @@ struct cluster_shape {
     bool controller; /* It has a controller listener, at CLUSTER_CONTROLLER_PORT, */
     bool alone;      /* and no broker part. */
     int16_t metadata_version; /* To format with; 0: the newest. */
+
+    /* For a node of the cluster world; see node_options. Pointers are borrowed. */
+    const char *name; /* NULL: "broker". */
+    int32_t node_id;  /* 0: 1. */
+    bool broker_only;
+    enum node_quorum quorum;
+    const struct node_format *format;
 };
 
 struct cluster {
@@ -37,8 +45,8 @@ struct cluster {
     struct history *history;
     struct cluster_shape shape;
     struct {
-        const char *name;
-        char value[16];
+        struct view name;
+        char value[CLUSTER_VALUE_BYTES];
     } settings[CLUSTER_SETTINGS_MAX]; /* As a file would have them. */
     uint32_t setting_count;
     struct io *io; /* The first shard's; NULL: no process. */
@@ -62,6 +70,7 @@ void cluster_options(struct cluster *cluster, struct sim_options *options);
 
 /* A broker setting, for all starts. `name` is borrowed. */
 void cluster_set(struct cluster *cluster, const char *name, uint32_t value);
+void cluster_set_text(struct cluster *cluster, const char *name, const char *value);
 
 /* The machine, without a process. The world was made with cluster_options(). */
 void cluster_init(struct cluster *cluster, struct sim_world *world, struct history *history);
@@ -70,7 +79,8 @@ void cluster_init(struct cluster *cluster, struct sim_world *world, struct histo
  * (`refused`): to be settled by cluster_crash(). */
 bool cluster_start(struct cluster *cluster);
 
-/* Start the process without waiting: it starts up in cluster_turn(), while other machines run. */
+/* Start the process without waiting: it starts up in cluster_turn(), while other machines run.
+ * `node` stays NULL if there was no memory. */
 void cluster_launch(struct cluster *cluster);
 
 const char *cluster_last_words(const struct cluster *cluster);

@@ -64,15 +64,19 @@ const char *run_fault_name(enum run_fault fault)
     return names[fault];
 }
 
+void run_print_event(const struct sim_trace *trace)
+{
+    printf("%10lld us %-8s %-9s %-10s %8llu %6llu -> %lld\n", (long long)trace->at_us, trace->node,
+           trace->kind, trace->name, (unsigned long long)trace->offset,
+           (unsigned long long)trace->size, (long long)trace->result);
+}
+
 static void run_trace(void *context, const struct sim_trace *trace)
 {
     struct run *run = context;
     run->result->events++;
     if (trace->kind[0] == 't' && strcmp(trace->kind, "turn") == 0) cluster_waits(&run->cluster);
-    if (!run->trace) return;
-    printf("%10lld us %-8s %-9s %-10s %8llu %6llu -> %lld\n", (long long)trace->at_us, trace->node,
-           trace->kind, trace->name, (unsigned long long)trace->offset,
-           (unsigned long long)trace->size, (long long)trace->result);
+    if (run->trace) run_print_event(trace);
 }
 
 /* ---- the shape

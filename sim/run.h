@@ -1,6 +1,7 @@
 /* run.h - one seed: the shape of a cluster, its clients, a storm of faults, healing, audits.
  *
- * There are two worlds: a broker and its clients, and a controller and a population of brokers.
+ * Two worlds have one node: a broker and its clients, and a controller and a population of brokers.
+ * The third is in cluster/world.h.
  *
  *   storm      clients work; kills, power cuts, crash points, stops, pauses (of the machine or of
  *              one shard), broken streams, clock jumps, failing and full and slow disks, no memory
@@ -14,6 +15,7 @@
  */
 #pragma once
 
+#include "sim/cluster/counts.h"
 #include "sim/population.h"
 
 enum run_fault {
@@ -36,7 +38,7 @@ enum run_fault {
     RUN_FAULTS
 };
 
-enum run_world { RUN_CLIENTS, RUN_CONTROLLER };
+enum run_world { RUN_CLIENTS, RUN_CONTROLLER, RUN_CLUSTER };
 
 struct run_result {
     uint64_t trace_hash;
@@ -55,6 +57,7 @@ struct run_result {
     uint64_t tales_compared;     /* and those that were held against the tale before a crash. */
     struct population_told population;
     uint32_t faults[RUN_FAULTS]; /* That struck. */
+    uint64_t counts[COUNTS];     /* Of the cluster world. */
     char violation[256];         /* Empty: none. */
 };
 
@@ -65,8 +68,11 @@ struct run_options {
     enum run_world world;
     bool trace;      /* Print what happens, line by line. */
     uint32_t shards; /* Of the node; 0: one for odd seeds, three for even ones. */
+    uint32_t voters; /* Of the cluster world; 0: the seed chooses. */
     bool lax;        /* The node keeps less than it is held to, so that violations must be found. */
 };
 
-/* Run one seed. */
+void run_print_event(const struct sim_trace *trace);
+
+/* Run one seed of RUN_CLIENTS or RUN_CONTROLLER. */
 void run_seed(const struct run_options *options, struct run_result *result);

@@ -1,6 +1,6 @@
-/* seeds.c - `seeds FIRST COUNT [--world=controller] [--trace] [--twice] [--lax]
- * [--shards=1|3] [--jobs=N]`: run seeds and tell what they found. Without --world: a broker and its
- * clients.
+/* seeds.c - `seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax]
+ * [--shards=1|3] [--voters=1|3|5] [--jobs=N] [--stop]`: run seeds and tell what they found. Without
+ * --world: a broker and its clients.
  *
  * Each seed runs in a process of its own, so that one that stops at an assertion or never ends is a
  * violation and not the end; as many at a time as there are cores. What is told comes in the order
@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "sim/run.h"
+#include "sim/cluster/world.h"
 
 #define SEEDS_JOBS_MAX  64u
 #define SEEDS_AHEAD_MAX 256u /* Results that wait for an earlier seed's. */
@@ -28,7 +28,7 @@ struct totals {
         places, places_exact, tales, tales_compared;
     int64_t simulated_us, used_us; /* The second: of the cores. */
     struct population_told population;
-    uint64_t faults[RUN_FAULTS];
+    uint64_t faults[RUN_FAULTS], counts[COUNTS];
 };
 
 /* A seed that runs or has run. */
@@ -43,6 +43,7 @@ struct seeds {
     struct run_options options;
     uint64_t first, count;
     bool twice;
+    bool stop; /* At the first violation. */
     uint32_t jobs;
     struct totals totals;
     struct seed ring[SEEDS_AHEAD_MAX]; /* By place modulo its size. */
@@ -60,12 +61,14 @@ static int64_t clock_us(void)
 
 static void seed_compute(const struct run_options *options, bool twice, struct run_result *result)
 {
-    run_seed(options, result);
+    void (*run)(const struct run_options *, struct run_result *) =
+        options->world == RUN_CLUSTER ? world_run : run_seed;
+    run(options, result);
     if (!twice || result->violation[0] != '\0') return;
     struct run_options quiet = *options;
     struct run_result again;
     quiet.trace = false;
-    run_seed(&quiet, &again);
+    run(&quiet, &again);
     if (again.trace_hash != result->trace_hash)
         (void)snprintf(result->violation, sizeof(result->violation),
                        "the same seed gave another trace the second time");
@@ -154,23 +157,25 @@ static void totals_add(struct totals *totals, const struct run_result *result)
     count_population(&totals->population, &result->population);
     for (uint32_t i = 0; i < RUN_FAULTS; i++)
         totals->faults[i] += result->faults[i];
+    for (uint32_t i = 0; i < COUNTS; i++)
+        totals->counts[i] += result->counts[i];
 }
 
 static void seed_tell(const struct seed *seed)
 {
+    static const char *const worlds[] = {"", " --world=controller", " --world=cluster"};
     const struct run_options *options = &seed->options;
     const struct run_result *result = &seed->result;
-    if (result->violation[0] == '\0')
-        printf("seed %llu: ok, trace %016llx\n", (unsigned long long)options->seed,
-               (unsigned long long)result->trace_hash);
-    else
-        printf("seed %llu: VIOLATION %s; run again with: make sim ARGS=\"%llu 1 --trace%s%s\"\n",
-               (unsigned long long)options->seed, result->violation,
-               (unsigned long long)options->seed,
-               options->world == RUN_CONTROLLER ? " --world=controller" : "",
-               options->shards == 0   ? ""
-               : options->shards == 1 ? " --shards=1"
-                                      : " --shards=3");
+    unsigned long long number = options->seed;
+    if (result->violation[0] == '\0') {
+        printf("seed %llu: ok, trace %016llx\n", number, (unsigned long long)result->trace_hash);
+        return;
+    }
+    printf("seed %llu: VIOLATION %s; run again with: make sim ARGS=\"%llu 1 --trace%s", number,
+           result->violation, number, worlds[options->world]);
+    if (options->shards != 0) printf(" --shards=%u", options->shards);
+    if (options->voters != 0) printf(" --voters=%u", options->voters);
+    printf("%s\"\n", options->lax ? " --lax" : "");
 }
 
 static void print_clients(const struct totals *totals)
@@ -204,14 +209,8 @@ static void print_population(const struct population_told *told)
         (unsigned long long)told->comparisons);
 }
 
-static void print_totals(const struct totals *totals, uint32_t jobs, int64_t took_us)
+static void print_single_node(const struct totals *totals)
 {
-    uint32_t seeds = totals->passed + totals->failed;
-    double seconds = (double)took_us / 1e6, used = (double)MAX(totals->used_us, 1) / 1e6;
-    printf("%u seeds in %.1f s, %u at a time; %.1f ms of a core each; %.0f events per second and "
-           "core; %.0f s simulated\n",
-           seeds, seconds, jobs, seeds > 0 ? used * 1000 / seeds : 0, (double)totals->events / used,
-           (double)totals->simulated_us / 1e6);
     if (totals->population.registrations > 0)
         print_population(&totals->population);
     else
@@ -220,6 +219,30 @@ static void print_totals(const struct totals *totals, uint32_t jobs, int64_t too
     for (uint32_t i = 0; i < RUN_FAULTS; i++)
         printf("%s %s %llu", i > 0 ? "," : "", run_fault_name((enum run_fault)i),
                (unsigned long long)totals->faults[i]);
+}
+
+static void print_cluster(const struct totals *totals)
+{
+    for (uint32_t i = 0; i < COUNTS; i++) {
+        const char *before = i == COUNT_FIRST_FAULT ? "\nfaults:" : ",";
+        printf("%s %s %llu", i == 0 ? "operations:" : before, counts_name((enum count)i),
+               (unsigned long long)totals->counts[i]);
+    }
+}
+
+static void print_totals(const struct seeds *seeds, int64_t took_us)
+{
+    const struct totals *totals = &seeds->totals;
+    uint32_t count = totals->passed + totals->failed;
+    double seconds = (double)took_us / 1e6, used = (double)MAX(totals->used_us, 1) / 1e6;
+    printf("%u seeds in %.1f s, %u at a time; %.1f ms of a core each; %.0f events per second and "
+           "core; %.0f s simulated\n",
+           count, seconds, seeds->jobs, count > 0 ? used * 1000 / count : 0,
+           (double)totals->events / used, (double)totals->simulated_us / 1e6);
+    if (seeds->options.world == RUN_CLUSTER)
+        print_cluster(totals);
+    else
+        print_single_node(totals);
     printf("; violations %u\n%u passed, %u failed\n", totals->failed, totals->passed,
            totals->failed);
 }
@@ -272,6 +295,7 @@ static void seeds_run(struct seeds *seeds)
             const struct seed *seed = seeds_at(seeds, seeds->told);
             totals_add(&seeds->totals, &seed->result);
             seed_tell(seed);
+            if (seeds->stop && seeds->totals.failed > 0) seeds->count = seeds->started;
         }
     }
 }
@@ -281,10 +305,16 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
     char *end;
     if (strcmp(flag, "--trace") == 0)
         seeds->options.trace = true;
+    else if (strcmp(flag, "--stop") == 0)
+        seeds->stop = true;
     else if (strcmp(flag, "--lax") == 0)
         seeds->options.lax = true;
     else if (strcmp(flag, "--world=controller") == 0)
         seeds->options.world = RUN_CONTROLLER;
+    else if (strcmp(flag, "--world=cluster") == 0)
+        seeds->options.world = RUN_CLUSTER;
+    else if (strncmp(flag, "--voters=", 9) == 0 && strlen(flag) == 10 && strchr("135", flag[9]))
+        seeds->options.voters = (uint32_t)(flag[9] - '0');
     else if (strcmp(flag, "--twice") == 0)
         seeds->twice = true;
     else if (strcmp(flag, "--shards=1") == 0 || strcmp(flag, "--shards=3") == 0)
@@ -310,16 +340,20 @@ int main(int argc, char **argv)
         count = end != argv[i] && *end == '\0' ? count + 1 : 3;
     }
     if (count > 2) {
-        fprintf(stderr, "usage: seeds FIRST COUNT [--world=controller] [--trace] [--twice] [--lax] "
-                        "[--shards=1|3] [--jobs=N]\n");
+        fprintf(stderr,
+                "usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
+                "[--shards=1|3] [--voters=1|3|5] [--jobs=N] [--stop]\n");
         return 2;
     }
     seeds.first = numbers[0];
     seeds.count = numbers[1];
-    if (seeds.options.trace) seeds.jobs = 1;
+    if (seeds.options.trace) {
+        seeds.jobs = 1;
+        (void)setvbuf(stdout, NULL, _IOLBF, 0); /* Complete up to a failed assertion. */
+    }
     seeds.jobs = MIN(MAX(seeds.jobs, 1u), SEEDS_JOBS_MAX);
     int64_t start_us = clock_us();
     seeds_run(&seeds);
-    print_totals(&seeds.totals, seeds.jobs, clock_us() - start_us);
+    print_totals(&seeds, clock_us() - start_us);
     return seeds.totals.failed == 0 ? 0 : 1;
 }

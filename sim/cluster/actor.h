@@ -1,0 +1,87 @@
+/* actor.h - a client of the cluster world: connections, metadata, coordinators and retries.
+ *
+ * A kind of client is a state machine whose struct begins with `struct actor`. `step` sends the
+ * request of its current state, and `response` advances the state. After a lost connection, a
+ * timeout or a lookup, `step` is simply called again. While `world->storm` holds, a client begins
+ * new work; afterwards it completes one more operation and sets `finished`. */
+#pragma once
+
+#include "gen/api/keys.h"
+#include "gen/errors.h"
+#include "sim/cluster/world.h"
+#include "sim/wire_link.h"
+
+#define ACTOR_TIMEOUT_MS 700 /* For requests that carry one. The client waits a little longer. */
+
+/* Key types of FindCoordinator. */
+enum actor_coordinator { ACTOR_GROUP, ACTOR_TRANSACTION, ACTOR_COORDINATORS };
+
+struct actor_kind {
+    const char *name;
+    size_t size_bytes;
+    void (*step)(struct actor *actor); /* No request is in flight. */
+    void (*response)(struct actor *actor, int16_t api, const void *response);
+    /* Optional. The cluster is quiet: read everything again, then set `finished`. */
+    void (*audit)(struct actor *actor);
+};
+
+struct actor_link {
+    struct wire_link wire;
+    struct actor *actor; /* NULL until first used. */
+};
+
+struct actor {
+    const struct actor_kind *kind;
+    struct world *world;
+    char name[24];
+    struct chance chance;
+    bool finished;
+    int16_t last_error;
+    uint32_t backoff_ms;
+    int64_t next_ms, deadline_ms;
+    struct actor_link links[WORLD_SERVERS_MAX];
+    int32_t node_id; /* Of the last request. */
+    struct actor_route {
+        int32_t leader; /* Not positive: unknown. */
+        int32_t epoch;  /* Never falls. */
+    } routes[HISTORY_LOGS_MAX];
+    int32_t coordinators[ACTOR_COORDINATORS];
+    enum actor_coordinator finding;
+    uint32_t wanted_log;
+};
+
+/* Add a client. Returns its zeroed struct, which the world owns. */
+void *actor_new(struct world *world, const struct actor_kind *kind);
+
+/* The node id of a partition's leader or of a coordinator. 0: it is being looked up, and `step`
+ * must return. A client uses one key per type of coordinator. */
+int32_t actor_leader(struct actor *actor, uint32_t log);
+int32_t actor_coordinator(struct actor *actor, enum actor_coordinator type, const char *key);
+
+/* Requests of one step are pipelined, and must go to the same node. */
+void actor_send(struct actor *actor,
+                int32_t node_id,
+                int16_t api,
+                int16_t version,
+                const void *request);
+
+/* Returns whether `error` is NONE. After a retriable error the client gives up the requests in
+ * flight, backs off and looks its nodes up again. Any other error is a violation. */
+bool actor_succeeded(struct actor *actor, int16_t error);
+
+/* Delay the next step by a random time below `max_ms`. */
+void actor_pause(struct actor *actor, uint32_t max_ms);
+
+/* For the world. */
+void actor_turn_all(struct world *world);
+void actor_audit_all(struct world *world);
+void actor_free_all(struct world *world);
+
+/* The kinds, each in the file of its name. */
+void actor_admin_add(struct world *world);
+void actor_voters_add(struct world *world);
+void actor_producer_add(struct world *world, bool idempotent);
+void actor_reader_add(struct world *world, bool read_committed);
+void actor_committer_add(struct world *world);
+/* Clients with the same `owner` share a transactional id and fence each other. */
+void actor_transactor_add(struct world *world, uint32_t owner);

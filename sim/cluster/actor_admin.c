@@ -1,0 +1,184 @@
+/* actor_admin.c - creates the topics, then reassigns partitions, cancels reassignments, elects
+ * preferred leaders, deletes records, and deletes and recreates the scratch topic. */
+#include "gen/alter_partition_reassignments_request.h"
+#include "gen/alter_partition_reassignments_response.h"
+#include "gen/create_topics_request.h"
+#include "gen/create_topics_response.h"
+#include "gen/delete_records_request.h"
+#include "gen/delete_records_response.h"
+#include "gen/delete_topics_request.h"
+#include "gen/delete_topics_response.h"
+#include "gen/elect_leaders_request.h"
+#include "gen/elect_leaders_response.h"
+#include "sim/cluster/calls.h"
+#include "sim/cluster/inspect.h"
+
+struct admin {
+    struct actor actor;
+    uint32_t created;    /* Topics that exist. */
+    uint32_t operations; /* Bit i: operation i is used in this run. */
+};
+
+static void send_to_any(struct actor *actor, int16_t api, int16_t version, const void *request)
+{
+    actor_send(actor, world_any_broker(actor->world, &actor->chance), api, version, request);
+}
+
+static void create_topic(struct actor *actor, uint32_t number)
+{
+    const struct history_topic *wanted = &actor->world->history.topics[number];
+    struct create_topics_request_creatable_topic_config compact = {.name = VIEW("cleanup.policy"),
+                                                                   .value = VIEW("compact")};
+    struct create_topics_request_creatable_topic topic = {
+        .name = view_of_string(wanted->name),
+        .num_partitions = wanted->partitions,
+        .replication_factor = actor->world->replication_factor,
+        .configs.items = &compact,
+        .configs.count = number == WORLD_SCRATCH_TOPIC};
+    struct create_topics_request request = {
+        .topics.items = &topic, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
+    send_to_any(actor, API_CREATE_TOPICS, 7, &request);
+}
+
+static void delete_topic(struct actor *actor)
+{
+    struct world *world = actor->world;
+    if (world->history.topic_count < WORLD_TOPICS || world->counts[COUNT_TOPIC_DELETIONS] >= 3)
+        return;
+    struct view name = view_of_string(world->history.topics[WORLD_SCRATCH_TOPIC].name);
+    struct delete_topics_request request = {
+        .topic_names.items = &name, .topic_names.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
+    send_to_any(actor, API_DELETE_TOPICS, 5, &request);
+}
+
+/* Any partition, those of internal topics too, to two or three brokers. */
+static void reassign(struct actor *actor)
+{
+    struct world *world = actor->world;
+    if (world->partition_count == 0) return;
+    const struct world_partition *chosen =
+        &world->partitions[chance_below(&actor->chance, world->partition_count)];
+    int32_t replicas[WORLD_SERVERS_MAX];
+    int32_t wanted = chance_percent(&actor->chance, 35) ? 2 : world->replication_factor;
+    uint32_t used = 0;
+    for (int32_t count = 0; count < wanted;) {
+        int32_t id = world_any_broker(world, &actor->chance);
+        if ((used & 1U << id) == 0) replicas[count++] = id;
+        used |= 1U << id;
+    }
+    struct alter_partition_reassignments_request_reassignable_partition partition = {
+        .partition_index = chosen->index,
+        .replicas.items = replicas,
+        .replicas.count = chance_percent(&actor->chance, 20) ? -1 : wanted};
+    struct alter_partition_reassignments_request_reassignable_topic topic = {
+        .name = view_of(chosen->ledger.name, (uint32_t)strcspn(chosen->ledger.name, "-")),
+        .partitions.items = &partition,
+        .partitions.count = 1};
+    struct alter_partition_reassignments_request request = {
+        .timeout_ms = ACTOR_TIMEOUT_MS, .topics.items = &topic, .topics.count = 1};
+    send_to_any(actor, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request);
+}
+
+static void elect_leaders(struct actor *actor)
+{
+    struct elect_leaders_request request = {.topic_partitions.count = -1,
+                                            .timeout_ms = ACTOR_TIMEOUT_MS};
+    send_to_any(actor, API_ELECT_LEADERS, 2, &request);
+}
+
+static void delete_records(struct actor *actor)
+{
+    uint32_t log = chance_below(&actor->chance, world_data_partitions(actor->world));
+    int32_t leader = actor_leader(actor, log);
+    if (leader == 0) return;
+    int64_t offset = ledger_deletable(inspect_ledger(actor->world, log));
+    offset -= chance_below(&actor->chance, 4); /* Also inside a batch. */
+    if (offset <= 0) return;
+    struct delete_records_request_delete_records_partition partition = {
+        .partition_index = (int32_t)log, .offset = offset};
+    struct delete_records_request_delete_records_topic topic = {
+        .name = calls_data_topic(actor), .partitions.items = &partition, .partitions.count = 1};
+    struct delete_records_request request = {
+        .topics.items = &topic, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
+    history_delete_asked(&actor->world->history, log, offset);
+    actor_send(actor, leader, API_DELETE_RECORDS, 2, &request);
+}
+
+static void step(struct actor *actor)
+{
+    static void (*const operations[])(struct actor *) = {reassign, reassign, elect_leaders,
+                                                         delete_records, delete_topic};
+    struct admin *admin = container_of(actor, struct admin, actor);
+    if (admin->created < actor->world->history.topic_count) {
+        create_topic(actor, admin->created);
+        return;
+    }
+    uint32_t pick = chance_below(&actor->chance, ARRAY_SIZE(operations));
+    actor->finished = !actor->world->storm;
+    if (!actor->finished && admin->operations & 1U << pick) operations[pick](actor);
+    actor_pause(actor, 300);
+}
+
+static void on_create(struct admin *admin, const struct create_topics_response *in)
+{
+    int16_t error = in->topics.items[0].error_code;
+    if (error == KAFKA_INVALID_REPLICATION_FACTOR) /* Not all brokers have registered yet. */
+        actor_pause(&admin->actor, 100);
+    else if (error == KAFKA_TOPIC_ALREADY_EXISTS || actor_succeeded(&admin->actor, error))
+        admin->created++;
+}
+
+static void on_reassign(struct actor *actor,
+                        const struct alter_partition_reassignments_response *in)
+{
+    if (!actor_succeeded(actor, in->error_code)) return;
+    int16_t error = in->responses.items[0].partitions.items[0].error_code;
+    /* The second: an unregistered broker, or a cancellation that would need an unclean election. */
+    if (error != KAFKA_NO_REASSIGNMENT_IN_PROGRESS && error != KAFKA_INVALID_REPLICA_ASSIGNMENT)
+        actor->world->counts[COUNT_REASSIGNMENTS] += actor_succeeded(actor, error);
+}
+
+static void on_elect(struct actor *actor, const struct elect_leaders_response *in)
+{
+    if (!actor_succeeded(actor, in->error_code)) return;
+    for (int32_t i = 0; i < in->replica_election_results.count; i++) {
+        const struct elect_leaders_response_replica_election_result *topic =
+            &in->replica_election_results.items[i];
+        for (int32_t k = 0; k < topic->partition_result.count; k++)
+            actor->world->counts[COUNT_ELECTIONS] +=
+                topic->partition_result.items[k].error_code == KAFKA_NONE;
+    }
+}
+
+static void on_delete_records(struct actor *actor, const struct delete_records_response *in)
+{
+    int16_t error = in->topics.items[0].partitions.items[0].error_code;
+    if (error != KAFKA_OFFSET_OUT_OF_RANGE) /* A new leader's high watermark may be behind. */
+        actor->world->counts[COUNT_RECORD_DELETIONS] += actor_succeeded(actor, error);
+}
+
+static void on_delete_topic(struct admin *admin, const struct delete_topics_response *in)
+{
+    admin->created = WORLD_SCRATCH_TOPIC;
+    admin->actor.world->counts[COUNT_TOPIC_DELETIONS] +=
+        actor_succeeded(&admin->actor, in->responses.items[0].error_code);
+}
+
+static void on_response(struct actor *actor, int16_t api, const void *response)
+{
+    struct admin *admin = container_of(actor, struct admin, actor);
+    switch (api) {
+    case API_CREATE_TOPICS: on_create(admin, response); break;
+    case API_ALTER_PARTITION_REASSIGNMENTS: on_reassign(actor, response); break;
+    case API_ELECT_LEADERS: on_elect(actor, response); break;
+    case API_DELETE_RECORDS: on_delete_records(actor, response); break;
+    default: on_delete_topic(admin, response); break;
+    }
+}
+
+void actor_admin_add(struct world *world)
+{
+    static const struct actor_kind kind = {"admin", sizeof(struct admin), step, on_response, NULL};
+    struct admin *admin = actor_new(world, &kind);
+    admin->operations = (uint32_t)chance_next(&admin->actor.chance);
+}

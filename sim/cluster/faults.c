@@ -1,0 +1,227 @@
+/* faults.c - see faults.h. */
+#include "sim/cluster/faults.h"
+
+#include "sim/cluster/inspect.h"
+#include "sim/cluster/servers.h"
+
+#define DISK_BYTES   (1U << 30)
+#define LONGEST_MS   1500U /* Of a fault: longer than every session and lag timeout. */
+#define LOSS_WAIT_US 2000000
+
+static int64_t later_us(struct world *world)
+{
+    return sim_now_us(world->sim) + 1 + chance_below(&world->faults, LONGEST_MS * 1000);
+}
+
+static void note(struct world *world, const struct server *server, enum count fault)
+{
+    world->counts[fault]++;
+    world_trace(world, "fault: %s, %s", counts_name(fault), server->name);
+}
+
+static enum sim_crash power_cut_kind(struct world *world)
+{
+    if (world->unsynced) return SIM_CRASH_KILL;
+    return chance_percent(&world->faults, 50) ? SIM_CRASH_WORST : SIM_CRASH_RANDOM;
+}
+
+void faults_blackout(struct world *world)
+{
+    for (uint32_t i = 0; i < world->server_count; i++)
+        servers_crash(world, &world->servers[i], power_cut_kind(world));
+    note(world, &world->servers[0], world->unsynced ? FAULT_KILL : FAULT_BLACKOUT);
+}
+
+void faults_crash_point(struct world *world, struct server *server)
+{
+    note(world, server, FAULT_CRASH_POINT);
+    servers_crash(world, server,
+                  chance_percent(&world->faults, 30) ? SIM_CRASH_KILL : power_cut_kind(world));
+}
+
+/* A wiped voter comes back under a new directory id, so the others must remain a majority. */
+static bool may_wipe(const struct world *world, const struct server *server)
+{
+    if (!server->base.shape.controller) return true;
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        if (world->servers[i].wipes > 0) return false;
+    return world->dynamic_quorum && !world->removes_voters && world->controller_count >= 3;
+}
+
+static void begin_loss(struct world *world, struct server *server, enum count fault)
+{
+    note(world, server, FAULT_KILL);
+    servers_crash(world, server, SIM_CRASH_KILL);
+    server->loss = fault;
+    server->loss_us = sim_now_us(world->sim) + LOSS_WAIT_US;
+}
+
+static void complete_loss(struct world *world, struct server *server)
+{
+    server->loss_us = 0;
+    if (server->loss == FAULT_POWER_CUT)
+        servers_crash(world, server, SIM_CRASH_WORST);
+    else if (may_wipe(world, server))
+        servers_wipe(server);
+    else
+        return;
+    note(world, server, server->loss);
+}
+
+static void cut_link(struct server *from, struct server *to, int64_t until_us)
+{
+    if (from == to) return;
+    sim_link(from->base.machine, to->base.machine, false);
+    from->rejoin_us = MAX(from->rejoin_us, until_us);
+}
+
+/* Isolation cuts both directions to all nodes; otherwise one direction to one or more of them. */
+static void cut_links(struct world *world, struct server *server, bool isolate)
+{
+    int64_t until_us = later_us(world);
+    bool outgoing = chance_percent(&world->faults, 50);
+    uint32_t peers = 1 + chance_below(&world->faults, (1U << (world->server_count - 1)) - 1);
+    for (uint32_t i = 0; i + 1 < world->server_count; i++) {
+        struct server *peer = &world->servers[((uint32_t)server->id + i) % world->server_count];
+        if (!isolate && (peers & 1U << i) == 0) continue;
+        if (isolate || outgoing) cut_link(server, peer, until_us);
+        if (isolate || !outgoing) cut_link(peer, server, until_us);
+    }
+}
+
+static void fail_disk(struct chance *chance, struct sim_node *machine)
+{
+    static const char *const under[] = {NULL, "/data/topic", "/data/__cluster", "/data/__"};
+    static const uint32_t calls[] = {
+        SIM_CALL_READ, SIM_CALL_WRITE | SIM_CALL_TRUNCATE, SIM_CALL_SYNC | SIM_CALL_SYNC_DIR,
+        SIM_CALL_RENAME | SIM_CALL_UNLINK | SIM_CALL_MKDIR | SIM_CALL_OPEN};
+    struct sim_fault fault = {.calls = calls[chance_below(chance, ARRAY_SIZE(calls))]};
+    fault.kind = chance_percent(chance, 50) ? SIM_FAULT_ERROR : SIM_FAULT_TORN;
+    fault.under = under[chance_below(chance, ARRAY_SIZE(under))];
+    fault.nth = 1 + chance_below(chance, 6);
+    fault.for_good = chance_percent(chance, 50);
+    sim_node_fault(machine, &fault);
+}
+
+static void impair(struct world *world, struct server *server, enum count fault)
+{
+    struct chance *chance = &world->faults;
+    server->impaired = true;
+    server->repair_us = later_us(world);
+    world->history.troubles++;
+    if (fault == FAULT_DISK_ERROR) {
+        server->needs_restart = true; /* A failed log directory stays offline. */
+        fail_disk(chance, server->base.machine);
+    } else if (fault == FAULT_DISK_FULL) {
+        sim_node_space(server->base.machine, 0);
+    } else {
+        uint32_t nth = 1 + chance_below(chance, 200);
+        sim_node_fail_memory(server->base.machine, nth, chance_percent(chance, 30));
+    }
+}
+
+/* Faults that leave the process running. False: there was nothing to break. */
+static bool disturb(struct world *world, struct server *server, enum count fault)
+{
+    struct sim_node *machine = server->base.machine;
+    uint32_t duration_ms = chance_below(&world->faults, LONGEST_MS);
+    uint32_t pick = chance_below(&world->faults, 6);
+    switch (fault) {
+    case FAULT_ONE_WAY:
+    case FAULT_ISOLATION: cut_links(world, server, fault == FAULT_ISOLATION); break;
+    case FAULT_PAUSE: sim_node_pause(machine, duration_ms); break;
+    case FAULT_SHARD_PAUSE:
+        sim_shard_pause(server->base.ios[pick % server->base.shape.shards], duration_ms);
+        break;
+    case FAULT_RESET: return sim_node_reset_stream(machine);
+    case FAULT_HALF_OPEN: return sim_node_sever_stream(machine);
+    case FAULT_SLOW_DISK:
+        sim_node_fault(machine, &(struct sim_fault){
+                                    .kind = SIM_FAULT_STALL, .nth = pick, .stall_ms = duration_ms});
+        break;
+    default: impair(world, server, fault); break;
+    }
+    return true;
+}
+
+static void inject(struct world *world, struct server *server, enum count fault)
+{
+    if (fault == FAULT_WIPE || (fault == FAULT_POWER_CUT && world->unsynced)) {
+        begin_loss(world, server, fault);
+    } else if (fault == FAULT_KILL || fault == FAULT_POWER_CUT) {
+        note(world, server, fault);
+        servers_crash(world, server, fault == FAULT_KILL ? SIM_CRASH_KILL : power_cut_kind(world));
+    } else if (fault == FAULT_RESTART) {
+        note(world, server, fault);
+        servers_stop(world, server);
+    } else if (fault == FAULT_BLACKOUT) {
+        if (chance_percent(&world->faults, 40)) faults_blackout(world);
+    } else if (fault == FAULT_CRASH_POINT) {
+        uint32_t nth = 1 + chance_below(&world->faults, 40);
+        sim_node_fault(server->base.machine,
+                       &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+    } else if (disturb(world, server, fault)) {
+        note(world, server, fault);
+    }
+}
+
+/* Leaders are hit more often than other nodes. */
+static struct server *choose_victim(struct world *world)
+{
+    uint32_t pick = chance_below(&world->faults, 2 * world->partition_count + 2);
+    int32_t id = pick < world->partition_count ? world->partitions[pick].leader : 0;
+    if (id <= 0 && world->controller_count > 1 && pick % 2 == 0) id = world->metadata.leader;
+    if (id <= 0) id = 1 + (int32_t)chance_below(&world->faults, world->server_count);
+    return &world->servers[id - 1];
+}
+
+static void repair(struct world *world, struct server *server)
+{
+    sim_node_heal(server->base.machine);
+    sim_node_space(server->base.machine, DISK_BYTES);
+    server->repair_us = 0;
+    world_trace(world, "%s is repaired", server->name);
+    if (server->needs_restart) servers_stop(world, server);
+    server->needs_restart = false;
+}
+
+static bool is_due(const struct world *world, int64_t at_us)
+{
+    return at_us != 0 && (at_us <= sim_now_us(world->sim) || !world->storm);
+}
+
+static void tend(struct world *world, struct server *server)
+{
+    if (is_due(world, server->repair_us)) repair(world, server);
+    if (is_due(world, server->rejoin_us)) {
+        for (uint32_t i = 0; i < world->server_count; i++)
+            sim_link(server->base.machine, world->servers[i].base.machine, true);
+        server->rejoin_us = 0;
+        world_trace(world, "%s reaches all nodes", server->name);
+    }
+    if (is_due(world, server->loss_us)) server->loss_us = 0;
+    if (server->loss_us != 0 && inspect_dispensable(world, server)) complete_loss(world, server);
+    if (server->base.io == NULL && server->loss_us == 0 && !world->closing &&
+        server->start_us <= sim_now_us(world->sim))
+        servers_start(world, server);
+}
+
+void faults_tick(struct world *world)
+{
+    int64_t now_us = sim_now_us(world->sim);
+    for (uint32_t i = 0; i < world->server_count; i++)
+        tend(world, &world->servers[i]);
+    if (!world->storm || now_us < world->next_fault_us) return;
+    enum count fault = COUNT_FIRST_FAULT + chance_below(&world->faults, COUNTS - COUNT_FIRST_FAULT);
+    struct server *server = choose_victim(world);
+    if (!world->enabled[fault] || server->base.node == NULL) return;
+    world->next_fault_us = now_us + chance_below(&world->faults, world->fault_interval_ms * 2000);
+    inject(world, server, fault);
+}
+
+void faults_end(struct world *world)
+{
+    world->storm = false;
+    for (uint32_t i = 0; i < world->server_count; i++)
+        repair(world, &world->servers[i]);
+}

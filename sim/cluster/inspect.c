@@ -1,0 +1,302 @@
+/* inspect.c - see inspect.h. */
+#include "sim/cluster/inspect.h"
+
+#include <stdio.h>
+
+#include "broker/raft/raft.h"
+#include "broker/replica/replica.h"
+#include "log/state.h"
+
+/* The process, while it has its logs and images. */
+static const struct process *running(const struct server *server)
+{
+    const struct process *process = server->base.node;
+    return process != NULL && process->state < PROCESS_SYNCING ? process : NULL;
+}
+
+static struct world_partition *find_partition(struct world *world, struct uuid id, int32_t index)
+{
+    for (uint32_t i = 0; i < world->partition_count; i++)
+        if (world->partitions[i].index == index && uuid_equal(world->partitions[i].topic_id, id))
+            return &world->partitions[i];
+    return NULL;
+}
+
+struct ledger *inspect_ledger(struct world *world, uint32_t log)
+{
+    struct world_partition *partition =
+        find_partition(world, world->history.topics[WORLD_DATA_TOPIC].id, (int32_t)log);
+    assert(partition != NULL);
+    return &partition->ledger;
+}
+
+/* ---- logs ------------------------------------------------------------------------------------ */
+
+static void verify_segment(struct world *world,
+                           const struct server *server,
+                           struct world_partition *partition,
+                           const struct segment *segment,
+                           int64_t end)
+{
+    char path[128];
+    struct ledger *ledger = &partition->ledger;
+    int64_t *verified = &partition->replicas[server->id - 1].verified;
+    (void)snprintf(path, sizeof(path), "/data/%s/%020lld.log", ledger->name,
+                   (long long)segment->base);
+    struct batch_scan scan = batch_scan_of(sim_node_peek(server->base.machine, path));
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch) && header.base_offset < end) {
+        if (batch_last_offset(&header) < *verified) continue;
+        if (header.base_offset > *verified && !ledger->compacted) return;
+        ledger_batch(ledger, server->name, &header, batch);
+        world->counts[COUNT_BATCHES_COMPARED]++;
+        *verified = batch_last_offset(&header) + 1;
+    }
+}
+
+static void verify_log(struct world *world,
+                       const struct server *server,
+                       struct world_partition *partition,
+                       const struct log *log,
+                       int64_t committed)
+{
+    struct world_replica *replica = &partition->replicas[server->id - 1];
+    /* A failed sync may have dropped written bytes before the log learns of it. */
+    int64_t end = MIN(committed, server->impaired ? log->durable : log->written);
+    if (world->trace && (log->end != replica->end || end > replica->verified))
+        world_trace(world, "%s %s: start %lld, committed %lld, synced %lld, end %lld", server->name,
+                    partition->ledger.name, (long long)log->start, (long long)committed,
+                    (long long)log->durable, (long long)log->end);
+    world->counts[COUNT_TRUNCATIONS] += log->end < replica->end;
+    replica->end = log->end;
+    replica->verified = MAX(MIN(replica->verified, log->written), log->start);
+    for (uint32_t i = 0; i < log->segment_count && replica->verified < end; i++) {
+        if (i + 1 < log->segment_count && log->segments[i + 1]->base <= replica->verified) continue;
+        if (log->segments[i]->swapping) return;
+        verify_segment(world, server, partition, log->segments[i], end);
+    }
+    if (replica->verified < end && !partition->ledger.compacted)
+        history_violation(&world->history, "I4: %s: %s has no batch at the committed offset %lld",
+                          partition->ledger.name, server->name, (long long)replica->verified);
+}
+
+static void inspect_replica(struct world *world,
+                            const struct server *server,
+                            const struct replica *replica)
+{
+    struct world_partition *partition =
+        find_partition(world, replica->topic_id, replica->partition);
+    if (partition == NULL || replica->state == NULL) return;
+    struct ledger *ledger = &partition->ledger;
+    const struct log *log = replica->log;
+    if (partition_role(replica->state) == PARTITION_LEADER)
+        world->counts[COUNT_LEADER_EPOCHS] +=
+            ledger_leader(ledger, partition_leader_epoch(replica->state), server->id);
+    if (log == NULL || log->state != LOG_READY) return;
+    verify_log(world, server, partition, log, log->watermark);
+    int64_t kept = world->unsynced ? log->written : log->durable;
+    if (partition->isr & 1U << server->id && kept < ledger->end)
+        history_violation(&world->history,
+                          "I8: %s: %s is in the ISR with offset %lld, but %lld is committed",
+                          ledger->name, server->name, (long long)kept, (long long)ledger->end);
+    if (ledger->log >= 0) history_log_start(&world->history, (uint32_t)ledger->log, log->start, 0);
+}
+
+static void inspect_raft(struct world *world, const struct server *server, const struct node *node)
+{
+    const struct raft *raft = node->process->raft;
+    struct ledger *ledger = &world->metadata.ledger;
+    if (raft == NULL || !raft_loaded(raft) || raft_log(raft)->state != LOG_READY) return;
+    const struct quorum *quorum = raft_quorum(raft);
+    verify_log(world, server, &world->metadata, raft_log(raft), node->image_offset);
+    if (!quorum_leads(quorum)) return;
+    world->counts[COUNT_RAFT_EPOCHS] += ledger_leader(ledger, quorum_epoch(quorum), server->id);
+    if (quorum_epoch(quorum) < ledger->leader_epoch) return;
+    world->metadata.leader = server->id;
+    if (raft_log(raft)->end < ledger->end)
+        history_violation(&world->history, "I6: %s leads Raft epoch %d without committed records",
+                          server->name, quorum_epoch(quorum));
+}
+
+/* ---- images ---------------------------------------------------------------------------------- */
+
+static struct world_partition *add_partition(struct world *world,
+                                             const struct image_topic *topic,
+                                             int32_t index)
+{
+    assert(world->partition_count < WORLD_PARTITIONS_MAX);
+    struct world_partition *partition = &world->partitions[world->partition_count++];
+    struct ledger *ledger = &partition->ledger;
+    partition->topic_id = topic->id;
+    partition->index = index;
+    partition->partition_epoch = -1;
+    ledger->history = &world->history;
+    ledger->outcomes = &world->outcomes;
+    ledger->log = view_is(topic->name, world->history.topics[WORLD_DATA_TOPIC].name) ? index : -1;
+    ledger->compacted = view_is(topic->name, world->history.topics[WORLD_SCRATCH_TOPIC].name);
+    (void)snprintf(ledger->name, sizeof(ledger->name), "%.*s-%d", (int)topic->name.size,
+                   (const char *)topic->name.data, index);
+    return partition;
+}
+
+static uint32_t members(const struct image_partition *state, enum image_list list)
+{
+    struct image_ids ids = image_list(state, list);
+    uint32_t mask = 0;
+    for (uint32_t i = 0; i < ids.count; i++)
+        mask |= 1U << ids.items[i];
+    return mask;
+}
+
+/* Nodes 1 and 3 as the number 13, for messages. */
+static uint32_t digits(uint32_t mask)
+{
+    uint32_t number = 0;
+    for (uint32_t id = 1; id <= WORLD_SERVERS_MAX; id++)
+        if (mask & 1U << id) number = number * 10 + id;
+    return number;
+}
+
+static void note_topic(struct world *world, const struct image_topic *topic)
+{
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        const struct image_partition *state = image_partition(topic, i);
+        struct world_partition *partition = find_partition(world, topic->id, i);
+        if (partition == NULL) partition = add_partition(world, topic, i);
+        if (state == NULL || state->partition_epoch <= partition->partition_epoch) continue;
+        uint32_t isr = members(state, IMAGE_ISR);
+        world->counts[COUNT_ISR_CHANGES] += state->partition_epoch > 0 && isr != partition->isr;
+        partition->partition_epoch = state->partition_epoch;
+        partition->leader = state->leader;
+        partition->isr = isr;
+        world_trace(world, "%s: leader %d, epochs %d/%d, replicas %u, ISR %u, ELR %u",
+                    partition->ledger.name, state->leader, state->leader_epoch,
+                    state->partition_epoch, digits(members(state, IMAGE_REPLICAS)), digits(isr),
+                    digits(members(state, IMAGE_ELR)));
+    }
+}
+
+static const struct image_topic *next_topic(const struct image *image, const struct image_topic *at)
+{
+    return (const void *)image_next(image, IMAGE_TOPIC, at == NULL ? NULL : &at->object);
+}
+
+static void inspect_image(struct world *world, const struct server *server, const struct node *node)
+{
+    for (const struct image_topic *at = NULL; (at = next_topic(node->image, at)) != NULL;)
+        note_topic(world, at);
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct process *process = running(&world->servers[i]);
+        const struct node *other = process == NULL ? node : process->peers[0];
+        if (other == node || other->image_offset != node->image_offset) continue;
+        world->counts[COUNT_IMAGES_COMPARED]++;
+        if (!image_equal(node->image, other->image))
+            history_violation(&world->history, "I17: the images of %s and %s differ at offset %lld",
+                              server->name, world->servers[i].name, (long long)node->image_offset);
+        return;
+    }
+}
+
+void inspect_shard(struct world *world, struct server *server, uint32_t shard)
+{
+    if (running(server) == NULL) return;
+    const struct node *node = running(server)->peers[shard];
+    if (shard == 0) inspect_raft(world, server, node);
+    if (node->image_offset != server->image_offsets[shard]) inspect_image(world, server, node);
+    server->image_offsets[shard] = node->image_offset;
+    list_foreach (at, &node->replicas->all)
+        inspect_replica(world, server, container_of(at, struct replica, link));
+}
+
+void inspect_forget(struct world *world, struct server *server)
+{
+    memset(server->image_offsets, 0, sizeof(server->image_offsets));
+    world->metadata.replicas[server->id - 1] = (struct world_replica){0};
+    for (uint32_t i = 0; i < world->partition_count; i++)
+        world->partitions[i].replicas[server->id - 1] = (struct world_replica){0};
+}
+
+/* ---- convergence ----------------------------------------------------------------------------- */
+
+static const char *server_problem(const struct world *world, const struct server *server)
+{
+    const struct process *process = running(server);
+    if (process == NULL || server->stopping) return "it is stopping or down";
+    if (node_not_ready(process) != NULL) return node_not_ready(process);
+    if (process->state != PROCESS_SERVING) return "it is starting";
+    if (!inspect_has_applied(world, server->id, world->metadata.ledger.end))
+        return "its metadata is behind";
+    return NULL;
+}
+
+static const char *partition_problem(const struct world *world,
+                                     const struct world_partition *partition,
+                                     const struct image_partition *state)
+{
+    const struct ledger *ledger = &partition->ledger;
+    if (state->leader == IMAGE_NO_LEADER) return "it has no leader";
+    if (partition->isr != members(state, IMAGE_REPLICAS)) return "its ISR is not full";
+    if (state->counts[IMAGE_ADDING] + state->counts[IMAGE_REMOVING] > 0)
+        return "its reassignment is not complete";
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        if ((partition->isr & 2U << i) == 0) continue;
+        if (partition->replicas[i].end != ledger->end) return "a log does not end where committed";
+        if (partition->replicas[i].verified != ledger->end) return "a high watermark is behind";
+    }
+    if (ledger->log >= 0 && history_firm_end(&world->history, (uint32_t)ledger->log) > ledger->end)
+        return "acknowledged records are missing";
+    return ledger->open_count > 0 ? "a transaction hangs" : NULL;
+}
+
+static bool report(struct world *world, bool required, const char *subject, const char *problem)
+{
+    if (problem != NULL && required)
+        history_violation(&world->history, "I23: %s does not recover: %s", subject, problem);
+    return problem != NULL;
+}
+
+bool inspect_converged(struct world *world, bool required)
+{
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct server *server = &world->servers[i];
+        if (report(world, required, server->name, server_problem(world, server))) return false;
+    }
+    const struct image *image = world->servers[0].base.node->peers[0]->image;
+    for (uint32_t i = 0; i < world->partition_count; i++) {
+        const struct world_partition *partition = &world->partitions[i];
+        const struct image_topic *topic = image_topic_by_id(image, partition->topic_id);
+        if (topic == NULL && partition->ledger.compacted) continue; /* The scratch topic. */
+        const char *problem =
+            topic == NULL
+                ? "its topic is gone"
+                : partition_problem(world, partition, image_partition(topic, partition->index));
+        if (report(world, required, partition->ledger.name, problem)) return false;
+    }
+    return true;
+}
+
+bool inspect_dispensable(const struct world *world, const struct server *server)
+{
+    for (uint32_t i = 0; i < world->partition_count; i++) {
+        uint32_t isr = world->partitions[i].isr;
+        if (isr == 0 || isr & 1U << server->id) return false;
+    }
+    return true;
+}
+
+bool inspect_has_applied(const struct world *world, int32_t node_id, int64_t offset)
+{
+    const struct process *process = running(&world->servers[node_id - 1]);
+    for (uint32_t i = 0; process != NULL && i < process->shard_count; i++)
+        if (process->peers[i]->image_offset < offset) return false;
+    return process != NULL;
+}
+
+const struct quorum *inspect_quorum(const struct world *world)
+{
+    if (world->metadata.leader <= 0) return NULL;
+    const struct process *process = running(&world->servers[world->metadata.leader - 1]);
+    if (process == NULL || process->raft == NULL || !raft_loaded(process->raft)) return NULL;
+    return quorum_leads(raft_quorum(process->raft)) ? raft_quorum(process->raft) : NULL;
+}

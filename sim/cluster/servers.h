@@ -1,0 +1,22 @@
+/* servers.h - starts, runs and stops the nodes of the cluster world, as a service manager does.
+ * A node that fails without a disk or memory fault, or leaks memory, is a violation. */
+#pragma once
+
+#include "sim/cluster/world.h"
+
+/* Format the disk if it is new, and start the process. */
+void servers_start(struct world *world, struct server *server);
+
+/* One event-loop iteration of the shard with this handle, followed by the checkers. */
+void servers_turn(struct world *world, struct server *server, const struct io *io);
+
+/* Begin a controlled shutdown if the process runs. */
+void servers_stop(struct world *world, struct server *server);
+
+void servers_crash(struct world *world, struct server *server, enum sim_crash kind);
+
+/* Replace the disk of a server that is down by an empty one. */
+void servers_wipe(struct server *server);
+
+/* The id in its meta.properties. False: it has none. */
+bool servers_directory_id(const struct server *server, struct uuid *out);

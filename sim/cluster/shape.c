@@ -1,0 +1,194 @@
+/* shape.c - what a seed of the cluster world consists of. Timeouts and segments are scaled down, so
+ * that a few simulated seconds hold several failovers. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "sim/cluster/actor.h"
+
+/* A setting has one of two values, the same on all nodes. */
+static const struct setting {
+    const char *name;
+    uint32_t values[2];
+} settings[] = {
+    {"broker.heartbeat.interval.ms",                                {200, 200}     },
+    {"broker.session.timeout.ms",                                   {600, 1000}    },
+    {"controller.quorum.election.backoff.max.ms",                   {200, 200}     },
+    {"controller.quorum.election.timeout.ms",                       {200, 300}     },
+    {"controller.quorum.fetch.snapshot.max.bytes",                  {700, 1048576} },
+    {"controller.quorum.fetch.max.bytes",                           {300, 1048576} },
+    {"controller.quorum.fetch.timeout.ms",                          {600, 900}     },
+    {"controller.quorum.request.timeout.ms",                        {600, 600}     },
+    {"controller.quorum.retry.backoff.ms",                          {50, 50}       },
+    {"controller.socket.timeout.ms",                                {800, 800}     },
+    {"leader.imbalance.check.interval.seconds",                     {2, 300}       },
+    {"log.cleaner.backoff.ms",                                      {700, 700}     },
+    {"log.flush.offset.checkpoint.interval.ms",                     {900, 60000}   },
+    {"log.index.interval.bytes",                                    {128, 4096}    },
+    {"log.retention.check.interval.ms",                             {700, 700}     },
+    {"log.segment.bytes",                                           {4096, 65536}  },
+    {"metadata.log.max.record.bytes.between.snapshots",             {1500, 1000000}},
+    {"metadata.log.segment.ms",                                     {500, 1000000} },
+    {"metadata.max.idle.interval.ms",                               {0, 1000}      },
+    {"metadata.max.retention.bytes",                                {1, 1}         },
+    {"min.insync.replicas",                                         {1, 2}         },
+    {"offsets.commit.timeout.ms",                                   {600, 600}     },
+    {"offsets.topic.num.partitions",                                {1, 2}         },
+    {"replica.fetch.backoff.ms",                                    {50, 150}      },
+    {"replica.fetch.max.bytes",                                     {400, 1048576} },
+    {"replica.fetch.wait.max.ms",                                   {300, 300}     },
+    {"replica.high.watermark.checkpoint.interval.ms",               {600, 5000}    },
+    {"replica.lag.time.max.ms",                                     {450, 1000}    },
+    {"replica.socket.timeout.ms",                                   {800, 800}     },
+    {"request.timeout.ms",                                          {800, 800}     },
+    {"socket.connection.setup.timeout.max.ms",                      {800, 800}     },
+    {"socket.connection.setup.timeout.ms",                          {500, 500}     },
+    {"transaction.abort.timed.out.transaction.cleanup.interval.ms", {300, 300}     },
+    {"transaction.state.log.num.partitions",                        {1, 1}         },
+};
+
+static void choose_roles(struct world *world, struct chance *chance, uint32_t voters)
+{
+    static const struct layout {
+        uint32_t nodes, controllers, first_broker;
+    } layouts[] = {
+        {3, 1, 0},
+        {4, 1, 1},
+        {4, 1, 1},
+        {5, 1, 1},
+        {3, 3, 0},
+        {3, 3, 0},
+        {4, 3, 0},
+        {5, 3, 2},
+        {5, 3, 3},
+        {5, 5, 0},
+        {5, 5, 2}
+    };
+    const struct layout *layout;
+    do
+        layout = &layouts[chance_below(chance, ARRAY_SIZE(layouts))];
+    while (voters != 0 && layout->controllers != voters);
+    world->server_count = layout->nodes;
+    world->controller_count = layout->controllers;
+    world->first_broker = layout->first_broker;
+    world->replication_factor = (int16_t)MIN(layout->nodes - layout->first_broker, 3U);
+    world->dynamic_quorum = chance_percent(chance, 60);
+    world->removes_voters = chance_percent(chance, 60);
+    world->unsynced = chance_percent(chance, 15);
+}
+
+static void add_server(struct world *world, uint32_t index, uint32_t shards, bool lax)
+{
+    struct server *server = &world->servers[index];
+    server->id = (int32_t)index + 1;
+    (void)snprintf(server->name, sizeof(server->name), "node%u", index + 1);
+    server->base.print = world->trace;
+    server->base.shape = (struct cluster_shape){
+        .name = server->name,
+        .node_id = server->id,
+        .shards = shards,
+        .lax = lax || world->unsynced,
+        .controller = index < world->controller_count,
+        .alone = index < world->first_broker,
+        .broker_only = index >= world->controller_count,
+        .quorum = world->dynamic_quorum ? NODE_QUORUM_JOIN : NODE_QUORUM_STATIC};
+    cluster_init(&server->base, world->sim, &world->history);
+}
+
+/* Controllers that are not among the initial voters of a dynamic quorum are added under load. */
+static void choose_initial_voters(struct world *world, struct chance *chance)
+{
+    bool grows = world->removes_voters && chance_percent(chance, 30);
+    world->format.voters = world->voters;
+    world->format.voter_count = grows ? 1 : world->controller_count;
+    for (uint32_t i = 0; i < world->format.voter_count; i++) {
+        struct cluster *base = &world->servers[i].base;
+        world->endpoints[i] = (struct quorum_endpoint){VIEW("CONTROLLER"),
+                                                       view_of_string(sim_node_host(base->machine)),
+                                                       CLUSTER_CONTROLLER_PORT};
+        world->voters[i] = (struct quorum_voter){.id = (int32_t)i + 1,
+                                                 .endpoints = &world->endpoints[i],
+                                                 .endpoint_count = 1,
+                                                 .kraft_max = 1};
+        memset(&world->voters[i].directory, (int)i + 1, sizeof(struct uuid));
+        base->shape.quorum = NODE_QUORUM_INITIAL;
+        base->shape.format = &world->format;
+    }
+}
+
+static void configure(const struct world *world, struct cluster *base, uint64_t choices)
+{
+    char list[CLUSTER_VALUE_BYTES];
+    size_t size = 0;
+    for (uint32_t i = 0; i < world->controller_count; i++) {
+        const char id[] = {(char)('1' + i), '@', '\0'};
+        size += (size_t)snprintf(list + size, sizeof(list) - size, "%s%s%s:%d", i > 0 ? "," : "",
+                                 world->dynamic_quorum ? "" : id,
+                                 sim_node_host(world->servers[i].base.machine),
+                                 CLUSTER_CONTROLLER_PORT);
+    }
+    cluster_set_text(base,
+                     world->dynamic_quorum ? "controller.quorum.bootstrap.servers"
+                                           : "controller.quorum.voters",
+                     list);
+    cluster_set_text(base, "controller.listener.names", "CONTROLLER");
+    cluster_set(base, "offsets.topic.replication.factor", (uint32_t)world->replication_factor);
+    cluster_set(base, "transaction.state.log.replication.factor",
+                (uint32_t)world->replication_factor);
+    for (uint32_t i = 0; i < ARRAY_SIZE(settings); i++) {
+        uint32_t value = settings[i].values[choices >> i & 1];
+        cluster_set(base, settings[i].name, value);
+        if (base->shape.node_id == 1) world_trace(world, "%s=%u", settings[i].name, value);
+    }
+}
+
+static void add_clients(struct world *world, struct chance *chance)
+{
+    struct history *history = &world->history;
+    bool transactions = chance_percent(chance, 60) && !getenv("NO_TXN");
+    history->topic_count = chance_percent(chance, 25) ? WORLD_TOPICS : 1;
+    history->topics[WORLD_DATA_TOPIC] = (struct history_topic){
+        .name = "topic", .partitions = transactions ? 2 : 1 + (int32_t)chance_below(chance, 3)};
+    history->topics[WORLD_SCRATCH_TOPIC] =
+        (struct history_topic){.name = "scratch", .partitions = 1};
+    world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));
+    actor_admin_add(world);
+    actor_reader_add(world, transactions);
+    if (!transactions || chance_percent(chance, 30)) actor_producer_add(world, true);
+    if (history->topic_count == WORLD_TOPICS) actor_producer_add(world, false);
+    if (chance_percent(chance, 35)) actor_committer_add(world);
+    if (transactions) actor_transactor_add(world, 0);
+    if (transactions && chance_percent(chance, 50))
+        actor_transactor_add(world, chance_below(chance, 2));
+    if (world->dynamic_quorum && world->controller_count > 1) actor_voters_add(world);
+}
+
+/* Half of the kinds are off in a seed, because some bugs need calm. */
+static void choose_faults(struct world *world, struct chance *chance)
+{
+    for (uint32_t fault = COUNT_FIRST_FAULT; fault < COUNTS; fault++)
+        world->enabled[fault] = chance_percent(chance, 50);
+    if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false; /* It destroys written data. */
+    world->fault_interval_ms = 200 + chance_below(chance, 500);
+    world->next_fault_us = chance_below(chance, 1300000);
+}
+
+void shape_world(struct world *world, const struct run_options *options)
+{
+    struct chance chance = chance_of(world->seed, 1);
+    choose_roles(world, &chance, options->voters);
+    bool sharded = chance_percent(&chance, 30);
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_MAX) : 1;
+        add_server(world, i, options->shards != 0 ? options->shards : shards, options->lax);
+    }
+    if (world->dynamic_quorum) choose_initial_voters(world, &chance);
+    world_trace(world, "controllers 1-%u (%s), brokers %u-%u, durability %s",
+                world->controller_count, world->dynamic_quorum ? "dynamic" : "static",
+                world->first_broker + 1, world->server_count,
+                world->unsynced ? "replicated" : "sync");
+    uint64_t choices = chance_next(&chance);
+    for (uint32_t i = 0; i < world->server_count; i++)
+        configure(world, &world->servers[i].base, choices);
+    add_clients(world, &chance);
+    choose_faults(world, &chance);
+}

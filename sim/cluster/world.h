@@ -1,0 +1,112 @@
+/* world.h - the cluster world: several real nodes, clients that follow metadata, and faults.
+ *
+ *   faults   clients work while faults are injected
+ *   drain    everything is repaired; every client must make progress and finish
+ *   audit    the ISRs fill, replicas converge, no transaction stays open; all is read again
+ *   again    in some seeds, the same audit after a power cut of all nodes
+ *   stop     every node shuts down and frees all its memory */
+#pragma once
+
+#include "broker/raft/raft_format.h"
+#include "sim/cluster.h"
+#include "sim/cluster/counts.h"
+#include "sim/cluster/ledger.h"
+#include "sim/run.h"
+
+#define WORLD_SERVERS_MAX    5U
+#define WORLD_ACTORS_MAX     16U
+#define WORLD_PARTITIONS_MAX 24U
+#define WORLD_BROKER_PORT    9092
+
+/* Topics of the history. Partition p of the first is log p. The second has one partition, is
+ * compacted, and is deleted and created again; only its replicas are compared. */
+enum { WORLD_DATA_TOPIC, WORLD_SCRATCH_TOPIC, WORLD_TOPICS };
+#define WORLD_SCRATCH_LOG (WORLD_SCRATCH_TOPIC * HISTORY_PARTITIONS_MAX)
+
+struct actor;
+
+/* A machine that runs a node. Times are world times; 0: not scheduled. */
+struct server {
+    struct cluster base;
+    int32_t id; /* Its index plus one. */
+    char name[16];
+    int64_t start_us;  /* While it is down. */
+    int64_t repair_us; /* Of its disk or memory. */
+    int64_t rejoin_us; /* Its outgoing links are restored. */
+    int64_t loss_us;   /* Until then it stays down, waiting for `loss` to become safe. */
+    enum count loss;   /* FAULT_WIPE or FAULT_POWER_CUT. */
+    bool impaired;     /* This process has had a disk or memory fault, and may exit. */
+    bool needs_restart;
+    bool stopping;
+    uint32_t wipes;
+    int64_t image_offsets[CLUSTER_SHARDS_MAX]; /* When the images were last inspected. */
+};
+
+/* A partition, with the newest state that any node has published. */
+struct world_partition {
+    struct ledger ledger;
+    struct uuid topic_id;
+    int32_t index;
+    int32_t partition_epoch, leader;
+    uint32_t isr; /* Bit i: node id i. */
+    struct world_replica {
+        int64_t verified; /* Its batches below this offset have been compared. */
+        int64_t end;
+    } replicas[WORLD_SERVERS_MAX];
+};
+
+struct world {
+    uint64_t seed;
+    struct sim_world *sim;
+    struct history history;
+    struct outcomes outcomes;
+    uint64_t *counts; /* By enum count. */
+    bool trace;
+
+    /* The first `controller_count` servers are controllers; from `first_broker` on, brokers. */
+    struct server servers[WORLD_SERVERS_MAX];
+    uint32_t server_count, controller_count, first_broker;
+    int16_t replication_factor;
+    bool dynamic_quorum; /* kraft.version 1 */
+    bool removes_voters; /* Otherwise one voter of a dynamic quorum may be wiped. */
+    bool unsynced;       /* dohle.ack.durability=replicated, with faults that it tolerates. */
+
+    struct node_format format; /* The initial voters of a dynamic quorum. */
+    struct quorum_voter voters[WORLD_SERVERS_MAX];
+    struct quorum_endpoint endpoints[WORLD_SERVERS_MAX];
+
+    struct io *client_io; /* All clients share one machine, which reaches every node. */
+    struct actor *actors[WORLD_ACTORS_MAX];
+    uint32_t actor_count, producer_count;
+
+    struct world_partition metadata;
+    struct world_partition partitions[WORLD_PARTITIONS_MAX];
+    uint32_t partition_count;
+
+    struct chance faults;
+    bool enabled[COUNTS]; /* By fault. */
+    bool storm;           /* Faults are injected, and clients begin new work. */
+    bool closing;         /* Nodes that stop are not started again. */
+    uint32_t fault_interval_ms;
+    int64_t next_fault_us;
+};
+
+/* Run one seed. */
+void world_run(const struct run_options *options, struct run_result *result);
+
+/* Choose the nodes, their settings, the clients and the kinds of fault (shape.c). */
+void shape_world(struct world *world, const struct run_options *options);
+
+/* Print a line if the run is traced. */
+void world_trace(const struct world *world, const char *format, ...) PRINTF(2, 3);
+
+static inline uint32_t world_data_partitions(const struct world *world)
+{
+    return (uint32_t)world->history.topics[WORLD_DATA_TOPIC].partitions;
+}
+
+static inline int32_t world_any_broker(const struct world *world, struct chance *chance)
+{
+    uint32_t brokers = world->server_count - world->first_broker;
+    return (int32_t)(world->first_broker + chance_below(chance, brokers) + 1);
+}
