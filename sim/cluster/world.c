@@ -140,6 +140,8 @@ void world_run(const struct run_options *options, struct run_result *result)
     struct tracer tracer = {.print = options->trace};
     struct sim_options sim = {.forbid_blocking = true,
                               .break_after_ms = 2000,
+                              .net_whole_percent = 92,
+                              .cache_miss_percent = 10,
                               .trace = trace_event,
                               .trace_context = &tracer};
     memset(result, 0, sizeof(*result));

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define TURN_COST_US    20u
+#define REAP_INTERVAL   64u
 #define HASH_MULTIPLIER 0x100000001b3u
 
 void *sim_heap(size_t size_bytes)
@@ -69,7 +70,7 @@ int64_t sim_draw_delay(struct sim_node *node, enum sim_site site, const struct s
 
 static uint64_t fold_number(uint64_t hash, uint64_t number)
 {
-    return mixed(hash, number);
+    return ((hash << 23 | hash >> 41) ^ number) * 0x9fb21c651e98df25u;
 }
 
 static uint64_t fold_text(uint64_t hash, const char *text)
@@ -77,7 +78,7 @@ static uint64_t fold_text(uint64_t hash, const char *text)
     uint64_t folded = 0xcbf29ce484222325u;
     for (; *text != '\0'; text++)
         folded = (folded ^ (uint8_t)*text) * HASH_MULTIPLIER;
-    return mixed(hash, folded);
+    return fold_number(hash, folded);
 }
 
 void sim_note(struct sim_node *node, const struct sim_trace *trace)
@@ -194,7 +195,7 @@ static void advance(struct sim_world *world, int64_t to_us)
         case SIM_EVENT_NET: sim_packet_arrives(world, event.packet); break;
         }
     }
-    sim_connections_reap(world);
+    if (++world->advances % REAP_INTERVAL == 0) sim_connections_reap(world);
 }
 
 static int64_t next_event_us(const struct sim_world *world)
@@ -207,7 +208,6 @@ static int64_t next_event_us(const struct sim_world *world)
 static int64_t due_us(const struct sim_shard *shard)
 {
     const struct sim_node *node = shard->node;
-    if (node->crashed) return INT64_MAX;
     int64_t due = shard->ready ? node->world->now_us : shard->wake_us;
     return MAX(due, MAX(node->paused_until_us, shard->paused_until_us));
 }
@@ -271,60 +271,36 @@ static uint32_t sim_turn(struct io *io, int64_t until_ms)
     return called;
 }
 
-/* One of the shards that are due, or NULL. */
-static struct sim_shard *due_shard(struct sim_world *world)
+/* A shard of a crashed node, or else one of those that are due. If there is none, returns NULL and
+ * has lowered `*next_us` to when the first will be. */
+static struct sim_shard *choose_shard(struct sim_world *world, int64_t *next_us)
 {
     struct sim_shard *chosen = NULL;
+    struct sim_rng order = world->turn_order;
     uint32_t count = 0;
-    list_foreach (at, &world->nodes) {
-        struct sim_node *node = container_of(at, struct sim_node, link);
-        list_foreach (s, &node->shards) {
-            struct sim_shard *shard = container_of(s, struct sim_shard, link);
-            if (due_us(shard) > world->now_us) continue;
-            count++;
-            if (sim_rng_below(&world->turn_order, count) == 0) chosen = shard;
+    for (uint32_t i = 0; i < world->node_count; i++) {
+        struct sim_node *node = world->node_by_id[i];
+        list_foreach (at, &node->shards) {
+            struct sim_shard *shard = container_of(at, struct sim_shard, link);
+            if (node->crashed) return shard;
+            int64_t due = due_us(shard);
+            *next_us = MIN(*next_us, due);
+            if (due <= world->now_us && sim_rng_below(&order, ++count) == 0) chosen = shard;
         }
     }
+    world->turn_order = order;
     return chosen;
-}
-
-static struct sim_shard *crashed_shard(const struct sim_world *world)
-{
-    list_foreach (at, &world->nodes) {
-        struct sim_node *node = container_of(at, struct sim_node, link);
-        if (node->crashed && !list_empty(&node->shards))
-            return container_of(node->shards.next, struct sim_shard, link);
-    }
-    return NULL;
-}
-
-static int64_t next_us(const struct sim_world *world)
-{
-    int64_t next = next_event_us(world);
-    list_foreach (at, &world->nodes) {
-        struct sim_node *node = container_of(at, struct sim_node, link);
-        list_foreach (s, &node->shards) {
-            int64_t due = due_us(container_of(s, struct sim_shard, link));
-            next = MIN(next, due);
-        }
-    }
-    return next;
 }
 
 enum sim_next sim_step(struct sim_world *world, int64_t until_us, struct io **turn_of)
 {
     for (;;) {
-        struct sim_shard *shard = crashed_shard(world);
+        int64_t next = next_event_us(world);
+        struct sim_shard *shard = choose_shard(world, &next);
         if (shard != NULL) {
             *turn_of = &shard->io;
-            return SIM_CRASHED;
+            return shard->node->crashed ? SIM_CRASHED : SIM_TURN;
         }
-        shard = due_shard(world);
-        if (shard != NULL) {
-            *turn_of = &shard->io;
-            return SIM_TURN;
-        }
-        int64_t next = next_us(world);
         if (next == INT64_MAX) return SIM_NOTHING;
         if (next > until_us) {
             advance(world, until_us);

@@ -43,6 +43,7 @@ struct sim_options {
     uint32_t net_stall_per_million;  /* Pieces that take up to two seconds [0]. */
     uint32_t net_reset_per_million;  /* Pieces in whose place the connection breaks [0]. */
     uint32_t net_sever_per_million;  /* Pieces from which on the connection is half open [0]. */
+    uint32_t net_whole_percent;      /* Sends that are never short or split: fewer events [0]. */
     /* Told of a crashed process's io_turn() while turns wait: it would wait for ever. Need not
      * return: what the process holds is gone with sim_node_crash(). NULL: the turn does nothing. */
     void (*dead)(void *context, struct sim_node *node);

@@ -26,7 +26,7 @@ static void add_address(struct io_addresses *addresses, const char *host)
 {
     if (addresses->count == IO_ADDRESSES_MAX) return;
     struct io_address *address = &addresses->items[addresses->count++];
-    memcpy(address->host, host, strnlen(host, sizeof(address->host) - 1));
+    memcpy(address->host, host, MIN(strlen(host), sizeof(address->host) - 1));
 }
 
 int sim_resolve(struct io *io, const char *host, struct io_lookup **out)

@@ -245,7 +245,7 @@ struct sim_world {
     uint64_t hash;
     struct sim_event *heap;
     uint32_t event_count, event_capacity;
-    uint64_t event_number;
+    uint64_t event_number, advances;
     struct list nodes;
     struct sim_node *node_by_id[SIM_NODES_MAX];
     uint32_t node_count;

@@ -17,7 +17,7 @@ struct block {
 
 _Static_assert(sizeof(struct block) % 16 == 0, "what follows a block's head is aligned");
 
-static void *memory_get(struct mem *mem, size_t size_bytes)
+static void *memory_take(struct mem *mem, size_t size_bytes)
 {
     struct sim_memory *memory = container_of(mem, struct sim_memory, mem);
     memory->count++;
@@ -26,10 +26,16 @@ static void *memory_get(struct mem *mem, size_t size_bytes)
         memory->failing = memory->fail_for_good;
         return NULL;
     }
-    struct block *block = sim_heap(sizeof(*block) + size_bytes);
+    struct block *block = sim_heap_grow(NULL, sizeof(*block) + size_bytes);
     block->size_bytes = size_bytes;
     list_append(&memory->blocks, &block->link);
     return block + 1;
+}
+
+static void *memory_get(struct mem *mem, size_t size_bytes)
+{
+    void *block = memory_take(mem, size_bytes);
+    return block == NULL ? NULL : memset(block, 0, size_bytes);
 }
 
 static void memory_put(struct mem *mem, void *bytes, size_t size_bytes)
@@ -75,7 +81,7 @@ static struct sim_node *node_new(struct sim_world *world, const char *name, stru
     list_init(&node->shards);
     list_init(&node->faults);
     list_init(&node->memory.blocks);
-    node->memory.mem = (struct mem){.get = memory_get, .put = memory_put};
+    node->memory.mem = (struct mem){.get = memory_get, .take = memory_take, .put = memory_put};
     node->clock_ms = 1000 + (int64_t)sim_draw_below(node, SIM_SITE_CLOCK, 1000000);
     node->wall_clock_ms = WALL_BASE_MS + (int64_t)sim_draw_below(node, SIM_SITE_CLOCK, 1000);
     world->node_by_id[world->node_count++] = node;

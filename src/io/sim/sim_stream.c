@@ -359,7 +359,7 @@ static void end_init(struct connection *connection, uint32_t side)
     end->side = side;
     list_init(&end->link);
     pipe->window = WINDOW_MIN_BYTES << sim_draw_below(connection->node[side], SIM_SITE_WINDOW, 6);
-    pipe->ring = sim_heap(pipe->window);
+    pipe->ring = sim_heap_grow(NULL, pipe->window);
 }
 
 int sim_connect(struct io *io, const struct io_address *address, struct io_stream **out)
@@ -460,11 +460,17 @@ static int64_t cannot_send(const struct sim_node *node, struct io_stream *stream
     return -EAGAIN;
 }
 
+static bool stays_whole(struct sim_node *node)
+{
+    uint32_t percent = node->world->options.net_whole_percent;
+    return percent > 0 && sim_draw_below(node, SIM_SITE_SPLIT, 100) < percent;
+}
+
 /* How much of it is taken: what there is room for, now and then less. */
 static size_t taken_of(struct sim_node *node, struct io_stream *stream, size_t size)
 {
     size_t take = (size_t)MIN(size, room_of(stream));
-    if (take > 0 && sim_draw_below(node, SIM_SITE_SHORT, 8) == 0)
+    if (take > 0 && sim_draw_below(node, SIM_SITE_SHORT, 8) == 0 && !stays_whole(node))
         take = 1 + (size_t)sim_draw_below(node, SIM_SITE_SHORT, take);
     if (take < size) stream->connection->pipe[stream->side].blocked = true;
     return take;
@@ -487,7 +493,7 @@ static void dispatch(struct sim_node *node, struct io_stream *stream, uint64_t f
 {
     struct connection *connection = stream->connection;
     uint64_t end = connection->pipe[stream->side].sent;
-    uint64_t pieces = 1 + sim_draw_below(node, SIM_SITE_SPLIT, PIECES_MAX);
+    uint64_t pieces = stays_whole(node) ? 1 : 1 + sim_draw_below(node, SIM_SITE_SPLIT, PIECES_MAX);
     const struct sim_options *options = &node->world->options;
     uint32_t chance = options->net_reset_per_million;
     if (sim_draw_below(node, SIM_SITE_NET_SEVER, 1000000) < options->net_sever_per_million)
@@ -668,13 +674,13 @@ static uint32_t tell_all(struct sim_shard *shard)
 {
     uint32_t count = shard->stream_count, called = 0, i = 0;
     if (count == 0) return 0;
-    struct io_stream **streams = sim_heap(count * sizeof(struct io_stream *));
+    struct io_stream **streams = sim_heap_grow(NULL, count * sizeof(struct io_stream *));
     list_foreach (at, &shard->streams)
         streams[i++] = container_of(at, struct io_stream, link);
     assert(i == count);
     uint64_t first = sim_draw_below(shard->node, SIM_SITE_TURN, count);
     for (i = 0; i < count && !shard->node->crashed; i++) {
-        struct io_stream *stream = streams[(first + i) % count];
+        struct io_stream *stream = streams[first + i < count ? first + i : first + i - count];
         if (stream->events == NULL) continue;
         int ready = readiness(stream);
         if (ready == 0) continue;
