@@ -4,12 +4,13 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "broker/controller/channel_codec.h"
+#include "broker/controller/channel_inside.h"
 #include "broker/raft/raft.h"
 #include "core/config.h"
 #include "net/listener.h"
 
 #define DEFAULT_TIMEOUT_MS 60000
+#define APPLY_WAIT_MS      2000
 #define RETRY_MIN_MS       5
 #define RETRY_MAX_MS       200
 
@@ -31,6 +32,8 @@ struct channel_queue {
 struct channel {
     struct node *node;
     struct channel_queue queues[QUEUE_COUNT];
+    struct list applying; /* Successful calls that wait for the image. */
+    struct controller_validators validators;
     struct channel_stats stats;
     struct say_limit errors;
 };
@@ -118,7 +121,8 @@ static void remote_done(struct net_call *rpc, struct net_response *response)
     }
     queue->backoff_ms = 0;
     if (error == KAFKA_NONE) {
-        call->done(dequeue(call), KAFKA_NONE);
+        call->route.deadline_ms = io_now_ms(node->io) + APPLY_WAIT_MS;
+        list_append(&queue->channel->applying, &dequeue(call)->link);
         return;
     }
     if (say_allowed(&queue->channel->errors, io_now_ms(node->io), &dropped))
@@ -228,13 +232,31 @@ static int64_t queue_turn(struct channel_queue *queue)
                                          : MIN(queue->expiry_ms, queue->retry_ms);
 }
 
+/* Returns the next deadline. */
+static int64_t finish_applied(struct channel *channel, int64_t now_ms)
+{
+    int64_t next_ms = INT64_MAX;
+    struct list *next;
+    for (struct list *link = channel->applying.next; link != &channel->applying; link = next) {
+        struct controller_call *call = container_of(link, struct controller_call, link);
+        next = link->next;
+        if (call->route.deadline_ms > now_ms && !channel_applied(channel->node->image, call)) {
+            next_ms = MIN(next_ms, call->route.deadline_ms);
+        } else {
+            list_remove(link);
+            call->done(call, KAFKA_NONE);
+        }
+    }
+    return next_ms;
+}
+
 int64_t channel_turn(struct node *node)
 {
     struct channel *channel = node->process->channel;
-    int64_t next_ms = INT64_MAX;
+    int64_t next_ms = finish_applied(channel, io_now_ms(node->io));
     if (raft_failure(node->process->raft) != NULL) {
         channel_stop(node);
-        return next_ms;
+        return INT64_MAX;
     }
     for (uint32_t i = 0; i < QUEUE_COUNT && channel->stats.waiting > 0; i++)
         next_ms = sooner_ms(next_ms, queue_turn(&channel->queues[i]));
@@ -268,11 +290,18 @@ void controller_submit(struct node *node, struct controller_call *call)
         enqueue(call);
 }
 
-int channel_open(struct node *node)
+const struct controller_validators *channel_validators(const struct node *node)
+{
+    return &node->process->channel->validators;
+}
+
+int channel_open(struct node *node, struct controller_validators validators)
 {
     struct channel *channel = mem_get(node->mem, sizeof(*channel));
     if (channel == NULL) return -ENOMEM;
     channel->node = node;
+    channel->validators = validators;
+    list_init(&channel->applying);
     for (uint32_t i = 0; i < QUEUE_COUNT; i++) {
         channel->queues[i].channel = channel;
         list_init(&channel->queues[i].calls);
@@ -283,6 +312,7 @@ int channel_open(struct node *node)
 
 void channel_stop(struct node *node)
 {
+    (void)finish_applied(node->process->channel, INT64_MAX);
     for (uint32_t i = 0; i < QUEUE_COUNT; i++) {
         struct channel_queue *queue = &node->process->channel->queues[i];
         while (!list_empty(&queue->calls))
@@ -297,6 +327,11 @@ void channel_close(struct node *node)
     if (channel == NULL) return;
     assert(channel->stats.waiting == 0);
     node->process->channel = mem_put(node->mem, channel, sizeof(*channel));
+}
+
+bool channel_standalone(const struct node *node)
+{
+    return raft_sole_voter(node->process->raft) && image_count(node->image, IMAGE_BROKER) <= 1;
 }
 
 struct channel_stats channel_stats(const struct node *node)

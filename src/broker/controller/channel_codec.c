@@ -1,5 +1,5 @@
-/* channel_codec.c - see channel_codec.h. */
-#include "broker/controller/channel_codec.h"
+/* channel_codec.c - the wire form of a call to a controller on another node. */
+#include "broker/controller/channel_inside.h"
 
 #include <arpa/inet.h>
 #include <string.h>

@@ -1,26 +1,46 @@
 /* forward.c - hands a client's request to the controller and sends its response. */
+#include "broker/api_error.h"
 #include "broker/broker.h"
-#include "broker/controller/controller_steps.h"
+#include "broker/controller/forward_configs.h"
+#include "broker/raft/raft.h"
 
 struct forwarded {
     struct controller_call call;
     struct request *request;
+    struct forward_configs *configs; /* NULL unless the broker has validated a part itself. */
     void (*finish)(struct request *request, void *response);
 };
+
+/* The controller's mutation quota has set the throttle time; the broker enforces it. */
+static void apply_throttle(struct request *request, const void *response)
+{
+    int32_t throttle_ms;
+    if (request->api->throttle_at == WIRE_NO_THROTTLE) return;
+    memcpy(&throttle_ms, (const uint8_t *)response + request->api->throttle_at,
+           sizeof(throttle_ms));
+    request_throttle(request, throttle_ms);
+}
 
 static void forwarded_done(struct controller_call *call, int16_t error)
 {
     struct forwarded *forwarded = container_of(call, struct forwarded, call);
     struct request *request = forwarded->request;
-    if (error != KAFKA_NONE)
-        if (!controller_step_refuse(node_api(node_of(request->shard), call->api_key), call->out,
-                                    error)) {
-            /* Clients ask for the metadata anew when a connection ends, and come back. */
-            request_close(request, "the controller is not active");
-            return;
-        }
-    if (error != KAFKA_NONE) request_error(request, error);
-    forwarded->finish(request, call->out);
+    if (error != KAFKA_NONE) {
+        api_error_reply(request, error);
+    } else if (forwarded->configs != NULL && !forward_configs_merge(forwarded->configs, call)) {
+        request_close(request, "not enough memory for the controller's response");
+    } else {
+        if (call->route.remote) apply_throttle(request, call->out);
+        forwarded->finish(request, call->out);
+    }
+}
+
+static bool validates_configs(const struct request *request)
+{
+    int16_t key = request->api->key;
+    return (key == API_ALTER_CONFIGS || key == API_INCREMENTAL_ALTER_CONFIGS) &&
+           request->listener->kind == WIRE_BROKER &&
+           !raft_sole_voter(node_of(request->shard)->process->raft);
 }
 
 void controller_forward(struct request *request,
@@ -46,7 +66,11 @@ void controller_forward(struct request *request,
         .forwarded = request->listener->kind == WIRE_BROKER,
         .done = forwarded_done,
     };
-    controller_submit(node_of(request->shard), &forwarded->call);
+    if (validates_configs(request) &&
+        (forwarded->configs = forward_configs_split(&forwarded->call)) == NULL)
+        request_close(request, "not enough memory for a controller request");
+    else
+        controller_submit(node_of(request->shard), &forwarded->call);
 }
 
 void handle_forwarded(struct shard *shard, struct request *request)

@@ -1,4 +1,5 @@
 /* auto_create.c - creates a topic on its first use. */
+#include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/metadata/metadata.h"
@@ -8,15 +9,18 @@
 
 #define CREATING_MAX 1000u /* Under way at once; more are asked for again by their clients. */
 
+#define INTERNAL_CONFIGS_MAX 12
+
 struct creation {
     struct controller_call call;
-    struct list link; /* In process->creating. */
-    struct node *node;
+    struct list link;     /* In process->creating. */
+    struct letter letter; /* To the first shard. */
+    struct node *node;    /* The first shard. */
     struct arena arena;
     struct create_topics_request in;
     struct create_topics_response out;
     struct create_topics_request_creatable_topic topic;
-    struct view principal, client_id; /* Who asked; null: nobody. */
+    struct principal principal; /* Of the client that asked, if call.on_behalf_of is set. */
 };
 
 /* Clients retry several times a second, so the line is rate-limited. */
@@ -37,22 +41,27 @@ static void creation_log_error(const struct creation *creation)
         factor ? setting : "");
 }
 
+static void creation_free(struct creation *creation)
+{
+    arena_free(&creation->arena);
+    mem_put(creation->node->mem, creation, sizeof(*creation));
+}
+
 static void creation_done(struct controller_call *call, int16_t error)
 {
     struct creation *creation = container_of(call, struct creation, call);
     struct node *node = creation->node;
     if (error == KAFKA_NONE && creation->out.topics.count == 1) {
         int16_t code = creation->out.topics.items[0].error_code;
-        if (code == KAFKA_NONE && !creation->principal.null)
-            quotas_mutated(node, creation->principal, creation->client_id,
+        if (code == KAFKA_NONE && call->on_behalf_of != NULL && !call->route.remote)
+            quotas_mutated(node, creation->principal.name, call->client_id,
                            (uint32_t)creation->out.topics.items[0].num_partitions);
         bool told = code == KAFKA_KAFKA_STORAGE_ERROR || code == KAFKA_REQUEST_TIMED_OUT;
         if (code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS && !told)
             creation_log_error(creation);
     }
     list_remove(&creation->link);
-    arena_free(&creation->arena);
-    mem_put(node->mem, creation, sizeof(*creation));
+    creation_free(creation);
 }
 
 static bool creation_under_way(const struct node *node, struct view topic, uint32_t *count)
@@ -65,84 +74,105 @@ static bool creation_under_way(const struct node *node, struct view topic, uint3
     return false;
 }
 
-/* A coordinator's topic has settings of its own. Without one in the file its replicas are as many
- * as there are brokers, at most three: a node that is alone needs no setting. */
-static bool creation_of_internal_topic(struct creation *creation,
+/* Copies both, and replaces an earlier value. The array has room. */
+static void creation_set_config(struct creation *creation, struct view name, struct view value)
+{
+    struct create_topics_request_creatable_topic *topic = &creation->topic;
+    int32_t at = 0;
+    while (at < topic->configs.count && !view_equal(topic->configs.items[at].name, name))
+        at++;
+    topic->configs.count = MAX(topic->configs.count, at + 1);
+    topic->configs.items[at].name = arena_copy(&creation->arena, name);
+    topic->configs.items[at].value = arena_copy(&creation->arena, value);
+}
+
+static bool is_set(const struct node *node, const char *setting)
+{
+    return !node->options.setting(node->options.setting_context, view_of_string(setting)).null;
+}
+
+/* A standalone node needs no settings for its internal topics. In a cluster the creation fails
+ * until enough brokers have registered, so that the first one to start does not get the only copy.
+ */
+static void creation_of_internal_topic(struct creation *creation,
                                        const struct coordinator_topic *of)
 {
     struct node *node = creation->node;
-    static const char *const names[] = {"cleanup.policy", "compression.type", "segment.bytes"};
-    struct view values[] = {VIEW("compact"), VIEW("producer"),
-                            broker_setting(node, view_of_string(of->segment_bytes_setting))};
     struct create_topics_request_creatable_topic *topic = &creation->topic;
-    struct view factor = node->options.setting(node->options.setting_context,
-                                               view_of_string(of->replication_factor_setting));
-    int64_t replicas = broker_setting_number(node, of->replication_factor_setting);
-    if (factor.null) replicas = MIN(replicas, (int64_t)image_count(node->image, IMAGE_BROKER));
+    bool alone = channel_standalone(node) && !is_set(node, of->replication_factor_setting);
+    creation->call.use_reserve = true;
     topic->num_partitions = (int32_t)broker_setting_number(node, of->partitions_setting);
-    topic->replication_factor = (int16_t)MAX(replicas, 1);
-    topic->configs.items =
-        arena_get(&creation->arena, ARRAY_SIZE(names) * sizeof(*topic->configs.items));
-    if (topic->configs.items == NULL) return false;
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        struct create_topics_request_creatable_topic_config *item =
-            &topic->configs.items[topic->configs.count++];
-        wire_struct_defaults(&wire_create_topics_request_creatable_topic_config_shape, item);
-        item->name = view_of_string(names[i]);
-        item->value = arena_copy(&creation->arena, values[i]);
+    topic->replication_factor =
+        (int16_t)(alone ? 1 : broker_setting_number(node, of->replication_factor_setting));
+    topic->configs.count = 0;
+    creation_set_config(creation, VIEW("cleanup.policy"), VIEW("compact"));
+    creation_set_config(creation, VIEW("compression.type"), VIEW("producer"));
+    creation_set_config(creation, VIEW("segment.bytes"),
+                        broker_setting(node, view_of_string(of->segment_bytes_setting)));
+    if (of->min_isr_setting != NULL)
+        creation_set_config(creation, VIEW("min.insync.replicas"),
+                            alone ? VIEW("1")
+                                  : broker_setting(node, view_of_string(of->min_isr_setting)));
+    for (size_t i = 0; of->configs != NULL && of->configs[i][0] != NULL; i++) {
+        assert(topic->configs.count < INTERNAL_CONFIGS_MAX);
+        creation_set_config(creation, view_of_string(of->configs[i][0]),
+                            view_of_string(of->configs[i][1]));
     }
-    return !creation->arena.failed;
 }
 
-struct wanted_topic {
-    struct letter letter;
-    uint32_t size;
-    uint8_t name[TOPIC_NAME_MAX];
-};
-
-static void wanted_opened(void *owner, struct letter *letter)
+static void creation_start(void *shard, struct letter *letter)
 {
-    struct wanted_topic *wanted = container_of(letter, struct wanted_topic, letter);
-    struct node *first = node_of(owner);
-    struct view name = view_of(wanted->name, wanted->size);
-    if (image_topic(first->image, name) == NULL) metadata_auto_create(first, name, NULL);
-    mem_put(first->mem, wanted, sizeof(*wanted));
-}
-
-static void send_to_first_shard(struct node *node, struct view topic)
-{
-    struct wanted_topic *wanted = mem_get(node->mem, sizeof(*wanted));
-    assert(topic.size <= TOPIC_NAME_MAX);
-    if (wanted == NULL) return; /* The client asks again. */
-    wanted->letter.open = wanted_opened;
-    wanted->size = topic.size;
-    memcpy(wanted->name, topic.data, topic.size);
-    shard_post(node->process->peers[0]->shard, &wanted->letter);
-}
-
-void metadata_auto_create(struct node *node, struct view topic, const struct request *client)
-{
+    struct creation *creation = container_of(letter, struct creation, letter);
+    struct node *node = node_of(shard);
+    struct view name = creation->topic.name;
+    const struct coordinator_topic *internal = coordinator_topic_find(node, name);
     uint32_t count;
-    if (node->index != 0) {
-        send_to_first_shard(node, topic);
+    if (internal != NULL) creation_of_internal_topic(creation, internal);
+    if (creation->arena.failed || image_topic(node->image, name) != NULL ||
+        creation_under_way(node, name, &count) || count >= CREATING_MAX) {
+        creation_free(creation);
         return;
     }
-    if (creation_under_way(node, topic, &count) || count >= CREATING_MAX) return;
+    creation->call.arrived_ms = io_now_ms(node->io);
+    list_append(&node->process->creating, &creation->link);
+    controller_submit(node, &creation->call);
+}
+
+static void creation_copy(struct creation *creation,
+                          const struct create_topics_request_creatable_topic *topic,
+                          const struct request *client)
+{
+    struct arena *arena = &creation->arena;
+    size_t room = (size_t)MAX(topic->configs.count, INTERNAL_CONFIGS_MAX);
+    creation->topic.name = arena_copy(arena, topic->name);
+    creation->topic.num_partitions = topic->num_partitions;
+    creation->topic.replication_factor = topic->replication_factor;
+    creation->topic.configs.items = arena_get(arena, room * sizeof(*topic->configs.items));
+    for (int32_t i = 0; i < topic->configs.count && !arena->failed; i++) {
+        creation->topic.configs.items[i].name = arena_copy(arena, topic->configs.items[i].name);
+        creation->topic.configs.items[i].value = arena_copy(arena, topic->configs.items[i].value);
+        creation->topic.configs.count++;
+    }
+    if (client == NULL) return;
+    creation->principal = client->principal;
+    creation->principal.type = arena_copy(arena, client->principal.type);
+    creation->principal.name = arena_copy(arena, client->principal.name);
+    creation->call.on_behalf_of = &creation->principal;
+    creation->call.client_id = arena_copy(arena, client->client_id);
+}
+
+void metadata_auto_create_topic(struct node *node,
+                                const struct create_topics_request_creatable_topic *topic,
+                                const struct request *client)
+{
     struct creation *creation = mem_get(node->mem, sizeof(*creation));
-    if (creation == NULL) return;
-    creation->node = node;
+    if (creation == NULL) return; /* The client asks again. */
+    creation->node = node->process->peers[0];
+    creation->letter.open = creation_start;
     arena_init(&creation->arena, node->mem, 0);
     wire_defaults(&wire_create_topics_request, &creation->in);
     wire_defaults(&wire_create_topics_response, &creation->out);
     wire_struct_defaults(&wire_create_topics_request_creatable_topic_shape, &creation->topic);
-    creation->topic.name = arena_copy(&creation->arena, topic);
-    creation->principal = creation->client_id = VIEW_NULL;
-    if (client != NULL) {
-        creation->principal = arena_copy(&creation->arena, client->principal.name);
-        creation->client_id = arena_copy(&creation->arena, client->client_id);
-    }
-    creation->topic.num_partitions = -1;
-    creation->topic.replication_factor = -1;
     creation->in.topics.items = &creation->topic;
     creation->in.topics.count = 1;
     creation->in.timeout_ms = 30000;
@@ -152,18 +182,26 @@ void metadata_auto_create(struct node *node, struct view topic, const struct req
         .in = &creation->in,
         .out = &creation->out,
         .arena = &creation->arena,
-        .arrived_ms = io_now_ms(node->io),
         .done = creation_done,
     };
-    bool made = !creation->topic.name.null;
-    const struct coordinator_topic *internal = coordinator_topic_find(node, topic);
-    creation->call.use_reserve = internal != NULL;
-    if (made && internal != NULL) made = creation_of_internal_topic(creation, internal);
-    if (!made) {
-        arena_free(&creation->arena);
-        mem_put(node->mem, creation, sizeof(*creation));
-        return;
-    }
-    list_append(&node->process->creating, &creation->link);
-    controller_submit(node, &creation->call);
+    creation_copy(creation, topic, client);
+    if (creation->arena.failed)
+        creation_free(creation);
+    else if (node->index == 0)
+        creation_start(node->shard, &creation->letter);
+    else
+        shard_post(creation->node->shard, &creation->letter);
+}
+
+void metadata_auto_create(struct node *node, struct view topic, const struct request *client)
+{
+    /* As in Kafka, the broker's own settings take precedence over the controller's. */
+    struct create_topics_request_creatable_topic wanted = {
+        .name = topic, .num_partitions = -1, .replication_factor = -1};
+    if (is_set(node, "num.partitions"))
+        wanted.num_partitions = (int32_t)broker_setting_number(node, "num.partitions");
+    if (is_set(node, "default.replication.factor"))
+        wanted.replication_factor =
+            (int16_t)broker_setting_number(node, "default.replication.factor");
+    metadata_auto_create_topic(node, &wanted, client);
 }

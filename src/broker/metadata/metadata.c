@@ -54,6 +54,18 @@ bool metadata_place(struct request *request,
 
 /* ---- brokers --------------------------------------------------------------------------------- */
 
+/* Clients send admin requests to "the controller", and any broker forwards them. This one is known
+ * to be alive. */
+static int32_t choose_controller(const struct node *node,
+                                 int32_t chosen,
+                                 const struct image_node *broker)
+{
+    if (chosen < 0) return broker->id;
+    if (broker->in_controlled_shutdown) return chosen;
+    bool leaving = image_broker(node->image, chosen)->in_controlled_shutdown;
+    return leaving || broker->id == node->options.node_id ? broker->id : chosen;
+}
+
 static int32_t metadata_brokers(struct request *request, struct metadata_response *out)
 {
     struct node *node = node_of(request->shard);
@@ -74,7 +86,7 @@ static int32_t metadata_brokers(struct request *request, struct metadata_respons
         item->host = arena_copy(&request->arena, place.host);
         item->port = place.port;
         item->rack = arena_copy(&request->arena, broker->rack);
-        any = broker->id;
+        any = choose_controller(node, any, broker);
     }
     return any;
 }
@@ -90,8 +102,9 @@ static int16_t leader_error(struct request *request, int32_t leader)
 {
     const struct node *node = node_of(request->shard);
     struct view listener = view_of_string(request->listener->name);
-    if (leader == IMAGE_NO_LEADER || !broker_alive(node, leader)) return KAFKA_LEADER_NOT_AVAILABLE;
-    if (image_endpoint(image_broker(node->image, leader), listener) != NULL) return KAFKA_NONE;
+    const struct image_node *broker = image_broker(node->image, leader);
+    if (broker == NULL || broker->fenced) return KAFKA_LEADER_NOT_AVAILABLE;
+    if (image_endpoint(broker, listener) != NULL) return KAFKA_NONE;
     return request->version >= 6 ? KAFKA_LISTENER_NOT_FOUND : KAFKA_LEADER_NOT_AVAILABLE;
 }
 
@@ -103,6 +116,26 @@ static int32_t *ids_of(struct request *request, struct image_ids ids, int alive,
     for (uint32_t i = 0; out != NULL && i < ids.count; i++)
         if (alive < 0 || broker_alive(node_of(request->shard), ids.items[i]) == (alive == 1))
             out[(*count)++] = ids.items[i];
+    return out;
+}
+
+/* Replicas that are fenced, lack the client's listener, or are in an offline log directory. */
+static int32_t *offline_replicas(struct request *request,
+                                 const struct image_partition *partition,
+                                 int32_t *count)
+{
+    const struct image *image = node_of(request->shard)->image;
+    struct image_ids ids = image_list(partition, IMAGE_REPLICAS);
+    int32_t *out = NULL;
+    *count = 0;
+    for (uint32_t i = 0; i < ids.count; i++) {
+        if (leader_error(request, ids.items[i]) == KAFKA_NONE &&
+            (ids.items[i] == partition->leader ||
+             image_replica_online(image, partition, ids.items[i])))
+            continue;
+        if (out == NULL) out = broker_array(request, ids.count, sizeof(*out));
+        if (out != NULL) out[(*count)++] = ids.items[i];
+    }
     return out;
 }
 
@@ -128,11 +161,11 @@ static void metadata_partition(struct request *request,
     int alive = request->version == 0 ? 1 : -1;
     out->partition_index = index;
     out->error_code = leader_error(request, in->leader);
-    out->leader_id = out->error_code == KAFKA_LEADER_NOT_AVAILABLE ? IMAGE_NO_LEADER : in->leader;
+    out->leader_id = out->error_code != KAFKA_NONE ? IMAGE_NO_LEADER : in->leader;
     out->leader_epoch = in->leader_epoch;
     out->replica_nodes.items = ids_of(request, replicas, alive, &out->replica_nodes.count);
     out->isr_nodes.items = ids_of(request, isr, alive, &out->isr_nodes.count);
-    out->offline_replicas.items = ids_of(request, replicas, 0, &out->offline_replicas.count);
+    out->offline_replicas.items = offline_replicas(request, in, &out->offline_replicas.count);
     if (request->version == 0 && out->error_code == KAFKA_NONE &&
         out->replica_nodes.count < (int32_t)replicas.count)
         out->error_code = KAFKA_REPLICA_NOT_AVAILABLE;
@@ -359,7 +392,8 @@ static void cluster_nodes(struct request *request,
         item->port = place.port;
         item->rack = broker->rack;
         item->is_fenced = broker->fenced;
-        if (!broker->fenced && kind == IMAGE_BROKER) out->controller_id = broker->id;
+        if (!broker->fenced && kind == IMAGE_BROKER)
+            out->controller_id = choose_controller(node, out->controller_id, broker);
     }
 }
 
@@ -431,7 +465,7 @@ static void described_partition(
     out->leader_epoch = in->leader_epoch;
     out->replica_nodes.items = ids_of(request, replicas, -1, &out->replica_nodes.count);
     out->isr_nodes.items = ids_of(request, image_list(in, IMAGE_ISR), -1, &out->isr_nodes.count);
-    out->offline_replicas.items = ids_of(request, replicas, 0, &out->offline_replicas.count);
+    out->offline_replicas.items = offline_replicas(request, in, &out->offline_replicas.count);
     out->eligible_leader_replicas.items =
         ids_of(request, image_list(in, IMAGE_ELR), -1, &out->eligible_leader_replicas.count);
     out->last_known_elr.items =

@@ -16,3 +16,10 @@ MUST_USE bool metadata_place(struct request *request,
 /* Create a topic that a Metadata request asked for; nobody waits. Its partitions are taken from the
  * quota of the client that asked; NULL: of nobody. */
 void metadata_auto_create(struct node *node, struct view topic, const struct request *client);
+
+/* The same with the partition count, replication factor and configs of `topic`, which is copied.
+ * The caller has authorized the client. Any shard. */
+struct create_topics_request_creatable_topic;
+void metadata_auto_create_topic(struct node *node,
+                                const struct create_topics_request_creatable_topic *topic,
+                                const struct request *client);

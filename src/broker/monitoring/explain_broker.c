@@ -41,6 +41,11 @@ static int look(struct shard *shard, struct view rest, struct out *out, struct t
         out_text(out, "invalid broker id; use /explain/broker/ID\n");
         return 400;
     }
+    if (node->options.broker_only || !controller_active(node)) {
+        out_text(out, "only the active controller tracks broker sessions; `dohle cluster quorum` "
+                      "shows which node that is\n");
+        return 400;
+    }
     told->now_ms = io_now_ms(node->io);
     told->wall_ms = io_wall_ms(node->io);
     told->broker = image_broker(node->image, told->id);
@@ -112,10 +117,7 @@ static void text_registration(struct out *out, const struct told *told)
     out_format(out, "  leads %u partitions, in sync for %u, eligible to lead %u more\n",
                told->load.leader, told->load.isr, told->load.elr);
     if (takes_no_replicas(broker))
-        out_text(out, told->own
-                          ? "  excluded from replica placement while other brokers are registered\n"
-                          : "  excluded from replica placement: its log directories are "
-                            "cordoned\n");
+        out_text(out, "  excluded from replica placement: its log directories are cordoned\n");
 }
 
 static void text_session(struct out *out, const struct told *told)

@@ -229,7 +229,79 @@ int directories_format_all(const struct node_options *options, bool ignore_forma
     return result;
 }
 
-int directories_open(struct node *node)
+static bool directories_note_entry(void *context, const char *name)
+{
+    *(bool *)context = strcmp(name, "lost+found") == 0;
+    return *(bool *)context;
+}
+
+static bool directories_is_empty(struct node *node, const char *path)
+{
+    bool empty = true;
+    int result = io_disk_list(node->io, path, directories_note_entry, &empty);
+    return empty && (result == 0 || result == -ENOENT);
+}
+
+struct directories_removal {
+    struct io *io;
+    const char *path;
+};
+
+/* Files, and the metadata log. Other subdirectories stay. */
+static bool directories_remove_entry(void *context, const char *name)
+{
+    const struct directories_removal *from = context;
+    struct directories_path entry;
+    if (snprintf(entry.text, sizeof(entry.text), "%s/%s", from->path, name) >=
+        (int)sizeof(entry.text))
+        return false;
+    if (strcmp(name, QUORUM_TOPIC "-0") == 0) {
+        struct directories_removal inside = {from->io, entry.text};
+        (void)io_disk_list(from->io, entry.text, directories_remove_entry, &inside);
+        (void)io_disk_rmdir(from->io, entry.text);
+    } else if (strcmp(name, "meta.properties") != 0) {
+        (void)io_disk_unlink(from->io, entry.text);
+    }
+    return true;
+}
+
+void directories_undo_format(struct node *node, uint32_t were_empty)
+{
+    for (uint32_t i = 0; i < node->options.log_dir_count; i++) {
+        struct directories_removal removal = {node->io, node->options.log_dirs[i]};
+        struct directories_path meta;
+        if ((were_empty & 1u << i) == 0) continue;
+        (void)io_disk_list(node->io, removal.path, directories_remove_entry, &removal);
+        /* Last, because a directory with data but without this file is refused. */
+        (void)snprintf(meta.text, sizeof(meta.text), "%s/meta.properties", removal.path);
+        if (io_disk_sync_dir(node->io, removal.path) == 0 &&
+            !directories_was_used(node, removal.path))
+            (void)io_disk_unlink(node->io, meta.text);
+    }
+}
+
+static int directories_format_at_start(struct node *node, uint32_t i, bool optional)
+{
+    int result = directories_format(node, i);
+    if (optional && result == 0)
+        say(node->say, SAY_WARN, SAY_IN_NODE,
+            "formatted \"%s\" as a new log directory; if its disk is missing, the partitions on that disk are offline until it is restored",
+            node->options.log_dirs[i]);
+    if (optional && !io_is_shortage(result)) result = 0;
+    if (result != 0)
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "could not format data directory \"%s\": %s; choose another with --data DIR or "
+            "log.dirs",
+            node->options.log_dirs[i], say_errno(result));
+    if (result == 0 && i == 0 && !node->options.broker_only &&
+        node->options.quorum == NODE_QUORUM_JOIN)
+        say(node->say, SAY_INFO, SAY_IN_NODE,
+            "formatted as an observer of an existing quorum; the controllers of a new cluster need "
+            "`dohle format` with --standalone or --initial-controllers instead");
+    return result;
+}
+
+int directories_open(struct node *node, uint32_t *were_empty)
 {
     bool missing[LOG_DIRS_MAX] = {false};
     int result = 0;
@@ -240,17 +312,9 @@ int directories_open(struct node *node)
     if (result == 0) result = directories_cluster(node);
     for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++) {
         if (!missing[i]) continue;
-        result = directories_format(node, i);
-        if (!missing[0] && result == 0)
-            say(node->say, SAY_WARN, SAY_IN_NODE,
-                "formatted \"%s\" as a new log directory; if its disk is missing, the partitions on that disk are offline until it is restored",
-                node->options.log_dirs[i]);
-        if (!missing[0] && !io_is_shortage(result)) result = 0; /* Optional, as above. */
-        if (result != 0)
-            say(node->say, SAY_ERROR, SAY_IN_NODE,
-                "could not format data directory \"%s\": %s; choose another with --data DIR or "
-                "log.dirs",
-                node->options.log_dirs[i], say_errno(result));
+        if (node->options.broker_only && directories_is_empty(node, node->options.log_dirs[i]))
+            *were_empty |= 1u << i;
+        result = directories_format_at_start(node, i, !missing[0]);
     }
     return result;
 }

@@ -16,5 +16,10 @@ MUST_USE int directories_format_all(const struct node_options *options,
                                     bool *missing);
 
 /* Read whose directories they are, format what is new; node->process->cluster_id is known then. 0,
- * or -errno after saying what is wrong. Blocks. */
-MUST_USE int directories_open(struct node *node);
+ * or -errno after saying what is wrong. Blocks. `*were_empty` gets a bit for each directory that
+ * had no files. */
+MUST_USE int directories_open(struct node *node, uint32_t *were_empty);
+
+/* Empty those directories again, after the logs are closed, so that a broker that could not join
+ * leaves no wrong cluster id or node id behind. Blocks. */
+void directories_undo_format(struct node *node, uint32_t were_empty);

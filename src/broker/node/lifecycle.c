@@ -36,6 +36,7 @@ struct lifecycle {
     uint32_t online_at_start;
     int16_t registered_level; /* The metadata.version at the last registration. */
     bool ready;
+    bool replication_checked;
     const char *failed;
 };
 
@@ -277,6 +278,21 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
     };
 }
 
+/* A standalone node created its internal topics with one replica. */
+static void warn_unreplicated(struct lifecycle *life)
+{
+    struct node *node = life->node;
+    const struct image_topic *topic = image_topic(node->image, VIEW("__consumer_offsets"));
+    const struct image_partition *first = topic != NULL ? image_partition(topic, 0) : NULL;
+    if (first == NULL) return;
+    life->replication_checked = true;
+    if (image_list(first, IMAGE_REPLICAS).count == 1 &&
+        broker_setting_number(node, "offsets.topic.replication.factor") > 1)
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "__consumer_offsets has replication factor 1, so consumer groups depend on one broker; "
+            "raise it with `dohle cluster rebalance`");
+}
+
 int64_t lifecycle_turn(struct node *node)
 {
     struct lifecycle *life = lifecycle_of(node);
@@ -285,6 +301,8 @@ int64_t lifecycle_turn(struct node *node)
         node->broker_epoch = life->machine.epoch;
         if (!shards_registered(node)) life->failed = "not enough memory to notify the shards";
     }
+    if (!life->replication_checked && image_count(node->image, IMAGE_BROKER) > 1)
+        warn_unreplicated(life);
     enum broker_stop_reason before = life->machine.stop_reason;
     struct broker_facts facts = gather_facts(life);
     switch (broker_lifecycle_poll(&life->machine, &facts)) {

@@ -19,6 +19,7 @@ struct node_private {
     bool shutdown_pending;     /* First shard: node_shutdown() waits for the hand-over. */
     bool resigning;            /* First shard: raft_hand_over() was called. */
     int64_t catch_up_offset;   /* First shard: image_offset when the startup deadline was set. */
+    uint32_t new_directories;  /* First shard: see directories_open(). */
     bool listeners_due;        /* Configs have changed: see listening.h. */
     uint32_t listener_changes; /* Listeners closed since startup. */
     int64_t next_ms;           /* When the event loop must run next, on the monotonic clock. */

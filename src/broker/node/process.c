@@ -175,7 +175,10 @@ static void advance_syncing(struct process *process)
         if (process->peers[i]->logs != NULL) logs_close_part(process->peers[i]->logs);
     int64_t epoch = first->broker_epoch; /* A run that never served keeps the marker it found. */
     if (epoch < 0 && first->logs != NULL) epoch = logs_previous_broker_epoch(first->logs);
+    bool never_joined =
+        first->options.broker_only && first->logs != NULL && !private_of(first)->started;
     logs_close(first->logs, epoch);
+    if (never_joined) directories_undo_format(first, private_of(first)->new_directories);
     enter(process, PROCESS_STOPPED);
 }
 
@@ -308,13 +311,13 @@ static int open_parts(struct process *process)
 {
     struct node *first = process->peers[0];
     struct raft_listener *listener = NULL;
-    int result = directories_open(first);
+    struct controller_validators validators = {dynamic_judge, dynamic_judge_all};
+    int result = directories_open(first, &private_of(first)->new_directories);
     for (uint32_t i = 0; result == 0 && i < process->shard_count; i++)
         result = node_open_shard(process->peers[i]);
-    if (result == 0) result = channel_open(first);
+    if (result == 0) result = channel_open(first, validators);
     if (result == 0 && !first->options.broker_only)
-        result = controller_open(
-            first, (struct controller_validators){dynamic_judge, dynamic_judge_all}, &listener);
+        result = controller_open(first, validators, &listener);
     if (result != 0) return result;
     process->raft = raft_new(first, listener);
     return process->raft == NULL ? -ENOMEM : 0;

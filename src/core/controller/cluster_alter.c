@@ -5,6 +5,7 @@
  * or none. */
 #include "core/controller/cluster_internal.h"
 
+#include "core/controller/cluster_precheck.h"
 #include "core/group/group_config.h"
 #include "core/names.h"
 #include "gen/alter_configs_request.h"
@@ -553,3 +554,25 @@ static bool alter_read_set(struct alter *alter, const void *resource)
 }
 
 ALTER_HANDLER(cluster_alter_configs, alter_configs, alter_read_set)
+
+struct cluster_verdict cluster_precheck_broker_configs(struct image *image,
+                                                       struct step *step,
+                                                       struct view broker,
+                                                       bool incremental,
+                                                       const void *resource)
+{
+    struct cluster cluster = {.image = image,
+                              .active = true}; /* These checks use only the image. */
+    struct alter alter = {
+        .cluster = &cluster,
+        .step = step,
+        .type = IMAGE_RESOURCE_BROKER,
+        .name = broker,
+        .validate_only = true,
+        .message = VIEW_NULL,
+    };
+    if (alter_one(&alter, true, incremental ? alter_read_ops : alter_read_set, resource) !=
+        STEP_DONE)
+        return (struct cluster_verdict){KAFKA_UNKNOWN_SERVER_ERROR, VIEW_NULL};
+    return (struct cluster_verdict){alter.error, alter.message};
+}

@@ -157,17 +157,28 @@ static int16_t register_check_listeners(const struct broker_registration_request
     return KAFKA_NONE;
 }
 
+static bool register_is_duplicate(const struct cluster *cluster,
+                                  const struct step *step,
+                                  const struct broker_registration_request *in)
+{
+    const struct image_node *known = image_broker(cluster->image, in->broker_id);
+    if (known == NULL || uuid_equal(known->incarnation, in->incarnation_id)) return false;
+    /* This process's broker has no session, and its requests alone need no authorization. */
+    if (known->id == cluster->options.own_broker_id) return step->caller.allows != NULL;
+    /* The clean-shutdown marker proves that the registered process has exited. Kafka waits for its
+     * session all the same, which delays every step of a rolling restart. */
+    if (known->fenced && in->previous_broker_epoch == known->epoch) return false;
+    return cluster_session_valid(cluster, known, step);
+}
+
 static int16_t register_check(const struct cluster *cluster,
                               const struct step *step,
                               const struct broker_registration_request *in)
 {
-    const struct image_node *known = image_broker(cluster->image, in->broker_id);
     if (!cluster->active) return KAFKA_NOT_CONTROLLER;
     if (!view_equal(in->cluster_id, cluster->options.cluster_id))
         return KAFKA_INCONSISTENT_CLUSTER_ID;
-    if (known != NULL && !uuid_equal(known->incarnation, in->incarnation_id) &&
-        cluster_session_valid(cluster, known, step))
-        return KAFKA_DUPLICATE_BROKER_REGISTRATION;
+    if (register_is_duplicate(cluster, step, in)) return KAFKA_DUPLICATE_BROKER_REGISTRATION;
     if (in->is_migrating_zk_broker) return KAFKA_BROKER_ID_NOT_REGISTERED;
     int16_t error = register_check_directories(cluster, in);
     if (error == KAFKA_NONE) error = register_check_listeners(in);

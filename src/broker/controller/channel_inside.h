@@ -1,4 +1,4 @@
-/* channel_codec.h - the wire form of a call to a controller on another node. */
+/* channel_inside.h - helpers for calls to a controller on another node. */
 #pragma once
 
 #include "broker/controller/controller.h"
@@ -9,6 +9,10 @@ static inline bool channel_enveloped(const struct controller_call *call)
 {
     return call->client != NULL || call->on_behalf_of != NULL;
 }
+
+/* Does the image show the effect of a successful call? Always true for APIs other than
+ * CreateTopics, DeleteTopics and AssignReplicasToDirs. */
+bool channel_applied(const struct image *image, const struct controller_call *call);
 
 /* The Envelope request for the call at `version`, in `arena`. NULL without memory. */
 const void *channel_envelope(const struct controller_call *call,
