@@ -20,6 +20,7 @@
 #include "broker/monitoring/explain.h"
 #include "broker/monitoring/stats.h"
 #include "broker/raft/raft.h"
+#include "cli/server/start_cluster.h"
 #include "console/console.h"
 #include "io/posix/posix.h"
 #include "sys/memory.h"
@@ -59,6 +60,7 @@ struct start {
     struct arena config;
     struct settings settings;
     struct start_test test;
+    struct start_cluster cluster; /* `count` is 0 without --nodes. */
     const char *set[START_SETTINGS_MAX];
     uint32_t set_count;
     struct io *ios[NET_SHARDS_MAX]; /* By shard; the first one's turns are the main thread's. */
@@ -87,11 +89,12 @@ static enum cli_exit add_set(struct start *start, const char *text)
 static enum cli_exit collect_set(struct start *start)
 {
     static const char *const quick[] = {
-        "listeners=PLAINTEXT://127.0.0.1:0",
         "dohle.http.listener=",
         "dohle.ack.durability=replicated",
     };
     enum cli_exit code = CLI_OK;
+    if (start->test.on && start->cluster.count == 0)
+        code = add_set(start, "listeners=PLAINTEXT://127.0.0.1:0");
     for (size_t i = 0; start->test.on && i < ARRAY_SIZE(quick) && code == CLI_OK; i++)
         code = add_set(start, quick[i]);
     int at = 0;
@@ -118,6 +121,7 @@ static enum cli_exit open_node(struct start *start)
     struct node_options options;
     enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
     if (code != CLI_OK) return code;
+    if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
     options.ios = start->ios;
     options.shard_count = start->shard_count;
     start->node = node_start(&options);
@@ -185,9 +189,9 @@ static void put_addresses(struct start *start, const struct io_address *address)
     if (start->settings.loopback) out_format(out, " and [::1]:%u", address->port);
 }
 
-static double ready_ms(const struct start *start)
+static double ready_ms(int64_t exec_us)
 {
-    return (double)(clock_us(CLOCK_MONOTONIC) - start->exec_us) / 1000.0;
+    return (double)(clock_us(CLOCK_MONOTONIC) - exec_us) / 1000.0;
 }
 
 static void put_ready(struct start *start)
@@ -198,16 +202,16 @@ static void put_ready(struct start *start)
     out_text(out, "dohle is ready: ");
     put_addresses(start, &address);
     out_format(out, ", node %d, in %s", start->settings.node_id, start->settings.log_dirs[0]);
-    out_format(out, ", %.1f ms\n", ready_ms(start));
+    out_format(out, ", %.1f ms\n", ready_ms(start->exec_us));
 }
 
 /* Lines that somebody who waits for another server's wants to see. */
-static void put_ready_lines(struct start *start)
+void start_put_ready_lines(struct cli *cli)
 {
     const char *text;
     int at = 0;
-    while ((text = cli_next(start->cli, "ready-line", &at)) != NULL)
-        out_format(&start->cli->out, "%s\n", text);
+    while ((text = cli_next(cli, "ready-line", &at)) != NULL)
+        out_format(&cli->out, "%s\n", text);
 }
 
 static void put_ends(struct out *out, const struct start_test *test)
@@ -216,6 +220,30 @@ static void put_ends(struct out *out, const struct start_test *test)
     if (test->watches_input) out_text(out, ",\"end of standard input\"");
     if (test->parent_fd >= 0) out_format(out, ",\"end of process %d\"", test->parent);
     out_text(out, "]");
+}
+
+void start_test_finish_ready(struct cli *cli,
+                             const struct start_test *test,
+                             const struct settings *settings,
+                             int64_t exec_us)
+{
+    struct out *out = &cli->out;
+    out_text(out, ",\"data\":");
+    out_quoted(out, view_of_string(settings->log_dirs[0]));
+    out_text(out, ",\"data_removed_at_exit\":true,\"durability\":");
+    out_quoted(out, view_is(settings_value(settings, "dohle.ack.durability"), "replicated")
+                        ? VIEW("page cache")
+                        : VIEW("sync"));
+    out_text(out, ",\"topics\":{");
+    for (uint32_t i = 0; i < test->topic_count; i++) {
+        const struct start_topic *topic = &test->topics[i];
+        if (i > 0) out_char(out, ',');
+        out_quoted(out, view_of(topic->name, topic->name_size));
+        out_format(out, ":%d", topic->partitions);
+    }
+    out_char(out, '}');
+    put_ends(out, test);
+    out_format(out, ",\"ms\":%.1f}\n", ready_ms(exec_us));
 }
 
 static void put_ready_json(struct start *start)
@@ -227,22 +255,7 @@ static void put_ready_json(struct start *start)
                address.host, address.port, address.port, (int)getpid(), start->settings.node_id);
     out_text(out, ",\"cluster\":");
     out_quoted(out, view_of_string(start->node->cluster_id));
-    out_text(out, ",\"data\":");
-    out_quoted(out, view_of_string(start->settings.log_dirs[0]));
-    out_text(out, ",\"data_removed_at_exit\":true,\"durability\":");
-    out_quoted(out, view_is(settings_value(&start->settings, "dohle.ack.durability"), "replicated")
-                        ? VIEW("page cache")
-                        : VIEW("sync"));
-    out_text(out, ",\"topics\":{");
-    for (uint32_t i = 0; i < start->test.topic_count; i++) {
-        const struct start_topic *topic = &start->test.topics[i];
-        if (i > 0) out_char(out, ',');
-        out_quoted(out, view_of(topic->name, topic->name_size));
-        out_format(out, ":%d", topic->partitions);
-    }
-    out_char(out, '}');
-    put_ends(out, &start->test);
-    out_format(out, ",\"ms\":%.1f}\n", ready_ms(start));
+    start_test_finish_ready(start->cli, &start->test, &start->settings, start->exec_us);
 }
 
 /* ---- serving --------------------------------------------------------------------------------- */
@@ -282,7 +295,7 @@ static enum cli_exit run_shards(struct start *start)
 static enum cli_exit serve(struct start *start)
 {
     if (stopping.asked > 0) node_stop(start->node);
-    if (start->test.on) {
+    if (start->test.on && start->cluster.count == 0) {
         if (!start_test_topics(&start->test, start->node, &start->say)) return CLI_FAILED;
         if (!start_test_watch(&start->test, start->node))
             return (enum cli_exit)cli_fail(
@@ -292,7 +305,7 @@ static enum cli_exit serve(struct start *start)
     } else {
         put_ready(start);
     }
-    put_ready_lines(start);
+    start_put_ready_lines(start->cli);
     enum cli_exit code = cli_flush(start->cli);
     if (code != CLI_OK) return code;
     start_notify("READY=1");
@@ -353,6 +366,39 @@ static enum cli_exit run_node(struct start *start)
     return code;
 }
 
+static int run_cluster_node(struct start_cluster *cluster,
+                            const char *directory,
+                            const char *const *set)
+{
+    struct start *start = container_of(cluster, struct start, cluster);
+    (void)snprintf(start->test.directory, sizeof(start->test.directory), "%s", directory);
+    for (; *set != NULL; set++)
+        if (add_set(start, *set) != CLI_OK) return CLI_USAGE;
+    enum cli_exit code = load_settings(start);
+    return (int)(code == CLI_OK ? run_node(start) : code);
+}
+
+static enum cli_exit begin_test(struct start *start)
+{
+    struct cli *cli = start->cli;
+    long long count = 0;
+    if (cli_integer(cli, "nodes", (struct cli_range){1, START_NODES_MAX}, &count) != CLI_OK)
+        return CLI_USAGE;
+    start->cluster = (struct start_cluster){
+        .cli = cli,
+        .test = &start->test,
+        .settings = &start->settings,
+        .exec_us = start->exec_us,
+        .count = (int)count,
+        .run_node = run_cluster_node,
+    };
+    start->test.on = cli_has(cli, "test");
+    if (start->test.on) return start_test_begin(cli, &start->test);
+    if (count == 0 && !cli_has(cli, "topic")) return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s goes with --test",
+                                   count > 0 ? "nodes" : "topic");
+}
+
 static int run(struct cli *cli)
 {
     if (cli->word_count > 0 && cli_has(cli, "config"))
@@ -368,37 +414,36 @@ static int run(struct cli *cli)
                                                      : SAY_INFO);
     catch_signals();
     arena_init(&start.config, cli->mem, 0);
-    enum cli_exit code = CLI_OK;
-    start.test.on = cli_has(cli, "test");
-    if (!start.test.on && cli_has(cli, "topic"))
-        code = (enum cli_exit)cli_fail(cli, CLI_USAGE, "--topic goes with --test");
-    if (code == CLI_OK && start.test.on) code = start_test_begin(cli, &start.test);
+    enum cli_exit code = begin_test(&start);
     if (code == CLI_OK) code = collect_set(&start);
     if (code == CLI_OK) code = load_settings(&start);
-    if (code == CLI_OK) code = run_node(&start);
+    if (code == CLI_OK)
+        code = start.cluster.count > 0 ? start_cluster_run(&start.cluster) : run_node(&start);
     if (start.test.on) start_test_end(&start.test);
     arena_free(&start.config);
     return code;
 }
 
 static const struct cli_option options[] = {
-    {"config",          'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"  },
+    {"config",          'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"                                     },
     {"data",            'd', "DIR",             NULL,
-     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                   },
-    {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"      },
-    {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (a new one is made otherwise)"},
+     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                                                      },
+    {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"                                         },
+    {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"                                },
     {"release-version", 0,   "RELEASE",         NULL,
-     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                        },
-    {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"              },
-    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                   },
+     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                                                           },
+    {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                                                 },
+    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                                                      },
     {"test",            't', NULL,              NULL,
      "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
-     "ready line as JSON; exits when standard input closes or the parent process exits"                                           },
-    {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"        },
-    {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"       },
+     "ready line as JSON; exits when standard input closes or the parent process exits"                                                                              },
+    {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"                                           },
+    {"nodes",           0,   "N",               NULL,
+     "with --test: a cluster of N processes, controlled by lines on standard input: start, stop, restart, kill, pause or resume NODE...; leader TOPIC PARTITION NODE"},
+    {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"                                          },
     {"tap",             0,   "FILE",            NULL,
-     "capture all requests and responses (pcapng), for `wire decode --pcap`, tshark and Wireshark"                                },
-    {NULL,              0,   NULL,              NULL,                    NULL                                                     },
+     "capture all requests and responses (pcapng), for `wire decode --pcap`, tshark and Wireshark"                                                                   },
+    {NULL,              0,   NULL,              NULL,                    NULL                                                                                        },
 };
 
 extern const struct cli_command command_start;
@@ -416,7 +461,8 @@ const struct cli_command command_start = {
         "    dohle start\n"
         "    dohle start --data /var/lib/dohle --set listeners=PLAINTEXT://:9092\n"
         "    dohle start --config /etc/kafka/server.properties\n"
-        "    dohle start --test --topic words:3",
+        "    dohle start --test --topic words:3\n"
+        "    dohle start --test --nodes 3",
     .options = options,
     .run = run,
 };

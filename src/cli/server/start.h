@@ -48,6 +48,27 @@ MUST_USE bool start_test_topics(const struct start_test *test,
                                 struct process *node,
                                 const struct say *say);
 
+/* The request for the --topic options; `topics` has room for START_TOPICS_MAX. */
+struct create_topics_request;
+struct create_topics_request_creatable_topic;
+void start_test_request(const struct start_test *test,
+                        struct create_topics_request_creatable_topic *topics,
+                        struct create_topics_request *request);
+
+/* Were all topics created? The first error is logged. */
+struct create_topics_response;
+MUST_USE bool start_test_created(const struct create_topics_response *response,
+                                 const struct say *say_to);
+
+/* End the JSON ready line with the fields that a node and a cluster share. */
+void start_test_finish_ready(struct cli *cli,
+                             const struct start_test *test,
+                             const struct settings *settings,
+                             int64_t exec_us);
+
+/* Print the --ready-line options. */
+void start_put_ready_lines(struct cli *cli);
+
 /* Watch standard input and the parent from a thread of its own; ends the node. False: no thread. */
 MUST_USE bool start_test_watch(const struct start_test *test, struct process *node);
 

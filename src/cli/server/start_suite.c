@@ -160,21 +160,28 @@ bool start_test_watch(const struct start_test *test, struct process *node)
 
 /* ---- topics ---------------------------------------------------------------------------------- */
 
-static struct view build_request(const struct start_test *test, uint8_t *out, size_t room)
+void start_test_request(const struct start_test *test,
+                        struct create_topics_request_creatable_topic *topics,
+                        struct create_topics_request *request)
 {
-    static const int16_t version = 5;
-    struct create_topics_request_creatable_topic topics[START_TOPICS_MAX];
-    struct create_topics_request request;
-    wire_defaults(&wire_create_topics_request, &request);
+    wire_defaults(&wire_create_topics_request, request);
     for (uint32_t i = 0; i < test->topic_count; i++) {
         wire_struct_defaults(&wire_create_topics_request_creatable_topic_shape, &topics[i]);
         topics[i].name = view_of(test->topics[i].name, test->topics[i].name_size);
         topics[i].num_partitions = test->topics[i].partitions;
         topics[i].replication_factor = -1;
     }
-    request.topics.items = topics;
-    request.topics.count = (int32_t)test->topic_count;
-    request.timeout_ms = SUITE_WAIT_MS;
+    request->topics.items = topics;
+    request->topics.count = (int32_t)test->topic_count;
+    request->timeout_ms = SUITE_WAIT_MS;
+}
+
+static struct view build_request(const struct start_test *test, uint8_t *out, size_t room)
+{
+    static const int16_t version = 5;
+    struct create_topics_request_creatable_topic topics[START_TOPICS_MAX];
+    struct create_topics_request request;
+    start_test_request(test, topics, &request);
     struct request_header header = {wire_create_topics_request.api_key, version, 1, VIEW("dohle"),
                                     VIEW_EMPTY};
     const struct wire_form *head = wire_form(&wire_request_header, 2);
@@ -203,7 +210,23 @@ static int64_t receive_frame(int fd, struct process *node, uint8_t *out, size_t 
     return -1;
 }
 
-/* The first topic that was refused is said. Correlation id and an empty tag section stand before
+bool start_test_created(const struct create_topics_response *response, const struct say *say_to)
+{
+    bool fine = true;
+    for (int32_t i = 0; fine && i < response->topics.count; i++) {
+        const struct create_topics_response_creatable_topic_result *topic =
+            &response->topics.items[i];
+        if (topic->error_code == 0) continue;
+        char name[256], message[256];
+        fine = false;
+        say(say_to, SAY_ERROR, SAY_IN_START, "topic %s was not created: %s, %s",
+            say_bytes(topic->name, name, sizeof(name)), kafka_error_name(topic->error_code),
+            say_bytes(topic->error_message, message, sizeof(message)));
+    }
+    return fine;
+}
+
+/* Correlation id and an empty tag section stand before
  * the body. */
 static bool check_reply(struct view frame, struct mem *mem, const struct say *say_to)
 {
@@ -212,16 +235,7 @@ static bool check_reply(struct view frame, struct mem *mem, const struct say *sa
     arena_init(&arena, mem, 0);
     struct reader in = reader_of(view_of(frame.data + 5, frame.size - 5));
     bool fine = wire_decode(&in, wire_form(&wire_create_topics_response, 5), &arena, &response);
-    for (int32_t i = 0; fine && i < response.topics.count; i++) {
-        const struct create_topics_response_creatable_topic_result *topic =
-            &response.topics.items[i];
-        if (topic->error_code == 0) continue;
-        char name[256], message[256];
-        fine = false;
-        say(say_to, SAY_ERROR, SAY_IN_START, "topic %s was not created: %s, %s",
-            say_bytes(topic->name, name, sizeof(name)), kafka_error_name(topic->error_code),
-            say_bytes(topic->error_message, message, sizeof(message)));
-    }
+    fine = fine && start_test_created(&response, say_to);
     arena_free(&arena);
     return fine;
 }

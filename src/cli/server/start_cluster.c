@@ -1,0 +1,394 @@
+/* start_cluster.c - the processes of a test cluster and its commands; see start_cluster.h. */
+#include "cli/server/start_cluster.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/clock.h"
+#include "core/config.h"
+
+#define RETRY_MS            5
+#define COMMAND_BYTES       512
+#define MEMBER_SETTINGS_MAX 24
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Wait until `fd` (-1: none) is readable. False on timeout (-1: none), or if the cluster is ending.
+ */
+static bool await(struct start_cluster *cluster, int fd, int timeout_ms)
+{
+    struct pollfd fds[] = {
+        {.fd = fd,                       .events = POLLIN},
+        {.fd = cluster->signals,         .events = POLLIN},
+        {.fd = cluster->test->parent_fd, .events = POLLIN},
+    };
+    int ready;
+    do
+        ready = poll(fds, ARRAY_SIZE(fds), timeout_ms);
+    while (ready < 0 && errno == EINTR);
+    if (ready < 0 || fds[1].revents != 0 || fds[2].revents != 0) cluster->ending = true;
+    return !cluster->ending && fds[0].revents != 0;
+}
+
+bool start_cluster_retry(struct start_cluster *cluster)
+{
+    (void)await(cluster, -1, RETRY_MS);
+    return !cluster->ending && clock_now_ms() < cluster->deadline_ms;
+}
+
+/* Bytes that the node printed; 0: it has exited; -1: timeout. */
+static ssize_t await_output(struct start_cluster *cluster, const struct start_member *member)
+{
+    char bytes[4096];
+    if (!await(cluster, member->output, (int)MAX(cluster->deadline_ms - clock_now_ms(), 0)))
+        return -1;
+    return read(member->output, bytes, sizeof(bytes));
+}
+
+/* ---- one node -------------------------------------------------------------------------------- */
+
+struct member_settings {
+    const struct settings *given;
+    char texts[MEMBER_SETTINGS_MAX][256];
+    const char *set[MEMBER_SETTINGS_MAX + 1];
+    uint32_t count;
+};
+
+/* Unless the user has set it. */
+PRINTF(2, 3) static void add_setting(struct member_settings *out, const char *format, ...)
+{
+    assert(out->count < MEMBER_SETTINGS_MAX);
+    char *text = out->texts[out->count];
+    va_list list;
+    va_start(list, format);
+    (void)vsnprintf(text, sizeof(out->texts[0]), format, list);
+    va_end(list);
+    if (properties_find(&out->given->given, view_of(text, (uint32_t)strcspn(text, "="))) == NULL)
+        out->set[out->count++] = text;
+}
+
+static int run_member(struct start_cluster *cluster, const struct start_member *member)
+{
+    struct member_settings out = {.given = cluster->settings};
+    int id = (int)(member - cluster->members) + 1, factor = MIN(cluster->count, 3);
+    char voters[START_NODES_MAX * 20] = "";
+    for (int i = 0; i < cluster->count; i++)
+        (void)snprintf(voters + strlen(voters), sizeof(voters) - strlen(voters),
+                       "%s%d@127.0.0.1:%u", i > 0 ? "," : "", i + 1, cluster->members[i].ports[1]);
+    add_setting(&out, "node.id=%d", id);
+    add_setting(&out, "listeners=PLAINTEXT://127.0.0.1:%u,CONTROLLER://127.0.0.1:%u",
+                member->ports[0], member->ports[1]);
+    add_setting(&out, "controller.listener.names=CONTROLLER");
+    add_setting(&out, "controller.quorum.voters=%s", voters);
+    /* Node 1 wins the first election without waiting long or splitting the vote. */
+    add_setting(&out, "controller.quorum.election.timeout.ms=%d", id == 1 ? 50 : 300);
+    add_setting(&out, "controller.quorum.fetch.timeout.ms=1500");
+    add_setting(&out, "broker.heartbeat.interval.ms=250");
+    add_setting(&out, "broker.session.timeout.ms=2000");
+    add_setting(&out, "default.replication.factor=%d", factor);
+    add_setting(&out, "min.insync.replicas=%d", MAX(factor - 1, 1));
+    if (factor < 3) {
+        add_setting(&out, "offsets.topic.replication.factor=%d", factor);
+        add_setting(&out, "transaction.state.log.replication.factor=%d", factor);
+        add_setting(&out, "transaction.state.log.min.isr=1");
+        add_setting(&out, "share.coordinator.state.topic.replication.factor=%d", factor);
+        add_setting(&out, "share.coordinator.state.topic.min.isr=1");
+    }
+    return cluster->run_node(cluster, member->directory, out.set);
+}
+
+static const char *launch(struct start_cluster *cluster, struct start_member *member)
+{
+    int ends[2];
+    pid_t parent = getpid();
+    if (pipe(ends) != 0) return "could not create a pipe";
+    pid_t pid = fork();
+    if (pid == 0) {
+        sigset_t none;
+        sigemptyset(&none);
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
+            dup2(ends[1], STDOUT_FILENO) < 0 || sigprocmask(SIG_SETMASK, &none, NULL) != 0)
+            _exit(CLI_FAILED);
+        _exit(run_member(cluster, member));
+    }
+    close(ends[1]);
+    if (pid < 0) {
+        close(ends[0]);
+        return "could not create a process";
+    }
+    member->pid = pid;
+    member->output = ends[0];
+    return NULL;
+}
+
+/* Returns the wait status. */
+static int end_member(struct start_member *member)
+{
+    int status = 0;
+    if (member->pid == 0) return 0;
+    (void)kill(member->pid, SIGKILL);
+    (void)waitpid(member->pid, &status, 0);
+    close(member->output);
+    member->pid = 0;
+    member->paused = false;
+    return status;
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+/* Each returns NULL, or a literal that says what failed. */
+typedef const char *member_action(struct start_cluster *cluster, struct start_member *member);
+
+static const char *await_ready(struct start_cluster *cluster, struct start_member *member)
+{
+    ssize_t size = await_output(cluster, member);
+    if (size < 0) return "a node is not ready; a majority of the nodes must be running";
+    if (size > 0) return NULL;
+    (void)end_member(member);
+    return "a node exited during startup; see its log on standard error";
+}
+
+static const char *await_exit(struct start_cluster *cluster, struct start_member *member)
+{
+    while (await_output(cluster, member) > 0)
+        continue;
+    int status = end_member(member);
+    return WIFEXITED(status) && status != 0 ? "the node exited with an error" : NULL;
+}
+
+static const char *await_pause(struct start_cluster *cluster, struct start_member *member)
+{
+    siginfo_t info;
+    (void)cluster;
+    return waitid(P_PID, (id_t)member->pid, &info, WSTOPPED | WEXITED | WNOWAIT) == 0 &&
+                   info.si_code == CLD_STOPPED
+               ? NULL
+               : "the node has exited";
+}
+
+static const struct node_command {
+    const char *name;
+    int signal; /* 0: the node must be down. */
+    member_action *steps[3];
+} node_commands[] = {
+    {"start",   0,       {launch, await_ready}            },
+    {"stop",    SIGTERM, {await_exit}                     },
+    {"restart", SIGTERM, {await_exit, launch, await_ready}},
+    {"kill",    SIGKILL, {await_exit}                     },
+    {"pause",   SIGSTOP, {await_pause}                    },
+    {"resume",  SIGCONT, {NULL}                           },
+};
+
+/* `nodes` has a bit for each member. Each step is done for all before the next begins. */
+static const char *run_command(struct start_cluster *cluster,
+                               const struct node_command *command,
+                               uint32_t nodes)
+{
+    const char *error = NULL;
+    for (int i = 0; i < cluster->count && command->signal != 0; i++) {
+        if ((nodes & 1u << i) == 0) continue;
+        assert(cluster->members[i].pid > 0);
+        (void)kill(cluster->members[i].pid, command->signal);
+        if (command->signal == SIGTERM) (void)kill(cluster->members[i].pid, SIGCONT);
+        cluster->members[i].paused = command->signal == SIGSTOP;
+    }
+    for (size_t step = 0; step < ARRAY_SIZE(command->steps) && command->steps[step] != NULL; step++)
+        for (int i = 0; i < cluster->count && error == NULL; i++)
+            if (nodes & 1u << i) error = command->steps[step](cluster, &cluster->members[i]);
+    return error;
+}
+
+static const char *next_word(char **rest)
+{
+    return strtok_r(*rest, " \t\r", rest);
+}
+
+/* -1 unless the word is a number from 0 to `max`. */
+static int32_t number_of(const char *word, int32_t max)
+{
+    int64_t number;
+    if (word == NULL || !config_parse_int64(view_of_string(word), &number)) return -1;
+    return number < 0 || number > max ? -1 : (int32_t)number;
+}
+
+static const char *execute_on_nodes(struct start_cluster *cluster,
+                                    const struct node_command *command,
+                                    char *rest)
+{
+    uint32_t nodes = 0;
+    for (const char *word; (word = next_word(&rest)) != NULL;) {
+        int32_t id = number_of(word, cluster->count);
+        if (id < 1) return "no such node";
+        bool running = cluster->members[id - 1].pid != 0;
+        if (running != (command->signal != 0))
+            return running ? "the node is already running" : "the node is not running";
+        nodes |= 1u << (id - 1);
+    }
+    return nodes == 0 ? "expected a node id" : run_command(cluster, command, nodes);
+}
+
+static const char *execute(struct start_cluster *cluster, char *line)
+{
+    const char *name = next_word(&line);
+    for (size_t i = 0; name != NULL && i < ARRAY_SIZE(node_commands); i++)
+        if (strcmp(name, node_commands[i].name) == 0)
+            return execute_on_nodes(cluster, &node_commands[i], line);
+    if (name == NULL || strcmp(name, "leader") != 0)
+        return "unknown command; use start, stop, restart, kill, pause, resume or leader";
+    const char *topic = next_word(&line);
+    int32_t partition = number_of(next_word(&line), INT32_MAX);
+    int32_t id = number_of(next_word(&line), cluster->count);
+    if (partition < 0 || id < 1 || next_word(&line) != NULL)
+        return "expected leader TOPIC PARTITION NODE";
+    if (cluster->members[id - 1].pid == 0 || cluster->members[id - 1].paused)
+        return "the node is not running";
+    return start_cluster_move_leader(cluster, view_of_string(topic), partition, id);
+}
+
+/* A line that is too long or contains NUL becomes empty. False: the cluster is to end. */
+static bool read_line(struct start_cluster *cluster, char line[COMMAND_BYTES])
+{
+    size_t size = 0;
+    char byte;
+    while (await(cluster, cluster->test->watches_input ? STDIN_FILENO : -1, -1) &&
+           read(STDIN_FILENO, &byte, 1) == 1) {
+        if (byte == '\n') {
+            line[size < COMMAND_BYTES ? size : 0] = '\0';
+            return true;
+        }
+        if (byte == '\0') size = COMMAND_BYTES;
+        if (size < COMMAND_BYTES) line[size++] = byte;
+    }
+    return false;
+}
+
+/* ---- the cluster ----------------------------------------------------------------------------- */
+
+/* A socket that is bound but does not listen keeps others from being given its port, while
+ * SO_REUSEADDR lets the node listen there. */
+static bool reserve_port(int *fd, uint16_t *port)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t size = sizeof(address);
+    int on = 1;
+    *fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (*fd < 0 || bind(*fd, (struct sockaddr *)&address, size) != 0 ||
+        getsockname(*fd, (struct sockaddr *)&address, &size) != 0)
+        return false;
+    *port = ntohs(address.sin_port);
+    return setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0;
+}
+
+/* False: see errno. The descriptors stay open until the process exits. */
+static bool prepare(struct start_cluster *cluster)
+{
+    sigset_t signals;
+    struct uuid id;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    (void)signal(SIGCHLD, SIG_DFL); /* If ignored, a child's pid could be reused before kill(). */
+    cluster->signals = signalfd(-1, &signals, SFD_CLOEXEC);
+    if (cluster->signals < 0 || sigprocmask(SIG_BLOCK, &signals, NULL) != 0 ||
+        getrandom(&id, sizeof(id), 0) != sizeof(id))
+        return false;
+    id.bytes[0] &= 0x7f; /* No leading '-', which tools would take for an option. */
+    log_uuid_print(id, cluster->id);
+    if (cli_has(cluster->cli, "cluster-id"))
+        (void)snprintf(cluster->id, sizeof(cluster->id), "%s",
+                       cli_value(cluster->cli, "cluster-id"));
+    for (int i = 0; i < cluster->count; i++) {
+        struct start_member *member = &cluster->members[i];
+        char directory[sizeof(member->directory)];
+        (void)snprintf(directory, sizeof(directory), "%.110s/%d", cluster->test->directory, i + 1);
+        memcpy(member->directory, directory, sizeof(directory));
+        for (size_t k = 0; k < ARRAY_SIZE(member->ports); k++)
+            if (!reserve_port(&member->reservations[k], &member->ports[k])) return false;
+    }
+    return true;
+}
+
+/* A setting that differs between the nodes and was given by the user, or NULL. */
+static const char *reserved_setting(const struct settings *settings)
+{
+    static const char *const names[] = {"node.id",
+                                        "broker.id",
+                                        "process.roles",
+                                        "listeners",
+                                        "advertised.listeners",
+                                        "controller.listener.names",
+                                        "controller.quorum.voters",
+                                        "controller.quorum.bootstrap.servers",
+                                        "dohle.http.listener"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        const struct property *given = properties_find(&settings->given, view_of_string(names[i]));
+        if (given != NULL && given->value.size > 0) return names[i];
+    }
+    return NULL;
+}
+
+static void put_ready(const struct start_cluster *cluster)
+{
+    struct out *out = &cluster->cli->out;
+    out_text(out, "{\"ready\":true,\"bootstrap\":\"");
+    for (int i = 0; i < cluster->count; i++)
+        out_format(out, "%s127.0.0.1:%u", i > 0 ? "," : "", cluster->members[i].ports[0]);
+    out_format(out, "\",\"pid\":%d,\"cluster\":\"%s\",\"nodes\":[", (int)getpid(), cluster->id);
+    for (int i = 0; i < cluster->count; i++) {
+        const struct start_member *member = &cluster->members[i];
+        out_format(out, "%s{\"node\":%d,\"port\":%u,\"controller_port\":%u,\"pid\":%d,\"data\":",
+                   i > 0 ? "," : "", i + 1, member->ports[0], member->ports[1], (int)member->pid);
+        out_quoted(out, view_of_string(member->directory));
+        out_char(out, '}');
+    }
+    out_char(out, ']');
+    start_test_finish_ready(cluster->cli, cluster->test, cluster->settings, cluster->exec_us);
+    start_put_ready_lines(cluster->cli);
+}
+
+static enum cli_exit serve(struct start_cluster *cluster)
+{
+    struct cli *cli = cluster->cli;
+    char line[COMMAND_BYTES];
+    cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
+    const char *error = run_command(cluster, &node_commands[0], (1u << cluster->count) - 1);
+    if (error == NULL) error = start_cluster_create_topics(cluster);
+    if (cluster->ending) return CLI_OK;
+    if (error != NULL) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);
+    put_ready(cluster);
+    while (cli_flush(cli) == CLI_OK) {
+        if (!read_line(cluster, line)) return CLI_OK;
+        cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
+        error = execute(cluster, line);
+        if (error == NULL)
+            out_text(&cli->out, "{\"ok\":true}\n");
+        else
+            out_format(&cli->out, "{\"ok\":false,\"error\":\"%s\"}\n", error);
+    }
+    return CLI_FAILED;
+}
+
+enum cli_exit start_cluster_run(struct start_cluster *cluster)
+{
+    struct cli *cli = cluster->cli;
+    const char *reserved = cli_has(cli, "tap") ? "--tap" : reserved_setting(cluster->settings);
+    if (reserved != NULL)
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s cannot be used with --nodes", reserved);
+    if (!prepare(cluster))
+        return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not prepare the cluster: %s",
+                                       strerror(errno));
+    enum cli_exit code = serve(cluster);
+    for (int i = 0; i < cluster->count; i++) /* All at once, so that none logs the others' end. */
+        if (cluster->members[i].pid != 0) (void)kill(cluster->members[i].pid, SIGSTOP);
+    for (int i = 0; i < cluster->count; i++)
+        (void)end_member(&cluster->members[i]);
+    return code;
+}

@@ -1,0 +1,177 @@
+/* start_cluster_admin.c - the admin requests of a test cluster; see start_cluster.h. */
+#include "cli/client/dial.h"
+#include "cli/server/start_cluster.h"
+#include "gen/alter_partition_reassignments_request.h"
+#include "gen/alter_partition_reassignments_response.h"
+#include "gen/api_versions_response.h"
+#include "gen/create_topics_request.h"
+#include "gen/create_topics_response.h"
+#include "gen/elect_leaders_request.h"
+#include "gen/elect_leaders_response.h"
+#include "gen/metadata_request.h"
+#include "gen/metadata_response.h"
+
+#define REQUEST_MS 15000
+
+/* A connection to one node. A response is valid until the next request. */
+struct admin {
+    struct start_cluster *cluster;
+    struct dial dial;
+    struct arena arena;
+};
+
+struct goal {
+    struct view topic; /* Null: the goal is that all brokers are listed. */
+    int32_t partition;
+    int32_t leader; /* 0: any. */
+};
+
+static bool admin_connect(struct admin *admin, int32_t id)
+{
+    struct dial_host host = {"127.0.0.1", admin->cluster->members[id - 1].ports[0]};
+    struct dial_addresses addresses;
+    struct api_versions_response versions;
+    dial_close(&admin->dial);
+    return dial_resolve(&host, &addresses) == 0 &&
+           dial_open(&admin->dial, &addresses.items[0], REQUEST_MS) == 0 &&
+           dial_versions(&admin->dial, &admin->arena, &versions) == DIAL_OK;
+}
+
+static bool admin_request(struct admin *admin, int16_t key, const void *in, void *out)
+{
+    struct dial_question question = {wire_api(key), in, INT16_MAX};
+    arena_reset(&admin->arena);
+    return dial_ask(&admin->dial, &question, &admin->arena, out) == DIAL_OK;
+}
+
+static bool describe(struct admin *admin, const struct goal *goal, struct metadata_response *out)
+{
+    struct metadata_request_metadata_request_topic topic = {.name = goal->topic};
+    struct metadata_request in = {
+        .topics = {&topic, goal->topic.null ? 0 : 1}
+    };
+    return admin_request(admin, API_METADATA, &in, out);
+}
+
+static const struct metadata_response_metadata_response_partition *partition_of(
+    const struct metadata_response *metadata,
+    int32_t index)
+{
+    if (metadata->topics.count != 1 || index >= metadata->topics.items[0].partitions.count)
+        return NULL;
+    return &metadata->topics.items[0].partitions.items[index];
+}
+
+static bool is_reached(struct admin *admin, const struct goal *goal)
+{
+    struct metadata_response metadata;
+    if (!describe(admin, goal, &metadata)) return false;
+    if (goal->topic.null) return metadata.brokers.count == admin->cluster->count;
+    const struct metadata_response_metadata_response_partition *partition =
+        partition_of(&metadata, goal->partition);
+    return partition != NULL && (goal->leader == 0 || partition->leader_id == goal->leader);
+}
+
+static const char *await_everywhere(struct admin *admin, const struct goal *goal)
+{
+    for (int32_t id = 1; id <= admin->cluster->count; id++) {
+        const struct start_member *member = &admin->cluster->members[id - 1];
+        if (member->pid == 0 || member->paused) continue;
+        if (!admin_connect(admin, id)) return "could not connect to a node";
+        while (!is_reached(admin, goal))
+            if (!start_cluster_retry(admin->cluster)) return "timed out waiting for the metadata";
+    }
+    return NULL;
+}
+
+static const char *create_topics(struct admin *admin, const struct goal *all_brokers)
+{
+    const struct start_test *test = admin->cluster->test;
+    struct create_topics_request_creatable_topic topics[START_TOPICS_MAX];
+    struct create_topics_request in;
+    struct create_topics_response out;
+    const char *error = await_everywhere(admin, all_brokers);
+    if (error != NULL || test->topic_count == 0) return error;
+    start_test_request(test, topics, &in);
+    if (!admin_request(admin, API_CREATE_TOPICS, &in, &out) ||
+        !start_test_created(&out, admin->cluster->settings->say))
+        return "the topics were not created";
+    return await_everywhere(admin, &(struct goal){.topic = topics[test->topic_count - 1].name});
+}
+
+/* Put the node first among the replicas. */
+static const char *make_preferred(struct admin *admin, const struct goal *goal)
+{
+    struct metadata_response metadata;
+    int32_t replicas[START_NODES_MAX + 1] = {goal->leader}, count = 1;
+    if (!admin_connect(admin, goal->leader) || !describe(admin, goal, &metadata))
+        return "could not connect to the node";
+    const struct metadata_response_metadata_response_partition *now =
+        partition_of(&metadata, goal->partition);
+    if (now == NULL) return "no such partition";
+    for (int32_t i = 0; i < MIN(now->replica_nodes.count, START_NODES_MAX); i++)
+        if (now->replica_nodes.items[i] != goal->leader)
+            replicas[count++] = now->replica_nodes.items[i];
+    if (count != now->replica_nodes.count) return "the node has no replica of the partition";
+    struct alter_partition_reassignments_request_reassignable_partition partition = {
+        .partition_index = goal->partition, .replicas = {replicas, count}
+    };
+    struct alter_partition_reassignments_request_reassignable_topic topic = {
+        .name = goal->topic, .partitions = {&partition, 1}
+    };
+    struct alter_partition_reassignments_request in = {
+        .timeout_ms = REQUEST_MS, .topics = {&topic, 1}
+    };
+    struct alter_partition_reassignments_response out;
+    if (!admin_request(admin, API_ALTER_PARTITION_REASSIGNMENTS, &in, &out) || out.error_code != 0)
+        return "the controller did not accept the reassignment";
+    return NULL;
+}
+
+static const char *move_leader(struct admin *admin, const struct goal *goal)
+{
+    int32_t index = goal->partition;
+    struct elect_leaders_request_topic_partitions topic = {
+        .topic = goal->topic, .partitions = {&index, 1}
+    };
+    struct elect_leaders_request in = {
+        .topic_partitions = {&topic, 1},
+          .timeout_ms = REQUEST_MS
+    };
+    struct elect_leaders_response out;
+    const char *error = make_preferred(admin, goal);
+    if (error != NULL) return error;
+    do { /* The election fails until the node is in the ISR. */
+        if (!admin_request(admin, API_ELECT_LEADERS, &in, &out) ||
+            !start_cluster_retry(admin->cluster))
+            return "timed out waiting for the node to be in sync";
+    } while (!is_reached(admin, goal));
+    return await_everywhere(admin, goal);
+}
+
+static const char *with_admin(struct start_cluster *cluster,
+                              const char *(*work)(struct admin *admin, const struct goal *goal),
+                              struct goal goal)
+{
+    struct admin admin = {
+        .cluster = cluster, .dial = {.fd = -1, .mem = cluster->cli->mem}
+    };
+    arena_init(&admin.arena, cluster->cli->mem, 0);
+    const char *error = work(&admin, &goal);
+    dial_close(&admin.dial);
+    arena_free(&admin.arena);
+    return error;
+}
+
+const char *start_cluster_create_topics(struct start_cluster *cluster)
+{
+    return with_admin(cluster, create_topics, (struct goal){.topic = VIEW_NULL});
+}
+
+const char *start_cluster_move_leader(struct start_cluster *cluster,
+                                      struct view topic,
+                                      int32_t partition,
+                                      int32_t leader)
+{
+    return with_admin(cluster, move_leader, (struct goal){topic, partition, leader});
+}
