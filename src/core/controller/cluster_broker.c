@@ -165,9 +165,6 @@ static bool register_is_duplicate(const struct cluster *cluster,
     if (known == NULL || uuid_equal(known->incarnation, in->incarnation_id)) return false;
     /* This process's broker has no session, and its requests alone need no authorization. */
     if (known->id == cluster->options.own_broker_id) return step->caller.allows != NULL;
-    /* The clean-shutdown marker proves that the registered process has exited. Kafka waits for its
-     * session all the same, which delays every step of a rolling restart. */
-    if (known->fenced && in->previous_broker_epoch == known->epoch) return false;
     return cluster_session_valid(cluster, known, step);
 }
 
