@@ -67,7 +67,8 @@ static int16_t fetch_locate(struct fetch *fetch, struct fetch_item *item)
     if (replica == NULL) return error;
     replica_wait_on(replica, &item->wait);
     if (item->sync_offset < 0) item->sync_offset = replica->acked_end;
-    return error;
+    return error == KAFKA_NOT_LEADER_OR_FOLLOWER && fetch_may_read(fetch, replica) ? KAFKA_NONE
+                                                                                   : error;
 }
 
 /* The upper end for this reader. */
@@ -92,57 +93,13 @@ static int16_t fetch_diverging(struct fetch_item *item)
     return KAFKA_NONE;
 }
 
-static int16_t fetch_follower(struct fetch *fetch, struct fetch_item *item)
+static int16_t fetch_find_range(struct fetch *fetch,
+                                struct fetch_item *item,
+                                struct log_read read,
+                                bool unsynced)
 {
-    struct partition_fetch told = {
-        .replica = fetch->replica_id,
-        .epoch = fetch->replica_epoch,
-        .fetch_offset = item->wanted.fetch_offset,
-        .log_start = item->wanted.log_start_offset,
-        .now_ms = io_now_ms(fetch->node->io),
-        .image = fetch->node->image,
-    };
-    enum partition_fetched result = replica_fetched(item->wait.replica, &told);
-    if (result == PARTITION_E_REPLICA)
-        return item->wanted.leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH
-                                              : KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (result == PARTITION_E_STALE) return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    item->high_watermark = log_high_watermark(item->wait.replica->log);
-    return KAFKA_NONE;
-}
-
-/* NONE, also when the log is still being opened (`item->opening`), or the partition's error. */
-static int16_t fetch_read(struct fetch *fetch,
-                          struct fetch_item *item,
-                          uint32_t max_bytes,
-                          bool min_one)
-{
-    int16_t error = fetch_locate(fetch, item);
-    if (error != KAFKA_NONE) return error;
-    int result = replica_open(item->wait.replica);
-    item->opening = result == LOG_LATER;
-    if (item->opening) return KAFKA_NONE;
-    if (result != LOG_OK) return replica_error(result);
-    if (!item->wait.replica->began) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     struct log *log = item->wait.replica->log;
-    bool unsynced =
-        fetch->replica_id == -1 && replica_sync_pending(item->wait.replica, item->sync_offset);
-    item->high_watermark = log_high_watermark(log);
-    item->last_stable = log_last_stable(log);
-    item->log_start = log_start(log);
-    error = fetch_diverging(item);
-    if (error != KAFKA_NONE || item->diverging) return error;
-    if (item->wanted.fetch_offset < item->log_start ||
-        item->wanted.fetch_offset > log_end_assigned(log))
-        return KAFKA_OFFSET_OUT_OF_RANGE;
-    if (fetch->replica_id >= 0) error = fetch_follower(fetch, item);
-    if (error != KAFKA_NONE) return error;
-    struct log_read read = {
-        .offset = item->wanted.fetch_offset,
-        .offset_end = fetch_bound(fetch, item->wait.replica),
-        .max_bytes = max_bytes,
-        .min_one = min_one,
-    };
+    int result = LOG_OK;
     if (read.offset < read.offset_end) result = log_read(log, &read, &item->range);
     int64_t reached = item->range.size_bytes > 0 ? item->range.offset_next : read.offset;
     if (unsynced && reached >= item->high_watermark) fetch->pass.unsynced = true;
@@ -158,9 +115,40 @@ static int16_t fetch_read(struct fetch *fetch,
     return item->opening ? KAFKA_NONE : replica_error(result);
 }
 
-static bool is_replica_error(int16_t error)
+/* NONE, also when the log is still being opened (`item->opening`), or the partition's error. */
+static int16_t fetch_read(struct fetch *fetch,
+                          struct fetch_item *item,
+                          uint32_t max_bytes,
+                          bool min_one)
 {
-    return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_FENCED_LEADER_EPOCH;
+    int16_t error = fetch_locate(fetch, item);
+    if (error != KAFKA_NONE) return error;
+    int result = replica_open(item->wait.replica);
+    item->opening = result == LOG_LATER;
+    if (item->opening) return KAFKA_NONE;
+    if (result != LOG_OK) return replica_error(result);
+    if (!fetch_may_read(fetch, item->wait.replica)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    struct log *log = item->wait.replica->log;
+    bool unsynced =
+        fetch->replica_id == -1 && replica_sync_pending(item->wait.replica, item->sync_offset);
+    item->high_watermark = log_high_watermark(log);
+    item->last_stable = log_last_stable(log);
+    item->log_start = log_start(log);
+    item->read_replica = fetch_read_replica(fetch, item);
+    if (item->read_replica >= 0) return KAFKA_NONE;
+    error = fetch_diverging(item);
+    if (error != KAFKA_NONE || item->diverging) return error;
+    if (item->wanted.fetch_offset < item->log_start ||
+        item->wanted.fetch_offset > log_end_assigned(log))
+        return KAFKA_OFFSET_OUT_OF_RANGE;
+    struct log_read read = {
+        .offset = item->wanted.fetch_offset,
+        .offset_end = fetch_bound(fetch, item->wait.replica),
+        .max_bytes = max_bytes,
+        .min_one = min_one,
+    };
+    if (fetch->replica_id >= 0) error = fetch_follower_read(fetch, item, &read);
+    return error != KAFKA_NONE ? error : fetch_find_range(fetch, item, read, unsynced);
 }
 
 static uint32_t item_units(const struct fetch_item *item)
@@ -178,9 +166,11 @@ static void fetch_read_next(struct fetch *fetch)
     replica_wait_end(&item->wait);
     item->high_watermark = item->last_stable = item->log_start = -1;
     item->diverging = item->opening = false;
+    item->read_replica = -1;
     item->error = fetch_read(fetch, item, max, min_one);
     if (item->error != KAFKA_NONE) fetch_item_fail(item, item->error);
-    if (item->error != KAFKA_NONE || item->diverging) pass->urgent = true;
+    if (item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0)
+        pass->urgent = true;
     if (item->opening) pass->opening = true;
     pass->found_bytes += item->range.size_bytes;
     slice_spend(fetch->node->shard, item_units(item));
@@ -191,6 +181,7 @@ void fetch_item_fail(struct fetch_item *item, int16_t error)
     log_range_release(&item->range);
     item->error = error;
     item->diverging = false;
+    item->read_replica = -1;
     item->high_watermark = item->last_stable = item->log_start = -1;
 }
 
@@ -284,6 +275,7 @@ static void fetch_fill(struct fetch *fetch,
     out->high_watermark = item->high_watermark;
     out->last_stable_offset = item->last_stable;
     out->log_start_offset = item->log_start;
+    out->preferred_read_replica = item->read_replica;
     if (item->diverging) {
         out->diverging_epoch.epoch = item->diverging_epoch;
         out->diverging_epoch.end_offset = item->diverging_end;
@@ -292,11 +284,6 @@ static void fetch_fill(struct fetch *fetch,
     out->records =
         fetch->old != NULL ? fetch_old_records(item) : fetch_records(fetch->request, &item->range);
     if (item->error != KAFKA_NONE) request_error(fetch->request, item->error);
-    if (fetch->request->version >= 16 && is_replica_error(item->error) &&
-        item->wait.replica != NULL) {
-        out->current_leader.leader_id = partition_leader(item->wait.replica->state);
-        out->current_leader.leader_epoch = partition_leader_epoch(item->wait.replica->state);
-    }
 }
 
 /* Is the item part of an incremental answer? Notes what the client knows then. */
@@ -305,7 +292,7 @@ static bool fetch_news(const struct fetch *fetch, struct fetch_item *item)
     struct fetch_partition *cached = item->cached;
     if (cached == NULL) return true;
     bool news = item->range.size_bytes > 0 || item->error != KAFKA_NONE || item->diverging ||
-                cached->sent_high_watermark != item->high_watermark ||
+                item->read_replica >= 0 || cached->sent_high_watermark != item->high_watermark ||
                 cached->sent_log_start != item->log_start;
     if (!news && !fetch->full) return false;
     cached->sent_high_watermark = item->error == KAFKA_NONE ? item->high_watermark : -1;
@@ -330,7 +317,9 @@ static void fetch_output_next(struct fetch *fetch)
     struct fetch_output *output = &fetch->output;
     struct fetch_response *response = output->response;
     struct fetch_item *item = &fetch->items[output->next++];
-    if (!fetch_news(fetch, item)) return;
+    bool news = fetch_news(fetch, item);
+    if (fetch->replica_id >= 0) fetch_follower_sent(fetch, item);
+    if (!news) return;
     slice_spend(fetch->node->shard, item_units(item));
     if (output->last == NULL || !same_topic(fetch, output->last, item)) {
         struct fetch_response_fetchable_topic_response *topic =
@@ -341,7 +330,10 @@ static void fetch_output_next(struct fetch *fetch)
         topic->partitions.items = output->free_part;
     }
     output->last = item;
-    fetch_fill(fetch, item, output->free_part++);
+    fetch_fill(fetch, item, output->free_part);
+    if (item->error != KAFKA_NONE)
+        fetch_hint_leader(fetch, fetch_topic(fetch, item), output->free_part);
+    output->free_part++;
     response->responses.items[response->responses.count - 1].partitions.count++;
     log_range_release(&item->range);
 }
@@ -355,7 +347,7 @@ static void fetch_detach(struct fetch *fetch)
         replica_wait_end(&fetch->items[i].wait);
     shard_timer_cancel(&fetch->timeout);
     list_remove(&fetch->due);
-    if (fetch->session != NULL) fetch->session->busy = false;
+    fetch_session_release(&fetch->node->fetches->sessions, fetch->session);
 }
 
 /* The client is above a quota: no records, no news. A session goes on, and the next answer brings
@@ -366,7 +358,7 @@ static void fetch_withhold(struct fetch *fetch, struct fetch_response *response)
     for (uint32_t i = 0; i < fetch->item_count; i++)
         if (fetch->items[i].cached != NULL) fetch->items[i].cached->sent_high_watermark = -2;
     if (fetch->session == NULL || !fetch->full) return;
-    fetch_session_drop(&fetch->node->fetches->sessions, fetch->session);
+    fetch->session->closed = true;
     response->session_id = 0;
 }
 
@@ -381,13 +373,13 @@ static void fetch_respond(struct request *request)
         fetch_output_next(fetch);
     }
     response->session_id = fetch->session != NULL ? fetch->session->id : 0;
-    fetch_detach(fetch);
     if (fetch->replica_id >= 0)
         request->charged = true; /* Brokers are exempt. */
     else if (request->errand != NULL && fetch->session == NULL)
         ; /* A part of another shard's answer, which is charged as a whole. */
     else if (quotas_fetch(fetch->node, request, response))
         fetch_withhold(fetch, response);
+    fetch_detach(fetch);
     request_reply(request, response);
 }
 
@@ -419,19 +411,25 @@ static void fetch_make_due(struct fetch *fetch)
         list_append(&fetch->node->fetches->due, &fetch->due);
 }
 
+void fetch_changed(struct fetch *fetch)
+{
+    fetch->pass.stale = true;
+    fetch_make_due(fetch);
+}
+
 static void fetch_wake(struct replica_wait *wait, struct replica *replica, int events)
 {
     struct fetch_item *item = container_of(wait, struct fetch_item, wait);
     struct fetch *fetch = item->fetch;
     if (wait->replica == NULL) fetch_item_fail(item, wait->deleted_error);
     bool matters = (events & (LOG_EVENT_FAILED | LOG_EVENT_READY)) != 0 || replica->log == NULL ||
-                   !replica->began || partition_role(replica->state) != PARTITION_LEADER ||
+                   !fetch_may_read(fetch, replica) ||
+                   partition_check_epoch(replica->state, item->wanted.leader_epoch) != KAFKA_NONE ||
+                   (fetch->replica_id >= 0 && fetch_follower_behind(item->cached, replica)) ||
                    fetch_bound(fetch, replica) > item->wanted.fetch_offset ||
                    item->wanted.fetch_offset < log_start(replica->log) ||
                    (fetch->pass.unsynced && item->high_watermark < item->sync_offset);
-    if (!matters) return;
-    fetch->pass.stale = true;
-    fetch_make_due(fetch);
+    if (matters) fetch_changed(fetch);
 }
 
 /* When to respond if nothing changes after this pass. A log that is being opened does not delay
@@ -440,7 +438,9 @@ static int64_t fetch_respond_at_ms(const struct fetch *fetch)
 {
     const struct fetch_pass *pass = &fetch->pass;
     if (pass->unsynced) return fetch->disk_until_ms;
-    if (pass->urgent || fetch->hurried || fetch->item_count == 0) return 0;
+    if (pass->urgent || fetch->hurried) return 0;
+    if (fetch->item_count == 0 && (fetch->session == NULL || fetch->session->by_key.count == 0))
+        return 0;
     if (pass->opening && pass->found_bytes == 0) return MAX(fetch->disk_until_ms, fetch->until_ms);
     return pass->found_bytes >= fetch->min_bytes ? 0 : fetch->until_ms;
 }
@@ -472,6 +472,11 @@ void fetch_resume(struct fetch *fetch)
     assert(fetch->phase == FETCH_WAITING);
     fetch->phase = FETCH_READING;
     fetch->pass = (struct fetch_pass){0};
+    if (fetch->session != NULL && !fetch_load_items(fetch)) {
+        fetch_detach(fetch);
+        request_close(fetch->request, "not enough memory for a Fetch request");
+        return;
+    }
     request_work(fetch->request);
     fetch_read_some(fetch->request);
 }
@@ -504,6 +509,7 @@ void fetch_start(struct fetch *fetch, int32_t max_wait_ms)
         fetch_spread_start(fetch, max_wait_ms);
         return;
     }
+    if (fetch->session != NULL) fetch->session->fetch = fetch;
     request->parked = fetch;
     request->gone = fetch_gone;
     request->hurry = fetch_hurry;

@@ -24,6 +24,7 @@ struct fetch_item {
     int64_t high_watermark, last_stable, log_start; /* -1 with an error. */
     int64_t diverging_end;
     int32_t diverging_epoch;
+    int32_t read_replica; /* The follower that the consumer should use instead; -1: none. */
     int16_t error;
     bool diverging;
     bool opening; /* The log is not in memory yet. */
@@ -42,7 +43,7 @@ enum fetch_phase {
 struct fetch_pass {
     uint32_t next; /* Item. */
     uint64_t found_bytes;
-    bool urgent;   /* An error or a diverging epoch. */
+    bool urgent;   /* The fetcher must act, for example on an error. */
     bool opening;  /* A log or an index is being loaded. */
     bool unsynced; /* Acknowledged records that belong in the response wait for a sync. */
     bool stale;    /* A partition changed during the pass. */
@@ -61,7 +62,7 @@ struct fetch {
     struct node *node;
     struct fetch_session *session; /* NULL: none. */
     struct fetch_item *items;
-    uint32_t item_count;
+    uint32_t item_count, item_capacity;
     uint32_t max_bytes, min_bytes;
     int32_t replica_id;
     int64_t replica_epoch;
@@ -101,6 +102,33 @@ void fetch_resume(struct fetch *fetch);
 /* Respond with what the items have found. Ends the request; before it returns if the fetch is
  * spread. */
 void fetch_answer(struct fetch *fetch);
+
+/* A partition of the fetch has changed: read again at the end of this iteration. */
+void fetch_changed(struct fetch *fetch);
+
+/* fetch_request.c. Make the session's active partitions the items, unless they are already. The
+ * items must hold no ranges. False: no memory. */
+MUST_USE bool fetch_load_items(struct fetch *fetch);
+
+/* fetch_replica.c. Whether the replica may serve this fetch now, as the leader or a follower. */
+bool fetch_may_read(const struct fetch *fetch, const struct replica *replica);
+
+/* The follower that a consumer should read this item from, or -1. */
+int32_t fetch_read_replica(const struct fetch *fetch, const struct fetch_item *item);
+
+/* Record a follower's position and apply the leader throttle to `read`. Returns an error code. */
+int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct log_read *read);
+
+/* Whether a follower must hear of a change although there are no records for it. */
+bool fetch_follower_behind(const struct fetch_partition *cached, const struct replica *replica);
+
+/* The item of a follower's fetch is final, whether or not it is in the response. */
+void fetch_follower_sent(struct fetch *fetch, struct fetch_item *item);
+
+/* Name the partition's leader in a response with an error (KIP-951). `topic` may be NULL. */
+void fetch_hint_leader(struct fetch *fetch,
+                       const struct image_topic *topic,
+                       struct fetch_response_partition_data *out);
 
 /* fetch_spread.c. Has it items of other shards? */
 bool fetch_is_spread(const struct fetch *fetch);

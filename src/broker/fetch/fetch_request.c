@@ -59,12 +59,17 @@ static bool items_of_request(struct fetch *fetch, const struct fetch_request *in
     return true;
 }
 
-/* The session's partitions as items, in its order. */
-static bool items_of_session(struct fetch *fetch)
+bool fetch_load_items(struct fetch *fetch)
 {
-    fetch->items =
-        broker_array(fetch->request, fetch->session->by_key.count, sizeof(*fetch->items));
-    if (fetch->session->by_key.count > 0 && fetch->items == NULL) return false;
+    uint32_t count = fetch->session->by_key.count - fetch->session->idle_count;
+    if (count == fetch->item_count) return true;
+    for (; fetch->item_count > 0; fetch->item_count--)
+        replica_wait_end(&fetch->items[fetch->item_count - 1].wait);
+    if (count > fetch->item_capacity) {
+        fetch->item_capacity = MAX(count, 2 * fetch->item_capacity);
+        fetch->items = broker_array(fetch->request, fetch->item_capacity, sizeof(*fetch->items));
+        if (fetch->items == NULL) return false;
+    }
     list_foreach (link, &fetch->session->partitions) {
         struct fetch_partition *p = container_of(link, struct fetch_partition, link);
         struct fetch_wanted wanted = {p->topic_id,     p->name,
@@ -77,6 +82,23 @@ static bool items_of_session(struct fetch *fetch)
         item->cached = p;
     }
     return true;
+}
+
+/* A fetch that waits on other shards would not notice this shard's idle partitions. */
+static bool items_of_session(struct fetch *fetch)
+{
+    if (!fetch_load_items(fetch)) return false;
+    if (fetch->session->idle_count == 0 || !fetch_is_spread(fetch)) return true;
+    fetch_session_activate_all(fetch->session);
+    return fetch_load_items(fetch);
+}
+
+static void session_close(struct fetch_sessions *sessions, int32_t id)
+{
+    struct fetch_session *session = fetch_session_find(sessions, id);
+    if (session == NULL) return;
+    session->closed = true;
+    if (!session->busy) fetch_session_drop(sessions, session);
 }
 
 static bool session_take(struct node *node,
@@ -167,10 +189,7 @@ void handle_fetch(struct shard *shard, struct request *request)
     if (incremental) {
         if (!session_go_on(fetch, in, &memory)) return;
     } else {
-        struct fetch_session *old =
-            fetch_session_find(&fetch->node->fetches->sessions, in->session_id);
-        if (request->version >= FETCH_SESSIONS_SINCE && old != NULL && !old->busy)
-            fetch_session_drop(&fetch->node->fetches->sessions, old);
+        session_close(&fetch->node->fetches->sessions, in->session_id);
         fetch->full = true;
         if (request->version >= FETCH_SESSIONS_SINCE && in->session_epoch == 0)
             session_begin(fetch, in);

@@ -32,10 +32,35 @@ struct fetch_session *fetch_session_find(struct fetch_sessions *sessions, int32_
     return node == NULL ? NULL : container_of(node, struct fetch_session, node);
 }
 
+void fetch_session_activate(struct fetch_partition *partition)
+{
+    if (!partition->idle) return;
+    partition->idle = false;
+    partition->session->idle_count--;
+    replica_wait_end(&partition->wait);
+    list_remove(&partition->link);
+    list_append(&partition->session->partitions, &partition->link);
+}
+
+void fetch_session_activate_all(struct fetch_session *session)
+{
+    list_foreach (link, &session->idle)
+        fetch_session_activate(container_of(link, struct fetch_partition, link));
+}
+
+void fetch_session_release(struct fetch_sessions *sessions, struct fetch_session *session)
+{
+    if (session == NULL) return;
+    session->busy = false;
+    session->fetch = NULL;
+    if (session->closed) fetch_session_drop(sessions, session);
+}
+
 static void partition_drop(struct fetch_sessions *sessions,
                            struct fetch_session *session,
                            struct fetch_partition *p)
 {
+    fetch_session_activate(p);
     map_remove(&session->by_key, &p->node);
     list_remove(&p->link);
     mem_put(sessions->mem, p, p->size_bytes);
@@ -43,6 +68,7 @@ static void partition_drop(struct fetch_sessions *sessions,
 
 void fetch_session_drop(struct fetch_sessions *sessions, struct fetch_session *session)
 {
+    fetch_session_activate_all(session);
     list_foreach (link, &session->partitions)
         partition_drop(sessions, session, container_of(link, struct fetch_partition, link));
     map_free(&session->by_key);
@@ -105,6 +131,16 @@ static bool make_room(struct fetch_sessions *sessions,
     return true;
 }
 
+/* A follower abandons its session at every restart, and such sessions are large. */
+static void drop_abandoned(struct fetch_sessions *sessions, uint32_t shard, int64_t now_ms)
+{
+    list_foreach (link, &sessions->shards[shard]) {
+        struct fetch_session *session = container_of(link, struct fetch_session, link);
+        if (now_ms - session->used_ms <= FETCH_SESSION_EVICT_MS) return;
+        if (session->privileged && !session->busy) fetch_session_drop(sessions, session);
+    }
+}
+
 struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
                                         uint64_t random,
                                         int64_t now_ms,
@@ -114,6 +150,7 @@ struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
     if (sessions->shard_max == 0) return NULL;
     uint32_t shard = sessions->next_shard;
     sessions->next_shard = (shard + 1) % FETCH_SESSION_SHARDS;
+    drop_abandoned(sessions, shard, now_ms);
     if (!make_room(sessions, shard, now_ms, partition_count, privileged)) return NULL;
     struct fetch_session *session = mem_get(sessions->mem, sizeof(*session));
     if (session == NULL) return NULL;
@@ -130,6 +167,7 @@ struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
              fetch_session_find(sessions, session->id) != NULL);
     map_init(&session->by_key, sessions->mem, sessions->seed);
     list_init(&session->partitions);
+    list_init(&session->idle);
     session->node.key = id_key(&session->id);
     if (!map_insert(&sessions->by_id, &session->node))
         return mem_put(sessions->mem, session, sizeof(*session));
@@ -181,6 +219,8 @@ bool fetch_session_put(struct fetch_sessions *sessions,
         p->sent_log_start = -1;
         p->node.key = view_of(
             p->key, partition_key(p->key, wanted->topic_id, wanted->name, wanted->partition));
+        p->session = session;
+        list_init(&p->wait.link);
         list_init(&p->link);
         if (!map_insert(&session->by_key, &p->node)) {
             mem_put(sessions->mem, p, size);
@@ -188,6 +228,7 @@ bool fetch_session_put(struct fetch_sessions *sessions,
         }
         list_append(&session->partitions, &p->link);
     }
+    fetch_session_activate(p);
     p->max_bytes = wanted->max_bytes;
     p->fetch_offset = wanted->fetch_offset;
     p->log_start_offset = wanted->log_start_offset;

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/view.h"
+#include "broker/replica/replica.h"
 
 #define FETCH_SESSION_SHARDS    8u
 #define FETCH_SESSION_SHARD_IDS 268435455
@@ -21,6 +22,7 @@ struct fetch_partition {
     struct uuid topic_id; /* Zero below version 13. */
     struct view name;     /* Behind the key; empty from version 13 on. */
     int32_t partition;
+    bool idle;
     bool known; /* Its topic was there once: gone, it is an unknown topic and no unknown id. */
     int32_t max_bytes;
     int64_t fetch_offset;
@@ -29,6 +31,8 @@ struct fetch_partition {
     int32_t last_fetched_epoch;
     int64_t sent_high_watermark; /* What the client was told last; -1: tell it anew. */
     int64_t sent_log_start;
+    struct fetch_session *session;
+    struct replica_wait wait; /* While it is idle. */
     uint8_t key[];
 };
 
@@ -39,11 +43,15 @@ struct fetch_session {
     bool by_topic_id;
     bool privileged; /* A follower's. */
     bool busy;       /* A request of it is parked: it may not be evicted. */
+    bool closed;     /* While it was busy: it is dropped when that request ends. */
     int64_t created_ms;
     int64_t used_ms;
     struct map by_key;
-    struct list partitions;
-    struct list link; /* In its shard, least recently used first. */
+    struct list partitions; /* Those that the next fetch reads. */
+    struct list idle;       /* The others: a follower has all of them (fetch_replica.c). */
+    uint32_t idle_count;
+    struct fetch *fetch; /* While `busy`. */
+    struct list link;    /* In its shard, least recently used first. */
     uint32_t shard;
 };
 
@@ -104,6 +112,13 @@ void fetch_session_forget(struct fetch_sessions *sessions,
                           struct uuid topic_id,
                           struct view name,
                           int32_t partition);
+
+/* Move a partition, or all, from the idle list to the end of the order. No effect on others. */
+void fetch_session_activate(struct fetch_partition *partition);
+void fetch_session_activate_all(struct fetch_session *session);
+
+/* The session's request has ended. May drop it. Accepts NULL. */
+void fetch_session_release(struct fetch_sessions *sessions, struct fetch_session *session);
 
 /* e < 0 stays -1; the largest is followed by 1. */
 int32_t fetch_session_epoch_next(int32_t epoch);

@@ -180,6 +180,7 @@ static bool items_told(struct fetch_spread *spread)
         item->last_stable = item->told->last_stable_offset;
         item->log_start = item->told->log_start_offset;
         item->diverging = item->told->diverging_epoch.epoch >= 0;
+        item->read_replica = item->told->preferred_read_replica;
         item->range.size_bytes = item->told->records.size;
     }
     return true;
@@ -194,7 +195,7 @@ static bool spread_enough(struct fetch_spread *spread)
     memset(spread->found, 0, fetch->node->count * sizeof(spread->found[0]));
     for (uint32_t i = 0; i < fetch->item_count; i++) {
         const struct fetch_item *item = &fetch->items[i];
-        if (item->error != KAFKA_NONE || item->diverging) answer = true;
+        if (item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0) answer = true;
         spread->found[spread->owners[i]] += item->range.size_bytes;
         total += item->range.size_bytes;
     }
@@ -226,7 +227,7 @@ static void spread_fail(struct fetch_spread *spread, const char *why)
     struct errand *errands[NET_SHARDS_MAX];
     uint32_t count = fetch->node->count;
     memcpy(errands, spread->errands, count * sizeof(errands[0]));
-    if (fetch->session != NULL) fetch->session->busy = false;
+    fetch_session_release(&fetch->node->fetches->sessions, fetch->session);
     if (spread->gone)
         request_finish(request);
     else
@@ -318,7 +319,7 @@ void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
     }
     if (spread == NULL || spread->owners == NULL || spread->errands == NULL ||
         spread->messages == NULL || spread->found == NULL) {
-        if (fetch->session != NULL) fetch->session->busy = false;
+        fetch_session_release(&fetch->node->fetches->sessions, fetch->session);
         request_close(request, "not enough memory for a Fetch request");
         return;
     }

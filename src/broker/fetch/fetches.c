@@ -13,6 +13,8 @@ struct fetches *fetches_new(struct node *node)
     fetches->sessions.owner = node->index;
     fetches->sessions.owners = node->count;
     fetches->max_bytes.name = "fetch.max.bytes";
+    fetches->rack_aware =
+        view_is(broker_setting(node, VIEW("replica.selector.class")), FETCHES_RACK_SELECTOR);
     list_init(&fetches->due);
     return fetches;
 }
@@ -23,6 +25,12 @@ void fetches_free(struct node *node, struct fetches *fetches)
     assert(list_empty(&fetches->due));
     fetch_sessions_free(&fetches->sessions);
     mem_put(node->mem, fetches, sizeof(*fetches));
+}
+
+void fetches_stop(struct node *node)
+{
+    map_foreach (entry, &node->fetches->sessions.by_id)
+        fetch_session_activate_all(container_of(entry, struct fetch_session, node));
 }
 
 bool fetches_due(const struct node *node)

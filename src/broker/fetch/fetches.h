@@ -6,9 +6,12 @@
 #include "broker/broker.h"
 #include "broker/fetch/fetch_session.h"
 
+#define FETCHES_RACK_SELECTOR "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
 struct fetches {
     struct fetch_sessions sessions;
     struct setting_number max_bytes; /* fetch.max.bytes */
+    bool rack_aware;                 /* replica.selector.class */
     struct list due;                 /* Parked fetches whose partitions have changed. */
 };
 
@@ -17,6 +20,9 @@ MUST_USE struct fetches *fetches_new(struct node *node);
 
 /* All requests must have ended. Accepts NULL. */
 void fetches_free(struct node *node, struct fetches *fetches);
+
+/* At shutdown: sessions stop watching replicas. */
+void fetches_stop(struct node *node);
 
 /* Whether fetches_resume() has work; the event loop must not sleep then. */
 bool fetches_due(const struct node *node);

@@ -57,6 +57,20 @@ static int16_t listed_supported(int16_t version, int64_t timestamp)
     return version >= since[-timestamp] ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
 }
 
+/* The offset may be at or above the high watermark. A new leader's can still be below what its
+ * predecessor reported, and offsets must not go backwards (KIP-207). */
+static enum replica_step listed_at_end(struct listed *item)
+{
+    const struct replica *replica = item->base.wait.replica;
+    if (!replica->replicated || listed_for_broker(item) ||
+        log_high_watermark(replica->log) >= partition_leader_epoch_start(replica->state))
+        return REPLICA_STEP_DONE;
+    item->out->offset = item->out->leader_epoch = -1;
+    return replica_item_fail(&item->base, item->base.request->version >= 5
+                                              ? KAFKA_OFFSET_NOT_AVAILABLE
+                                              : KAFKA_LEADER_NOT_AVAILABLE);
+}
+
 static void listed_query_done(struct log_query *query)
 {
     replica_item_resume(&container_of(query, struct listed, query)->base);
@@ -74,12 +88,12 @@ static enum replica_step listed_by_time(struct listed *item)
         log_query_start(query);
         return REPLICA_STEP_JOB;
     }
-    if (query->result == LOG_NOT_FOUND) return REPLICA_STEP_DONE;
+    if (query->result == LOG_NOT_FOUND) return listed_at_end(item);
     if (query->result != LOG_OK)
         return replica_item_fail(&item->base, replica_error(query->result));
     /* The largest timestamp is often in a record that arrived after this request. */
     if (replica_sync_pending(item->base.wait.replica, query->offset + 1)) return REPLICA_STEP_WAIT;
-    if (query->offset >= listed_end(item)) return REPLICA_STEP_DONE;
+    if (query->offset >= listed_end(item)) return listed_at_end(item);
     item->out->offset = query->offset;
     item->out->timestamp = query->found_timestamp_ms;
     item->out->leader_epoch = query->leader_epoch;
@@ -152,7 +166,7 @@ static enum replica_step listed_step(struct replica_item *base)
     case OFFSET_LATEST:
         item->out->offset = listed_end(item);
         item->out->leader_epoch = epoch;
-        return REPLICA_STEP_DONE;
+        return listed_at_end(item);
     case OFFSET_EARLIEST:
     case OFFSET_EARLIEST_LOCAL:
         item->out->offset = log_start(log);

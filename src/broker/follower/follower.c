@@ -84,16 +84,20 @@ static const char *log_problem(int result)
     }
 }
 
-static bool in_isr(const struct replica *replica)
+/* The leader's high watermark may be waiting for it, so it is not throttled. */
+static bool is_in_sync(const struct follower *follower)
 {
-    return partition_replica(replica->state, replica->node->options.node_id)->in_isr;
+    const struct replica *replica = follower->wait.replica;
+    return follower->lag == 0 ||
+           partition_replica(replica->state, replica->node->options.node_id)->in_isr;
 }
 
 int32_t follower_max_bytes(const struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
     int32_t bytes = follower->fetcher->all->partition_bytes;
-    return in_isr(replica) ? bytes : (int32_t)MIN(throttle_rate(replica, THROTTLE_FOLLOWER), bytes);
+    return is_in_sync(follower) ? bytes
+                                : (int32_t)MIN(throttle_rate(replica, THROTTLE_FOLLOWER), bytes);
 }
 
 void follower_resume(struct follower *follower)
@@ -111,7 +115,7 @@ void follower_resume(struct follower *follower)
         replica->caught_up = true;
         placed_note(replica);
     }
-    int64_t wait_ms = in_isr(replica) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
+    int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
     if (wait_ms > 0)
         delay(follower, MIN(wait_ms, THROTTLE_CHECK_MS));
     else
@@ -246,7 +250,7 @@ static bool append(struct follower *follower, struct view records, struct buf *b
     };
     struct log_appended appended;
     int result = log_append(replica->log, &in, &appended);
-    throttle_record(replica, THROTTLE_FOLLOWER, records.size, in_isr(replica));
+    throttle_record(replica, THROTTLE_FOLLOWER, records.size, is_in_sync(follower));
     follower->fetcher->all->fetched_bytes += records.size;
     list_remove(&follower->member);
     list_append(&follower->fetcher->members, &follower->member);

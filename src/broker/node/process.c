@@ -9,6 +9,7 @@
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/fetch/fetches.h"
 #include "broker/follower/followers.h"
 #include "broker/node/directories.h"
 #include "broker/node/dynamic.h"
@@ -114,6 +115,7 @@ static void advance_draining(struct process *process)
     for (uint32_t i = 0; i < process->shard_count; i++) {
         produces_stop(process->peers[i]);
         followers_close(process->peers[i]);
+        fetches_stop(process->peers[i]);
         shard_disconnect(process->peers[i]->shard);
     }
     enter(process, PROCESS_DISCONNECTING);

@@ -4,6 +4,9 @@
  * flushed offset. */
 #include "broker/produce/produce_internal.h"
 #include "broker/replica/replica.h"
+#include "broker/replica/replica_request.h"
+
+#define LEADER_HINTS_SINCE 10
 
 static void produce_become(struct produce_part *part, enum produce_state state)
 {
@@ -33,8 +36,52 @@ static bool produce_overtakes(const struct produce_part *part)
     return !list_empty(opening) && opening->next != &part->opening;
 }
 
+/* NULL: unknown, after its replica was removed. */
+static const struct image_topic *produce_topic(const struct produce_part *part)
+{
+    const struct produce *produce = part->produce;
+    const struct image *image = produce->node->image;
+    if (part->wait.replica != NULL) return image_topic_by_id(image, part->wait.replica->topic_id);
+    if (part != &produce->parts[produce->started - 1]) return NULL;
+    const struct produce_response_topic_produce_response *topic =
+        &produce->response->responses.items[produce->topic];
+    return uuid_is_zero(topic->topic_id) ? image_topic(image, topic->name)
+                                         : image_topic_by_id(image, topic->topic_id);
+}
+
+static void produce_hint_leader(struct produce_part *part)
+{
+    struct request *request = part->produce->request;
+    struct produce_response *response = part->produce->response;
+    if (request->version < LEADER_HINTS_SINCE) return;
+    struct replica_hint hint = replica_hint(request, produce_topic(part), part->out->index);
+    part->out->current_leader.leader_id = hint.leader;
+    part->out->current_leader.leader_epoch = hint.leader_epoch;
+    if (hint.endpoint == NULL) return;
+    for (int32_t i = 0; i < response->node_endpoints.count; i++)
+        if (response->node_endpoints.items[i].node_id == hint.leader) return;
+    struct produce_response_node_endpoint *items = replica_request_grow(
+        request, response->node_endpoints.items, response->node_endpoints.count, sizeof(*items));
+    if (items == NULL) return;
+    response->node_endpoints.items = items;
+    items[response->node_endpoints.count++] = (struct produce_response_node_endpoint){
+        .node_id = hint.leader,
+        .host = arena_copy(&request->arena, hint.endpoint->host),
+        .port = hint.endpoint->port,
+        .rack = arena_copy(&request->arena, hint.rack),
+    };
+}
+
+static bool produce_lacks_replicas(const struct produce_part *part)
+{
+    struct replica *replica = part->wait.replica;
+    return replica->replicated && part->produce->acks == -1 &&
+           !partition_enough_in_sync(replica->state, replica_min_insync(replica));
+}
+
 void produce_fail(struct produce_part *part, int16_t error)
 {
+    if (error == KAFKA_NOT_LEADER_OR_FOLLOWER) produce_hint_leader(part);
     produce_become(part, PRODUCE_DONE);
     part->out->error_code = error;
     part->out->base_offset = -1;
@@ -96,6 +143,10 @@ static bool produce_reached(const struct produce_part *part)
 static void produce_acknowledge(struct produce_part *part)
 {
     struct replica *replica = part->wait.replica;
+    if (produce_lacks_replicas(part)) {
+        part->out->error_code = KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
+        request_error(part->produce->request, part->out->error_code);
+    }
     replica->acked_end = MAX(replica->acked_end, part->offset_end);
     produce_become(part, PRODUCE_DONE);
 }
@@ -121,6 +172,10 @@ void produce_append(struct produce_part *part)
     int result = replica_open(part->wait.replica);
     if (result == LOG_OK && partition_role(part->wait.replica->state) != PARTITION_LEADER) {
         produce_fail(part, KAFKA_NOT_LEADER_OR_FOLLOWER);
+        return;
+    }
+    if (result == LOG_OK && produce_lacks_replicas(part)) {
+        produce_fail(part, KAFKA_NOT_ENOUGH_REPLICAS);
         return;
     }
     struct log_appended appended = {0};

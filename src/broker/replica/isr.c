@@ -196,7 +196,7 @@ static bool add_proposal(struct alter *alter, const struct replica *replica)
         const struct partition_member *member = partition_member(replica->state, i);
         bool own = member->id == alter->in.broker_id;
         if (member->proposed)
-            add_member(part, member->id, own ? alter->in.broker_epoch : member->epoch);
+            add_member(part, member->id, own ? alter->in.broker_epoch : member->proposed_epoch);
     }
     return true;
 }

@@ -231,6 +231,23 @@ void replica_request_start(struct request *request,
     run(request);
 }
 
+struct replica_hint replica_hint(const struct request *request,
+                                 const struct image_topic *topic,
+                                 int32_t partition)
+{
+    const struct image_partition *state = topic == NULL ? NULL : image_partition(topic, partition);
+    if (state == NULL) return (struct replica_hint){.leader = -1, .leader_epoch = -1};
+    struct replica_hint hint = {.leader = state->leader, .leader_epoch = state->leader_epoch};
+    const struct node *node = node_of(request->shard);
+    const struct image_node *broker = image_broker(node->image, state->leader);
+    /* A node alone may have registered another address than the one its client has reached. */
+    if (broker == NULL || broker->fenced || image_count(node->image, IMAGE_BROKER) == 1)
+        return hint;
+    hint.endpoint = image_endpoint(broker, view_of_string(request->listener->name));
+    hint.rack = broker->rack;
+    return hint;
+}
+
 void *replica_request_grow(struct request *request, void *items, int32_t count, size_t item_bytes)
 {
     bool full = count == 0 || (count >= GROW_FIRST && (count & (count - 1)) == 0);

@@ -59,6 +59,18 @@ enum replica_step replica_item_fail(struct replica_item *item, int16_t error);
 /* The item's job has finished. Not from inside `step`. */
 void replica_item_resume(struct replica_item *item);
 
+/* Where a client should send its request instead (KIP-951). Valid until the image changes. */
+struct replica_hint {
+    int32_t leader, leader_epoch;          /* -1: unknown. */
+    const struct image_endpoint *endpoint; /* For the request's listener. NULL: none, or fenced. */
+    struct view rack;
+};
+
+/* `topic` may be NULL. */
+struct replica_hint replica_hint(const struct request *request,
+                                 const struct image_topic *topic,
+                                 int32_t partition);
+
 /* Make room for element `count` of an array in the request's arena that starts as NULL and only
  * grows through this function. Returns the array, which may have moved, or NULL without memory. */
 MUST_USE void *replica_request_grow(struct request *request,

@@ -176,12 +176,19 @@ static void spread_all(struct request *request, const struct spread_rule *rule)
     spread_send(spread);
 }
 
-/* A session's shard is told by its id (fetch_session.h). */
+/* A session's shard is told by its id (fetch_session.h). A follower's new session goes to the shard
+ * of its first partition, which owns them all if both brokers have the same dohle.shards. */
 static uint32_t session_owner(const struct request *request)
 {
     const struct fetch_request *in = request->message;
-    bool named = request->version >= FETCH_SESSIONS_SINCE && in->session_id != 0;
-    return named ? (uint32_t)in->session_id % request->shard->count : request->shard->index;
+    const struct node *node = node_of(request->shard);
+    if (request->version >= FETCH_SESSIONS_SINCE && in->session_id != 0)
+        return (uint32_t)in->session_id % node->count;
+    if (in->replica_state.replica_id < 0 || in->topics.count <= 0) return node->index;
+    const struct fetch_request_fetch_topic *first = in->topics.items;
+    const struct image_topic *topic = image_topic_by_id(node->image, first->topic_id);
+    if (topic == NULL || first->partitions.count <= 0) return node->index;
+    return shards_owner(node, topic->name, first->partitions.items->partition);
 }
 
 static void spread_handle(struct shard *shard, struct request *request)

@@ -47,6 +47,11 @@ static int run_member(struct cli *cli)
     return ask(cli, "member", 2);
 }
 
+static int run_partition(struct cli *cli)
+{
+    return ask(cli, "partition", 2);
+}
+
 static int run_broker(struct cli *cli)
 {
     return ask(cli, "broker", 1);
@@ -74,6 +79,22 @@ const struct cli_command command_explain_member = {
     .words_min = 2,
     .words_max = 2,
     .run = run_member,
+};
+
+extern const struct cli_command command_explain_partition;
+const struct cli_command command_explain_partition = {
+    .name = "explain partition",
+    .group = CLI_LOOK,
+    .summary = "show why a replica is out of sync or none leads",
+    .arguments = "TOPIC N [--json] [--data DIR | --http ADDRESS:PORT]",
+    .about = "Shows the state of a partition and of each replica, and the offsets of this node's "
+             "copy. The leader also knows how far each follower is behind; a follower knows why "
+             "its own fetches fail.\n\n"
+             "The exit code is 1 if the partition does not exist.",
+    .options = options,
+    .words_min = 2,
+    .words_max = 2,
+    .run = run_partition,
 };
 
 extern const struct cli_command command_explain_broker;

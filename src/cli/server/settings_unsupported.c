@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/fetch/fetches.h"
 #include "broker/node/dynamic.h"
 #include "cli/server/settings.h"
 #include "core/config.h"
@@ -40,6 +41,9 @@ static void check_implemented(struct settings *settings,
     if (uses_provider(settings, property))
         settings_report(settings, SAY_ERROR, property,
                         "config.providers is not supported; replace the variable with its value");
+    else if (view_is(property->name, "replica.selector.class") && property->value.size > 0 &&
+             !view_is(config_normalize(def, property->value), FETCHES_RACK_SELECTOR))
+        warning = "accepted but ignored: only " FETCHES_RACK_SELECTOR " is built in";
     else if (view_is(property->name, "max.connections.per.ip.overrides"))
         warning = dynamic_host_limits_warning(property->value);
     else if (property->name.size != def->name_size &&

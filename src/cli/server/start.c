@@ -18,6 +18,7 @@
 
 #include "base/limits.h"
 #include "broker/monitoring/explain.h"
+#include "broker/monitoring/explain_partition.h"
 #include "broker/monitoring/stats.h"
 #include "broker/raft/raft.h"
 #include "cli/server/start_cluster.h"
@@ -131,12 +132,14 @@ static enum cli_exit open_node(struct start *start)
 
 /* Pages that a shard writes; `dohle explain` asks for them. */
 static const struct console_page pages[] = {
-    {"/explain/access/",      "application/json; charset=utf-8", explain_access_json},
-    {"/explain/text/access/", "text/plain; charset=utf-8",       explain_access_text},
-    {"/explain/broker/",      "application/json; charset=utf-8", explain_broker_json},
-    {"/explain/text/broker/", "text/plain; charset=utf-8",       explain_broker_text},
-    {"/explain/member/",      "application/json; charset=utf-8", explain_member_json},
-    {"/explain/text/member/", "text/plain; charset=utf-8",       explain_member_text},
+    {"/explain/access/",         "application/json; charset=utf-8", explain_access_json   },
+    {"/explain/text/access/",    "text/plain; charset=utf-8",       explain_access_text   },
+    {"/explain/broker/",         "application/json; charset=utf-8", explain_broker_json   },
+    {"/explain/text/broker/",    "text/plain; charset=utf-8",       explain_broker_text   },
+    {"/explain/member/",         "application/json; charset=utf-8", explain_member_json   },
+    {"/explain/text/member/",    "text/plain; charset=utf-8",       explain_member_text   },
+    {"/explain/partition/",      "application/json; charset=utf-8", explain_partition_json},
+    {"/explain/text/partition/", "text/plain; charset=utf-8",       explain_partition_text},
 };
 
 /* After the node, which locks the directory, so that the socket there is ours. */

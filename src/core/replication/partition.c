@@ -345,8 +345,10 @@ bool partition_propose(struct partition *partition, const struct image *image, i
         differs = differs || belongs_in_isr(p, member, now_ms) != member->in_isr;
     }
     if (differs && may_propose(p)) {
-        for (uint32_t i = 0; i < p->member_count; i++)
+        for (uint32_t i = 0; i < p->member_count; i++) {
             p->members[i].proposed = belongs_in_isr(p, &p->members[i], now_ms);
+            p->members[i].proposed_epoch = p->members[i].epoch;
+        }
         p->proposal = PROPOSAL_UNSENT;
     }
     return p->proposal == PROPOSAL_UNSENT;

@@ -155,13 +155,14 @@ struct partition_member {
     int32_t id;
     bool in_isr;
     bool proposed;
-    bool joining;         /* Outside the ISR but keeping up: the high watermark waits for it. */
-    int64_t end;          /* Its fetch offset. -1: it has not fetched in this leader epoch. */
-    int64_t log_start;    /* -1: as above. */
-    int64_t epoch;        /* The broker epoch of its fetches. -1: none. */
-    int64_t caught_up_ms; /* When it last had the whole log. Not updated while it still has. */
-    int64_t last_end;     /* The leader's end at its last fetch, */
-    int64_t last_ms;      /* and when that was. */
+    bool joining;           /* Outside the ISR but keeping up: the high watermark waits for it. */
+    int64_t end;            /* Its fetch offset. -1: it has not fetched in this leader epoch. */
+    int64_t log_start;      /* -1: as above. */
+    int64_t epoch;          /* The broker epoch of its fetches. -1: none. */
+    int64_t proposed_epoch; /* `epoch` when it was proposed: a restart since may have wiped it. */
+    int64_t caught_up_ms;   /* When it last had the whole log. Not updated while it still has. */
+    int64_t last_end;       /* The leader's end at its last fetch, */
+    int64_t last_ms;        /* and when that was. */
 };
 
 /* By position in the assignment, or by broker id. NULL: none. Valid until partition_follow(). */

@@ -140,7 +140,7 @@ bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition
             logs_say(
                 logs,
                 "partition directory \"%s/%.*s-%d\" is missing, so the partition is offline; "
-                "stop the node and restore the directory, or create it empty to accept the loss",
+                "unless another replica leads it, stop the node and restore the directory, or create it empty to accept the loss",
                 directory->path, (int)topic.size, (const char *)topic.data, partition);
         entry->reported = directory->missing.offline = true;
         return true;

@@ -1,0 +1,149 @@
+/* fetch_replica.c - what Fetch does only for replicated partitions: serving followers, serving
+ * consumers from a follower (KIP-392), and leader hints (KIP-951).
+ *
+ * A partition that a follower has completely becomes idle in its session. Fetches skip it until the
+ * replica's next event, so their cost depends only on the partitions that change. */
+#include "broker/fetch/fetch.h"
+#include "broker/replica/replica_request.h"
+#include "gen/fetch_request.h"
+#include "gen/fetch_response.h"
+
+#define FOLLOWER_READS_SINCE 11
+#define LEADER_HINTS_SINCE   16
+
+/* ---- consumers ------------------------------------------------------------------------------- */
+
+/* Unlike Kafka, a follower outside the ISR refuses: its OFFSET_OUT_OF_RANGE could make a consumer
+ * reset its position. */
+bool fetch_may_read(const struct fetch *fetch, const struct replica *replica)
+{
+    if (replica->began) return true;
+    return fetch->replica_id < 0 && fetch->request->version >= FOLLOWER_READS_SINCE &&
+           replica->follower != NULL && partition_role(replica->state) == PARTITION_FOLLOWER &&
+           log_is_ready(replica->log) &&
+           partition_replica(replica->state, fetch->node->options.node_id)->in_isr;
+}
+
+int32_t fetch_read_replica(const struct fetch *fetch, const struct fetch_item *item)
+{
+    const struct fetch_request *in = fetch->request->message;
+    const struct replica *replica = item->wait.replica;
+    if (!fetch->node->fetches->rack_aware || fetch->replica_id >= 0 || in->rack_id.size == 0 ||
+        !replica->began)
+        return -1;
+    return partition_read_replica(replica->state, fetch->node->image, in->rack_id,
+                                  view_of_string(fetch->request->listener->name),
+                                  item->wanted.fetch_offset);
+}
+
+void fetch_hint_leader(struct fetch *fetch,
+                       const struct image_topic *topic,
+                       struct fetch_response_partition_data *out)
+{
+    struct fetch_response *response = fetch->output.response;
+    if (fetch->request->version < LEADER_HINTS_SINCE || fetch->replica_id >= 0) return;
+    if (out->error_code != KAFKA_NOT_LEADER_OR_FOLLOWER &&
+        out->error_code != KAFKA_FENCED_LEADER_EPOCH)
+        return;
+    struct replica_hint hint = replica_hint(fetch->request, topic, out->partition_index);
+    out->current_leader.leader_id = hint.leader;
+    out->current_leader.leader_epoch = hint.leader_epoch;
+    if (hint.endpoint == NULL) return;
+    for (int32_t i = 0; i < response->node_endpoints.count; i++)
+        if (response->node_endpoints.items[i].node_id == hint.leader) return;
+    struct fetch_response_node_endpoint *items =
+        replica_request_grow(fetch->request, response->node_endpoints.items,
+                             response->node_endpoints.count, sizeof(*items));
+    if (items == NULL) return;
+    response->node_endpoints.items = items;
+    items[response->node_endpoints.count++] = (struct fetch_response_node_endpoint){
+        .node_id = hint.leader,
+        .host = arena_copy(&fetch->request->arena, hint.endpoint->host),
+        .port = hint.endpoint->port,
+        .rack = arena_copy(&fetch->request->arena, hint.rack),
+    };
+}
+
+/* ---- followers ------------------------------------------------------------------------------- */
+
+/* DeleteRecords waits for the followers' log start offsets, and their consumers wait for the high
+ * watermark. Without such consumers, the high watermark is not worth a response of its own. */
+bool fetch_follower_behind(const struct fetch_partition *cached, const struct replica *replica)
+{
+    if (cached == NULL) return false;
+    return cached->sent_log_start != log_start(replica->log) ||
+           (replica->node->fetches->rack_aware &&
+            cached->sent_high_watermark != log_high_watermark(replica->log));
+}
+
+static bool is_in_sync(const struct partition_member *member)
+{
+    return member->in_isr || member->proposed || member->joining;
+}
+
+int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct log_read *read)
+{
+    struct replica *replica = item->wait.replica;
+    struct partition_fetch position = {
+        .replica = fetch->replica_id,
+        .epoch = fetch->replica_epoch,
+        .fetch_offset = item->wanted.fetch_offset,
+        .log_start = item->wanted.log_start_offset,
+        .now_ms = io_now_ms(fetch->node->io),
+        .image = fetch->node->image,
+    };
+    enum partition_fetched result = replica_fetched(replica, &position);
+    if (result == PARTITION_E_REPLICA && item->wanted.leader_epoch >= 0)
+        return KAFKA_UNKNOWN_LEADER_EPOCH;
+    if (result == PARTITION_E_REPLICA || result == PARTITION_E_STALE)
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    item->high_watermark = log_high_watermark(replica->log);
+    item->last_stable = log_last_stable(replica->log);
+    if (fetch_follower_behind(item->cached, replica)) fetch->pass.urgent = true;
+    if (is_in_sync(partition_replica(replica->state, fetch->replica_id))) return KAFKA_NONE;
+    read->max_bytes =
+        (uint32_t)MIN(throttle_rate(replica, THROTTLE_LEADER), (int64_t)read->max_bytes);
+    if (throttle_wait_ms(replica, THROTTLE_LEADER) > 0) read->offset_end = read->offset;
+    return KAFKA_NONE;
+}
+
+/* Whether the follower has everything that it would be sent now. */
+static bool is_current(const struct fetch_partition *cached, const struct replica *replica)
+{
+    return replica->log != NULL && replica->began && log_is_ready(replica->log) &&
+           cached->leader_epoch == partition_leader_epoch(replica->state) &&
+           cached->fetch_offset == log_end_written(replica->log) &&
+           !fetch_follower_behind(cached, replica);
+}
+
+static void idle_changed(struct replica_wait *wait, struct replica *replica, int events)
+{
+    struct fetch_partition *cached = container_of(wait, struct fetch_partition, wait);
+    (void)events;
+    fetch_session_activate(cached);
+    if (cached->session->fetch != NULL && !is_current(cached, replica))
+        fetch_changed(cached->session->fetch);
+}
+
+void fetch_follower_sent(struct fetch *fetch, struct fetch_item *item)
+{
+    struct replica *replica = item->wait.replica;
+    struct fetch_partition *cached = item->cached;
+    if (replica == NULL || item->error != KAFKA_NONE || item->diverging || item->opening) return;
+    const struct partition_member *member = partition_replica(replica->state, fetch->replica_id);
+    if (member == NULL) return;
+    if (item->range.size_bytes > 0) {
+        throttle_record(replica, THROTTLE_LEADER, item->range.size_bytes, is_in_sync(member));
+        return;
+    }
+    if (cached == NULL || !fetch->by_topic_id || process_closing(fetch->node->process)) return;
+    if (!member->in_isr || !is_current(cached, replica) ||
+        cached->sent_high_watermark != log_high_watermark(replica->log))
+        return;
+    cached->idle = true;
+    cached->wait.wake = idle_changed;
+    replica_wait_on(replica, &cached->wait);
+    list_remove(&cached->link);
+    list_append(&fetch->session->idle, &cached->link);
+    fetch->session->idle_count++;
+}

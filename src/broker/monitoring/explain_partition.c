@@ -1,0 +1,267 @@
+/* explain_partition.c - see explain_partition.h.
+ *
+ * Every node knows the metadata. Only the leader knows the followers' positions, and only a
+ * follower knows why its own fetches fail. */
+#include "broker/monitoring/explain_partition.h"
+
+#include "broker/broker.h"
+#include "broker/follower/followers.h"
+#include "broker/monitoring/explain.h"
+#include "broker/shard/shards.h"
+
+enum { HTTP_OK = 200, HTTP_BAD_REQUEST = 400, HTTP_NOT_FOUND = 404, HTTP_MISDIRECTED = 421 };
+
+#define SILENT_MS 2000 /* Beyond replica.fetch.wait.max.ms: a follower has stopped fetching. */
+
+struct subject {
+    struct node *node;
+    struct view topic;
+    int32_t index;
+    const struct image_partition *state;
+    struct replica *replica; /* NULL: none on this node. */
+    const struct log *log;   /* NULL unless it is open. */
+    int32_t min_insync;
+};
+
+/* Scripts compare `code`; `text` may change. */
+struct finding {
+    const char *code, *text;
+};
+
+static int find(struct shard *shard, struct view rest, struct out *out, struct subject *subject)
+{
+    struct node *node = node_of(shard);
+    const uint8_t *slash = memchr(rest.data, '/', rest.size);
+    struct view name = view_of(rest.data, slash == NULL ? 0 : (uint32_t)(slash - rest.data));
+    int64_t index = -1;
+    if (slash == NULL || !topic_name_valid(name) ||
+        !config_parse_int64(view_of(slash + 1, rest.size - name.size - 1), &index) || index < 0 ||
+        index > INT32_MAX) {
+        out_text(out, "invalid topic name or partition number; use /explain/partition/TOPIC/N\n");
+        return HTTP_BAD_REQUEST;
+    }
+    *subject = (struct subject){.node = node, .topic = name, .index = (int32_t)index};
+    if (shards_owner(node, name, subject->index) != node->index) return HTTP_MISDIRECTED;
+    const struct image_topic *topic = image_topic(node->image, name);
+    subject->state = topic == NULL ? NULL : image_partition(topic, subject->index);
+    if (subject->state == NULL) return HTTP_NOT_FOUND;
+    subject->min_insync = (int32_t)MIN(topic_setting_number(node, name, "min.insync.replicas"),
+                                       subject->state->counts[IMAGE_REPLICAS]);
+    struct replica *replica = subject->replica = replica_find(node, topic->id, subject->index);
+    if (replica != NULL && replica->log != NULL && log_is_ready(replica->log))
+        subject->log = replica->log;
+    return HTTP_OK;
+}
+
+static bool is_in(const struct subject *subject, enum image_list list, int32_t id)
+{
+    return image_ids_have(image_list(subject->state, list), id);
+}
+
+/* What the leader knows of a follower. NULL on other nodes. */
+static const struct partition_member *position_of(const struct subject *subject, int32_t id)
+{
+    bool leads = subject->log != NULL && subject->replica->began;
+    return leads && id != subject->state->leader ? partition_replica(subject->replica->state, id)
+                                                 : NULL;
+}
+
+static struct finding partition_finding(const struct subject *subject)
+{
+    const uint16_t *counts = subject->state->counts;
+    if (subject->state->leader == IMAGE_NO_LEADER)
+        return (struct finding){
+            "offline",
+            "no replica that is known to have all committed records is available. Bring back one "
+            "marked ISR, ELR or last leader, or accept data loss with an unclean leader election"};
+    if (counts[IMAGE_ISR] < subject->min_insync)
+        return (struct finding){
+            "under-min-isr",
+            "acks=all is refused, and new records stay invisible, until more replicas are in sync"};
+    if (counts[IMAGE_ADDING] + counts[IMAGE_REMOVING] > 0)
+        return (struct finding){"reassigning", "this ends when the new replicas are in sync"};
+    if (counts[IMAGE_ISR] < counts[IMAGE_REPLICAS])
+        return (struct finding){"under-replicated", "not all replicas are in sync"};
+    return (struct finding){"in-sync", "all replicas are in the ISR"};
+}
+
+static struct finding lag_finding(const struct subject *subject, int32_t id)
+{
+    const struct partition_member *member = position_of(subject, id);
+    int64_t silent_ms =
+        SILENT_MS + broker_setting_number(subject->node, "replica.fetch.wait.max.ms");
+    if (member == NULL)
+        return (struct finding){"behind", "out of sync; the leader knows by how much"};
+    if (member->proposed)
+        return (struct finding){"joining",
+                                "caught up; the controller has not added it to the ISR yet"};
+    if (member->end < 0 || io_now_ms(subject->node->io) - member->last_ms > silent_ms)
+        return (struct finding){"not-fetching", "it is not fetching; that broker knows why"};
+    if (throttle_rate(subject->replica, THROTTLE_LEADER) != INT64_MAX)
+        return (struct finding){"throttled",
+                                "catching up, limited by leader.replication.throttled.rate"};
+    return (struct finding){"behind", "catching up"};
+}
+
+static struct finding replica_finding(const struct subject *subject, int32_t id)
+{
+    const struct image_node *broker = image_broker(subject->node->image, id);
+    const struct replica *own = id == subject->node->options.node_id ? subject->replica : NULL;
+    if (broker == NULL) return (struct finding){"unregistered", "the broker is not registered"};
+    if (broker->fenced)
+        return (struct finding){
+            "fenced", "the broker is fenced; see `dohle explain broker` on the controller"};
+    if (broker->in_controlled_shutdown)
+        return (struct finding){"shutting-down", "the broker is shutting down"};
+    if (own != NULL && (own->log == NULL || log_failure(own->log) != LOG_OK))
+        return (struct finding){"log-offline", "its log is damaged or missing; see the server log"};
+    if (!image_replica_online(subject->node->image, subject->state, id))
+        return (struct finding){"log-offline",
+                                "its disk failed, or its copy was lost and must be fetched again"};
+    if (id == subject->state->leader) return (struct finding){"leader", "leader"};
+    if (is_in(subject, IMAGE_ISR, id)) return (struct finding){"in-sync", "in sync"};
+    if (subject->state->leader == IMAGE_NO_LEADER)
+        return (struct finding){"no-leader", "it has no leader to fetch from"};
+    return lag_finding(subject, id);
+}
+
+static const struct {
+    const char *json, *text;
+} list_names[IMAGE_LISTS] = {
+    [IMAGE_ISR] = {"isr",          "ISR"          },
+    [IMAGE_ADDING] = {"adding",       "being added"  },
+    [IMAGE_REMOVING] = {"removing",     "being removed"},
+    [IMAGE_ELR] = {"elr",          "ELR"          },
+    [IMAGE_LAST_KNOWN_ELR] = {"lastKnownElr", "last leader"  },
+};
+
+/* ---- text ------------------------------------------------------------------------------------ */
+
+static void text_replica(struct out *out, const struct subject *subject, int32_t id)
+{
+    const struct partition_member *member = position_of(subject, id);
+    out_format(out, "  broker %d", id);
+    for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
+        if (is_in(subject, list, id)) out_format(out, ", %s", list_names[list].text);
+    out_format(out, ": %s", replica_finding(subject, id).text);
+    if (member != NULL && member->end >= 0 && member->end < log_end_written(subject->log))
+        out_format(out, " (%lld offsets behind, last caught up %lld ms ago)",
+                   (long long)(log_end_written(subject->log) - member->end),
+                   (long long)(io_now_ms(subject->node->io) - member->caught_up_ms));
+    out_char(out, '\n');
+}
+
+static void text_local(struct out *out, const struct subject *subject)
+{
+    const struct log *log = subject->log;
+    struct follower_status status;
+    if (log != NULL)
+        out_format(
+            out,
+            "local log: start %lld, last stable %lld, high watermark %lld, synced %lld, end %lld\n",
+            (long long)log_start(log), (long long)log_last_stable(log),
+            (long long)log_high_watermark(log), (long long)log_end_durable(log),
+            (long long)log_end_assigned(log));
+    if (subject->replica == NULL || !follower_status(subject->replica, &status)) return;
+    out_format(out, "this follower is %s", status.activity);
+    if (status.lag > 0) out_format(out, ", %lld offsets behind", (long long)status.lag);
+    if (status.problem != NULL) {
+        out_text(out, " after ");
+        out_literal(out, view_of_string(status.problem));
+    }
+    out_char(out, '\n');
+}
+
+int explain_partition_text(struct shard *shard, struct view rest, struct out *out)
+{
+    struct subject subject;
+    int status = find(shard, rest, out, &subject);
+    if (status != HTTP_OK && status != HTTP_NOT_FOUND) return status;
+    out_format(out, "partition %.*s-%d", (int)subject.topic.size, (const char *)subject.topic.data,
+               subject.index);
+    if (status == HTTP_NOT_FOUND) {
+        out_text(out, " does not exist\n");
+        return status;
+    }
+    struct finding finding = partition_finding(&subject);
+    struct image_ids replicas = image_list(subject.state, IMAGE_REPLICAS);
+    out_format(out, " is %s: %s\n  leader epoch %d, partition epoch %d, min.insync.replicas %d%s\n",
+               finding.code, finding.text, subject.state->leader_epoch,
+               subject.state->partition_epoch, subject.min_insync,
+               subject.state->recovery == IMAGE_RECOVERING
+                   ? "; recovering after an unclean election"
+                   : "");
+    for (uint32_t i = 0; i < replicas.count; i++)
+        text_replica(out, &subject, replicas.items[i]);
+    text_local(out, &subject);
+    return status;
+}
+
+/* ---- JSON ------------------------------------------------------------------------------------ */
+
+static void json_finding(struct out *out, struct finding finding)
+{
+    explain_json_text(out, "state", view_of_string(finding.code));
+    explain_json_text(out, "reason", view_of_string(finding.text));
+}
+
+static void json_replica(struct out *out, const struct subject *subject, int32_t id)
+{
+    const struct partition_member *member = position_of(subject, id);
+    out_format(out, "{\"broker\":%d", id);
+    json_finding(out, replica_finding(subject, id));
+    for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
+        out_format(out, ",\"%s\":%s", list_names[list].json,
+                   is_in(subject, list, id) ? "true" : "false");
+    if (member != NULL && member->end >= 0)
+        out_format(out, ",\"logEndOffset\":%lld", (long long)member->end);
+    out_char(out, '}');
+}
+
+static void json_local(struct out *out, const struct subject *subject)
+{
+    const struct log *log = subject->log;
+    struct follower_status status;
+    if (log != NULL)
+        out_format(out,
+                   ",\"logStartOffset\":%lld,\"lastStableOffset\":%lld,\"highWatermark\":%lld,"
+                   "\"syncedOffset\":%lld,\"logEndOffset\":%lld",
+                   (long long)log_start(log), (long long)log_last_stable(log),
+                   (long long)log_high_watermark(log), (long long)log_end_durable(log),
+                   (long long)log_end_assigned(log));
+    if (subject->replica == NULL || !follower_status(subject->replica, &status)) return;
+    out_format(out, ",\"follower\":{\"lag\":%lld", (long long)status.lag);
+    explain_json_text(out, "activity", view_of_string(status.activity));
+    explain_json_text(out, "problem",
+                      status.problem == NULL ? VIEW_NULL : view_of_string(status.problem));
+    out_char(out, '}');
+}
+
+int explain_partition_json(struct shard *shard, struct view rest, struct out *out)
+{
+    struct subject subject;
+    int status = find(shard, rest, out, &subject);
+    if (status != HTTP_OK && status != HTTP_NOT_FOUND) return status;
+    out_format(out, "{\"exists\":%s,\"partition\":%d", status == HTTP_OK ? "true" : "false",
+               subject.index);
+    explain_json_text(out, "topic", subject.topic);
+    if (status == HTTP_OK) {
+        const struct image_partition *state = subject.state;
+        struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
+        json_finding(out, partition_finding(&subject));
+        out_format(
+            out,
+            ",\"leader\":%d,\"leaderEpoch\":%d,\"partitionEpoch\":%d,\"minInsyncReplicas\":%d,"
+            "\"recovering\":%s,\"replicas\":[",
+            state->leader, state->leader_epoch, state->partition_epoch, subject.min_insync,
+            state->recovery == IMAGE_RECOVERING ? "true" : "false");
+        for (uint32_t i = 0; i < replicas.count; i++) {
+            if (i > 0) out_char(out, ',');
+            json_replica(out, &subject, replicas.items[i]);
+        }
+        out_char(out, ']');
+        json_local(out, &subject);
+    }
+    out_text(out, "}\n");
+    return status;
+}
