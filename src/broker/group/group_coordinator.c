@@ -211,15 +211,6 @@ static bool loaded(void *machine, const struct step *step)
     charge_work(m);
     if (!done) return false;
     expiry_schedule(m);
-    struct offsets_open open = offsets_open(m->groups, VIEW_NULL);
-    if (open.count > 0)
-        say(m->node->say, SAY_WARN, SAY_IN_GROUP,
-            GROUP_OFFSETS_TOPIC
-            "-%u has %u offsets of open transactions, the oldest of producer "
-            "%lld at offset %lld; only Apache Kafka can end them, and until then OffsetFetch with "
-            "RequireStable returns UNSTABLE_OFFSET_COMMIT for their partitions",
-            coordinator_index(m->part), open.count, (long long)open.producer_id,
-            (long long)open.record_offset);
     return true;
 }
 

@@ -7,11 +7,11 @@
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_regex.h"
 #include "broker/metadata/metadata.h"
-#include "broker/produce/transactions.h"
 #include "broker/security/auth.h"
-#include "broker/shard/shards.h"
+#include "broker/shard/rpc.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/join.h"
+#include "core/transaction/transaction.h"
 #include "gen/consumer_group_heartbeat_request.h"
 #include "gen/consumer_group_heartbeat_response.h"
 #include "gen/find_coordinator_request.h"
@@ -344,24 +344,25 @@ void handle_consumer_group_heartbeat(struct shard *shard, struct request *reques
 
 enum coordinator_key { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2 };
 
-static enum kafka_error find_group(struct request *request,
-                                   struct view key,
-                                   struct find_coordinator_response_coordinator *out)
+static enum kafka_error find_leader(struct request *request,
+                                    struct view topic_name,
+                                    struct view key,
+                                    struct find_coordinator_response_coordinator *out)
 {
     struct node *node = node_of(request->shard);
-    const struct image_topic *topic = image_topic(node->image, VIEW(GROUP_OFFSETS_TOPIC));
+    const struct image_topic *topic = image_topic(node->image, topic_name);
     if (topic == NULL) {
-        metadata_auto_create(node, VIEW(GROUP_OFFSETS_TOPIC), NULL);
+        metadata_auto_create(node, topic_name, NULL);
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
-    const struct image_partition *state = image_partition(
-        topic, (int32_t)shards_key_partition(key, (uint32_t)topic->partition_count));
+    struct rpc_target leader;
     struct metadata_place place;
-    if (state == NULL || state->leader == IMAGE_NO_LEADER) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    const struct image_node *broker = image_broker(node->image, state->leader);
+    if (rpc_find_coordinator(node, topic_name, key, &leader) != KAFKA_NONE)
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    const struct image_node *broker = image_broker(node->image, leader.broker_id);
     if (broker == NULL || broker->fenced || !metadata_place(request, broker, &place))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    out->node_id = state->leader;
+    out->node_id = leader.broker_id;
     out->host = place.host;
     out->port = place.port;
     return KAFKA_NONE;
@@ -376,12 +377,11 @@ static enum kafka_error find_one(struct request *request,
     case KEY_GROUP:
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, key))
             return KAFKA_GROUP_AUTHORIZATION_FAILED;
-        return find_group(request, key, out);
+        return find_leader(request, VIEW(GROUP_OFFSETS_TOPIC), key, out);
     case KEY_TRANSACTION:
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TRANSACTIONAL_ID, key))
             return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-        out->error_message = VIEW(TRANSACTIONS_UNSUPPORTED);
-        return transactions_reject(request, key);
+        return find_leader(request, VIEW(TRANSACTION_TOPIC), key, out);
     default: return KAFKA_INVALID_REQUEST; /* Share groups are not implemented. */
     }
 }

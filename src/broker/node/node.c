@@ -25,6 +25,7 @@
 #include "broker/security/authorizer.h"
 #include "broker/shard/shards.h"
 #include "broker/telemetry/client_metrics.h"
+#include "broker/transaction/transaction_coordinator.h"
 
 /* What a part that would take `usual` bytes in all gets of dohle.memory.max; 0: the usual. */
 static uint32_t node_memory_share(const struct node *node, uint32_t usual)
@@ -268,6 +269,7 @@ int node_open_shard(struct node *node)
 
     int result = node_logs(node);
     if (result == 0) result = node_shard(node);
+    if (result == 0) result = transaction_coordinator_open(node);
     return result == 0 ? group_coordinator_open(node) : result;
 }
 

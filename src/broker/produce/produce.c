@@ -197,6 +197,8 @@ static void part_start_next(struct produce *produce)
 /* True: all parts have reached their partition. Otherwise produce_run() is called again later. */
 static bool produce_start_parts(struct produce *produce)
 {
+    if (produce->transaction != NULL && !produce_transaction_verify(produce, produce_run))
+        return false;
     while (produce->job == NULL && produce->blocker == NULL) {
         if (produce->started == produce->part_count) return true;
         if (produce->started > 0 && request_yield_if_due(produce->request, produce_run)) break;
@@ -242,7 +244,8 @@ static bool produce_allocate(struct produce *produce, const struct produce_reque
         produce->part_count += (uint32_t)count;
     }
     produce->parts = arena_take(&request->arena, produce->part_count * sizeof(*produce->parts));
-    return !request->arena.failed;
+    return !request->arena.failed &&
+           (in->transactional_id.null || produce_transaction_allocate(produce));
 }
 
 void handle_produce(struct shard *shard, struct request *request)
@@ -289,6 +292,7 @@ void produces_free(struct node *node, struct produces *produces)
     if (produces == NULL) return;
     assert(produces->queues.count == 0 && list_empty(&produces->orphans));
     map_free(&produces->queues);
+    verifications_free(produces->verifications);
     compress_work_free(&produces->compress);
     mem_put(node->mem, produces, sizeof(*produces));
 }

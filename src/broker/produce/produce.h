@@ -6,9 +6,9 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "record/compress.h"
-#include "sys/say.h"
 
 struct node;
+struct request;
 
 /* The block of producer ids that the controller has allocated to this broker. */
 struct producer_ids {
@@ -25,7 +25,7 @@ struct produces {
     uint64_t inline_units;         /* Budget units that it has spent in the iteration */
     int64_t inline_at_ms;          /* that started at this time. */
     struct producer_ids ids;
-    struct say_limit transactions_log;
+    struct verifications *verifications; /* NULL until a transaction needs it. */
     bool stopped;
 };
 
@@ -43,3 +43,6 @@ bool produces_blocked(const struct node *node);
 
 /* Retry those appends. Call at the end of an event-loop iteration. */
 void produces_retry(struct node *node);
+
+/* Handle an InitProducerId request without a transactional id, on the first shard. */
+void producer_ids_allocate(struct request *request);

@@ -184,6 +184,7 @@ void produce_append(struct produce_part *part)
     if (result == LOG_OK && !list_empty(&node->produces->busy)) result = LOG_E_BUSY;
     if (result == LOG_OK && produce_overtakes(part)) result = LOG_LATER;
     if (result == LOG_OK) {
+        if (part->guard != NULL && !produce_transaction_admit(part)) return;
         struct log_append in = {
             .buf = request->buf,
             .at_bytes = (uint32_t)(part->records.data - request->buf->data),

@@ -14,6 +14,7 @@
 
 #include "broker/broker.h"
 #include "broker/produce/produce.h"
+#include "broker/produce/verification.h"
 #include "broker/replica/replica.h"
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
@@ -33,6 +34,7 @@ struct produce_part {
     struct list busy;    /* In produces->busy. */
     struct produce *produce;
     struct view records;
+    const struct verification_guard *guard; /* NULL unless its batch is transactional. */
     struct batch_prepared prepared;
     int64_t offset_end; /* Of its records, once appended. */
     enum produce_state state;
@@ -46,6 +48,7 @@ struct produce {
     struct node *node;
     struct produce_response *response;
     struct produce_part *parts;
+    struct produce_transaction *transaction; /* NULL without a transactional id. */
     uint32_t part_count;
     uint32_t started;         /* Parts below this index are initialized. */
     uint32_t pending;         /* Started parts that are not DONE. */
@@ -78,6 +81,30 @@ void produce_validate(struct produce_part *part, const struct image_topic *topic
 
 /* Skip the job's work unless it has started. produce_validated() is still called. */
 void produce_job_cancel(struct produce_job *job);
+
+/* ---- produce_transaction.c ------------------------------------------------------------------- */
+
+static inline bool produce_is_transactional(struct view records)
+{
+    struct batch_header header;
+    if (records.size < BATCH_HEADER_BYTES ||
+        !(load_be16(records.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL))
+        return false;
+    return batch_header_load(records, &header) == RECORD_OK && header.magic == 2;
+}
+
+/* For a request with a transactional id. False: no memory. */
+MUST_USE bool produce_transaction_allocate(struct produce *produce);
+
+/* True: the parts may start. Otherwise `resume` is called later, and calls this again. */
+MUST_USE bool produce_transaction_verify(struct produce *produce,
+                                         void (*resume)(struct request *request));
+
+/* Set the guard of a transactional part, and return the error of its verification. */
+MUST_USE int16_t produce_transaction_check(struct produce_part *part);
+
+/* Check that guard immediately before the append. False: the part has failed. */
+MUST_USE bool produce_transaction_admit(struct produce_part *part);
 
 /* ---- produce_append.c ------------------------------------------------------------------------ */
 

@@ -25,15 +25,6 @@ struct produce_job {
     atomic_bool cancelled;
 };
 
-static bool produce_is_transactional(struct view records)
-{
-    struct batch_header header;
-    if (records.size < BATCH_HEADER_BYTES ||
-        !(load_be16(records.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL))
-        return false;
-    return batch_header_load(records, &header) == RECORD_OK && header.magic == 2;
-}
-
 /* The first batch's frame, before anything is known of the replica. Old versions bring message
  * sets, which the log looks at. */
 static int16_t produce_check_frame(struct produce_part *part)
@@ -63,11 +54,8 @@ static int16_t produce_check(struct node *node,
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     int16_t error = produce_check_frame(part);
     if (error != KAFKA_NONE) return error;
-    /* A transaction needs its coordinator to have added the partition; there is none here yet. */
-    const struct produce_request *in = request->message;
-    if (produce_is_transactional(part->records))
-        return in->transactional_id.null ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-                                         : KAFKA_INVALID_TXN_STATE;
+    if (produce_is_transactional(part->records)) error = produce_transaction_check(part);
+    if (error != KAFKA_NONE) return error;
     if (topic_is_internal(name) && !view_is(request->client_id, "__admin_client"))
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     struct replica *replica;

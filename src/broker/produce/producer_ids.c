@@ -1,13 +1,12 @@
 /* producer_ids.c - InitProducerId for idempotent producers, from blocks of the controller.
  *
  * A block of 1,000 ids is asked of the controller; requests that come while it is on its way wait
- * for it. A transactional producer needs a transaction coordinator: until there is one, it is told
- * so. */
+ * for it. The transaction coordinator gets its ids here too. */
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/produce/produce.h"
-#include "broker/produce/transactions.h"
 #include "broker/security/auth.h"
+#include "broker/shard/rpc.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"
 #include "gen/init_producer_id_request.h"
@@ -104,10 +103,10 @@ static void id_gone(struct request *request)
     request_finish(request);
 }
 
-void handle_init_producer_id(struct shard *shard, struct request *request)
+void producer_ids_allocate(struct request *request)
 {
     const struct init_producer_id_request *in = request->message;
-    struct node *node = node_of(shard);
+    struct node *node = node_of(request->shard);
     struct init_producer_id_response *out = request_response(request);
     struct id_wait *wait = broker_array(request, 1, sizeof(*wait));
     if (out == NULL || wait == NULL) {
@@ -118,13 +117,11 @@ void handle_init_producer_id(struct shard *shard, struct request *request)
     list_init(&wait->link);
     out->producer_id = -1;
     out->producer_epoch = -1;
-    if (!in->transactional_id.null)
-        out->error_code = in->transactional_id.size == 0
-                              ? KAFKA_INVALID_REQUEST
-                              : transactions_reject(request, in->transactional_id);
-    else if (request->version >= 3 && (in->producer_id < 0) != (in->producer_epoch < 0))
+    if (request->version >= 3 && (in->producer_id < 0) != (in->producer_epoch < 0))
         out->error_code = KAFKA_INVALID_REQUEST; /* Both are known, or neither. */
-    else if (!auth_allows(request, AUTH_IDEMPOTENT_WRITE, AUTH_CLUSTER, VIEW("kafka-cluster")))
+    else if (!rpc_is_local(request) &&
+             !auth_probe(request, AUTH_IDEMPOTENT_WRITE, AUTH_CLUSTER, AUTH_CLUSTER_NAME) &&
+             !auth_allows_any(request, AUTH_WRITE, AUTH_TOPIC))
         out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     if (out->error_code != KAFKA_NONE) {
         request_error(request, out->error_code);

@@ -15,7 +15,8 @@ uint32_t shards_owner(const struct node *node, struct view topic, int32_t partit
 uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key)
 {
     const struct image_topic *topic = image_topic(node->image, topic_name);
-    if (topic == NULL || topic->partition_count <= 0 || key.null) return node->index;
+    if (key.null) return 0;
+    if (topic == NULL || topic->partition_count <= 0) return node->index;
     uint32_t partition = shards_key_partition(key, (uint32_t)topic->partition_count);
     return shards_owner(node, topic->name, (int32_t)partition);
 }

@@ -21,7 +21,7 @@ uint32_t shards_owner(const struct node *node, struct view topic, int32_t partit
 uint32_t shards_key_partition(struct view key, uint32_t partitions);
 
 /* Index of the shard that owns `key` in a coordinator's topic; its own if the topic does not exist.
- */
+ * A null key belongs to the first shard. */
 uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key);
 
 /* The first shard has registered the broker: node->broker_epoch is known. False: no memory. */

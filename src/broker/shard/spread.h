@@ -15,6 +15,8 @@
 uint32_t spread_handlers(const struct api *apis, uint32_t shard_count, struct net_handler *out);
 
 /* Merge the responses of all shards, in the request's arena. NULL without memory. */
-void *spread_join_list(struct spread *spread);  /* ListGroups */
-void *spread_join_moves(struct spread *spread); /* AlterReplicaLogDirs */
-void *spread_join_dirs(struct spread *spread);  /* DescribeLogDirs */
+void *spread_join_list(struct spread *spread);         /* ListGroups */
+void *spread_join_moves(struct spread *spread);        /* AlterReplicaLogDirs */
+void *spread_join_dirs(struct spread *spread);         /* DescribeLogDirs */
+void *spread_join_markers(struct spread *spread);      /* WriteTxnMarkers */
+void *spread_join_transactions(struct spread *spread); /* ListTransactions */

@@ -10,6 +10,8 @@
 #include "broker/shard/spread_inside.h"
 #include "gen/describe_log_dirs_response.h"
 #include "gen/list_groups_response.h"
+#include "gen/list_transactions_response.h"
+#include "gen/write_txn_markers_response.h"
 
 /* Any array of a generated struct. */
 struct array {
@@ -427,18 +429,52 @@ static bool concatenate(struct spread *spread, const struct spread_array *what, 
     return true;
 }
 
+/* One shard's error fails the whole: a list that lacks some would pass for a complete one. */
+static void *join_listing(struct spread *spread, size_t error_at)
+{
+    for (uint32_t i = 0; i < spread->node->count; i++) {
+        uint8_t *one = spread->errands[i]->response;
+        int16_t error;
+        memcpy(&error, one + error_at, sizeof(error));
+        if (error == KAFKA_NONE) continue;
+        array_set(one, spread->rule->response.at, (struct array){NULL, 0});
+        return one;
+    }
+    uint8_t *frame = response_frame(spread);
+    return frame != NULL && concatenate(spread, &spread->rule->response, frame) ? frame : NULL;
+}
+
 void *spread_join_list(struct spread *spread)
 {
-    struct list_groups_response *frame = (void *)response_frame(spread);
-    if (frame == NULL || !concatenate(spread, &spread->rule->response, frame)) return NULL;
-    for (uint32_t i = 0; i < spread->node->count; i++) {
-        const struct list_groups_response *one = spread->errands[i]->response;
-        if (one->error_code == KAFKA_NONE) continue;
-        frame->error_code = one->error_code;
-        frame->groups.count = 0; /* A list that lacks some would pass for a whole one. */
-        break;
+    return join_listing(spread, offsetof(struct list_groups_response, error_code));
+}
+
+void *spread_join_transactions(struct spread *spread)
+{
+    return join_listing(spread, offsetof(struct list_transactions_response, error_code));
+}
+
+static void marker_errors_copy(
+    const struct write_txn_markers_response_writable_txn_marker_result *from,
+    struct write_txn_markers_response_writable_txn_marker_result *to)
+{
+    for (int32_t t = 0; t < from->topics.count; t++)
+        for (int32_t p = 0; p < from->topics.items[t].partitions.count; p++)
+            if (from->topics.items[t].partitions.items[p].error_code != KAFKA_NONE)
+                to->topics.items[t].partitions.items[p] = from->topics.items[t].partitions.items[p];
+}
+
+/* Every shard reports all partitions in the same order, and errors only for its own. */
+void *spread_join_markers(struct spread *spread)
+{
+    struct write_txn_markers_response *all = spread->errands[0]->response;
+    for (uint32_t i = 1; i < spread->node->count; i++) {
+        const struct write_txn_markers_response *one = spread->errands[i]->response;
+        assert(one->markers.count == all->markers.count);
+        for (int32_t m = 0; m < one->markers.count; m++)
+            marker_errors_copy(&one->markers.items[m], &all->markers.items[m]);
     }
-    return frame;
+    return all;
 }
 
 /* An entry each of a topic's partitions at several shards is as good for every client. */

@@ -451,11 +451,12 @@ static enum kafka_error commit_member_check(struct group *group, const struct of
     if (group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (in->generation < 0 && group->state == GROUP_EMPTY) return KAFKA_NONE;
     if (in->generation < 0 && in->member_id.size == 0 && in->instance_id.null)
-        return KAFKA_UNKNOWN_MEMBER_ID;
+        return in->transactional ? KAFKA_NONE : KAFKA_UNKNOWN_MEMBER_ID;
     struct member *member;
     enum kafka_error error = group_validate(group, in->member_id, in->instance_id, &member);
     if (error != KAFKA_NONE) return error;
     if (in->generation != group->generation) return KAFKA_ILLEGAL_GENERATION;
+    if (in->transactional) return KAFKA_NONE;
     if (group->state == GROUP_COMPLETING) return KAFKA_REBALANCE_IN_PROGRESS;
     /* A commit is a sign of life too. */
     group_timer_defer(group, &member->session, in->arrived_ms + member->session_ms);
@@ -470,9 +471,13 @@ static enum kafka_error commit_consumer_check(const struct group *group,
     const struct consumer_member *member;
     if (group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (in->generation < 0 && group->consumer->members.count == 0) return KAFKA_NONE;
+    if (in->transactional && in->generation == -1 && in->member_id.size == 0 &&
+        in->instance_id.null)
+        return KAFKA_NONE;
     member = consumer_group_member(group->consumer, in->member_id);
     if (member == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
-    if (!member->said.classic && step->caller.version < 9) return KAFKA_UNSUPPORTED_VERSION;
+    if (!in->transactional && !member->said.classic && step->caller.version < 9)
+        return KAFKA_UNSUPPORTED_VERSION;
     return in->generation > member->now.epoch ? member_stale(member) : KAFKA_NONE;
 }
 
@@ -503,7 +508,8 @@ enum kafka_error offsets_commit_check(struct groups *groups,
     if (group != NULL && group->consumer != NULL) return commit_consumer_check(group, step, in);
     if (group != NULL) return commit_member_check(group, in);
     if (in->generation < 0) return KAFKA_NONE; /* A simple group begins with its first offset. */
-    return step->caller.version >= 9 ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_ILLEGAL_GENERATION;
+    return in->transactional || step->caller.version >= 9 ? KAFKA_GROUP_ID_NOT_FOUND
+                                                          : KAFKA_ILLEGAL_GENERATION;
 }
 
 /* As Kafka counts: characters beyond the first plane are two. */

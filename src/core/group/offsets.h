@@ -2,7 +2,7 @@
  *
  * A commit leaves one record for each partition; groups_apply() puts them in place, the same
  * function that loads them. Reads show the newest state and must be held like every answer.
- * Offsets of an open transaction (written by Apache Kafka, loaded here) count when its marker says
+ * Offsets of an open transaction count when its marker says
  * so; until then RequireStable asks clients to wait for them. */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 struct offset_commit_request_offset_commit_request_partition;
 
-/* OffsetCommit 2-10: who commits, and until when. */
+/* OffsetCommit and TxnOffsetCommit: who commits, and until when. */
 struct offsets_commit {
     struct view group_id;
     struct view member_id;
@@ -18,6 +18,7 @@ struct offsets_commit {
     int32_t generation;
     int64_t retention_ms; /* Of versions 2-4; -1: the setting. */
     int64_t arrived_ms;
+    bool transactional; /* It may lack a member, and does not renew the session. */
 };
 
 /* May this request commit? NONE (and the member's session runs anew), or the error of all its
@@ -64,7 +65,7 @@ struct offsets_found offsets_find(const struct groups *groups,
                                   int32_t partition,
                                   struct uuid topic_id);
 
-/* What open transactions hold: nothing here can end them, Apache Kafka can (it wrote them). */
+/* What open transactions hold. */
 struct offsets_open {
     uint32_t count;        /* Offsets; 0: the rest is not set. */
     int64_t producer_id;   /* Of the oldest, */

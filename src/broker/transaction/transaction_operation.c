@@ -1,0 +1,79 @@
+/* transaction_operation.c - runs one decision for a request; see transaction_inside.h. */
+#include "broker/transaction/transaction_inside.h"
+
+#define OPERATION_UNITS 4u
+
+static void committed(struct coordinator_hold *hold, enum kafka_error error)
+{
+    struct transaction_operation *operation =
+        container_of(hold, struct transaction_operation, hold);
+    operation->done(operation, error != KAFKA_NONE ? error : operation->error);
+}
+
+static void timed_out(struct shard *shard, struct shard_timer *timer)
+{
+    struct transaction_operation *operation =
+        container_of(timer, struct transaction_operation, timeout);
+    list_remove(&operation->hold.link);
+    operation->done(operation, operation->error);
+}
+
+/* Where the operation can wait for a better result, or NULL. */
+static struct list *waiters_for(const struct transaction_operation *operation,
+                                struct transaction_machine *m)
+{
+    if (operation->error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) return &m->id_waiters;
+    if (operation->error != KAFKA_CONCURRENT_TRANSACTIONS) return NULL;
+    return transaction_completion_waiters(transactions_find(&m->all, operation->in.id));
+}
+
+static void run(struct transaction_operation *operation)
+{
+    struct node *node = node_of(operation->request->shard);
+    struct coordinator_part *part;
+    struct step step;
+    slice_spend(node->shard, OPERATION_UNITS);
+    enum kafka_error error =
+        coordinator_find(transaction_coordinator(node), operation->in.id, &part);
+    if (operation->in.id.size == 0) error = KAFKA_INVALID_REQUEST;
+    if (error != KAFKA_NONE) {
+        operation->done(operation, error);
+        return;
+    }
+    struct transaction_machine *m = coordinator_machine(part);
+    coordinator_step(part, &step, operation->request);
+    operation->error = operation->decide(operation, &m->all, &step);
+    error = coordinator_commit(part, &step);
+    if (error != KAFKA_NONE) {
+        operation->done(operation, error);
+        return;
+    }
+    struct list *waiters = waiters_for(operation, m);
+    if (waiters == NULL) { /* Errors too: an uncommitted record must not fence a producer. */
+        coordinator_hold(part, &operation->hold);
+        return;
+    }
+    if (operation->until_ms < 0)
+        operation->until_ms = step.now_ms + broker_setting_kept(node, &m->shared->wait_ms);
+    list_append(waiters, &operation->hold.link);
+    shard_timer_set(node->shard, &operation->timeout, operation->until_ms);
+}
+
+void transaction_operation_start(struct transaction_operation *operation)
+{
+    operation->hold.done = committed;
+    operation->until_ms = -1;
+    shard_timer_init(&operation->timeout, timed_out);
+    run(operation);
+}
+
+bool transaction_operation_resume(struct list *waiters)
+{
+    struct list *link = list_pop(waiters);
+    if (link == NULL) return false;
+    struct transaction_operation *operation =
+        container_of(link, struct transaction_operation, hold.link);
+    shard_timer_cancel(&operation->timeout);
+    run(operation);
+    return true;
+}
