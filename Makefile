@@ -41,12 +41,13 @@ PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicr
 # What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
 # needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: docs/decisions.md, 6.
 # snappy is C++ inside. Where there are no static libraries: make LIBS='-lisal -lzstd ...'.
-LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
+# SHARED_OPENSSL=1 uses the system's OpenSSL at run time, as the packages do, for its security updates.
+LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c $(if $(SHARED_OPENSSL),-Xlinker -Bdynamic) -lssl -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
 # STATIC=1 (use with B=): one file that needs no library. Debian has no static isa-l, so crc_plain.c
 # stands in for it. It loads no library: no health by HTTP, no commands that need librdkafka or libpcap.
 ifdef STATIC
 CPPFLAGS += -DDOHLE_STATIC
-LIBS     = -static -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lcrypto -lpthread -ldl
+LIBS     = -static -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lssl -lcrypto -lpthread -ldl
 NOT_LINKED = src/record/crc.c
 else
 NOT_LINKED = src/record/crc_plain.c

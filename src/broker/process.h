@@ -36,6 +36,7 @@ struct process {
     const struct api *apis;                   /* By key. */
     struct net_handler handlers[API_KEY_END]; /* The served ones, with shard routing applied. */
     uint32_t handler_count;
+    struct listener_tls *tls;
 
     /* Owned by the first shard. */
     struct raft *raft;

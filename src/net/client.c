@@ -181,7 +181,8 @@ static void stream_ready(void *context, struct io_stream *stream, int ready)
         client_connect_event(client, ready);
     } else if (ready & (IO_READABLE | IO_HANGUP)) {
         client_read(client);
-        if ((ready & IO_HANGUP) && client->stream != NULL) client_stream_ended(client, -ECONNRESET);
+        if ((ready & IO_HANGUP) && client->transport.stream != NULL)
+            client_stream_ended(client, -ECONNRESET);
     }
     finish_event(client);
 }

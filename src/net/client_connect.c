@@ -29,15 +29,9 @@ void client_set_error(struct net_client *client, const char *format, ...)
     client->status.last_error_ms = io_now_ms(client->shard->io);
 }
 
-static void close_stream(struct net_client *client)
-{
-    if (client->stream != NULL) io_stream_close(client->shard->io, client->stream);
-    client->stream = NULL;
-}
-
 void client_drop(struct net_client *client)
 {
-    close_stream(client);
+    transport_close(client->shard->io, &client->transport);
     client->state = CLIENT_DISCONNECTED;
     client->in = buf_release(client->in);
     client->out = buf_release(client->out);
@@ -173,6 +167,35 @@ static void negotiate(struct net_client *client)
 
 /* ---- connecting ------------------------------------------------------------------------------ */
 
+static void tls_established(void *owner, const struct transport_handshake *result)
+{
+    struct net_client *client = owner;
+    if (result->error == NULL) {
+        negotiate(client);
+        return;
+    }
+    client_set_error(client, "TLS handshake failed: %s", result->error);
+    client_abort(client, result->rejected ? NET_CALL_AUTHENTICATION_FAILED : NET_CALL_DISCONNECTED,
+                 NULL);
+    client_wake(client);
+}
+
+static void secure(struct net_client *client)
+{
+    struct transport_tls_options options = {.host = client->host,
+                                            .established = tls_established,
+                                            .events = &client_stream_events,
+                                            .owner = client};
+    client->state = CLIENT_HANDSHAKING;
+    if (!transport_find_tls(client->shard, client->options.endpoint.listener, &options.context))
+        client_abort(client, NET_CALL_AUTHENTICATION_FAILED,
+                     "this node has no security settings for the endpoint's listener");
+    else if (options.context == NULL)
+        negotiate(client);
+    else if (!transport_start_tls(client->shard, &client->transport, &options))
+        client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for TLS");
+}
+
 /* `error` is that of the previous address. */
 static void connect_next_address(struct net_client *client, int error)
 {
@@ -182,10 +205,10 @@ static void connect_next_address(struct net_client *client, int error)
         struct io_address address =
             client->addresses.items[client->address_index % client->addresses.count];
         address.port = client->options.endpoint.port;
-        error = io_connect(io, &address, &client->stream);
+        error = io_connect(io, &address, &client->transport.stream);
         if (error != 0) continue;
         client->state = CLIENT_CONNECTING;
-        io_stream_watch(io, client->stream, IO_WRITABLE, &client_stream_events, client);
+        io_stream_watch(io, client->transport.stream, IO_WRITABLE, &client_stream_events, client);
         return;
     }
     client_abort(client, NET_CALL_DISCONNECTED, say_errno(error));
@@ -195,12 +218,12 @@ void client_connect_event(struct net_client *client, int ready)
 {
     if (!(ready & IO_HANGUP)) {
         client->status.connects++;
-        negotiate(client);
+        secure(client);
         return;
     }
     uint8_t byte;
-    int64_t error = io_stream_recv(client->shard->io, client->stream, &byte, 1);
-    close_stream(client);
+    int64_t error = transport_recv(client->shard->io, &client->transport, &byte, 1);
+    transport_close(client->shard->io, &client->transport);
     client->address_index++;
     connect_next_address(client, error < 0 && error != -EAGAIN ? (int)error : -ECONNRESET);
 }
@@ -237,6 +260,7 @@ static const char *timeout_reason(enum client_state state)
 {
     switch (state) {
     case CLIENT_RESOLVING: return "the DNS lookup timed out";
+    case CLIENT_HANDSHAKING: return "the TLS handshake timed out";
     case CLIENT_NEGOTIATING: return "connected, but ApiVersions timed out";
     case CLIENT_AUTHENTICATING: return "authentication timed out";
     default: return "timed out while connecting";

@@ -15,6 +15,14 @@ void client_stream_ended(struct net_client *client, int error)
         client_drop(client); /* Peers close idle connections. */
         return;
     }
+    if (error == -EPROTO) { /* With TLS 1.3, a rejected client certificate shows only now. */
+        client_set_error(client, "TLS failed: %s", transport_error(&client->transport));
+        client_abort(client,
+                     client->state == CLIENT_NEGOTIATING ? NET_CALL_AUTHENTICATION_FAILED
+                                                         : NET_CALL_DISCONNECTED,
+                     NULL);
+        return;
+    }
     client_set_error(client, "%s%s",
                      error == 0 ? "the peer closed the connection" : say_errno(error),
                      client->state == CLIENT_NEGOTIATING
@@ -111,7 +119,7 @@ void client_write(struct net_client *client)
     while (client->out != NULL || start_next_call(client)) {
         struct iovec iov = {client->out->data + client->out_at,
                             client->out->size_bytes - client->out_at};
-        int64_t sent = io_stream_send(io, client->stream, &iov, 1, false);
+        int64_t sent = transport_send(io, &client->transport, &iov, 1, false);
         if (sent == -EAGAIN) break;
         if (sent < 0) {
             client_stream_ended(client, (int)sent);
@@ -122,8 +130,9 @@ void client_write(struct net_client *client)
         if (client->out_at < client->out->size_bytes) break;
         client->out = buf_release(client->out);
     }
-    if (client->stream != NULL)
-        io_stream_want(io, client->stream, IO_READABLE | (client->out != NULL ? IO_WRITABLE : 0));
+    if (client->transport.stream != NULL)
+        transport_want(io, &client->transport,
+                       IO_READABLE | (client->out != NULL ? IO_WRITABLE : 0));
 }
 
 /* ---- responses ------------------------------------------------------------------------------- */
@@ -208,7 +217,7 @@ static void length_received(struct net_client *client)
 /* A callback may close the stream. A new one is not opened before the event ends. */
 static void consume(struct net_client *client, const uint8_t *bytes, uint32_t size)
 {
-    for (uint32_t at = 0; at < size && client->stream != NULL;) {
+    for (uint32_t at = 0; at < size && client->transport.stream != NULL;) {
         if (client->in == NULL) {
             client->length[client->length_at++] = bytes[at++];
             if (client->length_at == sizeof(client->length)) length_received(client);
@@ -224,11 +233,11 @@ static void consume(struct net_client *client, const uint8_t *bytes, uint32_t si
 void client_read(struct net_client *client)
 {
     uint8_t first[CLIENT_FIRST_READ_BYTES];
-    for (bool more = true; more && client->stream != NULL;) {
+    for (bool more = true; more && client->transport.stream != NULL;) {
         struct buf *in = client->in;
         uint8_t *into = in != NULL ? in->data + client->in_at : first;
         size_t room = in != NULL ? in->size_bytes - client->in_at : sizeof(first);
-        int64_t got = io_stream_recv(client->shard->io, client->stream, into, room);
+        int64_t got = transport_recv(client->shard->io, &client->transport, into, room);
         if (got <= 0) {
             if (got != -EAGAIN) client_stream_ended(client, (int)got);
             return;

@@ -12,6 +12,7 @@ enum client_state {
     CLIENT_DISCONNECTED,
     CLIENT_RESOLVING,
     CLIENT_CONNECTING,
+    CLIENT_HANDSHAKING,
     CLIENT_NEGOTIATING,
     CLIENT_AUTHENTICATING,
     CLIENT_REJECTED, /* Authentication has failed; the connection is not closed yet. */
@@ -49,7 +50,7 @@ struct net_client {
     struct io_addresses addresses;
     uint32_t address_index; /* Modulo the count. Advances at each failure. */
     uint32_t addresses_left;
-    struct io_stream *stream;
+    struct transport transport;
     void *session; /* The authenticator's. */
     struct client_versions versions[SHARD_HANDLERS_MAX];
 

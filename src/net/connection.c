@@ -125,7 +125,7 @@ static uint8_t holds_of(const struct connection *connection, struct view frame)
 /* A small frame gets a buffer of its own, so that a parked request keeps no more than it needs. */
 static void begin(struct connection *connection, struct buf *buf, struct view frame)
 {
-    if (connection->stream == NULL && frame.size >= 2 &&
+    if (connection->transport.stream == NULL && frame.size >= 2 &&
         is_long_poll(connection, (int16_t)load_be16(frame.data)))
         return; /* See hangup.c. */
     if (frame.size >= buf->size_bytes / 4 || frame.size == 0) {
@@ -292,7 +292,7 @@ static void hold(struct connection *connection, bool waits, int64_t since_ms)
 
 void connection_watch(struct connection *connection)
 {
-    if (connection->stream == NULL) return;
+    if (connection->transport.stream == NULL) return;
     int want = connection->write_blocked ? IO_WRITABLE : 0;
     if (connection->doomed == NULL && !connection->turned_away && !connection->input_ended &&
         !connection->growing &&
@@ -307,7 +307,7 @@ void connection_watch(struct connection *connection)
     }
     if ((want & ~connection->want) & IO_READABLE) connection->watched_ms = now_ms;
     connection->want = (uint8_t)want;
-    io_stream_want(connection->shard->io, connection->stream, want);
+    transport_want(connection->shard->io, &connection->transport, want);
 }
 
 void connection_resume(struct connection *connection)
@@ -435,7 +435,7 @@ static bool receive(struct connection *connection)
     }
     if (!receive_room(connection, &in)) return false;
     uint32_t room = in.buf->size_bytes - in.end;
-    int64_t got = io_stream_recv(shard->io, connection->stream, in.buf->data + in.end, room);
+    int64_t got = transport_recv(shard->io, &connection->transport, in.buf->data + in.end, room);
     if (got == -EAGAIN) {
         connection->unread_ms = 0;
         return false;
@@ -479,7 +479,7 @@ static void ready(void *context, struct io_stream *stream, int what)
             reads++;
         if (reads == CONNECTION_READS_MAX) connection->shard->state->turn_unfinished = true;
     }
-    if ((what & IO_HANGUP) && connection->stream != NULL) hangup_reset(connection);
+    if ((what & IO_HANGUP) && connection->transport.stream != NULL) hangup_reset(connection);
 }
 
 static const struct io_stream_events stream_events = {.ready = ready};
@@ -531,6 +531,7 @@ static void idle_fired(struct shard *shard, struct shard_timer *timer)
 void connection_turn_away(struct connection *connection, int64_t until_ms)
 {
     struct shard *shard = connection->shard;
+    if (connection->closed) return;
     metric_add(&shard->metrics, METRIC_CONNECTIONS_THROTTLED, 1);
     if (shard->state->turned_away_count >= NET_TURNED_AWAY_MAX) {
         connection_close(connection, NULL);
@@ -560,9 +561,11 @@ static void connection_begin(struct connection *connection)
     if (connection->muted_until_ms > io_now_ms(shard->io))
         shard_timer_set(shard, &connection->unmute, connection->muted_until_ms);
     connection->want = IO_READABLE;
-    io_stream_watch(shard->io, connection->stream, IO_READABLE, &stream_events, connection);
+    io_stream_watch(shard->io, connection->transport.stream, IO_READABLE, &stream_events,
+                    connection);
     if (!authentication_open(connection))
         connection_close(connection, "not enough memory for authentication");
+    connection_start_tls(connection, &stream_events);
 }
 
 static void connection_arrived(void *owner, struct letter *letter)
@@ -570,7 +573,7 @@ static void connection_arrived(void *owner, struct letter *letter)
     struct connection *connection = container_of(letter, struct connection, letter);
     struct shard *shard = owner;
     assert(connection->shard == shard);
-    io_stream_take(shard->io, connection->stream);
+    io_stream_take(shard->io, connection->transport.stream);
     shard_taken(shard, connection->listener->shard);
     connection_begin(connection);
     if (shard->state->disconnected) connection_close(connection, NULL);
@@ -619,7 +622,7 @@ int connection_open(struct listener *listener,
     connection->id = ++shard->state->connections_opened * NET_SHARDS_MAX + shard->index;
     connection->shard = owner;
     connection->listener = listener;
-    connection->stream = from->stream;
+    connection->transport.stream = from->stream;
     connection->pausable = listener->kind == WIRE_BROKER && !listener->inter_broker;
     connection->port = from->peer->port;
     connection->muted_until_ms = from->muted_until_ms;
@@ -650,6 +653,7 @@ static void say_closed(const struct connection *connection, const char *why)
 {
     struct shard *shard = connection->shard;
     uint32_t dropped;
+    char note[NET_DROPPED_NOTE_BYTES];
     if (why == NULL) {
         say(shard->say, SAY_DEBUG, SAY_IN_NET, "connection from %s:%u on %s ended",
             connection->peer->host, connection->port, connection->listener->name);
@@ -657,9 +661,9 @@ static void say_closed(const struct connection *connection, const char *why)
     }
     if (!say_allowed(&shard->state->limits[NET_LIMITED_CLOSED], io_now_ms(shard->io), &dropped))
         return;
-    say(shard->say, SAY_WARN, SAY_IN_NET,
-        "connection from %s:%u on %s closed: %s (%u more not shown)", connection->peer->host,
-        connection->port, connection->listener->name, why, dropped);
+    say(shard->say, SAY_WARN, SAY_IN_NET, "connection from %s:%u on %s closed: %s%s",
+        connection->peer->host, connection->port, connection->listener->name, why,
+        net_dropped_note(dropped, note));
 }
 
 void connection_close(struct connection *connection, const char *why)
@@ -670,8 +674,7 @@ void connection_close(struct connection *connection, const char *why)
     connection->closed = true;
     metric_add(&shard->metrics, METRIC_CONNECTIONS_CLOSED, 1);
     say_closed(connection, why);
-    if (connection->stream != NULL) io_stream_close(shard->io, connection->stream);
-    connection->stream = NULL;
+    transport_close(shard->io, &connection->transport);
     shard_timer_cancel(&connection->unmute);
     shard_timer_cancel(&connection->idle);
     list_remove(&connection->flush);
@@ -720,7 +723,8 @@ void connection_bury(struct connection *connection)
 void connection_local(struct connection *connection, struct io_address *out)
 {
     *out = (struct io_address){0};
-    if (connection->stream != NULL) io_stream_local(connection->shard->io, connection->stream, out);
+    if (connection->transport.stream != NULL)
+        io_stream_local(connection->shard->io, connection->transport.stream, out);
 }
 
 struct view connection_software(const struct connection *connection)

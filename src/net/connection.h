@@ -4,8 +4,8 @@
  *      there as a whole gets (or shares) a counted buffer and becomes a request. Of a frame that is
  *      not whole, the bytes that came are kept in a buffer of the connection whose size follows
  * what has arrived, never what the length says; an idle connection holds no buffer. Out. A list of
- * pieces: chunks of encoded bytes and ranges of files; flushed once a turn, through the filter
- * (none, or TLS). Nothing else writes to the stream.
+ * pieces: chunks of encoded bytes and ranges of files; flushed once a turn, through the transport
+ * (transport.h). Nothing else writes to the stream.
  *
  * Order. One request is in process, the following ones stay encoded (staged); but Produce requests
  *      that follow one another are all handed on, as Heartbeats are where no quota counts them.

@@ -51,7 +51,7 @@ static bool append_input(struct connection *connection, const uint8_t *bytes, ui
 void hangup_reset(struct connection *connection)
 {
     struct shard *shard = connection->shard;
-    assert(connection->stream != NULL);
+    assert(connection->transport.stream != NULL);
     metric_add(&shard->metrics, METRIC_CONNECTIONS_FAILED, 1);
     if (connection->doomed != NULL || connection->turned_away) {
         connection_close(connection, NULL);
@@ -59,13 +59,12 @@ void hangup_reset(struct connection *connection)
     }
     uint8_t bytes[HANGUP_READ_BYTES];
     for (uint32_t i = 0; i < HANGUP_READS_MAX; i++) {
-        int64_t got = io_stream_recv(shard->io, connection->stream, bytes, sizeof(bytes));
+        int64_t got = transport_recv(shard->io, &connection->transport, bytes, sizeof(bytes));
         if (got <= 0 || !append_input(connection, bytes, (uint32_t)got)) break;
         metric_add(&shard->metrics, METRIC_RECEIVED_BYTES, (uint64_t)got);
         connection->read_ms = connection->active_ms = io_now_ms(shard->io);
     }
-    io_stream_close(shard->io, connection->stream);
-    connection->stream = NULL;
+    transport_close(shard->io, &connection->transport);
     connection->want = 0;
     connection->write_blocked = false;
     connection->input_ended = true;

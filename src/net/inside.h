@@ -9,6 +9,7 @@
 #include "net/range.h"
 #include "net/request.h"
 #include "net/shard.h"
+#include "net/transport.h"
 
 #define SHARD_HANDLERS_MAX 128 /* API keys are below. */
 
@@ -43,12 +44,12 @@ struct connection {
     uint64_t id;
     struct shard *shard;
     struct listener *listener;
-    struct net_peer *peer;    /* Its address, which does not change while the connection lives. */
-    struct letter letter;     /* From the listener's shard to this one, and back at its end. */
-    struct io_stream *stream; /* NULL after a close or a reset. */
-    uint32_t request_count;   /* Of `requests`. */
-    uint8_t want;             /* What the seam was asked for: a set of enum io_ready. */
-    uint8_t holds;            /* Why its bytes wait: a set of enum connection_hold. */
+    struct net_peer *peer;      /* Its address, which does not change while the connection lives. */
+    struct letter letter;       /* From the listener's shard to this one, and back at its end. */
+    struct transport transport; /* Closed by a reset too. */
+    uint32_t request_count;     /* Of `requests`. */
+    uint8_t want;               /* What the seam was asked for: a set of enum io_ready. */
+    uint8_t holds;              /* Why its bytes wait: a set of enum connection_hold. */
     bool closed;
     bool turned_away;   /* Above its address's rate: closed at `muted_until_ms`. */
     bool write_blocked; /* The stream took less than all: told when it is writable. */
@@ -89,7 +90,7 @@ struct connection {
     struct connection_software *software; /* NULL until it told. */
     struct authentication *auth;          /* NULL on a PLAINTEXT listener, and once closed. */
 };
-_Static_assert(sizeof(struct connection) <= 416, "with its stream it is what one costs that idles");
+_Static_assert(sizeof(struct connection) <= 424, "with its stream it is what one costs that idles");
 
 struct connection_software {
     uint8_t name_size;
@@ -116,6 +117,7 @@ enum net_limited {
     NET_LIMITED_CLOSED, /* Connections closed for what they sent. */
     NET_LIMITED_REFUSED,
     NET_LIMITED_SLOW,
+    NET_LIMITED_TLS,
     NET_LIMITED_COUNT
 };
 
@@ -147,6 +149,7 @@ struct shard_state {
     struct watermark_state watermarks;
     uint64_t connections_opened;
     struct slice_state slices;
+    struct transport_state transports;
     struct shard_settings settings;
     struct shard_hooks hooks;
     struct net_authenticator authenticator;
@@ -255,6 +258,9 @@ void request_range_done(struct net_range *range);
 /* Free the spares. */
 void request_free_spares(struct shard *shard);
 
+/* connection_tls.c: starts TLS if the listener uses it. Closes the connection on failure. */
+void connection_start_tls(struct connection *connection, const struct io_stream_events *events);
+
 /* hangup.c */
 void hangup_end_of_file(struct connection *connection);
 void hangup_reset(struct connection *connection);
@@ -323,6 +329,9 @@ struct net_peer *listener_peer(struct shard *shard, const char *host);
 void listener_peer_drop(struct shard *shard, struct net_peer *peer);
 
 /* shard.c */
+/* The end of a rate-limited log line: " (3 more not shown)", or "". */
+#define NET_DROPPED_NOTE_BYTES 32u
+const char *net_dropped_note(uint32_t dropped, char out[NET_DROPPED_NOTE_BYTES]);
 /* Open what other shards have posted. */
 void shard_open_letters(struct shard *shard);
 void shard_budget_charge(struct shard *shard, uint64_t bytes);

@@ -176,7 +176,7 @@ static int64_t send_gathered(struct connection *connection, bool *any)
         *any = true;
     }
     if (gather.count == 0) return 0; /* Only empty pieces: nothing to ask the stream. */
-    return io_stream_send(io, connection->stream, gather.iov, gather.count, more);
+    return transport_send(io, &connection->transport, gather.iov, gather.count, more);
 }
 
 /* One send. Bytes, or -errno; -EAGAIN also when the bytes have to be read first. */
@@ -193,7 +193,7 @@ static int64_t send_some(struct connection *connection, bool *file)
         piece->proved_bytes =
             (uint32_t)io_disk_cached(io, piece->file, piece->offset, piece->size_bytes);
     if (piece->proved_bytes == 0) return warm_start(connection, piece) ? -EAGAIN : -ENOMEM;
-    sent = io_stream_send_file(io, connection->stream, piece->file, piece->offset,
+    sent = transport_send_file(io, &connection->transport, piece->file, piece->offset,
                                MIN(piece->proved_bytes, piece->size_bytes));
     /* The file is shorter than it was: the bytes that were promised are gone. */
     return sent == 0 && piece->size_bytes > 0 ? -EIO : sent;
@@ -232,7 +232,7 @@ void output_flush(struct connection *connection)
 {
     list_remove(&connection->flush);
     if (connection->closed) return;
-    if (connection->stream == NULL) output_drop(connection);
+    if (connection->transport.stream == NULL) output_drop(connection);
     flush_all(connection);
     if (connection->closed) return;
     if (connection->input_ended && list_empty(&connection->output)) connection_resume(connection);

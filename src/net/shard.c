@@ -10,9 +10,16 @@
 
 #include <errno.h>
 #include <stdatomic.h>
+#include <stdio.h>
 
 #define SHARD_EVENTS_FULL 256u
 #define SHARD_LONG_US     5000
+
+const char *net_dropped_note(uint32_t dropped, char out[NET_DROPPED_NOTE_BYTES])
+{
+    (void)snprintf(out, NET_DROPPED_NOTE_BYTES, " (%u more not shown)", dropped);
+    return dropped == 0 ? "" : out;
+}
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
@@ -181,7 +188,7 @@ static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
 {
     struct shard_state *state = shard->state;
     if (!list_empty(&state->resume) || !list_empty(&state->flush) || state->slices.task_count > 0 ||
-        !mailbox_empty(&state->mailbox) ||
+        !mailbox_empty(&state->mailbox) || !list_empty(&state->transports.readable) ||
         atomic_load_explicit(&state->stopped, memory_order_relaxed))
         return 0;
     until_ms = sooner_ms(until_ms, wheel_next_ms(&shard->clock));
@@ -250,6 +257,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     uint32_t happened = io_turn(shard->io, until_ms);
     uint32_t delivered = happened;
     int64_t start_us = io_now_us(shard->io);
+    if (!list_empty(&state->transports.readable)) happened += transport_deliver(&state->transports);
 
     /* Horizons are read before the mailbox: what their shards posted before is opened then. */
     int64_t sessions_ms = peers_horizon_ms(shard);
@@ -394,6 +402,7 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     slice_reset(shard);
     list_init(&state->listeners);
     list_init(&state->drains);
+    list_init(&state->transports.readable);
     list_init(&state->connections);
     list_init(&state->closing);
     list_init(&state->flush);
@@ -488,6 +497,7 @@ struct shard *shard_close(struct shard *shard)
     request_free_spares(shard);
     output_free_spares(shard);
     buf_release(state->receive);
+    buf_release(state->transports.scratch);
     map_free(&state->peers);
     map_free(&state->watermarks.backlogs);
     metrics_free(&shard->metrics);

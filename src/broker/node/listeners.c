@@ -160,13 +160,29 @@ static bool is_controller(struct reading *r, const char *name)
     return name_in(r, "controller.listener.names", name);
 }
 
+/* Whether an entry is named after a protocol other than PLAINTEXT. A controller listener then has
+ * no default protocol, so that a secured node does not open it in plaintext by omission. */
+static bool names_secured(struct reading *r, struct view setting)
+{
+    struct view rest = config_list(value_of(r, setting)), item;
+    while (config_list_next(&rest, &item)) {
+        const uint8_t *colon = item.size == 0 ? NULL : memchr(item.data, ':', item.size);
+        if (colon != NULL) item.size = (uint32_t)(colon - item.data);
+        if (protocol_of_name(item) > LISTENER_PLAINTEXT) return true;
+    }
+    return false;
+}
+
 /* The protocol of a listener by listener.security.protocol.map; -1: not in the map. */
 static int protocol_of(struct reading *r, const char *name)
 {
     struct view rest = value_of(r, VIEW("listener.security.protocol.map")), item;
     if (rest.null) {
         int protocol = protocol_of_name(view_of_string(name));
-        return protocol < 0 && is_controller(r, name) ? LISTENER_PLAINTEXT : protocol;
+        return protocol < 0 && is_controller(r, name) && !names_secured(r, VIEW("listeners")) &&
+                       !names_secured(r, VIEW("controller.listener.names"))
+                   ? LISTENER_PLAINTEXT
+                   : protocol;
     }
     int protocol = -1;
     while (config_list_next(&rest, &item)) { /* The last entry of a name wins, as in Kafka. */
@@ -187,6 +203,13 @@ static int protocol_of(struct reading *r, const char *name)
     return protocol;
 }
 
+int listeners_protocol(const struct listeners_source *source, struct view name)
+{
+    struct reading r = {.source = source};
+    char text[NODE_NAME_BYTES];
+    return copy_upper(name, text, sizeof(text)) ? protocol_of(&r, text) : -1;
+}
+
 static bool secured(int protocol)
 {
     return protocol != LISTENER_PLAINTEXT;
@@ -197,8 +220,8 @@ static void check_protocol(struct reading *r, const struct endpoint *endpoint, i
 {
     if (protocol < 0)
         fault(r, "listeners", "%s is not in listener.security.protocol.map", endpoint->name);
-    else if (secured(protocol))
-        fault(r, "listeners", "listener %s uses security protocol %s; only PLAINTEXT is supported",
+    else if (protocol == LISTENER_SASL_PLAINTEXT || protocol == LISTENER_SASL_SSL)
+        fault(r, "listeners", "listener %s uses security protocol %s; SASL is not supported",
               endpoint->name, protocol_names[protocol]);
 }
 
@@ -343,6 +366,8 @@ static void check_controllers(struct reading *r)
         bool listed = copy_upper(item, name, sizeof(name)) && listener_by_name(r, name) != NULL;
         if (listed && broker_only)
             fault(r, setting, "entry %u is in listeners, but process.roles is broker", entry);
+        if (!listed && broker_only && listeners_protocol(r->source, item) < 0)
+            fault(r, setting, "entry %u is not in listener.security.protocol.map", entry);
         if (!listed && !broker_only) fault(r, setting, "entry %u is not in listeners", entry);
     }
 }
@@ -367,10 +392,11 @@ static void loopback(struct reading *r)
     int protocol = value_of(r, VIEW("listener.security.protocol.map")).size > 0
                        ? protocol_of(r, "PLAINTEXT")
                        : -1;
-    if (protocol >= 0) check_protocol(r, &(struct endpoint){.name = "PLAINTEXT"}, protocol);
+    if (protocol >= 0 && secured(protocol))
+        fault(r, "listeners", "must be set to use security protocol %s", protocol_names[protocol]);
     struct view between = value_of(r, VIEW("security.inter.broker.protocol"));
     if (!between.null && secured(protocol_of_name(between)))
-        fault(r, "security.inter.broker.protocol", "only PLAINTEXT is supported");
+        fault(r, "security.inter.broker.protocol", "needs a listener of that name in listeners");
     r->out->loopback = true;
     r->out->count = 1;
     r->out->listeners[0] =

@@ -32,3 +32,6 @@ bool listeners_literal(const char *host, char *out, size_t size);
 
 /* False: something is wrong, it was told. O(listeners^2). */
 MUST_USE bool listeners_read(const struct listeners_source *source, struct listeners_set *out);
+
+/* The enum listener_protocol of a name, or -1. Uses only `given` and `fault`. */
+int listeners_protocol(const struct listeners_source *source, struct view name);

@@ -8,6 +8,7 @@
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
+#include "broker/node/listener_tls.h"
 #include "broker/node/listeners.h"
 #include "broker/node/node_inside.h"
 #include "core/step.h"
@@ -23,10 +24,10 @@ struct wish {
     char why[LISTENERS_FAULT_BYTES + 64]; /* The first that is wrong. */
 };
 
-/* As set for this broker at run time, or null. */
-static struct view set_here(const struct node *node, struct view name)
+struct view listening_dynamic_setting(const struct node *node, struct view name)
 {
     char id[12];
+    if (node->image == NULL) return VIEW_NULL;
     (void)snprintf(id, sizeof(id), "%d", node->options.node_id);
     return image_config(image_configs(node->image, IMAGE_RESOURCE_BROKER, view_of_string(id)),
                         name);
@@ -40,7 +41,7 @@ static bool is_dynamic(struct view name)
 /* What is set at run time, or will be; null: nothing, the file's value holds. */
 static struct view wish_set(const struct wish *wish, struct view name)
 {
-    struct view value = is_dynamic(name) ? set_here(wish->node, name) : VIEW_NULL;
+    struct view value = is_dynamic(name) ? listening_dynamic_setting(wish->node, name) : VIEW_NULL;
     for (uint32_t i = 0; i < wish->override_count; i++)
         if (is_dynamic(name) && view_equal(wish->overrides[i].name, name))
             value = wish->overrides[i].value;
@@ -113,6 +114,20 @@ static bool wish_read(struct wish *wish, struct listeners_set *out)
     return listeners_read(&source, out);
 }
 
+static void ignore_fault(void *context, const char *setting, const char *text)
+{
+}
+
+int listening_protocol(const struct node *node, struct view name)
+{
+    const struct node_options *options = &node->options;
+    for (uint32_t i = 0; i < options->listener_count && name.size > 0; i++)
+        if (view_is(name, options->listeners[i].name)) return options->listeners[i].protocol;
+    struct listeners_source source = {
+        .given = options->setting, .fault = ignore_fault, .context = options->setting_context};
+    return listeners_protocol(&source, name);
+}
+
 /* ---- places ---------------------------------------------------------------------------------- */
 
 static int32_t place_of(const struct node *node, const char *name)
@@ -138,7 +153,8 @@ static bool stays(const struct node *node,
     const struct node_listener *have = &node->options.listeners[place];
     const struct listener *open = node->listeners[place];
     bool port = have->port == want->port || (open != NULL && open->bound[0].port == want->port);
-    return port && strcmp(have->host, want->host) == 0 && node->options.loopback == loopback;
+    return port && have->protocol == want->protocol && strcmp(have->host, want->host) == 0 &&
+           node->options.loopback == loopback;
 }
 
 /* ---- opening --------------------------------------------------------------------------------- */
@@ -287,6 +303,7 @@ void listening_follow(struct node *node)
     }
     bool changed = take(node, &set);
     if (node->index != 0) return; /* The first shard listens for all. */
+    listener_tls_reload(node);
     for (uint32_t i = 0; i < node->options.listener_count; i++) {
         const struct node_listener *want = &node->options.listeners[i];
         if (want->name[0] == '\0' || node->listeners[i] != NULL || open_one(node, i) != 0) continue;
@@ -343,6 +360,7 @@ int listening_open(struct node *first)
     given->loopback = first->options.loopback;
     memcpy(given->listeners, first->options.listeners, sizeof(given->listeners));
     bool back = take_back(first);
+    listener_tls_reload(first);
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
         const struct node_listener *in = &first->options.listeners[i];
         if (in->name[0] == '\0' || first->listeners[i] != NULL) continue;
@@ -356,6 +374,7 @@ int listening_open(struct node *first)
 
 void listening_close(struct node *first)
 {
+    listener_tls_close(first);
     first->process->listeners_given = mem_put(first->mem, first->process->listeners_given,
                                               sizeof(*first->process->listeners_given));
 }
@@ -414,6 +433,14 @@ static void judge_one(struct wish *wish,
         wish_fault(wish, "listeners", text);
         return;
     }
+    if (place >= 0 && node->options.listeners[place].protocol != want->protocol) {
+        (void)snprintf(
+            text, sizeof(text),
+            "the security protocol of the existing listener %s cannot be changed dynamically",
+            want->name);
+        wish_fault(wish, "listener.security.protocol.map", text);
+        return;
+    }
     if (is_ours(node, want) || loopback) return;
     int result = try_one(node, want);
     if (result == 0) return;
@@ -422,23 +449,30 @@ static void judge_one(struct wish *wish,
     wish_fault(wish, "listeners", text);
 }
 
+static void validate_listeners(struct wish *wish, struct node *node, struct listeners_set *set)
+{
+    bool fine = wish_read(wish, set);
+    if (fine && !between_stays(node, set)) wish_fault(wish, "listeners", between_why);
+    if (private_of(node)->listener_changes >= NODE_LISTENER_CHANGES_MAX)
+        wish_fault(wish, "listeners",
+                   "too many dynamic listener changes; restart the node and retry");
+    for (uint32_t i = 0; wish->why[0] == '\0' && i < set->count; i++)
+        judge_one(wish, node, &set->listeners[i], set->loopback);
+}
+
 struct view listening_judge(struct request *request,
                             const struct cluster_override *overrides,
                             uint32_t count)
 {
     struct node *node = node_of(request->shard);
     struct wish wish = {.node = node, .overrides = overrides, .override_count = count};
-    struct listeners_set set;
+    struct listeners_set set = {.count = node->options.listener_count};
     bool asked = false;
+    memcpy(set.listeners, node->options.listeners, sizeof(set.listeners));
     for (uint32_t i = 0; i < count; i++)
         asked = asked || is_dynamic(overrides[i].name);
-    if (!asked) return VIEW_NULL;
-    bool fine = wish_read(&wish, &set);
-    if (fine && !between_stays(node, &set)) wish_fault(&wish, "listeners", between_why);
-    if (private_of(node)->listener_changes >= NODE_LISTENER_CHANGES_MAX)
-        wish_fault(&wish, "listeners",
-                   "too many dynamic listener changes; restart the node and retry");
-    for (uint32_t i = 0; wish.why[0] == '\0' && i < set.count; i++)
-        judge_one(&wish, node, &set.listeners[i], set.loopback);
-    return wish.why[0] == '\0' ? VIEW_NULL : broker_text(request, "%s", wish.why);
+    if (asked) validate_listeners(&wish, node, &set);
+    if (wish.why[0] == '\0' && listener_tls_validate(node, &set, overrides, count, wish.why))
+        return VIEW_NULL;
+    return broker_text(request, "%s", wish.why);
 }

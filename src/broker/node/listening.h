@@ -24,6 +24,13 @@ MUST_USE int listening_open_controller(struct node *first);
 
 void listening_close(struct node *first);
 
+/* The enum listener_protocol of one of the node's listeners or of a name in the static
+ * listener.security.protocol.map, such as a broker's controller listener. -1: unknown. */
+int listening_protocol(const struct node *node, struct view name);
+
+/* The dynamic per-broker value of a config, or null. Borrowed from the image. */
+struct view listening_dynamic_setting(const struct node *node, struct view name);
+
 /* Settings of the broker have changed: open, close and move listeners. At the end of a turn, when
  * all records of a change are applied. */
 void listening_follow(struct node *node);

@@ -15,6 +15,7 @@
 #include "broker/node/dynamic.h"
 #include "broker/node/ignored_configs.h"
 #include "broker/node/lifecycle.h"
+#include "broker/node/listener_tls.h"
 #include "broker/node/listening.h"
 #include "broker/node/node.h"
 #include "broker/node/node_inside.h"
@@ -317,6 +318,7 @@ static int open_parts(struct process *process)
     int result = directories_open(first, &private_of(first)->new_directories);
     for (uint32_t i = 0; result == 0 && i < process->shard_count; i++)
         result = node_open_shard(process->peers[i]);
+    if (result == 0) result = listener_tls_open(first);
     if (result == 0) result = channel_open(first, validators);
     if (result == 0 && !first->options.broker_only)
         result = controller_open(first, validators, &listener);

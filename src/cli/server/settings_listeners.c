@@ -6,7 +6,8 @@
 
 #include "broker/node/listeners.h"
 #include "cli/server/settings.h"
-#include "net/listener.h"
+#include "core/config.h"
+#include "net/transport.h"
 
 static void told_fault(void *context, const char *setting, const char *text)
 {
@@ -59,6 +60,43 @@ static void warn_open(const struct settings *settings)
     }
 }
 
+static bool applies_to(const char *setting, struct view listener)
+{
+    static const char prefix[] = "listener.name.";
+    if (strncmp(setting, prefix, strlen(prefix)) != 0) return true;
+    setting += strlen(prefix);
+    return strncasecmp(setting, (const char *)listener.data, listener.size) == 0 &&
+           setting[listener.size] == '.';
+}
+
+static bool reaches_tls(struct settings *settings,
+                        const struct listeners_source *source,
+                        const char *setting)
+{
+    for (uint32_t i = 0; i < settings->listener_count; i++)
+        if (listener_uses_tls(settings->listeners[i].protocol) &&
+            applies_to(setting, view_of_string(settings->listeners[i].name)))
+            return true;
+    struct view names = config_list(settings_given(settings, VIEW("controller.listener.names"))),
+                name;
+    return config_list_next(&names, &name) && applies_to(setting, name) &&
+           listener_uses_tls(listeners_protocol(source, name));
+}
+
+static void warn_unused_tls(struct settings *settings, const struct listeners_source *source)
+{
+    for (uint32_t i = 0; i < settings->given.count; i++) {
+        const struct property *property = &settings->given.items[i];
+        const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
+        if (def == NULL || def->honoured == CONFIG_IGNORED || strncmp(def->name, "ssl.", 4) != 0 ||
+            view_is(property->value, def->default_text != NULL ? def->default_text : "") ||
+            reaches_tls(settings, source, (const char *)property->name.data))
+            continue;
+        settings_report(settings, SAY_WARN, property,
+                        "accepted but ignored: it applies to no SSL or SASL_SSL listener");
+    }
+}
+
 void settings_listeners(struct settings *settings)
 {
     struct listeners_source source = {
@@ -75,4 +113,5 @@ void settings_listeners(struct settings *settings)
     settings->listener_count = set.count;
     settings->loopback = set.loopback;
     if (fine && !set.loopback) warn_open(settings);
+    if (fine) warn_unused_tls(settings, &source);
 }

@@ -215,7 +215,6 @@ static void refused(void **state)
         {"listeners=PLAINTEXT://127.0.0.1:1,plaintext://127.0.0.1:2",
          "duplicate listener name PLAINTEXT"                                                                                                                   },
         {"listeners=FOO://:1",                                                               "FOO is not in listener.security.protocol.map"                    },
-        {"listeners=SSL://127.0.0.1:1",                                                      "SSL; only PLAINTEXT is supported"                                },
         {"listeners=A://127.0.0.1:1\nlistener.security.protocol.map=A:X",                    "protocol of A must be"                                           },
         {"listeners=A://127.0.0.1:1,B://127.0.0.1:1\n"
          "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT",                  "A and B share port 1"                                            },
@@ -322,12 +321,13 @@ static void unsafe_settings(void **state)
     expect(false, "create.topic.policy.class.name=a.B", "policy would not be enforced");
     expect(false, "alter.config.policy.class.name=a.B", "policy would not be enforced");
     expect(false, "config.providers=file, env\nlog.dirs=${env:D}", "replace the variable");
-    expect(true, "config.providers=env\nssl.key.password=${env:P}", "plugins are not supported");
-    expect(false, "listener.security.protocol.map=PLAINTEXT:SSL", "only PLAINTEXT");
-    expect(false, "security.inter.broker.protocol=SSL", "only PLAINTEXT");
-    expect(false, "listeners=A://:1\nlistener.security.protocol.map=A:PLAINTEXT,A:SSL",
-           "only PLAINTEXT");
-    expect(true, "listener.name.plaintext.ssl.client.auth=required", "TLS is not supported");
+    expect(true, "config.providers=env\nssl.provider=${env:P}", "plugins are not supported");
+    expect(false, "listener.security.protocol.map=PLAINTEXT:SSL", "must be set to use");
+    expect(false, "security.inter.broker.protocol=SSL", "needs a listener");
+    expect(false, "listeners=A://:1\nlistener.security.protocol.map=A:PLAINTEXT,A:TLS",
+           "the security protocol of A");
+    expect(false, "listeners=SSL://:1,C://:2\ncontroller.listener.names=C", "C is not in listener");
+    expect(true, "listener.name.plaintext.ssl.client.auth=required", "applies to no SSL");
     expect(true, "listener.name.plaintext.socket.request.max.bytes=9",
            "cannot be set per listener");
     expect(true, "listener.name.PLAINTEXT.max.connections=9", "matches no listener");

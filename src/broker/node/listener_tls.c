@@ -1,0 +1,303 @@
+/* listener_tls.c - see listener_tls.h. */
+#include "broker/node/listener_tls.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+
+#include "broker/broker.h"
+#include "broker/node/listening.h"
+#include "core/config.h"
+#include "core/step.h"
+#include "net/transport.h"
+
+#define EXPIRY_WARNING_MS (30 * INT64_C(86400000))
+
+struct entry {
+    char name[NODE_NAME_BYTES];
+    struct tls_context *context;
+    bool sasl, server, client, inter_broker;
+};
+
+struct table {
+    struct entry entries[LISTENER_TLS_MAX];
+    uint32_t count;
+};
+
+struct listener_tls {
+    pthread_mutex_t lock; /* Guards `table`, which only the first shard replaces. */
+    struct table table;
+};
+
+/* The node's configuration, or what it would be with `overrides`. */
+struct source {
+    struct node *node;
+    const struct cluster_override *overrides;
+    uint32_t override_count;
+};
+
+/* ---- settings -------------------------------------------------------------------------------- */
+
+static struct view lookup(const struct source *source, const char *text)
+{
+    const struct node_options *options = &source->node->options;
+    struct view name = view_of_string(text), value = listening_dynamic_setting(source->node, name);
+    for (uint32_t i = 0; i < source->override_count; i++)
+        if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
+    if (value.null) value = options->setting(options->setting_context, name);
+    return value.null ? value : config_trim(value);
+}
+
+static struct tls_settings settings_of(const struct source *source, const struct entry *entry)
+{
+    struct tls_settings settings = {
+        .io = source->node->io, .server = entry->server, .client = entry->client};
+    for (int i = 0; i < TLS_SETTING_COUNT; i++) {
+        char name[NODE_NAME_BYTES + 64];
+        (void)snprintf(name, sizeof(name), "listener.name.%s.%s", entry->name, tls_setting_name(i));
+        for (char *c = name; *c != '\0'; c++)
+            *c = (char)tolower((unsigned char)*c);
+        settings.values[i] = lookup(source, name);
+        /* On SASL_SSL, Kafka reads ssl.client.auth only with the listener prefix. */
+        if (settings.values[i].null && !(entry->sasl && i == TLS_CLIENT_AUTH))
+            settings.values[i] = lookup(source, tls_setting_name(i));
+    }
+    return settings;
+}
+
+static struct entry *find(struct table *table, struct view name)
+{
+    for (uint32_t i = 0; i < table->count; i++)
+        if (strlen(table->entries[i].name) == name.size &&
+            strncasecmp(table->entries[i].name, (const char *)name.data, name.size) == 0)
+            return &table->entries[i];
+    return NULL;
+}
+
+/* The listener names that use TLS, without contexts. */
+static void list_names(struct node *node,
+                       const struct node_listener *listeners,
+                       uint32_t count,
+                       struct table *out)
+{
+    *out = (struct table){0};
+    for (const struct node_listener *in = listeners; in < listeners + count; in++) {
+        if (!listener_uses_tls(in->protocol)) continue;
+        struct entry *entry = &out->entries[out->count++];
+        *entry = (struct entry){.sasl = in->protocol == LISTENER_SASL_SSL,
+                                .server = true,
+                                .client = in->inter_broker || in->controller,
+                                .inter_broker = in->inter_broker};
+        memcpy(entry->name, in->name, sizeof(entry->name));
+    }
+    struct view names = config_list(
+                    lookup(&(struct source){.node = node}, "controller.listener.names")),
+                name;
+    if (!config_list_next(&names, &name) || find(out, name) != NULL ||
+        !listener_uses_tls(listening_protocol(node, name)))
+        return;
+    struct entry *entry = &out->entries[out->count++];
+    entry->client = true;
+    (void)snprintf(entry->name, sizeof(entry->name), "%.*s", (int)name.size,
+                   (const char *)name.data);
+}
+
+/* ---- contexts -------------------------------------------------------------------------------- */
+
+/* A new reference, or NULL. */
+static struct tls_context *current_context(const struct node *node, struct view name, bool *any)
+{
+    struct listener_tls *tls = node->process->tls;
+    pthread_mutex_lock(&tls->lock);
+    const struct entry *entry = find(&tls->table, name);
+    struct tls_context *context =
+        entry == NULL || entry->context == NULL ? NULL : tls_context_hold(entry->context);
+    if (any != NULL) *any = tls->table.count > 0;
+    pthread_mutex_unlock(&tls->lock);
+    return context;
+}
+
+/* A node that uses TLS never falls back to plaintext for a name it does not know. */
+static bool provide(struct shard *shard, struct view listener, struct tls_context **out)
+{
+    bool any;
+    *out = current_context(node_of(shard), listener, &any);
+    if (*out != NULL || !any) return true;
+    int protocol = listening_protocol(node_of(shard), listener);
+    return protocol >= 0 && !listener_uses_tls(protocol);
+}
+
+/* A new reference to the context that the entry should have, or NULL and the reason. */
+static struct tls_context *load(const struct source *source,
+                                const struct entry *entry,
+                                struct tls_context *old,
+                                char why[LISTENERS_FAULT_BYTES])
+{
+    struct tls_settings settings = settings_of(source, entry);
+    struct tls_error error;
+    const char *stage = "";
+    if (old != NULL && tls_context_is_current(old, &settings)) return tls_context_hold(old);
+    /* Stored dynamic settings may be several rotations ahead of the static ones. */
+    if (source->node->process->state < PROCESS_SERVING) old = NULL;
+    struct tls_context *next = tls_context_new(&settings, &error);
+    bool ok = next != NULL && (old == NULL || tls_context_may_replace(old, next, &error));
+    if (ok && entry->inter_broker) {
+        stage = "brokers with these stores could not connect to each other: ";
+        ok = tls_context_can_connect(next, next, &error);
+        /* Stores that no longer work, such as an expired certificate, may be replaced freely. */
+        if (ok && old != NULL && tls_context_can_connect(old, old, &error))
+            ok = tls_context_can_connect(old, next, &error) &&
+                 tls_context_can_connect(next, old, &error);
+    }
+    if (ok) return next;
+    (void)snprintf(why, LISTENERS_FAULT_BYTES, "listener %s: %s%.370s", entry->name, stage,
+                   error.text);
+    return tls_context_release(next);
+}
+
+static void log_loaded(const struct source *source, const struct entry *entry)
+{
+    const struct node *node = source->node;
+    struct tls_certificate about;
+    struct view auth = lookup(source, "ssl.client.auth");
+    if (entry->sasl && !auth.null && !view_is(auth, "none") &&
+        settings_of(source, entry).values[TLS_CLIENT_AUTH].null)
+        say(node->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s: on SASL_SSL, ssl.client.auth applies only with the prefix listener.name.NAME.",
+            entry->name);
+    if (!tls_context_certificate(entry->context, &about)) return;
+    int64_t left_ms = about.expires_wall_ms - io_wall_ms(node->io);
+    say(node->say, left_ms < EXPIRY_WARNING_MS ? SAY_WARN : SAY_INFO, SAY_IN_NET,
+        "listener %s: certificate %s (issuer %s, serial %s) %s on %s", entry->name, about.subject,
+        about.issuer, about.serial, left_ms < 0 ? "expired" : "expires", about.expires);
+}
+
+static void replace_table(struct listener_tls *tls, const struct table *next)
+{
+    struct table old = tls->table;
+    pthread_mutex_lock(&tls->lock);
+    tls->table = *next;
+    pthread_mutex_unlock(&tls->lock);
+    for (uint32_t i = 0; i < old.count; i++)
+        tls_context_release(old.entries[i].context);
+}
+
+static bool load_all(struct node *first)
+{
+    struct source source = {.node = first};
+    struct table table;
+    bool ok = true;
+    list_names(first, first->options.listeners, first->options.listener_count, &table);
+    for (struct entry *entry = table.entries; entry < table.entries + table.count; entry++) {
+        char why[LISTENERS_FAULT_BYTES];
+        struct tls_context *old = current_context(first, view_of_string(entry->name), NULL);
+        entry->context = load(&source, entry, old, why);
+        if (entry->context == NULL) {
+            say(first->say, SAY_ERROR, SAY_IN_CONFIG, "%s%s", why,
+                old != NULL ? "; the previous stores stay in use" : "");
+            entry->context = old;
+            ok = false;
+            continue;
+        }
+        if (entry->context != old) log_loaded(&source, entry);
+        tls_context_release(old);
+    }
+    replace_table(first->process->tls, &table);
+    return ok;
+}
+
+int listener_tls_open(struct node *first)
+{
+    struct process *process = first->process;
+    process->tls = mem_get(first->mem, sizeof(*process->tls));
+    if (process->tls == NULL) return -ENOMEM;
+    pthread_mutex_init(&process->tls->lock, NULL);
+    for (uint32_t i = 0; i < process->shard_count; i++)
+        transport_set_tls_provider(process->peers[i]->shard, provide);
+    return load_all(first) ? 0 : -EINVAL;
+}
+
+void listener_tls_reload(struct node *first)
+{
+    (void)load_all(first);
+}
+
+void listener_tls_close(struct node *first)
+{
+    struct listener_tls *tls = first->process->tls;
+    if (tls == NULL) return;
+    replace_table(tls, &(struct table){0});
+    pthread_mutex_destroy(&tls->lock);
+    first->process->tls = mem_put(first->mem, tls, sizeof(*tls));
+}
+
+/* ---- validation and monitoring --------------------------------------------------------------- */
+
+static bool changes_only_stores(const struct source *source,
+                                const struct entry *entry,
+                                char why[LISTENERS_FAULT_BYTES])
+{
+    struct tls_settings before = settings_of(&(struct source){.node = source->node}, entry);
+    struct tls_settings after = settings_of(source, entry);
+    for (int i = TLS_RELOADABLE_COUNT; i < TLS_SETTING_COUNT; i++) {
+        if (before.values[i].null == after.values[i].null &&
+            view_equal(before.values[i], after.values[i]))
+            continue;
+        (void)snprintf(
+            why, LISTENERS_FAULT_BYTES,
+            "%s cannot be changed dynamically for the existing listener %s; change the configuration file and restart, or add a new listener",
+            tls_setting_name(i), entry->name);
+        return false;
+    }
+    return true;
+}
+
+static bool concerns_tls(const struct cluster_override *overrides, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct view name = config_without_listener(overrides[i].name);
+        if (view_is(name, "listeners") || (name.size > 4 && memcmp(name.data, "ssl.", 4) == 0))
+            return true;
+    }
+    return false;
+}
+
+bool listener_tls_validate(struct node *node,
+                           const struct listeners_set *set,
+                           const struct cluster_override *overrides,
+                           uint32_t count,
+                           char why[LISTENERS_FAULT_BYTES])
+{
+    struct source source = {node, overrides, count};
+    struct table table;
+    bool ok = true;
+    if (!concerns_tls(overrides, count)) return true;
+    list_names(node, set->listeners, set->count, &table);
+    for (struct entry *entry = table.entries; ok && entry < table.entries + table.count; entry++) {
+        struct tls_context *old = current_context(node, view_of_string(entry->name), NULL);
+        ok = old == NULL || changes_only_stores(&source, entry, why);
+        struct tls_context *next = ok ? load(&source, entry, old, why) : NULL;
+        ok = next != NULL;
+        tls_context_release(next);
+        tls_context_release(old);
+    }
+    return ok;
+}
+
+uint32_t listener_tls_certificates(const struct node *node,
+                                   struct listener_certificate out[LISTENER_TLS_MAX])
+{
+    struct listener_tls *tls = node->process->tls;
+    uint32_t count = 0;
+    if (tls == NULL) return 0;
+    pthread_mutex_lock(&tls->lock);
+    for (uint32_t i = 0; i < tls->table.count; i++) {
+        const struct entry *entry = &tls->table.entries[i];
+        if (entry->context != NULL &&
+            tls_context_certificate(entry->context, &out[count].certificate))
+            memcpy(out[count++].listener, entry->name, sizeof(entry->name));
+    }
+    pthread_mutex_unlock(&tls->lock);
+    return count;
+}

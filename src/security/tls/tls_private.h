@@ -1,0 +1,92 @@
+/* tls_private.h - shared by the files of this folder and their tests. */
+#pragma once
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "security/tls/tls.h"
+
+#define TLS_KEYS_MAX 16u
+
+/* The contents of a keystore or truststore. Owns all of it. */
+struct tls_store {
+    EVP_PKEY *keys[TLS_KEYS_MAX];
+    uint32_t key_count;
+    STACK_OF(X509) * chains;  /* Certificates that belong to keys. */
+    STACK_OF(X509) * trusted; /* What it contributes as a truststore. */
+    bool ordered;             /* `chains` is a single chain, leaf first. */
+};
+
+struct tls_passwords {
+    struct view store; /* Null: the integrity check is skipped. */
+    struct view key;
+    bool want_keys;
+};
+
+struct tls_rule;
+
+struct tls_context {
+    _Atomic uint32_t references;
+    SSL_CTX *ssl;
+    BIO_METHOD *buffers_method;
+    STACK_OF(X509) * leaves; /* One for each key. */
+    struct tls_store trust;  /* Zeroed without a truststore. */
+    struct tls_rule *rules;
+    int server_verify_mode;
+    int client_verify_mode;
+    bool verify_host;
+    bool allow_dn_changes;
+    bool allow_san_changes;
+    uint8_t digest[TLS_DIGEST_BYTES]; /* Of the settings and files. */
+};
+
+/* tls_context.c */
+bool tls_fail(struct tls_error *error, const char *format, ...) PRINTF(2, 3); /* Returns false. */
+const char *tls_openssl_reason(void);                   /* Of this thread's last error; constant. */
+bool tls_value_is(struct view value, const char *text); /* Ignores case. */
+
+/* tls_store.c. A store that is not configured stays zeroed. Free a store after a failure too. */
+bool tls_store_init(struct tls_store *store);
+void tls_store_free(struct tls_store *store);
+bool tls_store_load_keys(const struct tls_settings *settings,
+                         struct tls_store *out,
+                         struct tls_error *error);
+bool tls_store_load_trust(const struct tls_settings *settings,
+                          struct tls_store *out,
+                          struct tls_error *error);
+bool tls_store_digest(const struct tls_settings *settings, uint8_t out[TLS_DIGEST_BYTES]);
+/* Takes the key, which may be NULL. Returns NULL or the problem. */
+const char *tls_store_add_key(struct tls_store *store, EVP_PKEY *key);
+
+/* The parsers add to an initialized store. They return NULL or the problem, a constant. */
+#define TLS_JKS_MAGIC 0xfeedfeedu
+const char *tls_parse_jks(struct view bytes,
+                          const struct tls_passwords *passwords,
+                          struct tls_store *out);
+const char *tls_parse_pkcs12(struct view bytes,
+                             const struct tls_passwords *passwords,
+                             struct tls_store *out);
+const char *tls_parse_pem(struct view bytes,
+                          const struct tls_passwords *passwords,
+                          struct tls_store *out);
+
+/* tls_protocols.c: versions and cipher suites. */
+bool tls_protocols_configure(SSL_CTX *ssl,
+                             const struct tls_settings *settings,
+                             struct tls_error *error);
+
+/* tls_name.c */
+/* RFC 2253, as Java's X500Principal.getName(). False: too long or malformed. */
+MUST_USE bool tls_name_format(const X509_NAME *name, char out[TLS_NAME_BYTES]);
+void tls_describe(const X509 *certificate, struct tls_certificate *out);
+
+/* tls_rules.c. Free `*out` after a failure too. */
+bool tls_rules_parse(struct view text, struct tls_rule **out, struct tls_error *error);
+void tls_rules_free(struct tls_rule *rules);
+MUST_USE bool tls_rules_apply(const struct tls_rule *rules,
+                              const char *name,
+                              char out[TLS_NAME_BYTES]);
+
+/* tls_session.c */
+BIO_METHOD *tls_buffers_method_new(void);
