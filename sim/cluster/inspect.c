@@ -278,6 +278,10 @@ bool inspect_converged(struct world *world, bool required)
 
 bool inspect_dispensable(const struct world *world, const struct server *server)
 {
+    if (inspect_quorum(world) == NULL) return false;
+    const struct node *leader = world->servers[world->metadata.leader - 1].base.node->peers[0];
+    const struct image_node *broker = image_broker(leader->image, server->id);
+    if (leader->image_offset < raft_log(leader->process->raft)->end || (broker != NULL && !broker->fenced)) return false;
     for (uint32_t i = 0; i < world->partition_count; i++) {
         uint32_t isr = world->partitions[i].isr;
         if (isr == 0 || isr & 1U << server->id) return false;
