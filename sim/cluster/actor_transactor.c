@@ -15,8 +15,6 @@
 #include "sim/cluster/inspect.h"
 
 #define TRANSACTION_TIMEOUT_MS 1200
-#define API_END_TXN            26
-#define API_TXN_OFFSET_COMMIT  28
 
 enum state { INIT, BEGIN, PRODUCE, COMMIT_OFFSET, END, FETCH_OFFSET };
 

@@ -170,10 +170,11 @@ static void note_topic(struct world *world, const struct image_topic *topic)
         partition->partition_epoch = state->partition_epoch;
         partition->leader = state->leader;
         partition->isr = isr;
+        partition->elr = members(state, IMAGE_ELR);
         world_trace(world, "%s: leader %d, epochs %d/%d, replicas %u, ISR %u, ELR %u",
                     partition->ledger.name, state->leader, state->leader_epoch,
                     state->partition_epoch, digits(members(state, IMAGE_REPLICAS)), digits(isr),
-                    digits(members(state, IMAGE_ELR)));
+                    digits(partition->elr));
     }
 }
 
@@ -281,10 +282,12 @@ bool inspect_dispensable(const struct world *world, const struct server *server)
     if (inspect_quorum(world) == NULL) return false;
     const struct node *leader = world->servers[world->metadata.leader - 1].base.node->peers[0];
     const struct image_node *broker = image_broker(leader->image, server->id);
-    if (leader->image_offset < raft_log(leader->process->raft)->end || (broker != NULL && !broker->fenced)) return false;
+    if (leader->image_offset < raft_log(leader->process->raft)->end ||
+        (broker != NULL && !broker->fenced))
+        return false;
     for (uint32_t i = 0; i < world->partition_count; i++) {
         uint32_t isr = world->partitions[i].isr;
-        if (isr == 0 || isr & 1U << server->id) return false;
+        if (isr == 0 || (isr | world->partitions[i].elr) & 1U << server->id) return false;
     }
     return true;
 }

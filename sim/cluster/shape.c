@@ -1,7 +1,6 @@
 /* shape.c - what a seed of the cluster world consists of. Timeouts and segments are scaled down, so
  * that a few simulated seconds hold several failovers. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "sim/cluster/actor.h"
 
@@ -144,7 +143,7 @@ static void configure(const struct world *world, struct cluster *base, uint64_t 
 static void add_clients(struct world *world, struct chance *chance)
 {
     struct history *history = &world->history;
-    bool transactions = chance_percent(chance, 60) && !getenv("NO_TXN");
+    bool transactions = chance_percent(chance, 60);
     history->topic_count = chance_percent(chance, 25) ? WORLD_TOPICS : 1;
     history->topics[WORLD_DATA_TOPIC] = (struct history_topic){
         .name = "topic", .partitions = transactions ? 2 : 1 + (int32_t)chance_below(chance, 3)};
@@ -168,8 +167,7 @@ static void choose_faults(struct world *world, struct chance *chance)
     for (uint32_t fault = COUNT_FIRST_FAULT; fault < COUNTS; fault++)
         world->enabled[fault] = chance_percent(chance, 50);
     if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false; /* It destroys written data. */
-    world->fault_interval_ms = 200 + chance_below(chance, 500);
-    world->next_fault_us = chance_below(chance, 1300000);
+    world->fault_interval_ms = 200 + chance_below(chance, 700);
 }
 
 void shape_world(struct world *world, const struct run_options *options)

@@ -31,7 +31,7 @@ static struct server *server_of(struct io *io)
     return container_of(sim_tag_of(io), struct server, base);
 }
 
-static void tick(struct world *world)
+void world_tick(struct world *world)
 {
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
     faults_tick(world);
@@ -51,16 +51,21 @@ static void tick(struct world *world)
     sim_pass(world->sim, until_us);
 }
 
-/* Run until the condition holds. With `required`, it reports why it does not. */
-static void await(struct world *world,
-                  const char *phase,
-                  bool (*condition)(struct world *world, bool required))
+void world_await(struct world *world,
+                 const char *phase,
+                 bool (*condition)(struct world *world, bool required))
 {
     int64_t deadline_us = sim_now_us(world->sim) + RECOVERY_US;
     if (!history_violated(&world->history)) world_trace(world, "phase: %s", phase);
     while (!history_violated(&world->history) &&
            !condition(world, sim_now_us(world->sim) >= deadline_us))
-        tick(world);
+        world_tick(world);
+}
+
+static bool has_topic(struct world *world, bool required)
+{
+    if (required) history_violation(&world->history, "I23: the topic cannot be created");
+    return world->history.topics[WORLD_DATA_TOPIC].known;
 }
 
 static bool clients_finished(struct world *world, bool required)
@@ -99,52 +104,49 @@ static void audit(struct world *world)
 {
     for (uint32_t i = 0; i < world->server_count; i++)
         inspect_forget(world, &world->servers[i]);
-    await(world, "convergence", inspect_converged);
+    world_await(world, "convergence", inspect_converged);
     actor_audit_all(world);
-    await(world, "audit", clients_finished);
+    world_await(world, "audit", clients_finished);
 }
 
 static void run_phases(struct world *world)
 {
-    world->storm = true;
-    while (!history_violated(&world->history) && sim_now_us(world->sim) < STORM_US)
-        tick(world);
+    /* Most seeds let the cluster form first, so that the faults meet data. */
+    int64_t calm_us = chance_below(&world->faults, 600000);
+    if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
+    world->next_fault_us = sim_now_us(world->sim) + calm_us;
+    int64_t end_us = sim_now_us(world->sim) + STORM_US;
+    while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us)
+        world_tick(world);
     if (history_violated(&world->history)) return;
     faults_end(world);
-    await(world, "drain", clients_finished);
+    world_await(world, "drain", clients_finished);
     audit(world);
     if (!history_violated(&world->history) && chance_percent(&world->faults, 25)) {
         faults_blackout(world);
         audit(world);
     }
     world->closing = true;
-    await(world, "stop", all_stopped);
+    world_await(world, "stop", all_stopped);
 }
-
-struct tracer {
-    uint64_t events;
-    bool print;
-};
 
 static void trace_event(void *context, const struct sim_trace *trace)
 {
-    struct tracer *tracer = context;
-    tracer->events++;
-    if (tracer->print) run_print_event(trace);
+    struct world *world = context;
+    world->events++;
+    if (world->trace) run_print_event(trace);
 }
 
-void world_run(const struct run_options *options, struct run_result *result)
+struct world *world_new(const struct run_options *options)
 {
     struct world *world = calloc(1, sizeof(*world));
     if (world == NULL) abort();
-    struct tracer tracer = {.print = options->trace};
     struct sim_options sim = {.forbid_blocking = true,
                               .break_after_ms = 2000,
                               .net_whole_percent = 92,
                               .cache_miss_percent = 10,
                               .trace = trace_event,
-                              .trace_context = &tracer};
-    memset(result, 0, sizeof(*result));
+                              .trace_context = world};
     world->faults = chance_of(options->seed, 2);
     if (chance_percent(&world->faults, 30)) sim.net_stall_per_million = 500;
     if (chance_percent(&world->faults, 30)) sim.net_delay = (struct sim_range){50, 30000};
@@ -152,17 +154,17 @@ void world_run(const struct run_options *options, struct run_result *result)
     world->sim = sim_world_new(options->seed, &sim);
     world->seed = options->seed;
     world->trace = options->trace;
-    world->counts = result->counts;
+    world->storm = true;
+    world->next_fault_us = INT64_MAX;
     world->outcomes.history = &world->history;
     world->metadata.ledger =
         (struct ledger){.history = &world->history, .name = QUORUM_TOPIC "-0", .log = -1};
     shape_world(world, options);
-    run_phases(world);
+    return world;
+}
 
-    result->events = tracer.events;
-    result->trace_hash = sim_trace_hash(world->sim);
-    result->simulated_us = sim_now_us(world->sim);
-    (void)snprintf(result->violation, sizeof(result->violation), "%s", world->history.violation);
+void world_free(struct world *world)
+{
     actor_free_all(world);
     for (uint32_t i = 0; i < world->partition_count; i++)
         ledger_free(&world->partitions[i].ledger);
@@ -170,4 +172,17 @@ void world_run(const struct run_options *options, struct run_result *result)
     sim_world_free(world->sim);
     history_free(&world->history);
     free(world);
+}
+
+void world_run(const struct run_options *options, struct run_result *result)
+{
+    struct world *world = world_new(options);
+    run_phases(world);
+    memset(result, 0, sizeof(*result));
+    memcpy(result->counts, world->counts, sizeof(result->counts));
+    result->events = world->events;
+    result->trace_hash = sim_trace_hash(world->sim);
+    result->simulated_us = sim_now_us(world->sim);
+    (void)snprintf(result->violation, sizeof(result->violation), "%s", world->history.violation);
+    world_free(world);
 }

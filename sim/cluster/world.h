@@ -48,7 +48,7 @@ struct world_partition {
     struct uuid topic_id;
     int32_t index;
     int32_t partition_epoch, leader;
-    uint32_t isr; /* Bit i: node id i. */
+    uint32_t isr, elr; /* Bit i: node id i. */
     struct world_replica {
         int64_t verified; /* Its batches below this offset have been compared. */
         int64_t end;
@@ -60,7 +60,7 @@ struct world {
     struct sim_world *sim;
     struct history history;
     struct outcomes outcomes;
-    uint64_t *counts; /* By enum count. */
+    uint64_t counts[COUNTS], events;
     bool trace;
 
     /* The first `controller_count` servers are controllers; from `first_broker` on, brokers. */
@@ -93,6 +93,19 @@ struct world {
 
 /* Run one seed. */
 void world_run(const struct run_options *options, struct run_result *result);
+
+/* For scripted scenarios: the seed's nodes and clients, without faults. The caller frees it. */
+struct world *world_new(const struct run_options *options);
+void world_free(struct world *world);
+
+/* Run for a few simulated milliseconds. */
+void world_tick(struct world *world);
+
+/* Run until the condition holds or there is a violation. When it takes too long, the condition is
+ * called with `required` and must report one. */
+void world_await(struct world *world,
+                 const char *phase,
+                 bool (*condition)(struct world *world, bool required));
 
 /* Choose the nodes, their settings, the clients and the kinds of fault (shape.c). */
 void shape_world(struct world *world, const struct run_options *options);

@@ -181,7 +181,8 @@ static void node_turn_end(struct shard *shard)
     metric_set(&shard->metrics, METRIC_LOG_DIRECTORIES_FULL, node_logs_full(node));
     if (node->index == 0) node_metadata_turn(node);
     if (!private_of(node)->started) { /* Only the metadata log needs storage yet. */
-        private_of(node)->next_ms = node->index == 0 ? logs_turn(node->logs) : INT64_MAX;
+        private_of(node)->next_ms =
+            node->index == 0 ? logs_turn(node->logs) : subscribers_turn(node);
         return;
     }
     if (private_of(node)->listeners_due) listening_follow(node);

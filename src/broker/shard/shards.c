@@ -121,6 +121,7 @@ static void directory_offline(struct logs_watch *watch, uint32_t index)
         if (peer == node) continue;
         if (node->process->state >= PROCESS_SYNCING) {
             if (peer->logs != NULL) logs_dir_fail(peer->logs, index, info.error);
+            io_wake(peer->io);
             continue;
         }
         struct lost_directory *lost = mem_get(node->mem, sizeof(*lost));
