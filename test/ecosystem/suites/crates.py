@@ -13,6 +13,8 @@ import tempfile
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import kafka
+
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/test-suites"
 SYS = ("rdkafka-sys", "4.10.0+2.12.1")  # The crate with librdkafka's source: the one of SUITES' rdkafka.
@@ -138,11 +140,15 @@ class LibrdkafkaSuite:
     parts: dict  # Test whose parts run one by one, since one that needs what is not built ends it: what is in the names of the parts.
     environment: dict = field(default_factory=dict)
     settings: dict = field(default_factory=lambda: {"num.partitions": "4"})
-    name = "librdkafka"
+    name: str = "librdkafka"
+    others: bool = True  # Also run the tests that `whole` and `parts` do not name.
+    secured: bool = False  # Connect by SASL_SSL with a client certificate.
     toolchain = "rust"  # Its source comes in a crate.
     always = False  # Minutes of waiting.
 
     def build(self):
+        if reason := kafka.available():
+            raise Unbuilt(reason)
         folder = librdkafka() / "tests"
         must(["make", f"-j{os.cpu_count() or 1}", "build"], folder)
         return folder / "test-runner", folder
@@ -152,7 +158,7 @@ class LibrdkafkaSuite:
         if names:
             return self.count(self.verdicts(program, folder, address, ["-p1"], {"TESTS": ",".join(names)}))
         aside = {number(name) for name in [*self.not_run, *self.parts, *self.whole]}
-        found = self.verdicts(program, folder, address, ["-L", "-Q", "-p6"], {"TESTS_SKIP": ",".join(sorted(aside))})
+        found = self.verdicts(program, folder, address, ["-L", "-Q", "-p6"], {"TESTS_SKIP": ",".join(sorted(aside))}) if self.others else {}
         found = {name: verdict for name, verdict in found.items() if number(name) not in aside}
         found.update(self.verdicts(program, folder, address, ["-L", "-p6"], {"TESTS": ",".join(map(number, self.whole))}))
         for name in [name for name, (verdict, _) in found.items() if verdict == "FAILED"]:
@@ -176,11 +182,22 @@ class LibrdkafkaSuite:
         verdicts = [verdict for verdict, _ in found.values()]
         return verdicts.count("PASSED"), verdicts.count("FAILED") + (not verdicts)
 
+    def configuration(self, address):
+        settings = {"bootstrap.servers": address, "test.timeout.multiplier": 3}
+        if self.secured:
+            settings |= {"bootstrap.servers": "localhost:9094", "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
+                         "sasl.username": "adminscram512", "sasl.password": "admin-secret-512", "ssl.ca.location": self.environment["SSL_ca_pem"],
+                         "ssl.certificate.location": self.environment["SSL_pub_pem"], "ssl.key.location": self.environment["SSL_priv_pem"]}
+        return "".join(f"{name}={value}\n" for name, value in settings.items())
+
     def verdicts(self, program, folder, address, arguments, environment):
         """By test: PASSED, FAILED or SKIPPED, and the last that was said of it."""
         with tempfile.TemporaryDirectory() as scratch:  # Tests leave files where they run.
             configuration = Path(scratch) / "test.conf"
-            configuration.write_text(f"bootstrap.servers={address}\nbroker.address.family=v4\ntest.timeout.multiplier=3\n")
+            configuration.write_text(self.configuration(address))
+            (Path(scratch) / "Makefile").write_text(".PHONY: java\njava:\n\t$(MAKE) -C java TransactionProducerCli.class\n")
+            for name in ("java", "fixtures"):
+                shutil.copytree(folder / name, Path(scratch) / name)
             output = told_by([program, *arguments], scratch, {
                 "CI": "true", "TEST_KAFKA_VERSION": "4.0.0", "RDKAFKA_TEST_CONF": str(configuration), "BROKERS": address,
                 "LD_LIBRARY_PATH": f"{folder.parent / 'src'}:{folder.parent / 'src-cpp'}", **self.environment, **environment}, 600)
@@ -190,7 +207,7 @@ class LibrdkafkaSuite:
             said = re.findall(rf"^\[{name} +/ *[0-9.]+s\] (.*)", output, re.M)
             passed = any(line.startswith("=") and f"Test {name} PASSED" in line for line in said)
             skipped = [line.partition("SKIPPING TEST: ")[2] for line in said if "SKIPPING TEST: " in line]
-            failed = re.search(rf'^### Test "{name}" failed at .*\n.*', output, re.M)
+            failed = re.search(rf'^### Test "{name}\b.*" failed at .*\n.*', output, re.M)
             if skipped:
                 found[name] = "SKIPPED", skipped[0]
             elif passed and not failed and re.search(rf"^\[{name} .*\] {name}: duration 0\.\d+ms$", output, re.M):
