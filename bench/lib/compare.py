@@ -1,5 +1,6 @@
 """Runs the workloads against each server within a time limit, and publishes after each workload."""
 import argparse
+import contextlib
 import dataclasses
 import os
 import platform
@@ -9,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from multiprocessing.pool import ThreadPool
 from pathlib import Path
@@ -21,9 +23,11 @@ import tables
 import warmup
 import workloads
 from dohle import ROOT
+from java_workloads import JAVA_WORKLOADS
 from workloads import WORKLOADS
 
 JVM_WARMUP_S = 60
+JAVA_CLIENT_WARMUP_S = 12
 MAX_EXTRA_WARMUP_S = 60
 BUDGET_S, TIME_LIMIT_S = 850, 890  # The run is planned for the first and aborted at the second.
 BYSTANDER_S, KAFKA_SETUP_S, DOHLE_SETUP_S = 60, 8, 1  # Estimates for the schedule.
@@ -31,6 +35,8 @@ QUICK = warmup.Plan(min_warmup_s=0, max_warmup_s=0, round_s=1, measure_s=0.5)
 
 
 def min_warmup_s(workload: str, server: str) -> float:
+    if workload in JAVA_WORKLOADS:  # The compilers of several JVMs share the cores.
+        return JVM_WARMUP_S * min(JAVA_WORKLOADS[workload].nodes, 2) if server == "kafka" else JAVA_CLIENT_WARMUP_S
     return JVM_WARMUP_S if server == "kafka" and WORKLOADS[workload].warms_jvm else warmup.ROUNDS * warmup.Plan.round_s
 
 
@@ -42,7 +48,7 @@ class Schedule:
         self.budget_s = BUDGET_S - (BYSTANDER_S if "bystander" in names else 0)
         self.pending = {(name, server): min_warmup_s(name, server) + warmup.Plan.measure_s
                         + (KAFKA_SETUP_S if server == "kafka" else DOHLE_SETUP_S)
-                        for name in names if name in WORKLOADS for server in server_names}
+                        for name in names if name in tables.ALL_WORKLOADS for server in server_names}
 
     def elapsed_s(self) -> float:
         return time.monotonic() - self.started
@@ -84,20 +90,30 @@ def environment() -> dict[str, str]:
             "kafka": f"Apache Kafka {kafka_version} on Java {java_version}"}
 
 
+@contextlib.contextmanager
+def rounds(name: str, server_name: str) -> Iterator[warmup.Round]:
+    if name in JAVA_WORKLOADS:
+        with JAVA_WORKLOADS[name].rounds(server_name) as run_round:
+            yield run_round
+        return
+    with servers.prepared(server_name) as server:
+        workloads.launch(server)
+        with WORKLOADS[name].rounds(server) as run_round:
+            yield run_round
+
+
 def measure(name: str, server_name: str, plan: warmup.Plan) -> tables.Json:
     """One workload on one new server: a warmup.Measurement as a dictionary, or {"error": ...}."""
-    workload = WORKLOADS[name]
+    workload = tables.ALL_WORKLOADS[name]
 
     def published_figures(seconds: float) -> tuple[float, warmup.Figures]:
         elapsed_s, figures = run_round(seconds)
         return elapsed_s, {key: float(f"{figures[key]:.4g}") for key in workload.rows}
 
     try:
-        with servers.prepared(server_name) as server:
-            workloads.launch(server)
-            with workload.rounds(server) as run_round:
-                result = warmup.measure(published_figures, plan)
-    except (RuntimeError, OSError, subprocess.TimeoutExpired) as error:
+        with rounds(name, server_name) as run_round:
+            result = warmup.measure(published_figures, plan)
+    except (AssertionError, RuntimeError, OSError, subprocess.TimeoutExpired) as error:
         print(f"{name:10} {server_name:11} FAILED: {error}", flush=True)
         return {"error": type(error).__name__}
     print(f"{name:10} {server_name:11} warm-up {result.warmup_s:3.0f} s; " + ", ".join(
@@ -114,7 +130,7 @@ def run_workload(name: str, server_names: list[str], schedule: Schedule | None) 
                 "failed": failures}
     # Lazy, so that a plan gets the time that the measurement before it did not use.
     jobs = ((name, server, schedule.plan(name, server) if schedule else QUICK) for server in server_names)
-    if WORKLOADS[name].concurrent:
+    if name in WORKLOADS and WORKLOADS[name].concurrent:
         with ThreadPool(len(server_names)) as pool:
             measured = pool.starmap(measure, jobs)
     else:
@@ -142,7 +158,7 @@ def run_and_publish(names: list[str]) -> int:
 
 
 def main(words: list[str]) -> int:
-    known = [*WORKLOADS, "bystander"]
+    known = [*tables.ALL_WORKLOADS, "bystander"]
     parser = argparse.ArgumentParser(prog="./dev bench")
     parser.add_argument("names", nargs="*", metavar="WORKLOAD", help=" ".join(known))
     parser.add_argument("--quick", action="store_true", help="smoke run; publishes nothing")
@@ -151,11 +167,11 @@ def main(words: list[str]) -> int:
     if unknown := set(options.names) - set(known):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(known)}")
     publish = not options.quick and not options.only
-    names = [name for name in known if name in options.names] or (known if publish else list(WORKLOADS))
+    names = [name for name in known if name in options.names] or ([*WORKLOADS, "bystander"] if publish else list(WORKLOADS))
     server_names = [options.only] if options.only else list(servers.NAMES)
     if publish and {"DOHLE", "DOHLE_SHARDS"} & set(os.environ):
         parser.error("published figures describe the default build: unset DOHLE and DOHLE_SHARDS, or use --only")
-    if "kafka" in server_names and (reason := kafka.available()):
+    if ("kafka" in server_names or set(names) & set(JAVA_WORKLOADS)) and (reason := kafka.available()):
         parser.error(f"Apache Kafka is not available ({reason}); `--only default` measures Dohle alone")
     if not options.quick and shutil.disk_usage(tempfile.gettempdir()).free < workloads.DISK_LIMIT_BYTES:
         parser.error(f"{tempfile.gettempdir()} has less than {workloads.DISK_LIMIT_BYTES >> 30} GiB free; set TMPDIR to another disk")

@@ -24,6 +24,14 @@ JVM_OPTIONS = ("-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMil
                "-XX:+ExplicitGCInvokesConcurrent")
 
 
+def memory_mib(pid: int, field: str) -> float:
+    """A field of /proc/PID/status."""
+    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
+        if line.startswith(field + ":"):
+            return int(line.split()[1]) / 1024
+    raise RuntimeError("the server has exited")
+
+
 class Server:
     """A server that is ready to be launched with `node.launch()`."""
 
@@ -42,11 +50,7 @@ class Server:
         shutil.copytree(self.initial_data, self.node.directory)
 
     def memory_mib(self, field: str) -> float:
-        """A field of /proc/PID/status."""
-        for line in Path(f"/proc/{self.pid}/status").read_text().splitlines():
-            if line.startswith(field + ":"):
-                return int(line.split()[1]) / 1024
-        raise RuntimeError("the server has exited")
+        return memory_mib(self.pid, field)
 
     def disk_bytes(self) -> int:
         total = 0

@@ -11,8 +11,10 @@ from typing import Any
 import servers
 from bystander import TARGET_MS
 from dohle import ROOT
-from workloads import WORKLOADS
+from java_workloads import JAVA_WORKLOADS, JavaWorkload
+from workloads import WORKLOADS, Workload
 
+ALL_WORKLOADS: dict[str, Workload | JavaWorkload] = {**WORKLOADS, **JAVA_WORKLOADS}
 RESULTS = ROOT / "bench/results/latest.json"
 PAGE, README = ROOT / "docs/performance.md", ROOT / "README.md"
 MAX_FOREIGN_CORES = 0.25
@@ -69,8 +71,8 @@ def why_withheld(results: Json, name: str, key: str) -> str | None:
 
 
 def title(name: str, key: str) -> str:
-    row = WORKLOADS[name].rows[key]
-    return f"{WORKLOADS[name].title}: {row.label}, {row.unit}"
+    row = ALL_WORKLOADS[name].rows[key]
+    return f"{ALL_WORKLOADS[name].title}: {row.label}, {row.unit}"
 
 
 def values(results: Json, name: str, key: str) -> list[float]:
@@ -88,7 +90,7 @@ def comparison(results: Json) -> str:
     if not results:
         return NO_RESULTS
     rows, withheld = [], []
-    for name, workload in WORKLOADS.items():
+    for name, workload in ALL_WORKLOADS.items():
         for key, row in workload.rows.items():
             if reason := why_withheld(results, name, key):
                 withheld.append(f"- {title(name, key)} (`{name}`): {reason}.")

@@ -1,0 +1,124 @@
+import java.io.*;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
+import org.HdrHistogram.*;
+import org.apache.kafka.clients.consumer.*;
+import org.apache.kafka.clients.producer.*;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.*;
+
+/**
+ * Usage: Load PROPERTIES. Runs one round on the topic "load" for each line of input and prints its figures as JSON.
+ * Clients persist between rounds. Any client error ends the process.
+ *
+ *   stream SECONDS RATE         one producer, one consumer; latency is end to end; RATE 0 is unlimited
+ *   share SECONDS RATE          the same with 100 share consumers
+ *   transact SECONDS PRODUCERS  ten records to three partitions per transaction; latency is that of the commit
+ */
+public class Load {
+    static final String TOPIC = "load";
+    static final int RECORD_BYTES = 1024, SHARE_CONSUMERS = 100;
+    static final Properties common = new Properties();
+    static final Recorder latencies = new Recorder(3);
+    static final AtomicLong unread = new AtomicLong();
+    static final List<Producer<byte[], byte[]>> transactional = new ArrayList<>();
+    static Producer<byte[], byte[]> plain;
+
+    static Properties config(Map<String, Object> own) {
+        Properties all = new Properties();
+        all.putAll(Map.of("key.serializer", ByteArraySerializer.class, "value.serializer", ByteArraySerializer.class,
+            "key.deserializer", ByteArrayDeserializer.class, "value.deserializer", ByteArrayDeserializer.class));
+        all.putAll(common);
+        all.putAll(own);
+        return all;
+    }
+
+    static void exitOn(Throwable error) {
+        if (error == null) return;
+        error.printStackTrace();
+        Runtime.getRuntime().halt(1);
+    }
+
+    static Thread start(Runnable work) {
+        Thread thread = new Thread(work);
+        thread.start();
+        return thread;
+    }
+
+    static void received(ConsumerRecords<byte[], byte[]> records) {
+        long now = System.nanoTime();
+        for (var record : records) latencies.recordValue(now - ByteBuffer.wrap(record.value()).getLong());
+        unread.addAndGet(-records.count());
+    }
+
+    static void consume() {
+        var consumer = new KafkaConsumer<byte[], byte[]>(config(Map.of("auto.offset.reset", "earliest")));
+        consumer.assign(consumer.partitionsFor(TOPIC).stream().map(info -> new TopicPartition(TOPIC, info.partition())).toList());
+        while (true) received(consumer.poll(Duration.ofSeconds(1)));
+    }
+
+    static void consumeShared() {
+        var consumer = new KafkaShareConsumer<byte[], byte[]>(config(Map.of("group.id", TOPIC)));
+        consumer.subscribe(List.of(TOPIC));
+        while (true) received(consumer.poll(Duration.ofSeconds(1)));
+    }
+
+    /** Latency counts from the scheduled send time. Returns when every record has been consumed. */
+    static void stream(long durationNs, int rate, boolean shared) {
+        if (plain == null) {
+            plain = new KafkaProducer<>(config(Map.of()));
+            for (int i = 0; i < (shared ? SHARE_CONSUMERS : 1); i++) start(shared ? Load::consumeShared : Load::consume);
+        }
+        long start = System.nanoTime();
+        for (long n = 0; System.nanoTime() - start < durationNs; n++) {
+            long due = rate == 0 ? System.nanoTime() : start + n * 1_000_000_000 / rate;
+            while (System.nanoTime() < due || unread.get() > 20_000) LockSupport.parkNanos(1_000_000);
+            unread.incrementAndGet();
+            plain.send(new ProducerRecord<>(TOPIC, ByteBuffer.allocate(RECORD_BYTES).putLong(due).array()), (result, error) -> exitOn(error));
+        }
+        plain.flush();
+        while (unread.get() > 0) LockSupport.parkNanos(1_000_000);
+    }
+
+    static void transact(long durationNs, int producers) throws InterruptedException {
+        while (transactional.size() < producers) {
+            var producer = new KafkaProducer<byte[], byte[]>(config(Map.of("transactional.id", "load-" + transactional.size())));
+            producer.initTransactions();
+            transactional.add(producer);
+        }
+        long end = System.nanoTime() + durationNs;
+        List<Thread> threads = new ArrayList<>();
+        for (var producer : transactional.subList(0, producers)) {
+            threads.add(start(() -> {
+                while (System.nanoTime() < end) {
+                    producer.beginTransaction();
+                    for (int i = 0; i < 10; i++) producer.send(new ProducerRecord<>(TOPIC, i % 3, null, new byte[100]));
+                    long start = System.nanoTime();
+                    producer.commitTransaction();
+                    latencies.recordValue(System.nanoTime() - start);
+                }
+            }));
+        }
+        for (Thread thread : threads) thread.join();
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> exitOn(error));
+        common.load(new FileReader(arguments[0]));
+        for (Scanner input = new Scanner(System.in); input.hasNext(); ) {
+            String mode = input.next();
+            long durationNs = (long) (Double.parseDouble(input.next()) * 1e9), start = System.nanoTime();
+            if (mode.equals("transact")) transact(durationNs, input.nextInt());
+            else stream(durationNs, input.nextInt(), mode.equals("share"));
+            Histogram round = latencies.getIntervalHistogram();
+            System.out.printf(Locale.ROOT, "{\"seconds\": %f, \"count\": %d, \"mean_ms\": %f, \"p99_ms\": %f, \"max_ms\": %f}%n",
+                (System.nanoTime() - start) / 1e9, round.getTotalCount(), round.getMean() / 1e6,
+                round.getValueAtPercentile(99) / 1e6, round.getMaxValue() / 1e6);
+        }
+        System.exit(0);
+    }
+}
