@@ -102,11 +102,11 @@ static void set_absent(const struct wire_field *field, int16_t version, uint8_t 
 {
     void *slot = out + field->offset;
     if (named(field, minus_one)) memset(slot, 0xff, wire_type_size(field->type));
-    if (!wire_versions_have(field->nullable, version)) return;
+    bool null = wire_versions_have(field->nullable, version);
     if (field->flags & WIRE_FIELD_ARRAY)
-        *(struct wire_array *)slot = (struct wire_array){NULL, -1};
+        *(struct wire_array *)slot = (struct wire_array){NULL, null ? -1 : 0};
     else if (field->type == WIRE_STRING)
-        *(struct view *)slot = VIEW_NULL;
+        *(struct view *)slot = null ? VIEW_NULL : VIEW_EMPTY;
 }
 
 static bool fill(const struct api_error *error,
@@ -187,8 +187,9 @@ bool api_error_build(const struct api_error *error, const void *in, void *out)
                 out);
 }
 
-#define INLINE_BYTES (16u << 10) /* The response to a larger request is built on a worker thread.  \
-                                  */
+#define INLINE_BYTES                                                                               \
+    (16u << 10) /* The response to a larger request is built on a worker thread.                   \
+                 */
 
 struct reply {
     struct api_error error;

@@ -2,7 +2,6 @@
 #include "broker/broker.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata_listing.h"
-#include "broker/security/auth.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
 
@@ -117,10 +116,7 @@ void handle_list_config_resources(struct shard *shard, struct request *request)
     struct listing *listing = out != NULL ? request_cursor(request, sizeof(*listing)) : NULL;
     if (listing == NULL) return;
     listing->out = out;
-    if (!auth_allows(request, AUTH_DESCRIBE_CONFIGS, AUTH_CLUSTER, VIEW("kafka-cluster")))
-        out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    else if (!listing_select(listing, request))
-        out->error_code = KAFKA_UNSUPPORTED_VERSION;
+    if (!listing_select(listing, request)) out->error_code = KAFKA_UNSUPPORTED_VERSION;
     if (out->error_code != KAFKA_NONE)
         listing_reply(request);
     else if (listing->wanted[IMAGE_RESOURCE_GROUP] ||

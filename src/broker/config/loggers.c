@@ -131,7 +131,10 @@ bool loggers_alter(struct request *request,
         refuse(out, KAFKA_INVALID_REQUEST, VIEW("duplicate resource"));
     else if (!check_shape(request, in, out))
         return false;
-    if (out->error_code == KAFKA_NONE && !auth_is_broker(request))
+    enum auth_operation needed =
+        request->listener->kind == WIRE_CONTROLLER ? AUTH_CLUSTER_ACTION : AUTH_ALTER_CONFIGS;
+    if (out->error_code == KAFKA_NONE &&
+        !auth_allows(request, needed, AUTH_CLUSTER, AUTH_CLUSTER_NAME))
         refuse(out, KAFKA_CLUSTER_AUTHORIZATION_FAILED, VIEW_NULL);
     if (out->error_code == KAFKA_NONE && !loggers_own_id(request, in->resource_name))
         refuse(out, KAFKA_INVALID_REQUEST,

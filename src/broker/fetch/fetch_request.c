@@ -1,8 +1,10 @@
 /* fetch_request.c - which partitions a Fetch is about: its own list, or its session's (KIP-227). */
 #include "gen/fetch_request.h"
+#include "broker/api_error.h"
 #include "broker/fetch/fetch.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/raft/raft.h"
+#include "broker/security/auth.h"
 #include "gen/fetch_response.h"
 
 #define FETCH_SESSIONS_SINCE 7
@@ -17,6 +19,32 @@ static void fetch_refuse(struct request *request, int16_t error)
     response->error_code = error;
     request_error(request, error);
     request_reply(request, response);
+}
+
+/* Before it can take a follower's session slot or quota exemption. */
+static void refuse_follower(struct request *request)
+{
+    struct api_error error = {node_api(node_of(request->shard), API_FETCH), request->version,
+                              KAFKA_TOPIC_AUTHORIZATION_FAILED, &request->arena};
+    struct fetch_response response;
+    bool made = api_error_build(&error, request->message, &response);
+    response.error_code = KAFKA_NONE; /* As in Kafka, only the partitions have it. */
+    request_error(request, error.code);
+    broker_answer(request, &response, made);
+}
+
+static uint64_t principal_hash(const struct fetch *fetch)
+{
+    return auth_enabled(fetch->node)
+               ? map_hash(fetch->node->fetches->sessions.seed, fetch->request->principal.name)
+               : 0;
+}
+
+/* Another principal must not see a session's topics, or close it, by guessing its id. */
+static struct fetch_session *own_session(const struct fetch *fetch, int32_t id)
+{
+    struct fetch_session *session = fetch_session_find(&fetch->node->fetches->sessions, id);
+    return session != NULL && session->principal == principal_hash(fetch) ? session : NULL;
 }
 
 static uint32_t wanted_count(const struct fetch_request *in)
@@ -130,6 +158,7 @@ static void session_begin(struct fetch *fetch, const struct fetch_request *in)
                           io_now_ms(node->io), wanted_count(in), fetch->replica_id >= 0);
     if (session == NULL) return;
     session->by_topic_id = fetch->by_topic_id;
+    session->principal = principal_hash(fetch);
     if (!session_take(node, session, in)) {
         fetch_session_drop(&node->fetches->sessions, session);
         return;
@@ -153,7 +182,7 @@ static int16_t session_check(const struct fetch *fetch,
 static bool session_go_on(struct fetch *fetch, const struct fetch_request *in, bool *memory)
 {
     struct node *node = fetch->node;
-    struct fetch_session *session = fetch_session_find(&node->fetches->sessions, in->session_id);
+    struct fetch_session *session = own_session(fetch, in->session_id);
     int16_t error = session_check(fetch, session, in);
     if (error != KAFKA_NONE) {
         fetch_refuse(fetch->request, error);
@@ -170,6 +199,15 @@ static bool session_go_on(struct fetch *fetch, const struct fetch_request *in, b
     return true;
 }
 
+static void begin_full(struct fetch *fetch, const struct fetch_request *in)
+{
+    if (own_session(fetch, in->session_id) != NULL)
+        session_close(&fetch->node->fetches->sessions, in->session_id);
+    fetch->full = true;
+    if (fetch->request->version >= FETCH_SESSIONS_SINCE && in->session_epoch == 0)
+        session_begin(fetch, in);
+}
+
 void handle_fetch(struct shard *shard, struct request *request)
 {
     if (request->listener->kind == WIRE_CONTROLLER) {
@@ -183,16 +221,17 @@ void handle_fetch(struct shard *shard, struct request *request)
         return;
     }
     fetch_init(fetch, request);
+    if (fetch->replica_id >= 0 && !auth_is_broker(request)) {
+        refuse_follower(request);
+        return;
+    }
     (void)shard;
     bool memory = true;
     bool incremental = request->version >= FETCH_SESSIONS_SINCE && in->session_epoch > 0;
     if (incremental) {
         if (!session_go_on(fetch, in, &memory)) return;
     } else {
-        session_close(&fetch->node->fetches->sessions, in->session_id);
-        fetch->full = true;
-        if (request->version >= FETCH_SESSIONS_SINCE && in->session_epoch == 0)
-            session_begin(fetch, in);
+        begin_full(fetch, in);
     }
     if (memory)
         memory = fetch->session != NULL ? items_of_session(fetch) : items_of_request(fetch, in);

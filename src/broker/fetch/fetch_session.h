@@ -41,9 +41,10 @@ struct fetch_session {
     int32_t id;
     int32_t epoch; /* Expected next. */
     bool by_topic_id;
-    bool privileged; /* A follower's. */
-    bool busy;       /* A request of it is parked: it may not be evicted. */
-    bool closed;     /* While it was busy: it is dropped when that request ends. */
+    bool privileged;    /* A follower's. */
+    bool busy;          /* A request of it is parked: it may not be evicted. */
+    bool closed;        /* While it was busy: it is dropped when that request ends. */
+    uint64_t principal; /* A seeded hash of who opened it. */
     int64_t created_ms;
     int64_t used_ms;
     struct map by_key;

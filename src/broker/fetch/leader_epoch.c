@@ -47,7 +47,7 @@ static int16_t epoch_locate(struct replica_item *base, void *state, int32_t p, s
     item->out = &topic->out->partitions.items[topic->out->partitions.count++];
     wire_struct_defaults(&wire_offset_for_leader_epoch_response_epoch_end_offset_shape, item->out);
     item->out->partition = item->in->partition;
-    if (!auth_is_broker(request) &&
+    if (!auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME) &&
         !auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->in->topic))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     const struct image_topic *known = image_topic(node->image, topic->in->topic);

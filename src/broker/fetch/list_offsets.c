@@ -37,7 +37,8 @@ static bool listed_for_broker(const struct listed *item)
 {
     const struct request *request = item->base.request;
     const struct list_offsets_request *in = request->message;
-    return in->replica_id >= 0 && auth_is_broker(request);
+    return in->replica_id >= 0 &&
+           auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
 }
 
 /* What this reader may see. */

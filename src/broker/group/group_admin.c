@@ -147,7 +147,7 @@ static void describe_one(struct request *request, struct gather_part *item)
         if (out->error_code != KAFKA_NONE)
             request_error(request, out->error_code);
         else if (in->include_authorized_operations)
-            out->authorized_operations = AUTH_GROUP_OPERATIONS;
+            out->authorized_operations = auth_operations(request, AUTH_GROUP, out->group_id);
         gather_hold(item, part);
         return;
     }
@@ -202,16 +202,12 @@ static bool consumer_topics_allowed(
     return true;
 }
 
-/* Whoever may not see one of its topics sees nothing of the group. */
+/* Whoever may not see one of its assigned topics sees nothing of the group. */
 static bool consumer_allowed(struct request *request,
                              const struct consumer_group_describe_response_described_group *group)
 {
     for (int32_t m = 0; m < group->members.count; m++) {
         const struct consumer_group_describe_response_member *member = &group->members.items[m];
-        for (int32_t i = 0; i < member->subscribed_topic_names.count; i++)
-            if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC,
-                             member->subscribed_topic_names.items[i]))
-                return false;
         if (!consumer_topics_allowed(request, &member->assignment) ||
             !consumer_topics_allowed(request, &member->target_assignment))
             return false;
@@ -226,7 +222,6 @@ static enum kafka_error consumer_one(struct request *request,
     const struct consumer_group_describe_request *in = request->message;
     struct consumer_group_describe_response_described_group *out = item->out;
     struct node *node = node_of(request->shard);
-    if (!group_consumer_protocol_enabled(node)) return KAFKA_UNSUPPORTED_VERSION;
     if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, out->group_id))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (out->group_id.null || out->group_id.size == 0) return KAFKA_INVALID_GROUP_ID;
@@ -236,7 +231,7 @@ static enum kafka_error consumer_one(struct request *request,
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (!consumer_allowed(request, out)) return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (in->include_authorized_operations && out->error_code == KAFKA_NONE)
-        out->authorized_operations = AUTH_GROUP_OPERATIONS;
+        out->authorized_operations = auth_operations(request, AUTH_GROUP, out->group_id);
     return KAFKA_NONE;
 }
 
@@ -325,8 +320,8 @@ static void list_one(struct gather *gather, const struct group_listed *listed)
     if (!filter_passes(in->states_filter.items, in->states_filter.count, listed->state) ||
         !filter_passes(in->types_filter.items, in->types_filter.count, listed->type))
         return;
-    if (!auth_allows(gather->request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster")) &&
-        !auth_allows(gather->request, AUTH_DESCRIBE, AUTH_GROUP, listed->id))
+    if (!auth_probe(gather->request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster")) &&
+        !auth_probe(gather->request, AUTH_DESCRIBE, AUTH_GROUP, listed->id))
         return;
     struct list_groups_response_listed_group *item = &out->groups.items[out->groups.count++];
     wire_struct_defaults(&wire_list_groups_response_listed_group_shape, item);

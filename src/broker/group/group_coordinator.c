@@ -330,6 +330,5 @@ bool group_consumer_protocol_enabled(const struct node *node)
         shared->consumer_protocol = config_list_has(protocols, VIEW("consumer"));
         shared->config_changes = node->config_changes;
     }
-    return shared->consumer_protocol &&
-           image_feature_level(node->image, VIEW("group.version")) >= 1;
+    return shared->consumer_protocol;
 }

@@ -26,8 +26,7 @@ struct groups *group_coordinator_groups(struct coordinator_part *part);
 /* The shard's queue of regular expression jobs (group_regex.h). */
 struct group_regexes *group_coordinator_regexes(const struct node *node);
 
-/* Whether the cluster's features and this broker's settings enable the consumer protocol (KIP-848).
- */
+/* Is "consumer" in group.coordinator.rebalance.protocols? A gate of the API table. */
 bool group_consumer_protocol_enabled(const struct node *node);
 
 /* A parked JoinGroup or SyncGroup, in its request's arena. When the machine completes `wait`,

@@ -282,7 +282,7 @@ static bool fetched_committed_topic(struct fetching_group *group, struct view na
     struct request *request = group->fetching->request;
     struct offset_fetch_request_offset_fetch_request_topics *in = &group->fetching->topic;
     const struct image_topic *topic = image_topic(node_of(request->shard)->image, name);
-    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) return false;
+    if (!auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) return false;
     if (request->version >= OFFSETS_BY_ID_FROM && topic == NULL) return false; /* It has no id. */
     in->name = name;
     in->topic_id = topic == NULL ? (struct uuid){{0}} : topic->id;
@@ -620,10 +620,7 @@ void handle_offset_delete(struct shard *shard, struct request *request)
     enum kafka_error error = group_coordinator_find(node_of(shard), in->group_id, &part);
     if (count > 0 && deleting->response->topics.items == NULL)
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (!auth_allows(request, AUTH_DELETE, AUTH_GROUP, in->group_id))
-        error = KAFKA_GROUP_AUTHORIZATION_FAILED;
-    else if (in->group_id.size == 0)
-        error = KAFKA_INVALID_GROUP_ID;
+    if (in->group_id.size == 0) error = KAFKA_INVALID_GROUP_ID;
     if (error == KAFKA_NONE)
         error = offsets_delete_check(group_coordinator_groups(part), in->group_id);
     if (error == KAFKA_NONE) coordinator_step(part, &step, request);

@@ -146,7 +146,7 @@ static bool job_fill(struct regex_job *job, const struct request *request, const
     for (const struct image_object *object = NULL;
          (object = image_next(node->image, IMAGE_TOPIC, object)) != NULL;) {
         struct view name = ((const struct image_topic *)object)->name;
-        if (auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name))
+        if (auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, name))
             job->names[job->name_count++] = arena_copy(&job->arena, name);
     }
     job->version = node->image_offset - 1;

@@ -34,7 +34,8 @@ static enum kafka_error member_gate(struct request *request,
                                     struct coordinator_part **part)
 {
     enum kafka_error error = group_coordinator_find(node_of(request->shard), group, part);
-    if (!auth_allows(request, AUTH_READ, AUTH_GROUP, group))
+    /* The API table authorizes the others; SyncGroup validates its protocol first. */
+    if (request->api->key == API_SYNC_GROUP && !auth_allows(request, AUTH_READ, AUTH_GROUP, group))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (error == KAFKA_COORDINATOR_NOT_AVAILABLE) return error;
     return group.null || group.size == 0 ? KAFKA_INVALID_GROUP_ID : error;
@@ -270,9 +271,6 @@ static enum kafka_error consumer_gate(struct request *request, struct coordinato
 {
     const struct consumer_group_heartbeat_request *in = request->message;
     struct node *node = node_of(request->shard);
-    if (!group_consumer_protocol_enabled(node)) return KAFKA_UNSUPPORTED_VERSION;
-    if (!auth_allows(request, AUTH_READ, AUTH_GROUP, in->group_id))
-        return KAFKA_GROUP_AUTHORIZATION_FAILED;
     for (int32_t i = 0; i < in->subscribed_topic_names.count; i++)
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, in->subscribed_topic_names.items[i]))
             return KAFKA_TOPIC_AUTHORIZATION_FAILED;

@@ -184,21 +184,26 @@ static void metadata_topic_found(struct request *request,
                                                             sizeof(*out->partitions.items));
     cursor->partition = 0;
     cursor->partition_count = topic->partition_count;
-    out->topic_authorized_operations =
-        in->include_topic_authorized_operations ? AUTH_TOPIC_OPERATIONS : AUTH_NOT_ASKED;
+    out->topic_authorized_operations = in->include_topic_authorized_operations
+                                           ? auth_operations(request, AUTH_TOPIC, topic->name)
+                                           : AUTH_NOT_ASKED;
 }
 
-static int16_t metadata_topic_missing(struct request *request, struct view name)
+static int16_t metadata_topic_missing(struct request *request,
+                                      struct view name,
+                                      int32_t *operations)
 {
     const struct metadata_request *in = request->message;
     struct node *node = node_of(request->shard);
-    if (!topic_name_valid(name)) return KAFKA_INVALID_TOPIC_EXCEPTION;
-    bool wanted = request->version < 4 || in->allow_auto_topic_creation;
-    if (!wanted || !node->options.auto_create_topics || in->topics.count < 0)
-        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (!auth_allows(request, AUTH_CREATE, AUTH_CLUSTER, VIEW("kafka-cluster")) &&
+    bool wanted =
+        (request->version < 4 || in->allow_auto_topic_creation) && node->options.auto_create_topics;
+    if (wanted && !auth_probe(request, AUTH_CREATE, AUTH_CLUSTER, AUTH_CLUSTER_NAME) &&
         !auth_allows(request, AUTH_CREATE, AUTH_TOPIC, name))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (in->include_topic_authorized_operations)
+        *operations = auth_operations(request, AUTH_TOPIC, name);
+    if (!topic_name_valid(name)) return KAFKA_INVALID_TOPIC_EXCEPTION;
+    if (!wanted) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     slice_spend(request->shard, 10);
     metadata_auto_create(node, name, request);
     return KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* The client asks again. */
@@ -224,7 +229,8 @@ static void metadata_topic_asked(struct request *request,
     else if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name))
         out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     else if (topic == NULL)
-        out->error_code = metadata_topic_missing(request, in->name);
+        out->error_code =
+            metadata_topic_missing(request, in->name, &out->topic_authorized_operations);
     else
         metadata_topic_found(request, topic, out);
     if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);
@@ -299,7 +305,7 @@ static void metadata_next_topic(struct request *request, struct metadata_cursor 
     if (cursor->all) {
         struct view name = cursor->listing.keys[index];
         const struct image_topic *topic = image_topic(node_of(request->shard)->image, name);
-        if (topic == NULL || !auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) return;
+        if (topic == NULL || !auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, name)) return;
         metadata_topic_found(request, topic, item);
     } else if (out->error_code != KAFKA_NONE) {
         item->error_code = out->error_code;
@@ -331,7 +337,9 @@ static void metadata_continue(struct request *request)
         out->controller_id = metadata_brokers(request, out);
         out->cluster_id = node_cluster_id(node_of(request->shard));
         out->cluster_authorized_operations =
-            in->include_cluster_authorized_operations ? AUTH_CLUSTER_OPERATIONS : AUTH_NOT_ASKED;
+            in->include_cluster_authorized_operations
+                ? auth_operations(request, AUTH_CLUSTER, AUTH_CLUSTER_NAME)
+                : AUTH_NOT_ASKED;
     }
     request_reply_owned(request, out);
 }
@@ -443,7 +451,9 @@ void handle_describe_cluster(struct shard *shard, struct request *request)
         out->controller_id = controller_leader(node_of(shard));
     }
     out->cluster_authorized_operations =
-        in->include_cluster_authorized_operations ? AUTH_CLUSTER_OPERATIONS : AUTH_NOT_ASKED;
+        in->include_cluster_authorized_operations
+            ? auth_operations(request, AUTH_CLUSTER, AUTH_CLUSTER_NAME)
+            : AUTH_NOT_ASKED;
     request_reply(request, out);
 }
 
@@ -524,8 +534,9 @@ static bool described_topic(struct request *request,
         &wire_describe_topic_partitions_response_describe_topic_partitions_response_topic_shape,
         out);
     out->name = name;
-    out->topic_authorized_operations = AUTH_TOPIC_OPERATIONS;
-    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name))
+    if (auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC, name))
+        out->topic_authorized_operations = auth_operations(request, AUTH_TOPIC, name);
+    else
         out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (topic == NULL && out->error_code == KAFKA_NONE)
         out->error_code = topic_name_valid(name) ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
@@ -567,10 +578,16 @@ static void described_sort(struct request *request)
     view_sort(d->names.keys, d->names.count);
 }
 
+/* Not deleted since it was listed, nor hidden from this client. */
+static bool is_visible(const struct request *request, struct view name)
+{
+    return image_topic(node_of(request->shard)->image, name) != NULL &&
+           auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, name);
+}
+
 static void described_continue(struct request *request)
 {
     const struct describe_topic_partitions_request *in = request->message;
-    const struct image *image = node_of(request->shard)->image;
     struct described *d = request->parked;
     if (d->out->topics.items == NULL)
         d->out->topics.items =
@@ -586,8 +603,7 @@ static void described_continue(struct request *request)
             if (order < 0) continue;
             if (order == 0) first = in->cursor->partition_index;
         }
-        if (in->topics.count <= 0 && image_topic(image, name) == NULL)
-            continue; /* Deleted since. */
+        if (in->topics.count <= 0 && !is_visible(request, name)) continue;
         if (d->refused)
             described_refused(request, d, name);
         else if (!described_topic(request, d, name, first))

@@ -2,7 +2,6 @@
  * They are altered by core/controller/cluster_quota.c. */
 #include "broker/broker.h"
 #include "broker/metadata_listing.h"
-#include "broker/security/auth.h"
 #include "gen/client_quota_record.h"
 #include "gen/describe_client_quotas_request.h"
 #include "gen/describe_client_quotas_response.h"
@@ -173,9 +172,7 @@ void handle_describe_client_quotas(struct shard *shard, struct request *request)
     query->out = out;
     out->error_message = VIEW_EMPTY;
     out->entries.count = -1;
-    if (!auth_allows(request, AUTH_DESCRIBE_CONFIGS, AUTH_CLUSTER, VIEW("kafka-cluster")))
-        (void)filter_fail(request, out, KAFKA_CLUSTER_AUTHORIZATION_FAILED, NULL);
-    if (out->error_code == KAFKA_NONE && filter_check(request, out) == KAFKA_NONE)
+    if (filter_check(request, out) == KAFKA_NONE)
         metadata_list(request, &query->listing, IMAGE_QUOTA, query_listed);
     else
         request_reply(request, out);

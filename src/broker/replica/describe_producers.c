@@ -48,7 +48,7 @@ static int16_t described_locate(struct replica_item *base,
     item->out = &topic->out->partitions.items[topic->out->partitions.count++];
     wire_struct_defaults(&wire_describe_producers_response_partition_response_shape, item->out);
     item->out->partition_index = topic->in->partition_indexes.items[p];
-    if (!auth_allows(base->request, AUTH_READ, AUTH_TOPIC, name))
+    if (topic_name_valid(name) && !auth_allows(base->request, AUTH_READ, AUTH_TOPIC, name))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (!topic_name_valid(name)) {
         item->out->error_message = VIEW("the topic name is invalid");

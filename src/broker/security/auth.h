@@ -72,8 +72,4 @@ int32_t auth_operations(const struct request *request,
                         enum auth_resource resource,
                         struct view name);
 
-/* What Kafka reports as authorized operations without an authorizer. */
-#define AUTH_TOPIC_OPERATIONS   0x0df8
-#define AUTH_CLUSTER_OPERATIONS 0x1fa0
-#define AUTH_GROUP_OPERATIONS   0x0d48
-#define AUTH_NOT_ASKED          INT32_MIN
+#define AUTH_NOT_ASKED INT32_MIN

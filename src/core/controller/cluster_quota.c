@@ -256,11 +256,6 @@ static enum step_result limiting_run(struct limiting *limiting, uint32_t times, 
         limiting->out->error_code = KAFKA_NOT_CONTROLLER;
         return STEP_DONE;
     }
-    if (!cluster_allows(step, CLUSTER_OP_ALTER_CONFIGS, CLUSTER_ON_CLUSTER,
-                        CLUSTER_ON_CLUSTER_NAME)) {
-        limiting->out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-        return STEP_DONE;
-    }
     if (times > 1) {
         (void)limiting_fail(limiting, VIEW("duplicate quota entity in the request"));
         return STEP_DONE;

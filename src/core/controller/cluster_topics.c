@@ -377,6 +377,8 @@ static void deletion_run(struct deletion *deletion)
         deletion_fail(deletion, KAFKA_UNKNOWN_TOPIC_ID, VIEW("unknown topic id"));
         return;
     }
+    /* By id, DELETE is enough even if DESCRIBE is denied. */
+    if (!seen && by_id) seen = cluster_allows(step, CLUSTER_OP_DELETE, CLUSTER_ON_TOPIC, name);
     if (!seen) { /* Who may not see it is not told its name, nor whether it exists. */
         deletion_fail(deletion, KAFKA_TOPIC_AUTHORIZATION_FAILED, VIEW_NULL);
         return;
