@@ -35,13 +35,14 @@ static struct incremental_alter_configs_response *alter_all(
             (void)names_see(&names, in->resources.items[i].resource_name);
     for (uint32_t i = 0; i < count; i++) {
         const struct RESOURCE_OF *resource = &in->resources.items[i];
-        struct ANSWER_OF *answer = &out->responses.items[out->responses.count++];
-        if (!is_loggers(resource)) {
-            assert(other < others->responses.count);
-            *answer = others->responses.items[other++];
-        } else if (!loggers_alter(request, resource,
-                                  names_seen(&names, resource->resource_name) == 1, answer)) {
-            return NULL;
+        struct ANSWER_OF *items = out->responses.items;
+        if (is_loggers(resource)) {
+            if (!loggers_alter(request, resource, names_seen(&names, resource->resource_name) == 1,
+                               &items[out->responses.count++]))
+                return NULL;
+        } else if (others != NULL && other < others->responses.count) {
+            /* A Kafka controller returns one result for a resource that is named twice. */
+            items[out->responses.count++] = others->responses.items[other++];
         }
     }
     return out;
