@@ -357,6 +357,19 @@ static void follower_appends(void **state)
     assert_int_equal(log_epoch_at(log, 105), 5);
     assert_int_equal(log_epoch_end(log, 5).end, 120);
     assert_int_equal(rig_read_all(rig, log, 100), 3);
+
+    /* It leads without appending, then fetches more of the old epoch, above segment.bytes. */
+    assert_int_equal(log_epoch_begin(log, 7), LOG_OK);
+    rig->config.segment_bytes = 69;
+    log_configure(log, &rig->config);
+    in = (struct log_append){
+        .buf = vector_buf(rig), .size_bytes = 70, .leader_epoch = 8, .origin = LOG_FOLLOWER};
+    batch_stamp(in.buf->data, 121, 6);
+    assert_int_equal(log_append(log, &in, &out), LOG_OK);
+    buf_release(in.buf);
+    rig_settle(rig);
+    assert_int_equal(log_epoch_latest(log), 6);
+    assert_int_equal(log_epoch_end(log, 5).end, 120);
 }
 
 /* Case 120: one entry for each batch of a set that is due. */

@@ -88,10 +88,20 @@ static bool placed_differs(const struct replica *replica, struct uuid *directory
     if (topic == NULL || image_partition(topic, replica->partition) == NULL) return false;
     if (!directories_recorded(node) || !placed_where(replica, directory)) return false;
     struct uuid recorded = placed_recorded(node, topic, replica->partition);
-    if (uuid_equal(recorded, *directory)) return false;
+    if (uuid_equal(recorded, *directory)) return replica->place_again;
     int32_t id = node->options.node_id;
     return logs_dir_count(node->logs) > 1 || !uuid_is_zero(recorded) ||
            !image_directory_online(node->image, id, *directory);
+}
+
+/* A controller tries an election with each assignment, but by the previous directory. So a replica
+ * that returns from an offline directory is assigned twice. */
+static bool placed_needs_election(const struct replica *replica, struct uuid directory)
+{
+    const struct node *node = replica->node;
+    const struct image_partition *state = replica_metadata(replica);
+    return !image_replica_online(node->image, state, node->options.node_id) &&
+           image_directory_online(node->image, node->options.node_id, directory);
 }
 
 void placed_note(struct replica *replica)
@@ -136,6 +146,7 @@ static void placed_done(struct relay *relay)
          */
         bool recorded = placed_accepted(told, d);
         all = all && recorded;
+        replica->place_again |= !recorded;
         if (!recorded && replica->move_ready) { /* Appends do not wait for the retry. */
             replica->move_ready = false;
             logs_move_go(replica->log, false);
@@ -224,6 +235,7 @@ int64_t placed_turn(struct node *node)
         room = !differs || placed_fill(told, replica, directory);
         if (!room) break;
         list_remove(&replica->placed);
+        replica->place_again = differs && placed_needs_election(replica, directory);
         if (!differs) placed_ready(replica);
     }
     if (told->in.directories.count == 0) {

@@ -63,6 +63,7 @@ struct replica {
     struct list review;        /* In replicas.to_review, .to_retry or .reviewed. */
     struct follower *follower; /* Owned by follower/. NULL unless it fetches from a leader. */
     struct list placed;        /* In node->placed: the control part is to be told where it lies. */
+    bool place_again;          /* Assign its directory even if the metadata has it (placed.c). */
     bool move_ready;           /* Its copy in another directory is whole (moves.c). */
     bool opened;               /* The log has been open. */
     bool began;                /* This node leads, and the log knows the leader epoch. */
@@ -107,6 +108,15 @@ struct replicas {
 
 void replicas_init(struct node *node);
 void replicas_free(struct node *node);
+
+struct replicas_figures {
+    uint32_t replicas, leaders, offline;
+    uint32_t under_replicated, at_min_isr, under_min_isr, reassigning; /* Of those it leads. */
+    uint64_t isr_shrinks, isr_expands, isr_failures, repairs;          /* Since startup. */
+};
+
+/* Of this shard. O(replicas). */
+struct replicas_figures replicas_figures(const struct node *node);
 
 /* By topic id and index; NULL: not here. O(1). */
 struct replica *replica_find(const struct node *node, struct uuid topic_id, int32_t partition);

@@ -8,6 +8,7 @@
 
 #include "core/replication/partition.h"
 #include "gen/errors.h"
+#include "gen/register_broker_record.h"
 #include "sys/memory.h"
 
 /* A partition's state of replicas 1..n, all in the ISR, led by 1. */
@@ -33,12 +34,35 @@ struct rig {
     struct mem mem;
     struct partition *partition;
     struct partition_ends ends;
+    struct image *image;
 };
+
+/* Broker 1 is in rack a, the others in rack b. */
+static void set_broker(struct rig *rig, int32_t id, int64_t epoch, bool fenced)
+{
+    struct arena arena;
+    struct step step;
+    struct register_broker_record_broker_endpoint endpoint = {.name = VIEW("L"), .host = VIEW("h")};
+    arena_init(&arena, &rig->mem, 0);
+    step_begin(&step, &arena, 0, 0);
+    struct register_broker_record *record = step_add(&step, &wire_register_broker_record, 3);
+    record->broker_id = id;
+    record->broker_epoch = epoch;
+    record->fenced = fenced;
+    record->rack = id == 1 ? VIEW("a") : VIEW("b");
+    record->end_points.items = &endpoint;
+    record->end_points.count = 1;
+    assert_int_equal(image_apply(rig->image, &step.records[0], 0, 0), IMAGE_OK);
+    arena_free(&arena);
+}
 
 static void rig_open(struct rig *rig, int32_t replicas, int32_t isr, bool written)
 {
     *rig = (struct rig){0};
     memory_init(&rig->mem, 0);
+    rig->image = image_new(&rig->mem, 1);
+    for (int32_t id = 1; id <= replicas; id++)
+        set_broker(rig, id, 50, false);
     rig->partition = partition_new(
         &rig->mem, &(struct partition_options){
                        .node_id = 1, .replica_lag_ms = 30000, .count_written = written});
@@ -52,6 +76,7 @@ static void rig_open(struct rig *rig, int32_t replicas, int32_t isr, bool writte
 static void rig_close(struct rig *rig)
 {
     partition_free(rig->partition);
+    image_free(rig->image);
     assert_int_equal(rig->mem.used_bytes, 0);
 }
 
@@ -84,8 +109,12 @@ static enum partition_fetched fetch(struct rig *rig,
                                     int64_t offset,
                                     int64_t now_ms)
 {
-    struct partition_fetch told = {
-        .replica = replica, .epoch = 50, .fetch_offset = offset, .log_start = -1, .now_ms = now_ms};
+    struct partition_fetch told = {.replica = replica,
+                                   .epoch = image_broker(rig->image, MIN(replica, 3))->epoch,
+                                   .image = rig->image,
+                                   .fetch_offset = offset,
+                                   .log_start = -1,
+                                   .now_ms = now_ms};
     return partition_fetched(rig->partition, &told, &rig->ends, 1);
 }
 
@@ -137,6 +166,149 @@ static void test_lagging_member_leaves(void **unused)
     rig_close(&rig);
 }
 
+/* Returns the high watermark. */
+static int64_t append_to(struct rig *rig, int64_t end, int64_t now_ms)
+{
+    rig->ends = (struct partition_ends){0, end, end, end};
+    (void)partition_local_end(rig->partition, &rig->ends, 1, now_ms);
+    return partition_high_watermark(rig->partition);
+}
+
+static void test_followers_cannot_commit_what_the_leader_has_not_synced(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 2, 2, false);
+    rig.ends = (struct partition_ends){0, 10, 10, 4};
+    (void)fetch(&rig, 2, 10, 1000);
+    assert_int_equal(partition_high_watermark(rig.partition), 4);
+    rig_close(&rig);
+}
+
+static void test_idle_follower_lags_from_the_next_append(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 2, 2, false);
+    (void)fetch(&rig, 2, 0, 1000);
+    assert_int_equal(partition_deadline(rig.partition, 900000), INT64_MAX);
+    (void)append_to(&rig, 1, 900000);
+    (void)append_to(&rig, 2, 920000);
+    assert_int_equal(partition_deadline(rig.partition, 920000), 930001);
+    rig_close(&rig);
+}
+
+/* The leader is always one append ahead, so the follower reaches only a high watermark that waits.
+ */
+static void test_follower_joins_under_load(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 2, 1, false);
+    (void)append_to(&rig, 10, 1000);
+    (void)fetch(&rig, 2, 0, 1000);
+    assert_int_equal(append_to(&rig, 20, 1000), 20);
+    (void)fetch(&rig, 2, 10, 1000);
+    assert_false(partition_propose(rig.partition, rig.image, 1000));
+    assert_int_equal(append_to(&rig, 30, 1000), 20);
+    (void)fetch(&rig, 2, 20, 1000);
+    assert_int_equal(partition_deadline(rig.partition, 1000), 0);
+    assert_true(partition_propose(rig.partition, rig.image, 1000));
+    rig_close(&rig);
+}
+
+static void test_only_the_registered_active_broker_joins(void **unused)
+{
+    for (int fenced = 0; fenced < 2; fenced++) {
+        struct rig rig;
+        rig_open(&rig, 2, 1, false);
+        (void)fetch(&rig, 2, 0, 1000);
+        set_broker(&rig, 2, fenced ? 50 : 51, fenced);
+        assert_false(partition_propose(rig.partition, rig.image, 1000));
+        assert_int_equal(append_to(&rig, 10, 1000), 10);
+        rig_close(&rig);
+    }
+}
+
+/* KAFKA-7128: the previous leader may have committed more than this high watermark. */
+static void test_follower_joins_only_from_the_epoch_start(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 3, 2, false);
+    struct image_partition *state = state_of(3, 2, 4, 8);
+    rig.ends = (struct partition_ends){0, 10, 10, 10};
+    assert_int_equal(partition_follow(rig.partition, state, &rig.ends, 5, 1000),
+                     PARTITION_NEW_EPOCH);
+    (void)fetch(&rig, 3, 9, 1000);
+    assert_false(partition_propose(rig.partition, rig.image, 1000));
+    (void)fetch(&rig, 3, 10, 1000);
+    assert_true(partition_propose(rig.partition, rig.image, 1000));
+    free(state);
+    rig_close(&rig);
+}
+
+/* The follower is wiped and registers again while its proposal is open. */
+static void test_proposed_member_counts_unless_refused(void **unused)
+{
+    static const struct {
+        int16_t error;
+        bool resent;
+        int64_t high_watermark;
+    } cases[] = {
+        {KAFKA_NONE,                   false, 10},
+        {KAFKA_REQUEST_TIMED_OUT,      true,  10},
+        {KAFKA_INVALID_UPDATE_VERSION, false, 10},
+        {KAFKA_INELIGIBLE_REPLICA,     false, 20},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct rig rig;
+        rig_open(&rig, 2, 1, false);
+        (void)append_to(&rig, 10, 1000);
+        (void)fetch(&rig, 2, 10, 1000);
+        assert_true(partition_propose(rig.partition, rig.image, 1000));
+        set_broker(&rig, 2, 51, false);
+        (void)fetch(&rig, 2, 0, 1000);
+        partition_altered(rig.partition, 6, KAFKA_INELIGIBLE_REPLICA, 0); /* An older proposal. */
+        partition_altered(rig.partition, 7, cases[i].error, 8);
+        assert_int_equal(partition_propose(rig.partition, rig.image, 1000), cases[i].resent);
+        assert_int_equal(partition_replica(rig.partition, 2)->proposed_epoch, 50);
+        assert_int_equal(append_to(&rig, 20, 1000), cases[i].high_watermark);
+        rig_close(&rig);
+    }
+}
+
+static void test_low_watermark_ignores_fenced_brokers(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 3, 3, false);
+    struct partition_fetch position = {.replica = 2, .fetch_offset = 9, .log_start = 3};
+    (void)append_to(&rig, 9, 1000);
+    assert_int_equal(partition_fetched(rig.partition, &position, &rig.ends, 1),
+                     PARTITION_START_ROSE);
+    assert_int_equal(partition_low_watermark(rig.partition, rig.image, 5), -1);
+    set_broker(&rig, 3, 50, true);
+    assert_int_equal(partition_low_watermark(rig.partition, rig.image, 5), 3);
+    rig_close(&rig);
+}
+
+static int32_t read_replica(const struct rig *rig, const char *rack, int64_t offset)
+{
+    return partition_read_replica(rig->partition, rig->image, view_of_string(rack), VIEW("L"),
+                                  offset);
+}
+
+static void test_read_replica_is_the_longest_in_the_rack(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 3, 3, false);
+    (void)append_to(&rig, 10, 1000);
+    (void)fetch(&rig, 2, 5, 1000);
+    (void)fetch(&rig, 3, 7, 1000);
+    assert_int_equal(read_replica(&rig, "b", 0), 3);
+    assert_int_equal(read_replica(&rig, "b", 8), -1);
+    assert_int_equal(read_replica(&rig, "a", 0), -1);
+    set_isr(&rig, 3, 2, 1000);
+    assert_int_equal(read_replica(&rig, "b", 0), 2);
+    rig_close(&rig);
+}
+
 static void test_epoch_checks(void **unused)
 {
     struct rig rig;
@@ -151,8 +323,18 @@ static void test_epoch_checks(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_alone_durable),   cmocka_unit_test(test_alone_written),
-        cmocka_unit_test(test_followers_count), cmocka_unit_test(test_lagging_member_leaves),
+        cmocka_unit_test(test_alone_durable),
+        cmocka_unit_test(test_alone_written),
+        cmocka_unit_test(test_followers_count),
+        cmocka_unit_test(test_lagging_member_leaves),
+        cmocka_unit_test(test_followers_cannot_commit_what_the_leader_has_not_synced),
+        cmocka_unit_test(test_idle_follower_lags_from_the_next_append),
+        cmocka_unit_test(test_follower_joins_under_load),
+        cmocka_unit_test(test_only_the_registered_active_broker_joins),
+        cmocka_unit_test(test_follower_joins_only_from_the_epoch_start),
+        cmocka_unit_test(test_proposed_member_counts_unless_refused),
+        cmocka_unit_test(test_low_watermark_ignores_fenced_brokers),
+        cmocka_unit_test(test_read_replica_is_the_longest_in_the_rack),
         cmocka_unit_test(test_epoch_checks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

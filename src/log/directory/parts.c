@@ -3,7 +3,7 @@
  * Each shard opens the partitions that it owns. A checkpoint file names the partitions of all, so
  * the first shard writes it, with the lines that the others have told last: at start, when their
  * own file would be due, and at their end. A line that is late is never above the truth: recovery
- * points, log starts and high watermarks only rise. */
+ * points, log starts and high watermarks only rise, and a truncation waits for a barrier. */
 #include "log/directory/checkpoint.h"
 #include "log/state.h"
 

@@ -1,0 +1,45 @@
+/* figures.c - the replica counts that operators alert on. */
+#include "broker/broker.h"
+#include "broker/replica/replica.h"
+
+static bool is_offline(const struct replica *replica)
+{
+    struct log_dir_info directory;
+    if (replica->log == NULL || log_failure(replica->log) != LOG_OK) return true;
+    logs_dir_info(replica->node->logs, log_directory(replica->log), &directory);
+    return directory.error != 0;
+}
+
+static void count_leader(struct replica *replica,
+                         const uint16_t *counts,
+                         struct replicas_figures *out)
+{
+    int32_t min_isr =
+        replica->replicated ? MIN(replica_min_insync(replica), counts[IMAGE_REPLICAS]) : 1;
+    out->leaders++;
+    out->under_replicated += counts[IMAGE_ISR] < counts[IMAGE_REPLICAS] - counts[IMAGE_ADDING];
+    out->at_min_isr += counts[IMAGE_ISR] == min_isr;
+    out->under_min_isr += counts[IMAGE_ISR] < min_isr;
+    out->reassigning += counts[IMAGE_ADDING] + counts[IMAGE_REMOVING] > 0;
+}
+
+struct replicas_figures replicas_figures(const struct node *node)
+{
+    const struct replicas *all = node->replicas;
+    struct replicas_figures out = {
+        .replicas = all->by_id.count,
+        .isr_shrinks = all->isr.shrinks,
+        .isr_expands = all->isr.expands,
+        .isr_failures = all->isr.failures,
+        .repairs = all->repair_count,
+    };
+    list_foreach (link, &all->all) {
+        struct replica *replica = container_of(link, struct replica, link);
+        const struct image_partition *state = replica_metadata(replica);
+        if (is_offline(replica))
+            out.offline++;
+        else if (state->leader == node->options.node_id)
+            count_leader(replica, state->counts, &out);
+    }
+    return out;
+}
