@@ -92,6 +92,8 @@ int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct
         .now_ms = io_now_ms(fetch->node->io),
         .image = fetch->node->image,
     };
+    /* The follower has abandoned this request, and may have reported later offsets since. */
+    if (fetch->session != NULL && fetch->session->closed) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     enum partition_fetched result = replica_fetched(replica, &position);
     if (result == PARTITION_E_REPLICA && item->wanted.leader_epoch >= 0)
         return KAFKA_UNKNOWN_LEADER_EPOCH;
@@ -121,7 +123,10 @@ static void idle_changed(struct replica_wait *wait, struct replica *replica, int
     struct fetch_partition *cached = container_of(wait, struct fetch_partition, wait);
     (void)events;
     fetch_session_activate(cached);
-    if (cached->session->fetch != NULL && !is_current(cached, replica))
+    if (cached->session->fetch == NULL) return;
+    if (is_current(cached, replica))
+        replica_wait_on(replica, wait);
+    else
         fetch_changed(cached->session->fetch);
 }
 
@@ -140,6 +145,7 @@ void fetch_follower_sent(struct fetch *fetch, struct fetch_item *item)
     if (!member->in_isr || !is_current(cached, replica) ||
         cached->sent_high_watermark != log_high_watermark(replica->log))
         return;
+    replica_wait_end(&cached->wait);
     cached->idle = true;
     cached->wait.wake = idle_changed;
     replica_wait_on(replica, &cached->wait);

@@ -34,16 +34,18 @@ struct fetch_session *fetch_session_find(struct fetch_sessions *sessions, int32_
 
 void fetch_session_activate(struct fetch_partition *partition)
 {
+    replica_wait_end(&partition->wait);
     if (!partition->idle) return;
     partition->idle = false;
     partition->session->idle_count--;
-    replica_wait_end(&partition->wait);
     list_remove(&partition->link);
     list_append(&partition->session->partitions, &partition->link);
 }
 
 void fetch_session_activate_all(struct fetch_session *session)
 {
+    list_foreach (link, &session->partitions)
+        replica_wait_end(&container_of(link, struct fetch_partition, link)->wait);
     list_foreach (link, &session->idle)
         fetch_session_activate(container_of(link, struct fetch_partition, link));
 }

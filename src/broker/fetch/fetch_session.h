@@ -32,7 +32,7 @@ struct fetch_partition {
     int64_t sent_high_watermark; /* What the client was told last; -1: tell it anew. */
     int64_t sent_log_start;
     struct fetch_session *session;
-    struct replica_wait wait; /* While it is idle. */
+    struct replica_wait wait; /* While it is idle, or not yet an item of a waiting fetch. */
     uint8_t key[];
 };
 
@@ -114,7 +114,7 @@ void fetch_session_forget(struct fetch_sessions *sessions,
                           struct view name,
                           int32_t partition);
 
-/* Move a partition, or all, from the idle list to the end of the order. No effect on others. */
+/* Move a partition, or all, from the idle list to the end of the order. Ends `wait`. */
 void fetch_session_activate(struct fetch_partition *partition);
 void fetch_session_activate_all(struct fetch_session *session);
 

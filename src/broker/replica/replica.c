@@ -154,7 +154,7 @@ enum partition_fetched replica_fetched(struct replica *replica, const struct par
         partition_fetched(replica->state, fetch, &ends, replica_min_insync(replica));
     if (result == PARTITION_HW_ROSE)
         log_set_high_watermark(replica->log, partition_high_watermark(replica->state));
-    if (result == PARTITION_HW_ROSE || result == PARTITION_START_ROSE) log_nudge(replica->log);
+    if (result == PARTITION_HW_ROSE || result == PARTITION_MOVED) log_nudge(replica->log);
     isr_schedule(replica);
     return result;
 }

@@ -273,7 +273,7 @@ enum partition_fetched partition_fetched(struct partition *partition,
     /* Under continuous load a follower only ever reaches the end that its previous fetch saw. */
     bool keeps_up = member->last_end >= 0 && fetch->fetch_offset >= member->last_end;
     bool progressed = fetch->fetch_offset > member->end;
-    bool start_rose = fetch->log_start > member->log_start;
+    bool moved = fetch->log_start > member->log_start || fetch->fetch_offset < member->end;
     if (keeps_up) member->caught_up_ms = MAX(member->caught_up_ms, member->last_ms);
     member->epoch = MAX(member->epoch, fetch->epoch);
     member->end = fetch->fetch_offset;
@@ -284,7 +284,7 @@ enum partition_fetched partition_fetched(struct partition *partition,
         member->joining = (has_committed(p, member) || (keeps_up && progressed)) &&
                           !lags(p, member, fetch->now_ms) && is_eligible(member, fetch->image);
     if (high_watermark_move(p, ends, min_insync)) return PARTITION_HW_ROSE;
-    return start_rose ? PARTITION_START_ROSE : PARTITION_FETCHED;
+    return moved ? PARTITION_MOVED : PARTITION_FETCHED;
 }
 
 int64_t partition_low_watermark(const struct partition *partition,

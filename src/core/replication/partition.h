@@ -102,8 +102,8 @@ struct partition_fetch {
 
 enum partition_fetched {
     PARTITION_FETCHED = 0,
-    PARTITION_HW_ROSE,    /* And the high watermark rose. */
-    PARTITION_START_ROSE, /* Only the follower's log start offset rose. */
+    PARTITION_HW_ROSE,   /* And the high watermark rose. */
+    PARTITION_MOVED,     /* The follower's log start offset rose, or its end fell. */
     PARTITION_E_REPLICA, /* Not one of the partition's replicas (UNKNOWN_LEADER_EPOCH, as Kafka). */
     PARTITION_E_STALE,   /* Its broker epoch is not the newest it told: an earlier incarnation. */
 };
