@@ -290,7 +290,8 @@ static const char *admit_controller(struct raft *raft)
         return raft_error_text(-ENOMEM);
     if (quorum_sole_voter(raft->quorum)) {
         /* A static quorum has no voter records: only quorum-state names its members. */
-        if (quorum_kraft_version(raft->quorum) == 0 && raft->stored_with_others)
+        bool may_have_shrunk = quorum_kraft_version(raft->quorum) > 0 && has_controller_listener(options);
+ if (raft->stored_with_others && !may_have_shrunk)
             return OTHER_VOTERS;
         return raft->scan_offset == 0 && !cluster_bootstrap_ok(&bootstrap) ? NO_METADATA : NULL;
     }

@@ -18,6 +18,19 @@ static int64_t election_deadline(struct quorum *q, const struct quorum_event *ev
     return event->now_ms + timeout_ms + (int64_t)(q->random >> 33) % timeout_ms;
 }
 
+/* One of two voters also stands while its own removal may be uncommitted, without counting its own
+ * vote (Ongaro's thesis, 4.2.2): if the other lacks that record, it cannot win. */
+static bool may_stand(const struct quorum *q)
+{
+    const struct voter_set *set = quorum_set(q);
+    const struct quorum_voter *self = quorum_self(q);
+    if (quorum_is_voter(q)) return true;
+    if (!q->is_voter || set->count > 1 || set->offset < q->committed) return false;
+    const struct voter_set *previous = container_of(set->link.previous, struct voter_set, link);
+    return set->voters[0].id != self->id &&
+           quorum_voter_matches(quorum_voters_find(previous, self->id), self->id, self->directory);
+}
+
 static void enter_role(struct quorum *q, enum quorum_role role, int64_t timeout_ms)
 {
     q->role = role;
@@ -74,7 +87,7 @@ static void become_leader(struct quorum *q, const struct quorum_event *event)
 
 void quorum_become_candidate(struct quorum *q, const struct quorum_event *event)
 {
-    assert(quorum_is_voter(q));
+    assert(may_stand(q));
     if (!enter_next_epoch(q)) return;
     enter_role(q, QUORUM_CANDIDATE, election_deadline(q, event));
     q->voted_id = quorum_self(q)->id;
@@ -215,7 +228,7 @@ static void start(struct quorum *q, const struct quorum_event *event)
         quorum_count_votes(q, event); /* It may have stopped between its vote and its victory. */
         return;
     }
-    if (q->role == QUORUM_CANDIDATE && !quorum_is_voter(q)) q->role = QUORUM_UNATTACHED;
+    if (q->role == QUORUM_CANDIDATE && !may_stand(q)) q->role = QUORUM_UNATTACHED;
     q->timeout_ms = election_deadline(q, event);
     (void)quorum_learn(q, event,
                        (struct quorum_claim){.epoch = q->epoch, .leader_id = q->leader_id});
@@ -227,7 +240,7 @@ static void time_out(struct quorum *q, const struct quorum_event *event)
         enter_role(q, QUORUM_UNATTACHED, 0);
     if (event->log->busy) {
         q->timeout_ms = event->now_ms + q->config.retry_backoff_ms;
-    } else if (q->stopping || !quorum_is_voter(q)) {
+    } else if (q->stopping || !may_stand(q)) {
         /* It may be a voter by another node's log, and must not withhold its pre-vote for good. */
         q->fetcher.has_fetched = false;
         q->timeout_ms = election_deadline(q, event);

@@ -30,7 +30,7 @@ static bool version_add(struct step *step, int16_t kraft_version)
 static bool voters_are_current(const struct quorum *q)
 {
     const struct quorum_voter *own = quorum_voters_find(quorum_set(q), quorum_self(q)->id);
-    return quorum_set(q)->offset >= 0 && quorum_voter_equal(own, quorum_self(q));
+    return quorum_set(q)->offset >= 0 && (own == NULL || quorum_voter_equal(own, quorum_self(q)));
 }
 
 enum step_result quorum_begin_records(const struct quorum *quorum, struct step *step)

@@ -1,0 +1,236 @@
+/* model_test.c - scenarios and random seeds of a quorum.
+ *
+ * `model_test FIRST COUNT [--trace]` runs only those seeds. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <setjmp.h>
+
+#include <cmocka.h>
+
+#include "sim/raft/model.h"
+
+#define LONG_MS (20 * MODEL_TIMEOUT_MS)
+
+static struct model *settled(struct model_options options)
+{
+    struct model *model = model_new(options);
+    assert_true(model_settle(model));
+    return model;
+}
+
+static void finish(struct model *model)
+{
+    memset(model->cut, 0, sizeof(model->cut));
+    assert_true(model_settle(model));
+    model_free(model);
+}
+
+static struct model_node *follower(struct model *model)
+{
+    return &model->nodes[(model_leader(model)->id + 1) % model->options.voters];
+}
+
+/* The result of adding or removing a voter, once it has ended. */
+static int16_t toggle(struct model *model, int32_t id)
+{
+    struct model_node *leader = model_leader(model);
+    struct view message;
+    int16_t error = model_toggle_voter(leader, &model->nodes[id]);
+    if (error != KAFKA_NONE) return error;
+    assert_false(quorum_change_result(leader->quorum, &error, &message));
+    model_run(model, LONG_MS);
+    assert_true(quorum_change_result(leader->quorum, &error, &message));
+    return error;
+}
+
+static void a_voter_cut_off_from_the_leader_does_not_unseat_it(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 3});
+    struct model_node *leader = model_leader(model), *node = follower(model);
+    int32_t epoch = quorum_epoch(leader->quorum);
+    model->cut[node->id] = 1u << leader->id;
+    model_run(model, LONG_MS);
+    assert_false(quorum_has_leader(node->quorum, model->now_ms));
+    assert_int_equal(quorum_epoch(node->quorum), epoch);
+    assert_true(quorum_leads(leader->quorum));
+    finish(model);
+}
+
+static void a_leader_without_a_majority_resigns_and_loses_its_writes(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 5});
+    struct model_node *leader = model_leader(model);
+    int64_t applied = leader->applied;
+    model->cut[leader->id] = ~0u;
+    model_write(leader);
+    model_run(model, MODEL_TIMEOUT_MS);
+    assert_true(quorum_leads(leader->quorum));
+    for (int32_t i = 0; i < model->node_count; i++)
+        model->cut[i] |= 1u << leader->id;
+    model_run(model, 2 * MODEL_TIMEOUT_MS);
+    assert_false(quorum_leads(leader->quorum));
+    model_run(model, LONG_MS);
+    assert_int_equal(leader->applied, applied);
+    memset(model->cut, 0, sizeof(model->cut));
+    assert_true(model_settle(model));
+    assert_int_equal(model->counts.truncations, 1);
+    finish(model);
+}
+
+static void a_leader_hands_over_before_any_timeout(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 5});
+    struct model_node *leader = model_leader(model);
+    quorum_hand_over(leader->quorum, model_event(leader));
+    assert_false(quorum_handed_over(leader->quorum));
+    model_run(model, MODEL_TIMEOUT_MS * 2 / 3);
+    assert_true(quorum_handed_over(leader->quorum));
+    assert_true(model_leader(model) != NULL && model_leader(model) != leader);
+    finish(model);
+}
+
+static void voters_without_pre_vote_elect_a_leader(void **state)
+{
+    struct model *model = model_new((struct model_options){.voters = 3});
+    for (int32_t i = 0; i < 3; i++)
+        model->nodes[i].old = true;
+    finish(model);
+}
+
+static void only_the_node_with_the_wrong_cluster_id_fails(void **state)
+{
+    struct model *model = model_new((struct model_options){.voters = 3});
+    model->nodes[1].foreign = true;
+    model_run(model, LONG_MS);
+    assert_non_null(strstr(quorum_failure(model->nodes[1].quorum), "cluster id"));
+    assert_false(model->nodes[1].disk.has_stored);
+    finish(model);
+}
+
+static void static_voters_change_only_after_the_upgrade(void **state)
+{
+    struct model *model = model_new((struct model_options){.voters = 3});
+    model->nodes[2].wake_ms = 2 * LONG_MS;
+    model_run(model, LONG_MS);
+    assert_int_equal(toggle(model, 3), KAFKA_UNSUPPORTED_VERSION);
+    assert_false(quorum_upgrade(model_leader(model)->quorum, false).null);
+    model_run(model, 2 * LONG_MS);
+    assert_true(quorum_upgrade(model_leader(model)->quorum, false).null);
+    assert_true(model_settle(model));
+    assert_int_equal(quorum_kraft_version(model->nodes[4].quorum), 1);
+    assert_int_equal(toggle(model, 3), KAFKA_NONE);
+    assert_int_equal(model_voters(&model->nodes[4]), 0xf);
+    finish(model);
+}
+
+static void a_sole_voter_is_replaced(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 1, .dynamic = true});
+    model_crash(&model->nodes[1], LONG_MS / 2);
+    assert_int_equal(toggle(model, 1), KAFKA_REQUEST_TIMED_OUT);
+    assert_int_equal(toggle(model, 1), KAFKA_NONE);
+    assert_int_equal(toggle(model, 0), KAFKA_NONE);
+    assert_int_equal(model_leader(model)->id, 1);
+    assert_int_equal(toggle(model, 1), KAFKA_VOTER_NOT_FOUND);
+    finish(model);
+}
+
+/* The other voter needs its vote, and has the shorter log. */
+static void one_of_two_voters_completes_its_own_removal(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 2, .dynamic = true});
+    struct model_node *leader = model_leader(model), *other = follower(model);
+    model->cut[leader->id] = model->cut[other->id] = ~0u;
+    assert_int_equal(toggle(model, leader->id), KAFKA_REQUEST_TIMED_OUT);
+    model->cut[leader->id] = model->cut[other->id] = 0;
+    model_run(model, LONG_MS);
+    assert_ptr_equal(model_leader(model), other);
+    finish(model);
+}
+
+static void a_wiped_voter_joins_again_under_its_new_directory_id(void **state)
+{
+    struct model *model =
+        settled((struct model_options){.voters = 3, .dynamic = true, .auto_join = true});
+    struct model_node *node = follower(model);
+    model_snapshot(model_leader(model));
+    model_wipe(node);
+    model_run(model, LONG_MS);
+    assert_true(quorum_is_voter(node->quorum));
+    assert_int_equal(model_voters(node), 0xf);
+    assert_int_equal(model->counts.snapshots_fetched, 1);
+    finish(model);
+}
+
+static void a_voter_reports_its_new_endpoint(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 3, .dynamic = true});
+    struct model_node *node = follower(model);
+    uint32_t count;
+    node->port += MODEL_NODES;
+    model_crash(node, 0);
+    model_run(model, LONG_MS);
+    assert_int_equal(quorum_voters(model->nodes[4].quorum, &count)[node->id].endpoints[0].port,
+                     node->port);
+    finish(model);
+}
+
+/* Returns the number of seeds that failed. */
+static uint32_t run_seeds(uint64_t first, uint64_t count, bool trace, struct model_counts *total)
+{
+    static const int32_t sizes[] = {3, 3, 3, 5, 5, 5, 1};
+    uint32_t failed = 0;
+    for (uint64_t seed = first; seed < first + count; seed++) {
+        struct model *model = model_new((struct model_options){
+            seed, sizes[seed % ARRAY_SIZE(sizes)], seed % 2 == 0, seed % 5 == 0, trace});
+        model->counts = *total;
+        model_run_faults(model);
+        *total = model->counts;
+        failed += model->violation != NULL;
+        model_free(model);
+    }
+    return failed;
+}
+
+static void random_faults_break_no_rule(void **state)
+{
+    struct model_counts counts = {0}, once = {0}, again = {0};
+    assert_int_equal(run_seeds(1, 200, false, &counts), 0);
+    assert_true(counts.truncations > 100 && counts.snapshots_fetched > 100 &&
+                counts.voter_changes > 100);
+    assert_int_equal(run_seeds(1, 5, false, &once) + run_seeds(1, 5, false, &again), 0);
+    assert_memory_equal(&once, &again, sizeof(once));
+}
+
+static int run_command(uint64_t first, uint64_t count, bool trace)
+{
+    struct model_counts counts = {0};
+    uint32_t failed = run_seeds(first, count, trace, &counts);
+    printf(
+        "%llu elections, %llu commits, %llu truncations, %llu snapshots fetched, %llu voter changes, %llu crashes\n%llu passed, %u failed\n",
+        counts.elections, counts.commits, counts.truncations, counts.snapshots_fetched,
+        counts.voter_changes, counts.crashes, (unsigned long long)(count - failed), failed);
+    return failed > 0;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc >= 3)
+        return run_command(strtoull(argv[1], NULL, 10), strtoull(argv[2], NULL, 10), argc > 3);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_voter_cut_off_from_the_leader_does_not_unseat_it),
+        cmocka_unit_test(a_leader_without_a_majority_resigns_and_loses_its_writes),
+        cmocka_unit_test(a_leader_hands_over_before_any_timeout),
+        cmocka_unit_test(voters_without_pre_vote_elect_a_leader),
+        cmocka_unit_test(only_the_node_with_the_wrong_cluster_id_fails),
+        cmocka_unit_test(static_voters_change_only_after_the_upgrade),
+        cmocka_unit_test(a_sole_voter_is_replaced),
+        cmocka_unit_test(one_of_two_voters_completes_its_own_removal),
+        cmocka_unit_test(a_wiped_voter_joins_again_under_its_new_directory_id),
+        cmocka_unit_test(a_voter_reports_its_new_endpoint),
+        cmocka_unit_test(random_faults_break_no_rule),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
