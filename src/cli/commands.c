@@ -20,6 +20,7 @@ extern const struct cli_command command_explain_access;
 extern const struct cli_command command_explain_broker;
 extern const struct cli_command command_explain_member;
 extern const struct cli_command command_explain_partition;
+extern const struct cli_command command_explain_quorum;
 extern const struct cli_command command_format;
 extern const struct cli_command command_group_delete;
 extern const struct cli_command command_group_describe;
@@ -77,6 +78,7 @@ const struct cli_command *const cli_commands[] = {
     &command_explain_broker,
     &command_explain_member,
     &command_explain_partition,
+    &command_explain_quorum,
     &command_log_check,
     &command_log_dump,
     &command_wire_list,

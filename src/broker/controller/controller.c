@@ -322,8 +322,26 @@ static int64_t controller_idle_ms(const struct node *node)
     return given.null ? 0 : broker_setting_number(node, "metadata.max.idle.interval.ms");
 }
 
-static struct cluster *controller_cluster(struct node *node)
+static struct view upgrade_kraft(void *context, bool validate_only)
 {
+    return raft_upgrade(controller_raft(context), validate_only);
+}
+
+/* The ids in controller.quorum.voters, without this node's. */
+static uint32_t other_static_voters(struct controller *c, int32_t ids[QUORUM_VOTERS_MAX])
+{
+    uint32_t count, others = 0;
+    struct view text = broker_setting(c->node, VIEW("controller.quorum.voters"));
+    const struct quorum_voter *voters = quorum_voters_parse(text, VIEW_EMPTY, &c->arena, &count);
+    for (uint32_t i = 0; voters != NULL && i < count; i++)
+        if (voters[i].id != c->node->options.node_id) ids[others++] = voters[i].id;
+    return others;
+}
+
+static struct cluster *controller_cluster(struct controller *c)
+{
+    struct node *node = c->node;
+    int32_t voters[QUORUM_VOTERS_MAX];
     struct cluster_options options = {
         .node_id = node->options.node_id,
         .cluster_id = node_cluster_id(node),
@@ -337,8 +355,12 @@ static struct cluster *controller_cluster(struct node *node)
         .static_config = node->options.setting,
         .static_context = node->options.setting_context,
         .scram_keys = scram_keys,
+        .static_voters = voters,
+        .static_voter_count = other_static_voters(c, voters),
+        .upgrade_kraft = upgrade_kraft,
+        .upgrade_context = c,
     };
-    return cluster_new(node->mem, &options);
+    return c->arena.failed ? NULL : cluster_new(node->mem, &options);
 }
 
 int controller_open(struct node *node,
@@ -353,7 +375,7 @@ int controller_open(struct node *node,
     list_init(&c->queue);
     list_init(&c->waits);
     arena_init(&c->arena, node->mem, 0);
-    c->cluster = controller_cluster(node);
+    c->cluster = controller_cluster(c);
     if (c->cluster == NULL) return -ENOMEM;
     c->listener = (struct raft_listener){cluster_image(c->cluster), on_elected, on_resigned};
     *listener = &c->listener;

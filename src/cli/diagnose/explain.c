@@ -97,6 +97,24 @@ const struct cli_command command_explain_partition = {
     .run = run_partition,
 };
 
+static int run_quorum(struct cli *cli)
+{
+    return ask(cli, "quorum", 0);
+}
+
+extern const struct cli_command command_explain_quorum;
+const struct cli_command command_explain_quorum = {
+    .name = "explain quorum",
+    .group = CLI_LOOK,
+    .summary = "show a node's view of the quorum, and whom it cannot reach",
+    .arguments = "[--json] [--data DIR | --http ADDRESS:PORT]",
+    .about = "Shows the node's role and epoch, the leader, the voters, and the error of each "
+             "controller that it cannot reach. It works while the node waits for a quorum.\n\n"
+             "The exit code is 1 if no leader responds to the node.",
+    .options = options,
+    .run = run_quorum,
+};
+
 extern const struct cli_command command_explain_broker;
 const struct cli_command command_explain_broker = {
     .name = "explain broker",

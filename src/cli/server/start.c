@@ -138,6 +138,8 @@ static const struct console_page pages[] = {
     {"/explain/text/broker/",    "text/plain; charset=utf-8",       explain_broker_text   },
     {"/explain/member/",         "application/json; charset=utf-8", explain_member_json   },
     {"/explain/text/member/",    "text/plain; charset=utf-8",       explain_member_text   },
+    {"/explain/quorum",          "application/json; charset=utf-8", explain_quorum_json   },
+    {"/explain/text/quorum",     "text/plain; charset=utf-8",       explain_quorum_text   },
     {"/explain/partition/",      "application/json; charset=utf-8", explain_partition_json},
     {"/explain/text/partition/", "text/plain; charset=utf-8",       explain_partition_text},
 };

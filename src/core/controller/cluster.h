@@ -67,6 +67,9 @@ struct cluster_options {
     config_lookup
         *static_config; /* server.properties of this node: values by Kafka's broker name. */
     void *static_context;
+    /* Raises kraft.version to 1, or returns why not. May be NULL. */
+    struct view (*upgrade_kraft)(void *context, bool validate_only);
+    void *upgrade_context;
     /* Both keys of a salted password: RFC 5802. Needed by cluster_alter_scram(). */
     void (*scram_keys)(int8_t mechanism, struct view salted, struct cluster_scram_keys *out);
 };

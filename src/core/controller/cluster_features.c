@@ -110,6 +110,15 @@ static struct view update_depends_fault(const struct update *update,
                 join_number(update->step->arena, needs));
 }
 
+static struct view update_kraft(const struct update *update, int16_t level, bool validate_only)
+{
+    const struct cluster_options *options = &update->cluster->options;
+    if (level == update->cluster->kraft_version) return VIEW_NULL;
+    if (level == 0 || options->upgrade_kraft == NULL)
+        return VIEW("kraft.version can only be raised from 0 to 1");
+    return options->upgrade_kraft(options->upgrade_context, validate_only);
+}
+
 /* Why one update cannot be, or the null view. */
 static struct view update_fault(const struct update *update,
                                 const struct update_features_request_feature_update_key *in)
@@ -126,8 +135,7 @@ static struct view update_fault(const struct update *update,
         return VIEW("the level is lower than the finalized level; request a downgrade");
     if (level > current && type != UPDATE_UPGRADE)
         return VIEW("the level is higher than the finalized level; request an upgrade");
-    if (view_is(in->feature, FEATURE_KRAFT))
-        return level == current ? VIEW_NULL : VIEW("changing kraft.version is not supported");
+    if (view_is(in->feature, FEATURE_KRAFT)) return update_kraft(update, level, true);
     if (view_is(in->feature, FEATURE_METADATA))
         return level < current && feature_metadata_changes(level, current)
                    ? VIEW("cannot downgrade: the metadata format has changed since that level")
@@ -218,6 +226,12 @@ enum step_result cluster_update_features(struct cluster *cluster,
         out->error_message = JOIN(step->arena, VIEW("no features were updated: invalid update of "),
                                   item->feature, VIEW(": "), fault);
         return cluster_done(step);
+    }
+    out->error_message =
+        update_kraft(&update, update_result(&update, VIEW(FEATURE_KRAFT)), in->validate_only);
+    if (!out->error_message.null) {
+        out->error_code = KAFKA_REQUEST_TIMED_OUT;
+        return STEP_DONE;
     }
     step->atomic = true;
     if (!in->validate_only && !update_add_records(&update)) return STEP_E_MEMORY;

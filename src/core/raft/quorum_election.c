@@ -18,16 +18,17 @@ static int64_t election_deadline(struct quorum *q, const struct quorum_event *ev
     return event->now_ms + timeout_ms + (int64_t)(q->random >> 33) % timeout_ms;
 }
 
-/* One of two voters also stands while its own removal may be uncommitted, without counting its own
- * vote (Ongaro's thesis, 4.2.2): if the other lacks that record, it cannot win. */
+/* A voter also stands while its own removal may be uncommitted, without counting its own
+ * vote (Ongaro's thesis, 4.2.2): those that lack the record may need that vote, and cannot get it.
+ */
 static bool may_stand(const struct quorum *q)
 {
     const struct voter_set *set = quorum_set(q);
     const struct quorum_voter *self = quorum_self(q);
     if (quorum_is_voter(q)) return true;
-    if (!q->is_voter || set->count > 1 || set->offset < q->committed) return false;
+    if (!q->is_voter || set->offset < q->committed) return false;
     const struct voter_set *previous = container_of(set->link.previous, struct voter_set, link);
-    return set->voters[0].id != self->id &&
+    return quorum_voters_find(set, self->id) == NULL &&
            quorum_voter_matches(quorum_voters_find(previous, self->id), self->id, self->directory);
 }
 

@@ -1,0 +1,163 @@
+/* explain_quorum.c - `/explain/quorum`: this node's view of the controller quorum. */
+#include "broker/monitoring/explain.h"
+
+#include "broker/raft/raft.h"
+
+#define EXPLAIN_ELSEWHERE 421 /* The console asks the next shard. */
+#define CONTACTS_MAX      (2 * QUORUM_VOTERS_MAX)
+
+struct explained {
+    struct node *node;
+    struct raft_status status;
+    const struct quorum *quorum; /* Only if there are voters. */
+    const struct quorum_voter *voters;
+    struct raft_contact contacts[CONTACTS_MAX]; /* The failed ones. */
+    uint32_t contact_count;
+    int64_t now_ms;
+};
+
+static const struct quorum_voter *voter_at(const struct explained *e,
+                                           const struct raft_contact *contact)
+{
+    for (uint32_t i = 0; i < e->status.voter_count; i++)
+        for (uint32_t k = 0; k < e->voters[i].endpoint_count; k++)
+            if (e->voters[i].endpoints[k].port == contact->port &&
+                view_equal(e->voters[i].endpoints[k].host, contact->host))
+                return &e->voters[i];
+    return NULL;
+}
+
+/* With a leader, only the leader keeps contacting the other voters. */
+static bool still_fails(const struct explained *e, const struct raft_contact *contact)
+{
+    const struct quorum_voter *voter = voter_at(e, contact);
+    if (contact->error == NULL || !e->status.has_leader) return contact->error != NULL;
+    return voter != NULL && quorum_leads(e->quorum) &&
+           quorum_voter_progress(e->quorum, voter).fetched_ms < contact->at_ms;
+}
+
+static int gather(struct shard *shard, struct view rest, struct out *out, struct explained *e)
+{
+    struct node *node = node_of(shard);
+    if (node->index != 0) return EXPLAIN_ELSEWHERE;
+    if (rest.size > 0) {
+        out_text(out, "the path is /explain/quorum\n");
+        return 404;
+    }
+    struct raft *raft = node->process->raft;
+    *e = (struct explained){.node = node,
+                            .status = raft_status(raft),
+                            .quorum = raft_quorum(raft),
+                            .now_ms = io_now_ms(node->io)};
+    if (e->status.voter_count > 0) e->voters = quorum_voters(e->quorum, &e->status.voter_count);
+    uint32_t count = raft_contacts(raft, e->contacts, CONTACTS_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        if (still_fails(e, &e->contacts[i])) e->contacts[e->contact_count++] = e->contacts[i];
+    return 200;
+}
+
+/* Known only to the leader. */
+static struct quorum_progress progress_of(const struct explained *e,
+                                          const struct quorum_voter *voter)
+{
+    return quorum_leads(e->quorum) ? quorum_voter_progress(e->quorum, voter)
+                                   : (struct quorum_progress){-1, -1};
+}
+
+static void text_voter(struct out *out, const struct explained *e, const struct quorum_voter *voter)
+{
+    struct quorum_progress progress = progress_of(e, voter);
+    out_format(out, "  voter %d", voter->id);
+    if (voter->endpoint_count > 0) {
+        out_text(out, " at ");
+        out_literal(out, voter->endpoints[0].host);
+        out_format(out, " port %u", voter->endpoints[0].port);
+    }
+    if (voter->id == e->node->options.node_id)
+        out_text(
+            out,
+            quorum_is_voter(e->quorum)
+                ? ": this node"
+                : ": an earlier directory of this node; remove that voter and add this node again");
+    else if (progress.end >= 0)
+        out_format(out, ": log end offset %lld, fetched %lld ms ago", (long long)progress.end,
+                   (long long)(e->now_ms - progress.fetched_ms));
+    else if (quorum_leads(e->quorum))
+        out_text(out, ": has not fetched in this epoch");
+    out_char(out, '\n');
+}
+
+int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
+{
+    struct explained e;
+    int code = gather(shard, rest, out, &e);
+    if (code != 200) return code;
+    const struct raft_status *status = &e.status;
+    out_format(out, "node %d: %s in epoch %d, kraft.version %d\n", e.node->options.node_id,
+               status->role, status->epoch, e.node->kraft_version);
+    if (status->has_leader)
+        out_format(out, "  the leader is node %d, high watermark %lld\n", status->leader_id,
+                   (long long)status->high_watermark);
+    else if (status->voter_count > 0)
+        out_format(out, "  no leader responds; an election needs %u of %u voters\n",
+                   status->voter_count / 2 + 1, status->voter_count);
+    else
+        out_text(out, "  no leader responds, and the voters are not known yet\n");
+    out_format(out, "  log end offset %lld, applied up to %lld\n", (long long)status->log_end,
+               (long long)status->applied);
+    for (uint32_t i = 0; i < status->voter_count; i++)
+        text_voter(out, &e, &e.voters[i]);
+    for (uint32_t i = 0; i < e.contact_count; i++) {
+        const struct quorum_voter *voter = voter_at(&e, &e.contacts[i]);
+        out_text(out, "  cannot reach ");
+        if (voter != NULL) out_format(out, "voter %d at ", voter->id);
+        out_literal(out, e.contacts[i].host);
+        out_format(out, " port %u: ", e.contacts[i].port);
+        out_literal(out, view_of_string(e.contacts[i].error));
+        out_format(out, ", %lld ms ago\n", (long long)(e.now_ms - e.contacts[i].at_ms));
+    }
+    return status->has_leader ? 200 : 503;
+}
+
+static void json_voter(struct out *out, const struct explained *e, const struct quorum_voter *voter)
+{
+    struct quorum_progress progress = progress_of(e, voter);
+    out_format(out, "{\"id\":%d", voter->id);
+    if (voter->endpoint_count > 0) {
+        explain_json_text(out, "host", voter->endpoints[0].host);
+        out_format(out, ",\"port\":%u", voter->endpoints[0].port);
+    }
+    if (progress.end >= 0)
+        out_format(out, ",\"logEndOffset\":%lld,\"fetchedAgoMs\":%lld", (long long)progress.end,
+                   (long long)(e->now_ms - progress.fetched_ms));
+    out_char(out, '}');
+}
+
+int explain_quorum_json(struct shard *shard, struct view rest, struct out *out)
+{
+    struct explained e;
+    int code = gather(shard, rest, out, &e);
+    if (code != 200) return code;
+    const struct raft_status *status = &e.status;
+    out_format(out, "{\"node\":%d,\"role\":\"%s\",\"epoch\":%d,\"kraftVersion\":%d,\"leader\":%d,",
+               e.node->options.node_id, status->role, status->epoch, e.node->kraft_version,
+               status->has_leader ? status->leader_id : -1);
+    out_format(
+        out, "\"highWatermark\":%lld,\"logEndOffset\":%lld,\"appliedOffset\":%lld,\"voters\":[",
+        (long long)status->high_watermark, (long long)status->log_end, (long long)status->applied);
+    for (uint32_t i = 0; i < status->voter_count; i++) {
+        if (i > 0) out_char(out, ',');
+        json_voter(out, &e, &e.voters[i]);
+    }
+    out_text(out, "],\"unreachable\":[");
+    for (uint32_t i = 0; i < e.contact_count; i++) {
+        const struct quorum_voter *voter = voter_at(&e, &e.contacts[i]);
+        out_format(out, "%s{\"id\":%d", i > 0 ? "," : "", voter != NULL ? voter->id : -1);
+        explain_json_text(out, "host", e.contacts[i].host);
+        out_format(out, ",\"port\":%u", e.contacts[i].port);
+        explain_json_text(out, "error", view_of_string(e.contacts[i].error));
+        out_format(out, ",\"agoMs\":%lld}", (long long)(e.now_ms - e.contacts[i].at_ms));
+    }
+    out_text(out, "]}\n");
+    return status->has_leader ? 200 : 503;
+}
