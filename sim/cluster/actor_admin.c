@@ -1,5 +1,7 @@
-/* actor_admin.c - creates the topics, then reassigns partitions, cancels reassignments, elects
- * preferred leaders, deletes records, and deletes and recreates the scratch topic. */
+/* actor_admin.c - creates the topics, then reassigns partitions, cancels and throttles
+ * reassignments, elects preferred leaders, deletes records, and deletes and recreates the scratch
+ * topic. */
+#include "core/metadata/image.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
 #include "gen/create_topics_request.h"
@@ -10,6 +12,8 @@
 #include "gen/delete_topics_response.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
+#include "gen/incremental_alter_configs_request.h"
+#include "gen/incremental_alter_configs_response.h"
 #include "sim/cluster/calls.h"
 #include "sim/cluster/inspect.h"
 
@@ -27,14 +31,21 @@ static void send_to_any(struct actor *actor, int16_t api, int16_t version, const
 static void create_topic(struct actor *actor, uint32_t number)
 {
     const struct history_topic *wanted = &actor->world->history.topics[number];
-    struct create_topics_request_creatable_topic_config compact = {.name = VIEW("cleanup.policy"),
-                                                                   .value = VIEW("compact")};
+    struct create_topics_request_creatable_topic_config configs[] = {
+        {.name = VIEW("leader.replication.throttled.replicas"),   .value = VIEW("*")      },
+        {.name = VIEW("follower.replication.throttled.replicas"), .value = VIEW("*")      },
+        {.name = VIEW("cleanup.policy"),                          .value = VIEW("compact")},
+    };
+    if (actor->world->unclean) {
+        configs[2].name = VIEW("unclean.leader.election.enable");
+        configs[2].value = VIEW("true");
+    }
     struct create_topics_request_creatable_topic topic = {
         .name = view_of_string(wanted->name),
         .num_partitions = wanted->partitions,
         .replication_factor = actor->world->replication_factor,
-        .configs.items = &compact,
-        .configs.count = number == WORLD_SCRATCH_TOPIC};
+        .configs.items = configs,
+        .configs.count = number == WORLD_SCRATCH_TOPIC ? 3 : 2};
     struct create_topics_request request = {
         .topics.items = &topic, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
     send_to_any(actor, API_CREATE_TOPICS, 7, &request);
@@ -79,6 +90,24 @@ static void reassign(struct actor *actor)
     send_to_any(actor, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request);
 }
 
+static void throttle(struct actor *actor)
+{
+    struct incremental_alter_configs_request_alterable_config config = {
+        .name = chance_percent(&actor->chance, 50) ? VIEW("leader.replication.throttled.rate")
+                                                   : VIEW("follower.replication.throttled.rate"),
+        .value = VIEW("8000")};
+    int32_t id = world_any_broker(actor->world, &actor->chance);
+    char name = (char)('0' + id);
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = IMAGE_RESOURCE_BROKER,
+        .resource_name = view_of(&name, 1),
+        .configs.items = &config,
+        .configs.count = 1};
+    struct incremental_alter_configs_request request = {.resources.items = &resource,
+                                                        .resources.count = 1};
+    actor_send(actor, id, API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+}
+
 static void elect_leaders(struct actor *actor)
 {
     struct elect_leaders_request request = {.topic_partitions.count = -1,
@@ -106,8 +135,8 @@ static void delete_records(struct actor *actor)
 
 static void step(struct actor *actor)
 {
-    static void (*const operations[])(struct actor *) = {reassign, reassign, elect_leaders,
-                                                         delete_records, delete_topic};
+    static void (*const operations[])(struct actor *) = {
+        reassign, reassign, elect_leaders, delete_records, delete_topic, throttle};
     struct admin *admin = container_of(actor, struct admin, actor);
     if (admin->created < actor->world->history.topic_count) {
         create_topic(actor, admin->created);
@@ -136,6 +165,12 @@ static void on_reassign(struct actor *actor,
     /* The second: an unregistered broker, or a cancellation that would need an unclean election. */
     if (error != KAFKA_NO_REASSIGNMENT_IN_PROGRESS && error != KAFKA_INVALID_REPLICA_ASSIGNMENT)
         actor->world->counts[COUNT_REASSIGNMENTS] += actor_succeeded(actor, error);
+}
+
+static void on_throttle(struct actor *actor, const struct incremental_alter_configs_response *in)
+{
+    actor->world->counts[COUNT_THROTTLES] +=
+        actor_succeeded(actor, in->responses.items[0].error_code);
 }
 
 static void on_elect(struct actor *actor, const struct elect_leaders_response *in)
@@ -170,6 +205,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     switch (api) {
     case API_CREATE_TOPICS: on_create(admin, response); break;
     case API_ALTER_PARTITION_REASSIGNMENTS: on_reassign(actor, response); break;
+    case API_INCREMENTAL_ALTER_CONFIGS: on_throttle(actor, response); break;
     case API_ELECT_LEADERS: on_elect(actor, response); break;
     case API_DELETE_RECORDS: on_delete_records(actor, response); break;
     default: on_delete_topic(admin, response); break;

@@ -61,9 +61,9 @@ static void complete_loss(struct world *world, struct server *server)
     server->loss_us = 0;
     if (server->loss == FAULT_POWER_CUT)
         servers_crash(world, server, SIM_CRASH_WORST);
-    else if (may_wipe(world, server))
+    else if (server->loss == FAULT_WIPE && may_wipe(world, server))
         servers_wipe(server);
-    else
+    else if (server->loss != FAULT_DAMAGE || !servers_damage(world, server))
         return;
     note(world, server, server->loss);
 }
@@ -120,6 +120,19 @@ static void impair(struct world *world, struct server *server, enum count fault)
     }
 }
 
+/* One long stall, or shorter ones for a while. */
+static void slow_disk(struct world *world, struct server *server)
+{
+    static const uint32_t calls[] = {SIM_CALL_ANY, SIM_CALL_WRITE, SIM_CALL_SYNC};
+    struct sim_fault fault = {.kind = SIM_FAULT_STALL};
+    fault.calls = calls[chance_below(&world->faults, ARRAY_SIZE(calls))];
+    fault.under = chance_percent(&world->faults, 40) ? "/data/topic" : NULL;
+    fault.for_good = chance_percent(&world->faults, 40);
+    fault.stall_ms = chance_below(&world->faults, fault.for_good ? 200 : LONGEST_MS);
+    sim_node_fault(server->base.machine, &fault);
+    if (fault.for_good) server->repair_us = later_us(world);
+}
+
 /* Faults that leave the process running. False: there was nothing to break. */
 static bool disturb(struct world *world, struct server *server, enum count fault)
 {
@@ -133,12 +146,10 @@ static bool disturb(struct world *world, struct server *server, enum count fault
     case FAULT_SHARD_PAUSE:
         sim_shard_pause(server->base.ios[pick % server->base.shape.shards], duration_ms);
         break;
+    case FAULT_WALL_JUMP: sim_node_wall_jump(machine, ((int64_t)pick - 2) * duration_ms); break;
     case FAULT_RESET: return sim_node_reset_stream(machine);
     case FAULT_HALF_OPEN: return sim_node_sever_stream(machine);
-    case FAULT_SLOW_DISK:
-        sim_node_fault(machine, &(struct sim_fault){
-                                    .kind = SIM_FAULT_STALL, .nth = pick, .stall_ms = duration_ms});
-        break;
+    case FAULT_SLOW_DISK: slow_disk(world, server); break;
     default: impair(world, server, fault); break;
     }
     return true;
@@ -146,7 +157,8 @@ static bool disturb(struct world *world, struct server *server, enum count fault
 
 static void inject(struct world *world, struct server *server, enum count fault)
 {
-    if (fault == FAULT_WIPE || (fault == FAULT_POWER_CUT && world->unsynced)) {
+    if (fault == FAULT_WIPE || fault == FAULT_DAMAGE ||
+        (fault == FAULT_POWER_CUT && world->unsynced)) {
         begin_loss(world, server, fault);
     } else if (fault == FAULT_KILL || fault == FAULT_POWER_CUT) {
         note(world, server, fault);

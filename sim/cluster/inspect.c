@@ -94,7 +94,7 @@ static void inspect_replica(struct world *world,
         world->counts[COUNT_LEADER_EPOCHS] +=
             ledger_leader(ledger, partition_leader_epoch(replica->state), server->id);
     if (log == NULL || log->state != LOG_READY) return;
-    verify_log(world, server, partition, log, log->watermark);
+    verify_log(world, server, partition, log, partition->may_lose ? 0 : log->watermark);
     int64_t kept = world->unsynced ? log->written : log->durable;
     if (partition->isr & 1U << server->id && kept < ledger->end)
         history_violation(&world->history,
@@ -134,7 +134,9 @@ static struct world_partition *add_partition(struct world *world,
     ledger->history = &world->history;
     ledger->outcomes = &world->outcomes;
     ledger->log = view_is(topic->name, world->history.topics[WORLD_DATA_TOPIC].name) ? index : -1;
-    ledger->compacted = view_is(topic->name, world->history.topics[WORLD_SCRATCH_TOPIC].name);
+    partition->scratch = view_is(topic->name, world->history.topics[WORLD_SCRATCH_TOPIC].name);
+    partition->may_lose = partition->scratch && world->unclean;
+    ledger->compacted = partition->scratch && !world->unclean;
     (void)snprintf(ledger->name, sizeof(ledger->name), "%.*s-%d", (int)topic->name.size,
                    (const char *)topic->name.data, index);
     return partition;
@@ -167,6 +169,9 @@ static void note_topic(struct world *world, const struct image_topic *topic)
         if (state == NULL || state->partition_epoch <= partition->partition_epoch) continue;
         uint32_t isr = members(state, IMAGE_ISR);
         world->counts[COUNT_ISR_CHANGES] += state->partition_epoch > 0 && isr != partition->isr;
+        world->counts[COUNT_UNCLEAN_ELECTIONS] += partition->may_lose &&
+                                                  state->leader != partition->leader &&
+                                                  state->recovery == IMAGE_RECOVERING;
         partition->partition_epoch = state->partition_epoch;
         partition->leader = state->leader;
         partition->isr = isr;
@@ -232,7 +237,7 @@ static const char *server_problem(const struct world *world, const struct server
 }
 
 static const char *partition_problem(const struct world *world,
-                                     const struct world_partition *partition,
+                                     struct world_partition *partition,
                                      const struct image_partition *state)
 {
     const struct ledger *ledger = &partition->ledger;
@@ -240,6 +245,7 @@ static const char *partition_problem(const struct world *world,
     if (partition->isr != members(state, IMAGE_REPLICAS)) return "its ISR is not full";
     if (state->counts[IMAGE_ADDING] + state->counts[IMAGE_REMOVING] > 0)
         return "its reassignment is not complete";
+    partition->may_lose = false;
     for (uint32_t i = 0; i < world->server_count; i++) {
         if ((partition->isr & 2U << i) == 0) continue;
         if (partition->replicas[i].end != ledger->end) return "a log does not end where committed";
@@ -265,9 +271,9 @@ bool inspect_converged(struct world *world, bool required)
     }
     const struct image *image = world->servers[0].base.node->peers[0]->image;
     for (uint32_t i = 0; i < world->partition_count; i++) {
-        const struct world_partition *partition = &world->partitions[i];
+        struct world_partition *partition = &world->partitions[i];
         const struct image_topic *topic = image_topic_by_id(image, partition->topic_id);
-        if (topic == NULL && partition->ledger.compacted) continue; /* The scratch topic. */
+        if (topic == NULL && partition->scratch) continue;
         const char *problem =
             topic == NULL
                 ? "its topic is gone"

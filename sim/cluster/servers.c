@@ -1,6 +1,8 @@
 /* servers.c - see servers.h. */
 #include "sim/cluster/servers.h"
 
+#include <stdio.h>
+
 #include "sim/cluster/inspect.h"
 
 /* Most restarts are quicker than a session, some slower. */
@@ -21,7 +23,7 @@ void servers_crash(struct world *world, struct server *server, enum sim_crash ki
 void servers_start(struct world *world, struct server *server)
 {
     world_trace(world, "%s starts", server->name);
-    server->impaired = server->repair_us != 0;
+    server->impaired = server->impaired && server->repair_us != 0;
     cluster_launch(&server->base);
     assert(server->base.node != NULL || server->impaired);
     if (server->base.node == NULL) servers_crash(world, server, SIM_CRASH_KILL);
@@ -59,6 +61,44 @@ void servers_wipe(struct server *server)
     server->wipes++;
     server->base.shape.quorum = NODE_QUORUM_JOIN;
     server->base.shape.format = NULL;
+}
+
+static bool note_last_segment(void *context, const char *name)
+{
+    struct disk_path *last = context;
+    const char *suffix = strchr(name, '.');
+    if (suffix != NULL && strcmp(suffix, ".log") == 0 && strcmp(name, last->text) > 0)
+        (void)snprintf(last->text, sizeof(last->text), "%s", name);
+    return true;
+}
+
+static bool cut_last_segment(struct io *io, const char *directory)
+{
+    struct disk_path last = {0};
+    struct io_file *file;
+    if (io_disk_list(io, directory, note_last_segment, &last) != 0 || last.text[0] == '\0' ||
+        io_disk_open(io, disk_join(directory, last.text).text, IO_OPEN_WRITE, &file) != 0)
+        return false;
+    int64_t size = io_disk_size(io, file);
+    bool cut = size > 0 && io_disk_truncate(io, file, (uint64_t)size / 2) == 0;
+    io_disk_close(io, file);
+    return cut;
+}
+
+bool servers_damage(struct world *world, struct server *server)
+{
+    if (world->partition_count == 0) return false;
+    const char *name =
+        world->partitions[chance_below(&world->faults, world->partition_count)].ledger.name;
+    struct disk_path directory = disk_join("/data", name);
+    sim_node_heal(server->base.machine);
+    struct io *io = sim_node_start(server->base.machine);
+    bool removes = chance_percent(&world->faults, 40);
+    bool damaged = removes ? io_disk_rename(io, directory.text, disk_join("", name).text) == 0
+                           : cut_last_segment(io, directory.text);
+    servers_crash(world, server, SIM_CRASH_ALL);
+    if (damaged) world_trace(world, "%s %s is %s", server->name, name, removes ? "removed" : "cut");
+    return damaged;
 }
 
 bool servers_directory_id(const struct server *server, struct uuid *out)

@@ -18,5 +18,9 @@ void servers_crash(struct world *world, struct server *server, enum sim_crash ki
 /* Replace the disk of a server that is down by an empty one. */
 void servers_wipe(struct server *server);
 
+/* Remove a partition directory of a server that is down, or cut its last segment in half. False:
+ * there was nothing to damage. */
+bool servers_damage(struct world *world, struct server *server);
+
 /* The id in its meta.properties. False: it has none. */
 bool servers_directory_id(const struct server *server, struct uuid *out);

@@ -72,6 +72,7 @@ static void choose_roles(struct world *world, struct chance *chance, uint32_t vo
     world->replication_factor = (int16_t)MIN(layout->nodes - layout->first_broker, 3U);
     world->dynamic_quorum = chance_percent(chance, 60);
     world->removes_voters = chance_percent(chance, 60);
+    world->unclean = chance_percent(chance, 50);
     world->unsynced = chance_percent(chance, 15);
 }
 

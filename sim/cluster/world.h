@@ -19,7 +19,8 @@
 #define WORLD_BROKER_PORT    9092
 
 /* Topics of the history. Partition p of the first is log p. The second has one partition, is
- * compacted, and is deleted and created again; only its replicas are compared. */
+ * compacted or allows unclean elections, and is deleted and created again; only its replicas are
+ * compared. */
 enum { WORLD_DATA_TOPIC, WORLD_SCRATCH_TOPIC, WORLD_TOPICS };
 #define WORLD_SCRATCH_LOG (WORLD_SCRATCH_TOPIC * HISTORY_PARTITIONS_MAX)
 
@@ -34,7 +35,7 @@ struct server {
     int64_t repair_us; /* Of its disk or memory. */
     int64_t rejoin_us; /* Its outgoing links are restored. */
     int64_t loss_us;   /* Until then it stays down, waiting for `loss` to become safe. */
-    enum count loss;   /* FAULT_WIPE or FAULT_POWER_CUT. */
+    enum count loss;   /* FAULT_WIPE, FAULT_DAMAGE or FAULT_POWER_CUT. */
     bool impaired;     /* This process has had a disk or memory fault, and may exit. */
     bool needs_restart;
     bool stopping;
@@ -49,6 +50,8 @@ struct world_partition {
     int32_t index;
     int32_t partition_epoch, leader;
     uint32_t isr, elr; /* Bit i: node id i. */
+    bool scratch;
+    bool may_lose; /* After unclean elections, replicas are compared only once the ISR is full. */
     struct world_replica {
         int64_t verified; /* Its batches below this offset have been compared. */
         int64_t end;
@@ -69,6 +72,7 @@ struct world {
     int16_t replication_factor;
     bool dynamic_quorum; /* kraft.version 1 */
     bool removes_voters; /* Otherwise one voter of a dynamic quorum may be wiped. */
+    bool unclean;        /* The scratch topic allows unclean elections. */
     bool unsynced;       /* dohle.ack.durability=replicated, with faults that it tolerates. */
 
     struct node_format format; /* The initial voters of a dynamic quorum. */
