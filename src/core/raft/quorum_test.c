@@ -1,4 +1,4 @@
-/* quorum_test.c - a quorum of one, told as traces; the text of quorum-state. */
+/* quorum_test.c - a quorum of one, told as traces; one voter of three; the text of quorum-state. */
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -6,7 +6,10 @@
 
 #include <cmocka.h>
 
-#include "core/raft/quorum.h"
+#include "core/raft/quorum_answer.h"
+#include "gen/errors.h"
+#include "gen/vote_request.h"
+#include "gen/vote_response.h"
 #include "sys/memory.h"
 
 struct rig {
@@ -187,12 +190,114 @@ static void test_stored_text(void **state)
     rig_close(&rig);
 }
 
+/* Voter 2 of three, whose log ends at offset 100 in epoch 4. */
+static void rig_open_three(struct rig *rig, const struct quorum_stored *stored)
+{
+    struct quorum_options options = {.is_voter = true, .config.fetch_timeout_ms = 2000};
+    memory_init(&rig->mem, 0);
+    arena_init(&rig->arena, &rig->mem, 0);
+    rig->log = (struct quorum_log){.end = 100, .durable = 100, .last_epoch = 4};
+    rig->event = (struct quorum_event){.log = &rig->log, .arena = &rig->arena, .version = 2};
+    options.voters = quorum_voters_parse(VIEW("1@a:1,2@b:2,3@[::1]:3"), VIEW("C"), &rig->arena,
+                                         &options.voter_count);
+    options.self = options.voters[1];
+    rig->quorum = quorum_new(&rig->mem, &options, stored, &rig->log);
+    assert_non_null(rig->quorum);
+    quorum_tick(rig->quorum, &rig->event);
+}
+
+static void test_initial_role(void **state)
+{
+    static const struct {
+        int32_t leader, voted;
+        enum quorum_role role;
+    } cases[] = {
+        {2,  -1, QUORUM_RESIGNED  },
+        {-1, 2,  QUORUM_CANDIDATE },
+        {-1, 3,  QUORUM_UNATTACHED},
+        {3,  1,  QUORUM_FOLLOWER  },
+        {3,  2,  QUORUM_FOLLOWER  },
+        {9,  -1, QUORUM_UNATTACHED},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct rig rig;
+        rig_open_three(&rig, &(struct quorum_stored){cases[i].leader, 8, cases[i].voted, {{0}}});
+        assert_int_equal(quorum_role(rig.quorum), cases[i].role);
+        assert_int_equal(quorum_epoch(rig.quorum), 8);
+        assert_int_equal(view_is(quorum_leader_address(rig.quorum).host, "::1"),
+                         cases[i].leader == 3);
+        rig_close(&rig);
+    }
+}
+
+static void test_votes_of_three(void **state)
+{
+    static const struct {
+        int32_t epoch, candidate, last_epoch, end;
+        int16_t error;
+        bool pre_vote, granted, persists;
+    } cases[] = {
+        {4, 3, 3, 100, KAFKA_FENCED_LEADER_EPOCH, false, false, false},
+        {5, 3, 5, 100, KAFKA_INVALID_REQUEST,     false, false, false},
+        {5, 3, 4, 99,  KAFKA_NONE,                false, false, false},
+        {5, 3, 4, 100, KAFKA_NONE,                false, true,  true },
+        {5, 1, 4, 200, KAFKA_NONE,                false, false, false},
+        {5, 1, 5, 100, KAFKA_NONE,                true,  true,  false},
+        {5, 1, 4, 99,  KAFKA_NONE,                true,  false, false},
+        {5, 3, 4, 100, KAFKA_NONE,                false, true,  false},
+        {6, 1, 3, 500, KAFKA_NONE,                false, false, true },
+    };
+    struct rig rig;
+    rig_open_three(&rig, &(struct quorum_stored){-1, 5, -1, {{0}}});
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct vote_request_partition_data vote = {.replica_epoch = cases[i].epoch,
+                                                   .replica_id = cases[i].candidate,
+                                                   .last_offset_epoch = cases[i].last_epoch,
+                                                   .last_offset = cases[i].end,
+                                                   .pre_vote = cases[i].pre_vote};
+        struct vote_request_topic_data topic = {
+            .topic_name = VIEW(QUORUM_TOPIC), .partitions = {&vote, 1}
+        };
+        struct vote_request in = {
+            .cluster_id = VIEW_NULL, .voter_id = 2, .topics = {&topic, 1}
+        };
+        struct vote_response out = {0};
+        assert_int_equal(quorum_vote(rig.quorum, &rig.event, &in, &out), QUORUM_ANSWERED);
+        assert_int_equal(out.topics.items[0].partitions.items[0].error_code, cases[i].error);
+        assert_int_equal(out.topics.items[0].partitions.items[0].vote_granted, cases[i].granted);
+        assert_int_equal(quorum_is_persisted(rig.quorum), !cases[i].persists);
+        if (!cases[i].persists) continue;
+        struct quorum_stored stored = take(&rig, QUORUM_PERSIST).stored;
+        assert_int_equal(stored.leader_epoch, cases[i].epoch);
+        assert_int_equal(stored.voted_id, cases[i].granted ? cases[i].candidate : -1);
+        quorum_persisted(rig.quorum);
+    }
+    rig_close(&rig);
+}
+
+static void test_invalid_voter_lists(void **state)
+{
+    static const char *const lists[] = {"a", "a:", "a:65536", "x@a:1", "1@a:1,", "2147483648@a:1"};
+    struct rig rig;
+    uint32_t count;
+    rig_open_three(&rig, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        assert_null(quorum_voters_parse(view_of_string(lists[i]), VIEW("C"), &rig.arena, &count));
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_fresh),         cmocka_unit_test(test_restart),
-        cmocka_unit_test(test_candidate),     cmocka_unit_test(test_stale_state),
-        cmocka_unit_test(test_voters_record), cmocka_unit_test(test_stored_text),
+        cmocka_unit_test(test_fresh),
+        cmocka_unit_test(test_restart),
+        cmocka_unit_test(test_candidate),
+        cmocka_unit_test(test_stale_state),
+        cmocka_unit_test(test_voters_record),
+        cmocka_unit_test(test_stored_text),
+        cmocka_unit_test(test_initial_role),
+        cmocka_unit_test(test_votes_of_three),
+        cmocka_unit_test(test_invalid_voter_lists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
