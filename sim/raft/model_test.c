@@ -1,6 +1,6 @@
 /* model_test.c - scenarios and random seeds of a quorum.
  *
- * `model_test FIRST COUNT [--trace]` runs only those seeds. */
+ * `model_test FIRST COUNT [--trace]` runs only those seeds, from 1, until one fails. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -177,18 +177,18 @@ static void a_voter_reports_its_new_endpoint(void **state)
     finish(model);
 }
 
-/* Returns the number of seeds that failed. */
-static uint32_t run_seeds(uint64_t first, uint64_t count, bool trace, struct model_counts *total)
+/* Returns the first seed that fails, or 0. */
+static uint64_t run_seeds(uint64_t first, uint64_t count, bool trace, struct model_counts *total)
 {
     static const int32_t sizes[] = {3, 3, 3, 5, 5, 5, 1};
-    uint32_t failed = 0;
-    for (uint64_t seed = first; seed < first + count; seed++) {
+    uint64_t failed = 0;
+    for (uint64_t seed = first; seed < first + count && failed == 0; seed++) {
         struct model *model = model_new((struct model_options){
             seed, sizes[seed % ARRAY_SIZE(sizes)], seed % 2 == 0, seed % 5 == 0, trace});
         model->counts = *total;
         model_run_faults(model);
         *total = model->counts;
-        failed += model->violation != NULL;
+        if (model->violation != NULL) failed = seed;
         model_free(model);
     }
     return failed;
@@ -207,18 +207,20 @@ static void random_faults_break_no_rule(void **state)
 static int run_command(uint64_t first, uint64_t count, bool trace)
 {
     struct model_counts counts = {0};
-    uint32_t failed = run_seeds(first, count, trace, &counts);
+    uint64_t failed = run_seeds(first, count, trace, &counts);
     printf(
-        "%llu elections, %llu commits, %llu truncations, %llu snapshots fetched, %llu voter changes, %llu crashes\n%llu passed, %u failed\n",
+        "%llu elections, %llu commits, %llu truncations, %llu snapshots fetched, %llu voter changes, %llu crashes\n%llu passed, %d failed\n",
         counts.elections, counts.commits, counts.truncations, counts.snapshots_fetched,
-        counts.voter_changes, counts.crashes, (unsigned long long)(count - failed), failed);
+        counts.voter_changes, counts.crashes,
+        (unsigned long long)(failed > 0 ? failed - first : count), failed > 0);
     return failed > 0;
 }
 
 int main(int argc, char **argv)
 {
     if (argc >= 3)
-        return run_command(strtoull(argv[1], NULL, 10), strtoull(argv[2], NULL, 10), argc > 3);
+        return run_command(MAX(strtoull(argv[1], NULL, 10), 1ull), strtoull(argv[2], NULL, 10),
+                           argc > 3);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_voter_cut_off_from_the_leader_does_not_unseat_it),
         cmocka_unit_test(a_leader_without_a_majority_resigns_and_loses_its_writes),

@@ -202,15 +202,21 @@ void raft_trim(struct raft *raft)
             (long long)raft->oldest.end, raft_error_text(result));
 }
 
+static int64_t snapshot_deadline(struct raft *raft)
+{
+    int64_t interval_ms = broker_setting_kept(raft->node, &raft->snapshot_interval_ms);
+    bool never = interval_ms == 0 || interval_ms > INT64_MAX - raft->snapshot_ms;
+    return never ? INT64_MAX : raft->snapshot_ms + interval_ms;
+}
+
 static bool snapshot_is_due(struct raft *raft)
 {
     const struct node *node = raft->node;
     if (raft->snapshot != NULL || raft->failed != NULL || node->image_offset <= raft->newest.end)
         return false;
     if (image_transaction(node->image) >= 0 || raft->snapshot_bytes == 0) return false;
-    int64_t age_ms = io_now_ms(node->io) - raft->snapshot_ms;
     return raft->snapshot_bytes >= (uint64_t)broker_setting_kept(node, &raft->snapshot_bytes_max) ||
-           age_ms >= broker_setting_kept(node, &raft->snapshot_interval_ms);
+           io_now_ms(node->io) >= snapshot_deadline(raft);
 }
 
 /* Begin one of what is committed now. Without memory the next time will do. */
@@ -262,6 +268,5 @@ int64_t raft_snapshot_turn(struct raft *raft)
         return snapshot_go_on(raft->snapshot) ? io_now_ms(node->io) : INT64_MAX;
     bool counting = raft->snapshot == NULL && raft->snapshot_bytes > 0 && raft->failed == NULL &&
                     image_transaction(node->image) < 0;
-    return counting ? raft->snapshot_ms + broker_setting_kept(node, &raft->snapshot_interval_ms)
-                    : INT64_MAX;
+    return counting ? snapshot_deadline(raft) : INT64_MAX;
 }
