@@ -53,9 +53,10 @@ struct process {
 
     /* Any thread. */
     pthread_mutex_t quota_lock; /* Guards the first shard's quotas, which all shards charge. */
-    _Atomic bool stop_requested; /* The controlled shutdown is to begin, in SERVING. */
-    _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
-    _Atomic int error;           /* Negative errno once the node has failed. */
+    struct sasl_listener *_Atomic sasl; /* NULL without SASL. */
+    _Atomic bool stop_requested;        /* The controlled shutdown is to begin, in SERVING. */
+    _Atomic bool handed_over;           /* It has ended: the shards' threads return. */
+    _Atomic int error;                  /* Negative errno once the node has failed. */
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

@@ -510,7 +510,7 @@ static const char *const config_reasons[] = {
     [CONFIG_NEEDS_POLICY] = "Java plugins are not supported, so the policy would not be enforced",
     [CONFIG_NEEDS_PLUGIN] = "Java plugins are not supported",
     [CONFIG_NEEDS_TLS] = "it selects a Java implementation; TLS is provided by OpenSSL",
-    [CONFIG_NEEDS_SASL] = "SASL is not supported; clients are not authenticated",
+    [CONFIG_NEEDS_SASL] = "this SASL option is not supported; see docs/security.md",
     [CONFIG_NEEDS_FLUSH] =
         "to flush records before they are acknowledged, use acks=all with dohle.ack.durability=sync",
     [CONFIG_NEEDS_QUORUM] = "only a single-node controller quorum is supported",

@@ -87,6 +87,10 @@ static void handle(struct shard *shard, struct request *request)
         response->supported_features.count = 0;
         response->finalized_features.count = 0;
     }
+    struct authentication *auth = authentication_of(request);
+    if (response->error_code == KAFKA_NONE && auth != NULL &&
+        auth->state == AUTHENTICATION_VERSIONS)
+        authentication_enter(auth, AUTHENTICATION_HANDSHAKE);
     request_error(request, response->error_code);
     request_reply(request, response);
 }
@@ -112,4 +116,5 @@ const struct net_handler net_api_versions = {
     .advertised_min = 0,
     .listeners = WIRE_BROKER | WIRE_CONTROLLER,
     .handle = handle,
+    .flags = NET_API_BEFORE_AUTHENTICATION,
 };

@@ -1,13 +1,43 @@
-/* authentication.c - the identity of an inbound connection. */
+/* authentication.c - the identity of an inbound connection, and what it may send without one. */
 #include "net/inside.h"
+
+static void timed_out(struct shard *shard, struct shard_timer *timer)
+{
+    connection_close(container_of(timer, struct authentication, timeout)->connection,
+                     "SASL authentication timed out");
+}
+
+void authentication_enter(struct authentication *auth, enum authentication_state state)
+{
+    struct shard *shard = auth->connection->shard;
+    if (state == AUTHENTICATION_READY) {
+        assert(auth->principal != NULL);
+        shard_timer_cancel(&auth->timeout);
+        auth->frames = 0;
+        auth->frame_max_bytes = UINT32_MAX;
+    } else if (auth->state == AUTHENTICATION_READY) {
+        int64_t timeout_ms = shard->state->settings.idle_ms;
+        if (timeout_ms <= 0 || timeout_ms > AUTHENTICATION_TIMEOUT_MS)
+            timeout_ms = AUTHENTICATION_TIMEOUT_MS;
+        shard_timer_set(shard, &auth->timeout, io_now_ms(shard->io) + timeout_ms);
+    }
+    auth->state = (uint8_t)state;
+}
 
 bool authentication_open(struct connection *connection)
 {
     if (connection->listener->protocol == LISTENER_PLAINTEXT) return true;
     struct authentication *auth = mem_get(connection->shard->mem, sizeof(*auth));
     if (auth == NULL) return false;
-    auth->frame_max_bytes = UINT32_MAX;
+    *auth = (struct authentication){.connection = connection,
+                                    .state = AUTHENTICATION_READY,
+                                    .frame_max_bytes = UINT32_MAX,
+                                    .expiry_ms = INT64_MAX};
+    shard_timer_init(&auth->timeout, timed_out);
     connection->auth = auth;
+    if (connection->listener->protocol == LISTENER_SSL) return true;
+    auth->frame_max_bytes = AUTHENTICATION_HANDSHAKE_BYTES;
+    authentication_enter(auth, AUTHENTICATION_VERSIONS);
     return true;
 }
 
@@ -15,6 +45,8 @@ void authentication_close(struct connection *connection)
 {
     struct authentication *auth = connection->auth;
     if (auth == NULL) return;
+    if (auth->session != NULL) auth->closed(auth->session);
+    shard_timer_cancel(&auth->timeout);
     buf_release(auth->principal);
     connection->auth = mem_put(connection->shard->mem, auth, sizeof(*auth));
 }
@@ -32,4 +64,77 @@ bool authentication_set_principal(struct connection *connection, const struct pr
     auth->type_bytes = type.size;
     auth->token_authenticated = principal->token_authenticated;
     return true;
+}
+
+struct authentication *authentication_of(const struct request *request)
+{
+    return request->connection != NULL ? request->connection->auth : NULL;
+}
+
+const char *authentication_admit(struct authentication *auth, const struct net_handler *handler)
+{
+    int16_t key = handler->api_key;
+    if (auth->state == AUTHENTICATION_READY) {
+        bool expired = io_now_ms(auth->connection->shard->io) >= auth->expiry_ms;
+        return expired && key != SASL_HANDSHAKE_KEY
+                   ? "the SASL session has expired and the client did not reauthenticate"
+                   : NULL;
+    }
+    if (!(handler->flags & NET_API_BEFORE_AUTHENTICATION))
+        return "a request arrived before SASL authentication; check the client's security.protocol";
+    if (auth->frames++ == AUTHENTICATION_FRAMES_MAX)
+        return "too many requests before SASL authentication";
+    bool expected = key == SASL_AUTHENTICATE_KEY;
+    if (auth->state == AUTHENTICATION_VERSIONS) expected = !expected;
+    if (auth->state == AUTHENTICATION_HANDSHAKE) expected = key == SASL_HANDSHAKE_KEY;
+    return expected ? NULL : "unexpected request during SASL authentication";
+}
+
+void authentication_reply_raw(struct request *request, struct view token)
+{
+    assert(request->connection->request_count == 1);
+    if (!token.null) {
+        uint8_t *out = output_reserve(request->connection, 4 + token.size);
+        if (out == NULL) {
+            request_close(request, "not enough memory for the response");
+            return;
+        }
+        store_be32(out, token.size);
+        if (token.size > 0) memcpy(out + 4, token.data, token.size);
+    }
+    request_finish(request);
+}
+
+void authentication_reply_and_close(struct request *request, void *response)
+{
+    struct connection *connection = request->connection;
+    if (response != NULL)
+        request_reply(request, response);
+    else
+        request_finish(request);
+    if (connection == NULL || connection->closed) return;
+    output_flush(connection);
+    connection_close(connection, NULL);
+}
+
+static int64_t job_run(struct io *io, void *argument)
+{
+    struct authentication_job *job = argument;
+    job->run(job);
+    return 0;
+}
+
+static void job_done(struct io_op *op)
+{
+    struct authentication_job *job = container_of(op, struct authentication_job, op);
+    assert(job->shard->state->job_count > 0);
+    job->shard->state->job_count--;
+    job->done(job);
+}
+
+void authentication_submit(struct authentication_job *job, enum io_compute_lane lane)
+{
+    job->op.done = job_done;
+    job->shard->state->job_count++;
+    io_compute(job->shard->io, &job->op, lane, job_run, job);
 }

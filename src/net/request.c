@@ -13,6 +13,7 @@
 #include "gen/errors.h"
 #include "gen/request_header.h"
 #include "gen/response_header.h"
+#include "gen/sasl_authenticate_request.h"
 
 #define API_VERSIONS_KEY     18
 #define FRAME_MIN_BYTES      8 /* Key, version, correlation id: the shortest header. */
@@ -317,12 +318,18 @@ void request_call(struct request *request, void (*function)(struct request *requ
     state->working = NULL;
 }
 
+static bool has_quotas(const struct connection *connection)
+{
+    return connection != NULL &&
+           (connection->auth == NULL || connection->auth->state == AUTHENTICATION_READY);
+}
+
 /* Its quotas: the wait goes into the answer, if there is one with a place for it. */
 static void charge(struct request *request, void *response)
 {
     struct shard *shard = request->shard;
     const struct shard_state *state = shard->state;
-    if (state->charging != SHARD_CHARGE_NOTHING && request->connection != NULL) {
+    if (state->charging != SHARD_CHARGE_NOTHING && has_quotas(request->connection)) {
         request_rest(request);
         request_throttle(request, state->hooks.charge(shard, request, response != NULL));
     }
@@ -683,21 +690,48 @@ static void enqueue(struct request *request)
     connection->request_count++;
 }
 
+/* The handler of a frame. NULL: refused, the connection is closed. */
+static const struct net_handler *admit(struct connection *connection, struct view frame, bool raw)
+{
+    if (frame.size < FRAME_MIN_BYTES && !raw) {
+        refuse(connection, METRIC_MALFORMED_FRAME, "the request is too short for a header");
+        return NULL;
+    }
+    const struct net_handler *handler =
+        handler_of(connection, (int16_t)(raw ? SASL_AUTHENTICATE_KEY : load_be16(frame.data)));
+    if (handler == NULL) {
+        refuse(connection, METRIC_UNKNOWN_API, "unsupported API key on this listener");
+        return NULL;
+    }
+    const char *why =
+        connection->auth != NULL ? authentication_admit(connection->auth, handler) : NULL;
+    if (why == NULL) return handler;
+    refuse(connection, METRIC_VIOLATIONS, why);
+    return NULL;
+}
+
+static void handle_raw_token(struct request *request,
+                             struct view token,
+                             const struct net_handler *handler)
+{
+    struct sasl_authenticate_request *message = arena_get(&request->arena, sizeof(*message));
+    enqueue(request);
+    if (message == NULL) {
+        request_close(request, "not enough memory for the request");
+        return;
+    }
+    message->auth_bytes = token;
+    request->message = message;
+    handler->handle(request->shard, request);
+}
+
 void request_begin(struct connection *connection, struct buf *buf, struct view frame)
 {
     struct shard *shard = connection->shard;
     metric_add(&shard->metrics, METRIC_FRAMES, 1);
-    if (frame.size < FRAME_MIN_BYTES) {
-        refuse(connection, METRIC_MALFORMED_FRAME, "the request is too short for a header");
-        return;
-    }
-    int16_t key = (int16_t)load_be16(frame.data);
-    const struct net_handler *handler = handler_of(connection, key);
-    const struct wire_api *api = handler != NULL ? wire_api(key) : NULL;
-    if (api == NULL) {
-        refuse(connection, METRIC_UNKNOWN_API, "unsupported API key on this listener");
-        return;
-    }
+    bool raw = connection->auth != NULL && connection->auth->state == AUTHENTICATION_RAW_TOKENS;
+    const struct net_handler *handler = admit(connection, frame, raw);
+    if (handler == NULL) return;
     struct request *request = request_new(connection);
     if (request == NULL) {
         connection_close(connection, "not enough memory for the request");
@@ -707,10 +741,14 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
     shard_budget_charge(shard, frame.size);
     request->frame_bytes = frame.size;
     request->buf = buf_hold(buf);
-    request->api = api;
-    request->version = (int16_t)load_be16(frame.data + 2);
+    request->api = wire_api(handler->api_key);
     request->arrived_ms = connection->read_ms;
     request->handled_ms = io_now_ms(shard->io);
+    if (raw) {
+        handle_raw_token(request, frame, handler);
+        return;
+    }
+    request->version = (int16_t)load_be16(frame.data + 2);
     request_work(request);
     struct reader in = reader_of(frame);
     if (!decode_header(request, &in, handler)) {

@@ -253,6 +253,6 @@ enum properties_result properties_set(struct properties *properties,
     if (name.size > 0) memcpy(copy, name.data, name.size);
     if (value.size > 0) memcpy(copy + name.size + 1, value.data, value.size);
     struct property property = {view_of(copy, name.size), view_of(copy + name.size + 1, value.size),
-                                0, 0, true};
+                                0, 0, true, false};
     return put(properties, property, config);
 }

@@ -19,6 +19,7 @@ struct property {
     uint32_t line;          /* Where it begins, from 1; 0: given on the command line. */
     uint32_t replaced_line; /* An earlier line that gave the same name; 0: none. */
     bool assigned;          /* The separator is '='. */
+    bool from_provider;     /* A config provider supplied the value: never log it. */
 };
 
 struct properties {

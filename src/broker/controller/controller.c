@@ -12,6 +12,7 @@
 
 #include "broker/controller/controller_inside.h"
 #include "broker/controller/controller_steps.h"
+#include "broker/controller/controller_tokens.h"
 #include "broker/quota/quotas.h"
 #include "broker/security/auth.h"
 #include "broker/security/scram_keys.h"
@@ -259,6 +260,7 @@ int64_t controller_turn(struct node *node)
     if (c->unapplied != NULL) return c->behind.at_ms;
     if (c->refused > 0 && c->refused_for == LOG_E_FULL)
         next_ms = sooner_ms(next_ms, io_now_ms(node->io) + FULL_CHECK_MS);
+    next_ms = sooner_ms(next_ms, controller_tokens_turn(c));
     int64_t tick_ms = cluster_deadline(c->cluster);
     return sooner_ms(next_ms, MAX(tick_ms, c->again_ms));
 }
@@ -397,6 +399,7 @@ void controller_close(struct node *node)
     assert(list_empty(&c->waits));
     assert(list_empty(&c->queue));
     controller_forget_unapplied(c);
+    controller_tokens_free(c);
     cluster_free(c->cluster);
     controller_self_free(c);
     arena_free(&c->arena);

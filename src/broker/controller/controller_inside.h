@@ -9,6 +9,7 @@
 struct controller {
     struct node *node;
     struct cluster *cluster;
+    struct controller_tokens *tokens;
     struct raft_listener listener;
     struct controller_validators validators;
     struct list queue;                    /* Calls to decide. */

@@ -10,9 +10,6 @@
 #include "core/raft/quorum_answer.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"
-#include "gen/create_delegation_token_response.h"
-#include "gen/expire_delegation_token_response.h"
-#include "gen/renew_delegation_token_response.h"
 
 /* Every heartbeat of a broker and what is decided on it, for who debugs. */
 enum step_result controller_step_heartbeat(struct controller *c,
@@ -90,21 +87,6 @@ enum step_result controller_step_update_voter(struct controller *c,
                         in, out);
     return STEP_DONE;
 }
-
-/* Tokens that a broker of another kind lets through: no delegation.token.secret.key is honoured. */
-#define STEP_NO_TOKENS(name, response)                                                             \
-    enum step_result name(struct controller *c, struct step *step, const void *in, void *out)      \
-    {                                                                                              \
-        (void)c;                                                                                   \
-        (void)step;                                                                                \
-        (void)in;                                                                                  \
-        ((struct response *)out)->error_code = KAFKA_DELEGATION_TOKEN_AUTH_DISABLED;               \
-        return STEP_DONE;                                                                          \
-    }
-
-STEP_NO_TOKENS(controller_step_create_token, create_delegation_token_response)
-STEP_NO_TOKENS(controller_step_renew_token, renew_delegation_token_response)
-STEP_NO_TOKENS(controller_step_expire_token, expire_delegation_token_response)
 
 struct cluster *controller_machine(struct controller *c)
 {

@@ -220,9 +220,6 @@ static void check_protocol(struct reading *r, const struct endpoint *endpoint, i
 {
     if (protocol < 0)
         fault(r, "listeners", "%s is not in listener.security.protocol.map", endpoint->name);
-    else if (protocol == LISTENER_SASL_PLAINTEXT || protocol == LISTENER_SASL_SSL)
-        fault(r, "listeners", "listener %s uses security protocol %s; SASL is not supported",
-              endpoint->name, protocol_names[protocol]);
 }
 
 /* ---- addresses ------------------------------------------------------------------------------- */

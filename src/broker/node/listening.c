@@ -11,6 +11,7 @@
 #include "broker/node/listener_tls.h"
 #include "broker/node/listeners.h"
 #include "broker/node/node_inside.h"
+#include "broker/security/sasl_node.h"
 #include "core/step.h"
 #include "net/listener.h"
 
@@ -212,7 +213,9 @@ static int open_one(struct node *first, uint32_t place)
         .addresses = addresses,
         .address_count = addresses_of(in, first->options.loopback, addresses),
     };
-    int result = shard_listen(first->shard, &options, &first->listeners[place]);
+    int result = sasl_node_listen(first, in);
+    if (result != 0) return result;
+    result = shard_listen(first->shard, &options, &first->listeners[place]);
     if (result != 0) say_failed(first, in, addresses[0].host, result);
     return result;
 }

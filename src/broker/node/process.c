@@ -21,6 +21,7 @@
 #include "broker/node/node_inside.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
+#include "broker/security/sasl_node.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread.h"
 
@@ -315,10 +316,12 @@ static int open_parts(struct process *process)
     struct node *first = process->peers[0];
     struct raft_listener *listener = NULL;
     struct controller_validators validators = {dynamic_judge, dynamic_judge_all};
-    int result = directories_open(first, &private_of(first)->new_directories);
+    int result = sasl_node_open(first);
+    if (result == 0) result = directories_open(first, &private_of(first)->new_directories);
     for (uint32_t i = 0; result == 0 && i < process->shard_count; i++)
         result = node_open_shard(process->peers[i]);
     if (result == 0) result = listener_tls_open(first);
+    if (result == 0) sasl_node_attach(process);
     if (result == 0) result = channel_open(first, validators);
     if (result == 0 && !first->options.broker_only)
         result = controller_open(first, validators, &listener);
@@ -331,6 +334,7 @@ static void free_all(struct mem *mem, struct process *process)
 {
     for (uint32_t i = process->shard_count; i-- > 0;)
         if (process->peers[i] != NULL) node_free(process->peers[i]);
+    sasl_node_close(process);
     mem_put(mem, process, sizeof(*process));
 }
 

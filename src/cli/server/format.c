@@ -9,6 +9,7 @@
 #include "core/config.h"
 #include "core/metadata/feature.h"
 #include "io/posix/posix.h"
+#include "security/sasl/scram_argument.h"
 
 #define INITIAL_VOTERS_MAX 16u
 
@@ -22,6 +23,7 @@ struct format {
     struct quorum_endpoint endpoints[INITIAL_VOTERS_MAX];
     struct settings_voter addresses[INITIAL_VOTERS_MAX];
     struct node_feature features[CLI_GIVEN_MAX];
+    struct user_scram_credential_record credentials[CLI_GIVEN_MAX];
 };
 
 /* ---- voters ---------------------------------------------------------------------------------- */
@@ -177,6 +179,22 @@ static int read_features(struct format *format)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
+static int read_credentials(struct format *format)
+{
+    int at = 0;
+    format->contents.credentials = format->credentials;
+    for (const char *text; (text = cli_next(format->cli, "add-scram", &at)) != NULL;) {
+        uint32_t index = format->contents.credential_count++;
+        const char *error =
+            scram_argument_parse(&format->arena, view_of_string(text), &format->credentials[index]);
+        if (metadata_version(format) < FEATURE_METADATA_SCRAM)
+            error = "requires release version 3.5-IV2";
+        if (error != NULL)
+            return cli_fail(format->cli, CLI_USAGE, "--add-scram number %u: %s", index + 1, error);
+    }
+    return CLI_OK;
+}
+
 static int read_options(struct format *format, struct io *io, const struct say *say)
 {
     struct cli *cli = format->cli;
@@ -195,6 +213,7 @@ static int read_options(struct format *format, struct io *io, const struct say *
     format->options.format = &format->contents;
     if (code == CLI_OK) code = read_quorum(format);
     if (code == CLI_OK) code = read_features(format);
+    if (code == CLI_OK) code = read_credentials(format);
     return code;
 }
 
@@ -248,6 +267,10 @@ static const struct cli_option options[] = {
     CLI_FLAG("no-initial-controllers", 'N', "this node joins an existing quorum"),
     CLI_OPTION("release-version", 'r', "RELEASE", "4.2 or 4.2-IV1 (the newest otherwise)"),
     CLI_OPTION("feature", 'f', "NAME=LEVEL", "initial level of a feature; may be repeated"),
+    CLI_OPTION("add-scram",
+               'S',
+               "CREDENTIAL",
+               "SCRAM-SHA-256=[name=NAME,password=PASSWORD]; may be repeated"),
     CLI_FLAG("ignore-formatted", 'g', "skip directories that are already formatted"),
     CLI_OPTION("data", 'd', "DIR", "data directory, instead of log.dirs"),
     CLI_OPTION("set", 0, "NAME=VALUE", "override one setting of the file; may be repeated"),

@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "core/config.h"
+#include "security/java_options.h"
+#include "security/providers.h"
 
 /* With no file and no --data: here, where the user sees it, and not under /tmp. */
 #define SETTINGS_DATA_DIR "dohle-data"
@@ -52,7 +54,7 @@ void settings_report(struct settings *settings,
     place(settings, property, where, sizeof(where));
     const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
     if (def != NULL || name_quotable(property)) (void)say_bytes(property->name, name, sizeof(name));
-    if (level == SAY_ERROR && config_quotable(def, property->value))
+    if (level == SAY_ERROR && !property->from_provider && config_quotable(def, property->value))
         say(settings->say, level, SAY_IN_CONFIG, "%s%s = \"%s\": %s", where, name,
             say_bytes(property->value, value, sizeof(value)), message);
     else
@@ -94,7 +96,7 @@ static void parse_property(struct settings *settings, struct property *property)
                         property->replaced_line);
     const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
     if (def == NULL) {
-        report_unknown(settings, property);
+        if (!providers_setting(property->name)) report_unknown(settings, property);
         return;
     }
     enum config_fault fault = config_check(def, property->value);
@@ -294,6 +296,13 @@ bool settings_load(struct settings *settings,
     if (source->file != NULL && !read_file(settings, source)) return false;
     for (uint32_t i = 0; i < source->set_count; i++)
         if (!read_set(settings, source->set[i])) return false;
+    java_options_export(config);
+    const struct property *failed;
+    const char *error = providers_resolve(&settings->given, config, &failed);
+    if (error != NULL) {
+        settings_report(settings, SAY_ERROR, failed, "%s", error);
+        return false;
+    }
     for (uint32_t i = 0; i < settings->given.count; i++)
         parse_property(settings, &settings->given.items[i]);
     if (settings->wrong) return false; /* What follows rests on values that parse. */

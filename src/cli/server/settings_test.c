@@ -320,8 +320,8 @@ static void unsafe_settings(void **state)
     expect(true, "authorizer.class.name=\\ \ncreate.topic.policy.class.name=", "");
     expect(false, "create.topic.policy.class.name=a.B", "policy would not be enforced");
     expect(false, "alter.config.policy.class.name=a.B", "policy would not be enforced");
-    expect(false, "config.providers=file, env\nlog.dirs=${env:D}", "replace the variable");
-    expect(true, "config.providers=env\nssl.provider=${env:P}", "plugins are not supported");
+    expect(false, "config.providers=file, env\nlog.dirs=${env:D}", "providers.env.class must");
+    expect(false, "ssl.key.password=${env:P}", "not in config.providers");
     expect(false, "listener.security.protocol.map=PLAINTEXT:SSL", "must be set to use");
     expect(false, "security.inter.broker.protocol=SSL", "needs a listener");
     expect(false, "listeners=A://:1\nlistener.security.protocol.map=A:PLAINTEXT,A:TLS",
@@ -351,7 +351,7 @@ static void secrets_are_not_logged(void **state)
         expect(true, text, name);
     }
     expect(true, "listener.name.a.plain.sasl.jaas.config=M p=\"hunter2\";",
-           "SASL is not supported");
+           "no listener of this node uses SASL");
     expect(true, "vendor.token=hunter2", "vendor.token: unknown setting");
     expect(true, "ssl.key.password=\nhunter2", "s.properties:2: [hidden]");
     expect(true, "hunter2==\nmy.hunter2\nhunter2.a b\n\"a.hunter2\"=;\nuser_a=\"hunter2\";", ":5:");

@@ -7,15 +7,12 @@
 #include "broker/node/dynamic.h"
 #include "cli/server/settings.h"
 #include "core/config.h"
+#include "net/listener.h"
 
-/* Does the value contain ${PROVIDER:...} for one of config.providers? */
-static bool uses_provider(struct settings *settings, const struct property *property)
+static bool has_sasl_listener(const struct settings *settings)
 {
-    struct view providers = settings_given(settings, VIEW("config.providers"));
-    for (const char *at = (const char *)property->value.data; (at = strstr(at, "${")) != NULL;) {
-        at += 2;
-        if (config_list_has(providers, view_of(at, (uint32_t)strcspn(at, ":")))) return true;
-    }
+    for (uint32_t i = 0; i < settings->listener_count; i++)
+        if (settings->listeners[i].protocol >= LISTENER_SASL_PLAINTEXT) return true;
     return false;
 }
 
@@ -38,9 +35,8 @@ static void check_implemented(struct settings *settings,
                               const struct config_def *def)
 {
     const char *warning = NULL;
-    if (uses_provider(settings, property))
-        settings_report(settings, SAY_ERROR, property,
-                        "config.providers is not supported; replace the variable with its value");
+    if (def->needs == CONFIG_NEEDS_SASL && !has_sasl_listener(settings))
+        warning = "no listener of this node uses SASL";
     else if (view_is(property->name, "replica.selector.class") && property->value.size > 0 &&
              !view_is(config_normalize(def, property->value), FETCHES_RACK_SELECTOR))
         warning = "accepted but ignored: only " FETCHES_RACK_SELECTOR " is built in";

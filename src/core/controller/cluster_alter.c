@@ -121,8 +121,7 @@ static bool alter_names_one(struct alter *alter)
 /* Brokers check this before they forward; it is checked again for who comes directly. */
 static bool alter_check_broker_value(struct alter *alter, const struct cluster_override *override)
 {
-    struct view plain = cluster_config_plain(override->name);
-    const struct config_def *def = config_find(CONFIG_BROKER, plain);
+    const struct config_def *def = config_resolve(CONFIG_BROKER, override->name);
     if (def == NULL) return true; /* Of a plugin: stored, and told as sensitive. */
     struct arena *arena = alter->step->arena;
     if (def->dynamic == CONFIG_READ_ONLY)

@@ -1,0 +1,51 @@
+/* sasl_inside.h - what the SASL files of this folder share. */
+#pragma once
+
+#include "broker/security/sasl_node.h"
+#include "net/authentication.h"
+#include "net/client.h"
+#include "security/sasl/sasl.h"
+#include "security/sasl/text.h"
+
+/* Published once and kept until the node closes, so that shards read it without a lock. A newer one
+ * of the same name takes precedence. */
+struct sasl_listener {
+    struct sasl_listener *next;
+    char name[NODE_NAME_BYTES];
+    struct arena arena;
+    bool dynamic;                              /* Built with dynamic SASL configs. */
+    struct sasl_profile *profile;              /* NULL: the node does not listen on it. */
+    struct sasl_login *login;                  /* NULL: the node does not connect to it. */
+    _Atomic uint64_t successful[2], failed[2]; /* Index 1: reauthentications. */
+    struct say_limit failure_lines[NET_SHARDS_MAX];
+};
+
+/* NULL: the listener does not use SASL. Any thread. */
+struct sasl_listener *sasl_node_listener(const struct process *process, struct view name);
+
+/* ---- sasl_session.c: runs an exchange's steps on the threads that they need ---- */
+
+struct sasl_session {
+    struct sasl_exchange exchange;
+    void (*stepped)(struct sasl_session *session, enum sasl_status status); /* Never SASL_MOVE. */
+    struct authentication_job job;
+    struct view token;
+    enum sasl_status status;
+    size_t size_bytes;
+    bool running;
+    _Atomic bool released;
+};
+
+/* A zeroed struct of `size_bytes` that starts with a session. NULL: no memory. */
+MUST_USE void *sasl_session_new(struct shard *shard, size_t size_bytes);
+
+/* Calls `stepped` now or later, unless the session is released first. Copies the token. */
+void sasl_session_step(struct sasl_session *session, struct view token);
+void sasl_session_release(struct sasl_session *session);
+
+/* ---- sasl_inbound.c, sasl_outbound.c ---- */
+
+bool sasl_inbound_credential(struct sasl_exchange *exchange,
+                             struct view name,
+                             struct sasl_credential *out);
+extern const struct net_authenticator sasl_outbound_authenticator;

@@ -1,0 +1,205 @@
+/* sasl_node.c - builds the SASL configuration of each listener from the broker configs. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "broker/security/sasl_inside.h"
+#include "core/config.h"
+
+struct sasl_listener *sasl_node_listener(const struct process *process, struct view name)
+{
+    struct sasl_listener *listener = process->sasl;
+    while (listener != NULL && !sasl_is_ignoring_case(name, listener->name))
+        listener = listener->next;
+    return listener;
+}
+
+static const struct image_configs *dynamic_configs(const struct node *node)
+{
+    char id[16];
+    (void)snprintf(id, sizeof(id), "%d", node->options.node_id);
+    return image_configs(node->image, IMAGE_RESOURCE_BROKER, view_of_string(id));
+}
+
+struct source {
+    const struct node *node;
+    struct sasl_settings settings;
+};
+
+/* A prefix lets an administrator store any name. URLs and classes are read-only configs, and come
+ * from the file alone. */
+static struct view lookup(void *context, struct view name)
+{
+    struct source *source = context;
+    const struct node_options *options = &source->node->options;
+    const struct config_def *def = config_resolve(CONFIG_BROKER, name);
+    struct view value = image_config(dynamic_configs(source->node), name);
+    if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY)
+        return options->setting != NULL ? options->setting(options->setting_context, name)
+                                        : VIEW_NULL;
+    const char *error = sasl_node_validate(source->settings.arena, name, value);
+    if (error != NULL)
+        (void)snprintf(source->settings.error, sizeof(source->settings.error), "%.*s: %s",
+                       SASL_ARG(name), error);
+    return config_normalize(def, value);
+}
+
+const char *sasl_node_validate(struct arena *arena, struct view name, struct view value)
+{
+    const struct config_def *def = config_resolve(CONFIG_BROKER, name);
+    if (def == NULL || value.null) return NULL;
+    for (struct view rest = value; (void)sasl_until(&rest, '$'), !rest.null;)
+        if (sasl_skip(&rest, "{") && sasl_contains(sasl_until(&rest, '}'), ":") && !rest.null)
+            return "config provider variables are resolved only in the configuration file";
+    return view_is(config_name(def), "sasl.jaas.config") ? jaas_parse_entry(arena, value).error
+                                                         : NULL;
+}
+
+static void listener_free(struct sasl_listener *listener)
+{
+    struct mem *mem = listener->arena.mem;
+    sasl_profile_close(listener->profile);
+    sasl_login_close(listener->login);
+    arena_free(&listener->arena);
+    mem_put(mem, listener, sizeof(*listener));
+}
+
+/* The one that nodes connect to. Empty: none. */
+static struct view controller_listener(const struct node *node)
+{
+    struct view names = broker_setting(node, VIEW("controller.listener.names"));
+    return config_trim(sasl_until(&names, ','));
+}
+
+/* The setting with the mechanism that this node logs in with; NULL: it does not connect there. */
+static const char *login_setting(const struct node *node, const struct node_listener *listener)
+{
+    if (sasl_is_ignoring_case(controller_listener(node), listener->name))
+        return "sasl.mechanism.controller.protocol";
+    return listener->inter_broker && !listener->controller ? "sasl.mechanism.inter.broker.protocol"
+                                                           : NULL;
+}
+
+/* Returns an error, or NULL. */
+static const char *configure(struct source *source,
+                             struct sasl_listener *out,
+                             bool listens,
+                             const char *setting)
+{
+    const struct node *node = source->node;
+    if (listens) {
+        out->profile = sasl_profile_open(&source->settings);
+        if (out->profile == NULL) return source->settings.error;
+        out->profile->find_credential = sasl_inbound_credential;
+        /* Once the event loop runs, the first login downloads the keys instead. */
+        if (node->process->raft == NULL &&
+            !sasl_profile_prefetch(out->profile, io_wall_ms(node->io)))
+            return "sasl.oauthbearer.jwks.endpoint.url must be readable at startup";
+    }
+    if (setting == NULL) return NULL;
+    struct view name = broker_setting(node, view_of_string(setting));
+    enum sasl_mechanism mechanism = sasl_mechanism_of(name);
+    if (listens && (mechanism == SASL_MECHANISMS || !out->profile->enabled[mechanism]))
+        return sasl_string(
+            sasl_format(&out->arena, "%s must be one of sasl.enabled.mechanisms", setting));
+    out->login = sasl_login_open(&source->settings, name);
+    return out->login != NULL
+               ? NULL
+               : sasl_string(sasl_format(&out->arena, "%s: %s", setting, source->settings.error));
+}
+
+static bool has_dynamic_sasl(const struct node *node)
+{
+    const struct image_configs *configs = dynamic_configs(node);
+    for (uint32_t i = 0; configs != NULL && i < configs->count; i++)
+        if (sasl_contains(configs->items[i].name, "sasl.")) return true;
+    return false;
+}
+
+static int add_listener(struct node *first, const struct node_listener *in, bool listens)
+{
+    struct sasl_listener *out = mem_get(first->mem, sizeof(*out));
+    if (out == NULL) return -ENOMEM;
+    memcpy(out->name, in->name, sizeof(out->name));
+    arena_init(&out->arena, first->mem, 0);
+    out->dynamic = has_dynamic_sasl(first);
+    struct source source = {.node = first};
+    source.settings = (struct sasl_settings){.lookup = lookup,
+                                             .context = &source,
+                                             .listener = out->name,
+                                             .arena = &out->arena,
+                                             .say = first->say};
+    const char *error = configure(&source, out, listens, login_setting(first, in));
+    if (error != NULL) {
+        say(first->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s", in->name, error);
+        listener_free(out);
+        return -EINVAL;
+    }
+    if (listens && in->protocol == LISTENER_SASL_PLAINTEXT &&
+        (out->profile->enabled[SASL_PLAIN] || out->profile->enabled[SASL_OAUTHBEARER]))
+        say(first->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s receives passwords or bearer tokens unencrypted; use SASL_SSL", in->name);
+    out->next = first->process->sasl;
+    first->process->sasl = out;
+    return 0;
+}
+
+int sasl_node_listen(struct node *first, const struct node_listener *listener)
+{
+    if (listener->protocol != LISTENER_SASL_PLAINTEXT && listener->protocol != LISTENER_SASL_SSL)
+        return 0;
+    const struct sasl_listener *known =
+        sasl_node_listener(first->process, view_of_string(listener->name));
+    if (known != NULL && known->profile != NULL && !known->dynamic && !has_dynamic_sasl(first))
+        return 0;
+    return add_listener(first, listener, true);
+}
+
+/* A broker-only node connects to a listener that it does not have. */
+static int add_controller_login(struct node *first)
+{
+    struct view name = controller_listener(first), protocol = name, item, key, value;
+    if (name.size == 0 || sasl_node_listener(first->process, name) != NULL) return 0;
+    struct node_listener listener = {.controller = true};
+    (void)snprintf(listener.name, sizeof(listener.name), "%.*s", SASL_ARG(name));
+    struct view rest = config_list(broker_setting(first, VIEW("listener.security.protocol.map")));
+    while (config_list_next(&rest, &item))
+        if (config_map_entry(item, &key, &value) && sasl_is_ignoring_case(key, listener.name))
+            protocol = value;
+    bool sasl = sasl_is_ignoring_case(protocol, "SASL_PLAINTEXT") ||
+                sasl_is_ignoring_case(protocol, "SASL_SSL");
+    return sasl ? add_listener(first, &listener, false) : 0;
+}
+
+int sasl_node_open(struct node *first)
+{
+    int result = 0;
+    for (uint32_t i = 0; result == 0 && i < first->options.listener_count; i++)
+        result = sasl_node_listen(first, &first->options.listeners[i]);
+    return result == 0 ? add_controller_login(first) : result;
+}
+
+void sasl_node_attach(struct process *process)
+{
+    for (uint32_t i = 0; process->sasl != NULL && i < process->shard_count; i++)
+        net_client_set_authenticator(process->shards[i], &sasl_outbound_authenticator);
+}
+
+void sasl_node_close(struct process *process)
+{
+    for (struct sasl_listener *listener; (listener = process->sasl) != NULL;) {
+        process->sasl = listener->next;
+        listener_free(listener);
+    }
+}
+
+struct sasl_node_stats sasl_node_stats(const struct process *process)
+{
+    struct sasl_node_stats stats = {0};
+    for (const struct sasl_listener *at = process->sasl; at != NULL; at = at->next) {
+        stats.successful += at->successful[0];
+        stats.failed += at->failed[0];
+        stats.successful_reauthentications += at->successful[1];
+        stats.failed_reauthentications += at->failed[1];
+    }
+    return stats;
+}

@@ -1,0 +1,26 @@
+/* sasl_node.h - the node's SASL configuration: what each listener accepts, and how the node logs in
+ * to brokers and controllers. A node without SASL allocates and loads nothing.
+ *
+ * Thread: the first shard, unless a function says otherwise. */
+#pragma once
+
+#include "broker/broker.h"
+
+/* Uses the static configuration; may wait for a JWKS endpoint.
+ * 0, -ENOMEM, or -EINVAL, which is logged. */
+MUST_USE int sasl_node_open(struct node *first);
+void sasl_node_attach(struct process *process); /* Once the shards are open: outbound logins. */
+void sasl_node_close(struct process *process);  /* After the shards have closed. */
+
+/* Before a listener opens. Applies the dynamic configuration. Returns as sasl_node_open(). */
+MUST_USE int sasl_node_listen(struct node *first, const struct node_listener *listener);
+
+/* Why a dynamic broker config cannot have this value, or NULL. Any thread. */
+const char *sasl_node_validate(struct arena *arena, struct view name, struct view value);
+
+/* Totals of inbound authentications over all listeners. Any thread. */
+struct sasl_node_stats {
+    uint64_t successful, failed;
+    uint64_t successful_reauthentications, failed_reauthentications;
+};
+struct sasl_node_stats sasl_node_stats(const struct process *process);

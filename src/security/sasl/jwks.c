@@ -1,0 +1,256 @@
+/* jwks.c - the JSON Web Key Set of a listener, and signature verification with cjose.
+ *
+ * Logins drive the refresh, so an idle node has no timer. A file is read at every login. A URL is
+ * downloaded before a login that finds the keys stale or names an unknown key. While the endpoint
+ * fails, the old keys stay in use and only one login at a time waits for another attempt. */
+#include <cjose/cjose.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "security/sasl/oauth.h"
+#include "sys/library.h"
+
+#define SETTING            "sasl.oauthbearer.jwks.endpoint.url"
+#define KEYS_MAX           256u
+#define RSA_MIN_BASE64     342u  /* A modulus of 2048 bits. */
+#define UNKNOWN_KEY_GAP_MS 10000 /* Between downloads that clients can cause. */
+
+#define FUNCTIONS(X)                                                                               \
+    X(cjose_jwk_import)                                                                            \
+    X(cjose_jwk_release) X(cjose_jws_import) X(cjose_jws_verify) X(cjose_jws_release)              \
+        X(cjose_jws_get_protected) X(cjose_header_get)
+
+struct functions {
+    FUNCTIONS(LIBRARY_POINTER)
+};
+
+struct key_set {
+    json_object *document;
+    uint32_t count;
+    struct {
+        json_object *json; /* Part of `document`. */
+        cjose_jwk_t *jwk;
+    } keys[KEYS_MAX];
+};
+
+struct jwks {
+    struct functions lib;
+    struct endpoint endpoint;
+    struct mem *mem;
+    const struct say *say;
+    int64_t refresh_ms, backoff_min_ms, backoff_max_ms;
+
+    pthread_mutex_t reading; /* Held while the endpoint is read; taken before `lock`. */
+    uint8_t digest[32];      /* Of the text of `set`. */
+    bool warned;
+
+    pthread_mutex_t lock; /* For the rest. */
+    struct key_set set;
+    bool requested; /* A login waits for a download. */
+    int64_t attempt_wall_ms, unknown_key_wall_ms;
+    int64_t backoff_ms; /* 0 unless the last download failed. */
+};
+
+static void release_keys(const struct jwks *jwks, const struct key_set *set)
+{
+    for (uint32_t i = 0; i < set->count; i++)
+        (void)jwks->lib.cjose_jwk_release(set->keys[i].jwk);
+    json_object_put(set->document);
+}
+
+/* Symmetric keys are never imported, so no token can select HMAC. */
+static bool key_usable(json_object *key)
+{
+    if (json_object_object_get(key, "use") != NULL && !jwt_has(key, "use", VIEW("sig")))
+        return false;
+    if (json_object_object_get(key, "key_ops") != NULL && !jwt_has(key, "key_ops", VIEW("verify")))
+        return false;
+    if (view_is(jwt_string(key, "kty"), "EC"))
+        return jwt_string(key, "x").size > 0 && jwt_string(key, "y").size > 0;
+    return view_is(jwt_string(key, "kty"), "RSA") && jwt_string(key, "n").size >= RSA_MIN_BASE64 &&
+           jwt_string(key, "e").size > 0;
+}
+
+/* A valid set without a usable key replaces the old one too: that is how an issuer revokes all. */
+static const char *install(struct jwks *jwks, struct view text)
+{
+    struct key_set set = {.document = jwt_json(text)};
+    json_object *keys = json_object_object_get(set.document, "keys");
+    if (!json_object_is_type(keys, json_type_array) || json_object_array_length(keys) > KEYS_MAX) {
+        release_keys(jwks, &set);
+        return "expected a JSON object with an array \"keys\" of at most 256 keys";
+    }
+    for (size_t i = 0; i < json_object_array_length(keys); i++) {
+        json_object *key = json_object_array_get_idx(keys, i);
+        struct view json = view_of_string(json_object_to_json_string(key));
+        cjose_err error;
+        if (!key_usable(key) || json.null) continue;
+        set.keys[set.count].json = key;
+        set.keys[set.count].jwk = jwks->lib.cjose_jwk_import(sasl_string(json), json.size, &error);
+        set.count += set.keys[set.count].jwk != NULL;
+    }
+    if (set.count == 0)
+        say(jwks->say, SAY_WARN, SAY_IN_CONFIG,
+            SETTING " has no EC signing key and no RSA signing key of at least 2048 bits");
+    (void)pthread_mutex_lock(&jwks->lock);
+    release_keys(jwks, &jwks->set);
+    jwks->set = set;
+    (void)pthread_mutex_unlock(&jwks->lock);
+    return NULL;
+}
+
+static const char *read_keys(struct jwks *jwks, struct arena *arena)
+{
+    struct view text;
+    const char *error = endpoint_read(&jwks->endpoint, arena, &text);
+    if (error != NULL) return error;
+    struct view digest = sasl_hash(arena, SASL_SCRAM_SHA_256, text);
+    if (arena->failed) return "out of memory";
+    if (memcmp(digest.data, jwks->digest, sizeof(jwks->digest)) == 0) return NULL;
+    error = install(jwks, text);
+    if (error == NULL) memcpy(jwks->digest, digest.data, sizeof(jwks->digest));
+    return error;
+}
+
+/* The caller holds `reading`. */
+static bool refresh(struct jwks *jwks)
+{
+    struct arena arena;
+    arena_init(&arena, jwks->mem, 0);
+    const char *error = read_keys(jwks, &arena);
+    if (error != NULL && !jwks->warned)
+        say(jwks->say, SAY_WARN, SAY_IN_CONFIG, "could not read " SETTING ": %s%s", error,
+            jwks->set.count > 0 ? "; the previous keys stay in use" : "");
+    jwks->warned = error != NULL;
+    arena_free(&arena);
+    return !jwks->warned;
+}
+
+struct jwks *jwks_open(struct sasl_settings *settings)
+{
+    static const struct library_symbol symbols[] = {FUNCTIONS(LIBRARY_SYMBOL)};
+    struct jwks *jwks = arena_get(settings->arena, sizeof(*jwks));
+    if (jwks == NULL) return NULL;
+    jwks->reading = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    jwks->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    jwks->mem = settings->arena->mem;
+    jwks->say = settings->say;
+    jwks->refresh_ms = sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
+    jwks->backoff_min_ms =
+        sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms");
+    jwks->backoff_max_ms =
+        sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms");
+    if (!endpoint_open(settings, SETTING, &jwks->endpoint)) return jwks;
+    const char *error = library_load("libcjose.so.0", symbols, ARRAY_SIZE(symbols), &jwks->lib);
+    if (error != NULL) {
+        (void)sasl_settings_fail(settings, SETTING " needs the package libcjose0: %s", error);
+    } else if (!jwks->endpoint.path.null) {
+        error = read_keys(jwks, settings->arena);
+        if (error != NULL)
+            (void)sasl_settings_fail(settings, SETTING ": %s: %s", sasl_string(jwks->endpoint.path),
+                                     error);
+    }
+    return jwks;
+}
+
+void jwks_close(struct jwks *jwks)
+{
+    if (jwks != NULL) release_keys(jwks, &jwks->set);
+}
+
+bool jwks_prefetch(struct jwks *jwks, int64_t wall_ms)
+{
+    jwks->attempt_wall_ms = wall_ms;
+    return refresh(jwks); /* No other thread has it yet. */
+}
+
+static bool key_named(json_object *key, const struct jwt *jwt)
+{
+    struct view id = jwt_string(jwt->header, "kid");
+    return id.null || view_equal(id, jwt_string(key, "kid"));
+}
+
+bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms)
+{
+    if (!jwks->endpoint.path.null) return false;
+    (void)pthread_mutex_lock(&jwks->lock);
+    bool known = false;
+    for (uint32_t i = 0; i < jwks->set.count; i++)
+        known = known || key_named(jwks->set.keys[i].json, jwt);
+    int64_t age_ms = llabs(wall_ms - jwks->attempt_wall_ms); /* The clock may be set back. */
+    bool due = age_ms >= jwks->refresh_ms || (!known && jwks->requested);
+    if (jwks->backoff_ms > 0) {
+        /* The login that requested an attempt may have disconnected before making it. */
+        due = age_ms >= jwks->backoff_ms + (jwks->requested ? jwks->endpoint.timeout_ms : 0);
+        if (due) jwks->attempt_wall_ms = wall_ms;
+    } else if (!known && llabs(wall_ms - jwks->unknown_key_wall_ms) >= UNKNOWN_KEY_GAP_MS) {
+        jwks->unknown_key_wall_ms = wall_ms;
+        due = true;
+    }
+    if (due) jwks->requested = true;
+    (void)pthread_mutex_unlock(&jwks->lock);
+    return due;
+}
+
+void jwks_download(struct jwks *jwks, int64_t wall_ms)
+{
+    (void)pthread_mutex_lock(&jwks->reading);
+    (void)pthread_mutex_lock(&jwks->lock);
+    if (jwks->requested) { /* Else another login has done it meanwhile. */
+        (void)pthread_mutex_unlock(&jwks->lock);
+        bool done = refresh(jwks);
+        (void)pthread_mutex_lock(&jwks->lock);
+        int64_t backoff_ms = MAX(2 * jwks->backoff_ms, jwks->backoff_min_ms);
+        backoff_ms = MIN(backoff_ms, jwks->backoff_max_ms);
+        jwks->backoff_ms = done ? 0 : backoff_ms + 1;
+        jwks->attempt_wall_ms = wall_ms;
+        jwks->requested = false;
+    }
+    (void)pthread_mutex_unlock(&jwks->lock);
+    (void)pthread_mutex_unlock(&jwks->reading);
+}
+
+static bool key_fits(json_object *key, struct view algorithm)
+{
+    if (view_is(jwt_string(key, "kty"), "RSA")) return algorithm.data[0] != 'E';
+    struct view curve = jwt_string(key, "crv");
+    return (view_is(algorithm, "ES256") && view_is(curve, "P-256")) ||
+           (view_is(algorithm, "ES384") && view_is(curve, "P-384")) ||
+           (view_is(algorithm, "ES512") && view_is(curve, "P-521"));
+}
+
+static bool signed_by(const struct functions *lib, const struct jwt *jwt, const cjose_jwk_t *key)
+{
+    cjose_err error;
+    cjose_jws_t *jws = lib->cjose_jws_import((const char *)jwt->text.data, jwt->text.size, &error);
+    if (jws == NULL) return false;
+    /* cjose parses the header again, and must use the algorithm that was validated. */
+    const char *algorithm = lib->cjose_header_get(lib->cjose_jws_get_protected(jws), "alg", &error);
+    bool valid = view_is(jwt_string(jwt->header, "alg"), algorithm) &&
+                 lib->cjose_jws_verify(jws, key, &error);
+    lib->cjose_jws_release(jws);
+    return valid;
+}
+
+const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt)
+{
+    struct view algorithm = jwt_string(jwt->header, "alg");
+    if (!jwt->is_signed ||
+        !config_list_has(VIEW("RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512"), algorithm))
+        return "the token is not signed with RSA or ECDSA";
+    if (json_object_object_get_ex(jwt->header, "crit", NULL))
+        return "the token has a critical header extension";
+    if (!jwks->endpoint.path.null) {
+        (void)pthread_mutex_lock(&jwks->reading);
+        (void)refresh(jwks);
+        (void)pthread_mutex_unlock(&jwks->reading);
+    }
+    const char *error = "the JWKS has no key for the token's kid and alg";
+    (void)pthread_mutex_lock(&jwks->lock);
+    for (uint32_t i = 0; i < jwks->set.count && error != NULL; i++)
+        if (key_named(jwks->set.keys[i].json, jwt) && key_fits(jwks->set.keys[i].json, algorithm))
+            error = signed_by(&jwks->lib, jwt, jwks->set.keys[i].jwk) ? NULL
+                                                                      : "the signature is invalid";
+    (void)pthread_mutex_unlock(&jwks->lock);
+    return error;
+}

@@ -1,0 +1,217 @@
+/* jwt.c - parses JSON Web Tokens and validates their claims. */
+#include "security/sasl/oauth.h"
+
+#define JSON_DEPTH_MAX 16
+#define SCOPES_MAX     1024u
+#define SECONDS_MAX    1e15
+
+json_object *jwt_json(struct view text)
+{
+    (void)sasl_skip(&text, "\xef\xbb\xbf");
+    text = config_trim(text);
+    /* json-c cuts a member name at NUL, so "sub\u0000x" would replace "sub". */
+    if (text.size == 0 || sasl_contains(text, "\\u0000")) return NULL;
+    json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX);
+    if (tokener == NULL) return NULL;
+    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
+    json_object *object = json_tokener_parse_ex(tokener, (const char *)text.data, (int)text.size);
+    bool whole = json_tokener_get_parse_end(tokener) == text.size;
+    json_tokener_free(tokener);
+    if (whole && json_object_is_type(object, json_type_object)) return object;
+    json_object_put(object);
+    return NULL;
+}
+
+static struct view string_of(json_object *value)
+{
+    if (!json_object_is_type(value, json_type_string)) return VIEW_NULL;
+    return view_of(json_object_get_string(value), (uint32_t)json_object_get_string_len(value));
+}
+
+struct view jwt_string(json_object *object, const char *name)
+{
+    return string_of(json_object_object_get(object, name));
+}
+
+bool jwt_has(json_object *object, const char *name, struct view value)
+{
+    json_object *member = json_object_object_get(object, name);
+    if (!json_object_is_type(member, json_type_array)) return view_equal(string_of(member), value);
+    for (size_t i = 0; i < json_object_array_length(member); i++)
+        if (view_equal(string_of(json_object_array_get_idx(member, i)), value)) return true;
+    return false;
+}
+
+int64_t jwt_time_ms(const struct jwt *jwt, const char *claim)
+{
+    json_object *value = json_object_object_get(jwt->claims, claim);
+    if (value == NULL) return JWT_TIME_ABSENT;
+    if (!json_object_is_type(value, json_type_int) && !json_object_is_type(value, json_type_double))
+        return JWT_TIME_INVALID;
+    double seconds = json_object_get_double(value);
+    return seconds >= 0 ? (int64_t)(MIN(seconds, SECONDS_MAX) * 1000) : JWT_TIME_INVALID;
+}
+
+bool jwt_parse(struct arena *arena, struct view text, struct jwt *out)
+{
+    out->text = text;
+    out->header = jwt_json(sasl_unbase64url(arena, sasl_until(&text, '.')));
+    out->claims = jwt_json(sasl_unbase64url(arena, sasl_until(&text, '.')));
+    out->is_signed = text.size > 0;
+    return out->header != NULL && out->claims != NULL && !sasl_unbase64url(arena, text).null;
+}
+
+void jwt_release(struct jwt *jwt)
+{
+    json_object_put(jwt->header);
+    json_object_put(jwt->claims);
+}
+
+/* ---- configuration --------------------------------------------------------------------------- */
+
+static struct view option_or(struct sasl_settings *settings, const char *name, const char *fallback)
+{
+    struct view value = config_trim(jaas_option(&settings->jaas, JAAS_OAUTHBEARER, name));
+    return value.size > 0 ? sasl_copy(settings->arena, value) : view_of_string(fallback);
+}
+
+static void open_unsecured(struct sasl_settings *settings, struct jwt_validator *out)
+{
+    if (!sasl_settings_require(settings, JAAS_OAUTHBEARER, "OAuthBearerLoginModule")) return;
+    out->subject_claim = option_or(settings, "unsecuredValidatorPrincipalClaimName", "sub");
+    out->scope_claim = option_or(settings, "unsecuredValidatorScopeClaimName", "scope");
+    out->required_scope = option_or(settings, "unsecuredValidatorRequiredScope", "");
+    const char *skew = "unsecuredValidatorAllowableClockSkewMs";
+    if (!config_parse_int64(option_or(settings, skew, "0"), &out->skew_ms) || out->skew_ms < 0 ||
+        out->skew_ms > INT32_MAX)
+        (void)sasl_settings_fail(settings, "the JAAS option %s must be from 0 to 2147483647", skew);
+    say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+        "listener %s accepts unsigned OAUTHBEARER tokens, so anyone can log in as any user; set sasl.oauthbearer.jwks.endpoint.url",
+        settings->listener);
+}
+
+static struct view expected(struct sasl_settings *settings, const char *name, const char *waiver)
+{
+    struct view value = sasl_setting(settings, name);
+    if (value.size > 0) return value;
+    if (view_is(sasl_setting(settings, waiver), "true"))
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s: %s is not set, so any is accepted", settings->listener, name);
+    else
+        (void)sasl_settings_fail(settings, "%s must be set, unless %s=true", name, waiver);
+    return value;
+}
+
+/* Does any setting show that tokens are meant to be verified? */
+static bool wants_verification(struct sasl_settings *settings)
+{
+    struct view handler = sasl_setting(settings, "sasl.server.callback.handler.class");
+    if (handler.size > 0) return !sasl_contains(handler, "Unsecured");
+    return !sasl_setting(settings, "sasl.oauthbearer.jwks.endpoint.url").null ||
+           sasl_setting(settings, "sasl.oauthbearer.expected.audience").size > 0 ||
+           sasl_setting(settings, "sasl.oauthbearer.expected.issuer").size > 0 ||
+           sasl_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.validator.class"), "Broker");
+}
+
+struct jwt_validator *jwt_validator_open(struct sasl_settings *settings)
+{
+    struct jwt_validator *out = arena_get(settings->arena, sizeof(*out));
+    if (out == NULL) return NULL;
+    if (!wants_verification(settings)) {
+        open_unsecured(settings, out);
+        return out;
+    }
+    out->keys = jwks_open(settings);
+    assert(out->keys != NULL || settings->arena->failed);
+    out->subject_claim = sasl_setting(settings, "sasl.oauthbearer.sub.claim.name");
+    out->scope_claim = sasl_setting(settings, "sasl.oauthbearer.scope.claim.name");
+    out->skew_ms = 1000 * sasl_setting_number(settings, "sasl.oauthbearer.clock.skew.seconds");
+    out->audiences = expected(settings, "sasl.oauthbearer.expected.audience",
+                              "sasl.oauthbearer.allow.unverified.audience");
+    out->issuer = expected(settings, "sasl.oauthbearer.expected.issuer",
+                           "sasl.oauthbearer.allow.unverified.issuer");
+    return out;
+}
+
+/* ---- validation ------------------------------------------------------------------------------ */
+
+static const char *validate_times(const struct jwt_validator *validator,
+                                  const struct jwt *jwt,
+                                  int64_t wall_ms)
+{
+    int64_t expiry = jwt_time_ms(jwt, "exp"), issued = jwt_time_ms(jwt, "iat");
+    int64_t start = jwt_time_ms(jwt, validator->keys != NULL ? "nbf" : "iat");
+    if (expiry <= 0) return "the exp claim is missing or invalid";
+    if (issued == JWT_TIME_INVALID || (issued < 0 && validator->keys != NULL))
+        return "the iat claim is missing or invalid";
+    if (start == JWT_TIME_INVALID) return "the nbf claim is invalid";
+    if (expiry <= wall_ms - validator->skew_ms) return "the token has expired";
+    if (start > wall_ms + validator->skew_ms) return "the token is not valid yet; check the clocks";
+    return expiry < MAX(issued, start) ? "the token expires before it starts" : NULL;
+}
+
+static bool scopes_valid(json_object *scopes)
+{
+    if (json_object_is_type(scopes, json_type_string))
+        return config_trim(string_of(scopes)).size > 0;
+    size_t count =
+        json_object_is_type(scopes, json_type_array) ? json_object_array_length(scopes) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct view scope = config_trim(string_of(json_object_array_get_idx(scopes, i)));
+        if (scope.size == 0 || i == SCOPES_MAX) return false;
+        for (size_t j = 0; j < i; j++)
+            if (view_equal(scope, config_trim(string_of(json_object_array_get_idx(scopes, j)))))
+                return false;
+    }
+    return true;
+}
+
+static const char *validate_signed(const struct jwt_validator *validator, const struct jwt *jwt)
+{
+    const char *error = jwks_verify(validator->keys, jwt);
+    if (error != NULL) return error;
+    if (validator->issuer.size > 0 &&
+        !view_equal(jwt_string(jwt->claims, "iss"), validator->issuer))
+        return "the iss claim is not sasl.oauthbearer.expected.issuer";
+    if (!scopes_valid(json_object_object_get(jwt->claims, sasl_string(validator->scope_claim))))
+        return "the scope claim has a blank or duplicate value";
+    struct view rest = config_list(validator->audiences), audience;
+    while (config_list_next(&rest, &audience))
+        if (jwt_has(jwt->claims, "aud", audience)) return NULL;
+    return validator->audiences.size > 0
+               ? "the aud claim is not in sasl.oauthbearer.expected.audience"
+               : NULL;
+}
+
+static const char *validate_unsigned(const struct jwt_validator *validator,
+                                     const struct jwt *jwt,
+                                     struct sasl_exchange *exchange)
+{
+    if (jwt->is_signed || !view_is(jwt_string(jwt->header, "alg"), "none"))
+        return "the token is signed, but sasl.oauthbearer.jwks.endpoint.url is not set";
+    for (struct view rest = validator->required_scope; !rest.null;) {
+        struct view scope = sasl_until(&rest, ' ');
+        if (scope.size == 0 || jwt_has(jwt->claims, sasl_string(validator->scope_claim), scope))
+            continue;
+        exchange->message = sasl_string(
+            sasl_format(&exchange->arena, "{\"status\":\"insufficient_scope\", \"scope\":\"[%s]\"}",
+                        sasl_string(validator->required_scope)));
+        return "a required scope is missing";
+    }
+    return NULL;
+}
+
+const char *jwt_validate(const struct jwt_validator *validator,
+                         const struct jwt *jwt,
+                         struct sasl_exchange *exchange)
+{
+    const char *error = validator->keys != NULL ? validate_signed(validator, jwt)
+                                                : validate_unsigned(validator, jwt, exchange);
+    if (error != NULL) return error;
+    struct view subject =
+        config_trim(jwt_string(jwt->claims, sasl_string(validator->subject_claim)));
+    if (subject.size == 0) return "the subject claim is missing or blank";
+    exchange->user = sasl_copy(&exchange->arena, subject);
+    exchange->expiry_wall_ms = jwt_time_ms(jwt, "exp");
+    return validate_times(validator, jwt, exchange->wall_ms);
+}

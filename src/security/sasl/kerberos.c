@@ -1,0 +1,289 @@
+/* kerberos.c - SASL/GSSAPI (RFC 4752) with MIT Kerberos, without a security layer.
+ *
+ * Every exchange acquires its own credential, so a replaced keytab takes effect at once. A client's
+ * tickets stay in a memory cache, which the library renews from the keytab. */
+#include "security/sasl/kerberos.h"
+
+#include <gssapi/gssapi_ext.h>
+#include <gssapi/gssapi_krb5.h>
+
+#include "sys/library.h"
+
+#define NO_SECURITY_LAYER 1
+
+#define FUNCTIONS(X)                                                                               \
+    X(gss_acquire_cred_from)                                                                       \
+    X(gss_release_cred) X(gss_import_name) X(gss_display_name) X(gss_release_name)                 \
+        X(gss_accept_sec_context) X(gss_init_sec_context) X(gss_delete_sec_context) X(gss_wrap)    \
+            X(gss_unwrap) X(gss_release_buffer) X(gss_display_status) X(krb5_init_context)         \
+                X(krb5_free_context) X(krb5_get_default_realm) X(krb5_free_default_realm)          \
+                    X(GSS_C_NT_USER_NAME) X(GSS_C_NT_HOSTBASED_SERVICE) X(gss_mech_krb5)           \
+                        X(gss_mech_set_krb5)
+
+struct functions {
+    FUNCTIONS(LIBRARY_POINTER)
+};
+
+struct kerberos {
+    const struct functions *lib;
+    struct arena *arena;
+    enum { KERBEROS_CONTEXT, KERBEROS_ESTABLISHED, KERBEROS_LAYER_SENT } phase;
+    gss_cred_id_t credential;
+    gss_ctx_id_t context;
+    gss_name_t peer;
+    OM_uint32 major, minor; /* Of the last call. */
+};
+
+static gss_buffer_desc buffer_of(struct view bytes)
+{
+    gss_buffer_desc buffer = {.length = bytes.size};
+    memcpy(&buffer.value, &bytes.data, sizeof(buffer.value)); /* The library only reads it. */
+    return buffer;
+}
+
+static struct view take_buffer(const struct kerberos *k, gss_buffer_desc *buffer)
+{
+    OM_uint32 ignored;
+    struct view copy = sasl_copy(k->arena, view_of(buffer->value, (uint32_t)buffer->length));
+    (void)k->lib->gss_release_buffer(&ignored, buffer);
+    return copy;
+}
+
+static const char *last_error(const struct kerberos *k)
+{
+    OM_uint32 ignored, more = 0;
+    gss_buffer_desc text = GSS_C_EMPTY_BUFFER;
+    bool detailed = k->minor != 0 && (k->major == GSS_S_FAILURE || k->major == GSS_S_NO_CRED);
+    (void)k->lib->gss_display_status(&ignored, detailed ? k->minor : k->major,
+                                     detailed ? GSS_C_MECH_CODE : GSS_C_GSS_CODE, GSS_C_NO_OID,
+                                     &more, &text);
+    return sasl_string(take_buffer(k, &text));
+}
+
+static bool import_name(struct kerberos *k, struct view text, gss_OID type, gss_name_t *out)
+{
+    gss_buffer_desc buffer = buffer_of(text);
+    k->major = k->lib->gss_import_name(&k->minor, &buffer, type, out);
+    return k->major == GSS_S_COMPLETE;
+}
+
+static bool acquire(struct kerberos *k,
+                    const struct kerberos_config *config,
+                    gss_cred_usage_t usage)
+{
+    OM_uint32 ignored;
+    gss_name_t name = GSS_C_NO_NAME;
+    gss_key_value_element_desc elements[2];
+    gss_key_value_set_desc store = {.elements = elements};
+    if (!config->keytab.null)
+        elements[store.count++] = (gss_key_value_element_desc){
+            usage == GSS_C_ACCEPT ? "keytab" : "client_keytab", sasl_string(config->keytab)};
+    if (!config->ticket_cache.null)
+        elements[store.count++] =
+            (gss_key_value_element_desc){"ccache", sasl_string(config->ticket_cache)};
+    if (!config->principal.null &&
+        !import_name(k, config->principal, *k->lib->GSS_C_NT_USER_NAME, &name))
+        return false;
+    k->major = k->lib->gss_acquire_cred_from(
+        &k->minor, name, GSS_C_INDEFINITE, *k->lib->gss_mech_set_krb5, usage,
+        store.count > 0 ? &store : NULL, &k->credential, NULL, NULL);
+    (void)k->lib->gss_release_name(&ignored, &name);
+    return k->major == GSS_S_COMPLETE;
+}
+
+static void release(struct kerberos *k)
+{
+    (void)k->lib->gss_delete_sec_context(&k->minor, &k->context, GSS_C_NO_BUFFER);
+    (void)k->lib->gss_release_name(&k->minor, &k->peer);
+    (void)k->lib->gss_release_cred(&k->minor, &k->credential);
+}
+
+void kerberos_end(struct sasl_exchange *exchange)
+{
+    release(exchange->state);
+}
+
+/* ---- configuration --------------------------------------------------------------------------- */
+
+static struct kerberos_config *open_config(struct sasl_settings *settings)
+{
+    static const struct library_symbol symbols[] = {FUNCTIONS(LIBRARY_SYMBOL)};
+    struct kerberos_config *config = arena_get(settings->arena, sizeof(*config));
+    struct functions *lib = arena_get(settings->arena, sizeof(*lib));
+    if (config == NULL || lib == NULL) return NULL;
+    const char *error = library_load("libgssapi_krb5.so.2", symbols, ARRAY_SIZE(symbols), lib);
+    if (error != NULL) {
+        (void)sasl_settings_fail(settings, "GSSAPI needs the package libgssapi-krb5-2: %s", error);
+        return NULL;
+    }
+    config->functions = lib;
+    config->principal = jaas_option(&settings->jaas, JAAS_KERBEROS, "principal");
+    config->keytab = jaas_option(&settings->jaas, JAAS_KERBEROS, "keyTab");
+    config->ticket_cache = VIEW_NULL;
+    return config;
+}
+
+static struct view default_realm(const struct functions *lib, struct arena *arena)
+{
+    krb5_context context;
+    char *name = NULL;
+    struct view realm = VIEW_NULL;
+    if (lib->krb5_init_context(&context) != 0) return realm;
+    if (lib->krb5_get_default_realm(context, &name) == 0)
+        realm = sasl_copy(arena, view_of_string(name));
+    lib->krb5_free_default_realm(context, name);
+    lib->krb5_free_context(context);
+    return realm;
+}
+
+struct kerberos_config *kerberos_server_open(struct sasl_settings *settings)
+{
+    if (!sasl_settings_require(settings, JAAS_KERBEROS, "Krb5LoginModule")) return NULL;
+    struct kerberos_config *config = open_config(settings);
+    if (config == NULL) return NULL;
+    struct kerberos k = {.lib = config->functions, .arena = settings->arena};
+    config->realm = default_realm(k.lib, settings->arena);
+    config->rules = kerberos_rules_parse(settings);
+    if (config->principal.size == 0 || config->keytab.size == 0)
+        (void)sasl_settings_fail(settings,
+                                 "Krb5LoginModule needs the JAAS options principal and keyTab");
+    else if (!acquire(&k, config, GSS_C_ACCEPT))
+        (void)sasl_settings_fail(settings, "the JAAS option keyTab: %s: %s",
+                                 sasl_string(config->keytab), last_error(&k));
+    release(&k);
+    return config;
+}
+
+struct kerberos_config *kerberos_client_open(struct sasl_settings *settings)
+{
+    struct kerberos_config *config = open_config(settings);
+    if (config == NULL) return NULL;
+    config->service = sasl_setting(settings, "sasl.kerberos.service.name");
+    if (config->service.null)
+        config->service = jaas_option(&settings->jaas, JAAS_KERBEROS, "serviceName");
+    if (settings->listener == NULL) { /* librdkafka's names and default. */
+        if (config->service.null) config->service = VIEW("kafka");
+        if (config->principal.null)
+            config->principal = sasl_setting(settings, "sasl.kerberos.principal");
+        if (config->keytab.null) config->keytab = sasl_setting(settings, "sasl.kerberos.keytab");
+    }
+    if (config->service.size == 0)
+        (void)sasl_settings_fail(settings, "GSSAPI needs sasl.kerberos.service.name");
+    config->ticket_cache =
+        config->keytab.null
+            ? jaas_option(&settings->jaas, JAAS_KERBEROS, "ticketCache")
+            : sasl_format(settings->arena, "MEMORY:dohle-%.*s", SASL_ARG(config->principal));
+    return config;
+}
+
+/* ---- the exchange ---------------------------------------------------------------------------- */
+
+/* NULL: failed, with `reason` set. */
+static struct kerberos *state_of(struct sasl_exchange *exchange,
+                                 const struct kerberos_config *config,
+                                 gss_cred_usage_t usage)
+{
+    if (exchange->state != NULL) return exchange->state;
+    struct kerberos *k = exchange->state = arena_get(&exchange->arena, sizeof(*k));
+    if (k == NULL) return NULL;
+    *k = (struct kerberos){.lib = config->functions, .arena = &exchange->arena};
+    if (acquire(k, config, usage)) return k;
+    exchange->reason = last_error(k);
+    return NULL;
+}
+
+static enum sasl_status send_layer(struct sasl_exchange *exchange, struct kerberos *k)
+{
+    uint8_t layer[4] = {NO_SECURITY_LAYER};
+    gss_buffer_desc in = {sizeof(layer), layer}, out = GSS_C_EMPTY_BUFFER;
+    k->major = k->lib->gss_wrap(&k->minor, k->context, 0, GSS_C_QOP_DEFAULT, &in, NULL, &out);
+    exchange->output = take_buffer(k, &out);
+    k->phase = KERBEROS_LAYER_SENT;
+    return GSS_ERROR(k->major) ? sasl_fail(exchange, last_error(k)) : SASL_CONTINUE;
+}
+
+/* As in Kafka, an authorization id after the four bytes is ignored: the ticket names the user. */
+static const char *receive_layer(struct kerberos *k, struct view token)
+{
+    gss_buffer_desc in = buffer_of(token), out = GSS_C_EMPTY_BUFFER;
+    k->major = k->lib->gss_unwrap(&k->minor, k->context, &in, &out, NULL, NULL);
+    struct view layer = take_buffer(k, &out);
+    if (GSS_ERROR(k->major)) return last_error(k);
+    return layer.size >= 4 && (layer.data[0] & NO_SECURITY_LAYER)
+               ? NULL
+               : "the peer requires a GSSAPI security layer; use SASL_SSL";
+}
+
+static enum sasl_status accept_context(struct sasl_exchange *exchange,
+                                       struct kerberos *k,
+                                       struct view token)
+{
+    gss_buffer_desc in = buffer_of(token), out = GSS_C_EMPTY_BUFFER;
+    OM_uint32 flags = 0;
+    (void)k->lib->gss_release_name(&k->minor, &k->peer);
+    k->major = k->lib->gss_accept_sec_context(&k->minor, &k->context, k->credential, &in,
+                                              GSS_C_NO_CHANNEL_BINDINGS, &k->peer, NULL, &out,
+                                              &flags, NULL, NULL);
+    exchange->output = take_buffer(k, &out);
+    if (GSS_ERROR(k->major)) {
+        krb5_error_code code = (krb5_error_code)k->minor;
+        exchange->reason = last_error(k);
+        return code == KRB5KRB_AP_ERR_REPEAT || code == KRB5KRB_AP_ERR_TKT_NYV ? SASL_RETRIABLE
+                                                                               : SASL_FAILED;
+    }
+    if (k->major & GSS_S_CONTINUE_NEEDED) return SASL_CONTINUE;
+    if (flags & GSS_C_ANON_FLAG) return sasl_fail(exchange, "the ticket is anonymous");
+    k->phase = KERBEROS_ESTABLISHED;
+    return exchange->output.size > 0 ? SASL_CONTINUE : send_layer(exchange, k);
+}
+
+enum sasl_status kerberos_server_step(struct sasl_exchange *exchange, struct view token)
+{
+    if (sasl_needs(exchange, SASL_THREAD_COMPUTE)) return SASL_MOVE;
+    const struct kerberos_config *config = exchange->profile->kerberos;
+    struct kerberos *k = state_of(exchange, config, GSS_C_ACCEPT);
+    if (k == NULL) return SASL_RETRIABLE;
+    if (k->phase == KERBEROS_CONTEXT)
+        return token.size > 0 ? accept_context(exchange, k, token)
+                              : sasl_fail(exchange, "the token is empty");
+    if (k->phase == KERBEROS_ESTABLISHED) return send_layer(exchange, k);
+    const char *error = receive_layer(k, token);
+    if (error != NULL) return sasl_fail(exchange, error);
+    gss_buffer_desc name = GSS_C_EMPTY_BUFFER;
+    k->major = k->lib->gss_display_name(&k->minor, k->peer, &name, NULL);
+    exchange->user = take_buffer(k, &name);
+    if (GSS_ERROR(k->major)) return sasl_fail(exchange, last_error(k));
+    struct view user = kerberos_rules_apply(config, k->arena, exchange->user);
+    if (user.null)
+        return sasl_fail(exchange, "sasl.kerberos.principal.to.local.rules gives no simple name");
+    exchange->user = user;
+    return SASL_COMPLETE;
+}
+
+enum sasl_status kerberos_client_step(struct sasl_exchange *exchange, struct view token)
+{
+    if (sasl_needs(exchange, exchange->round == 0 ? SASL_THREAD_BLOCKING : SASL_THREAD_COMPUTE))
+        return SASL_MOVE;
+    const struct kerberos_config *config = exchange->login->kerberos;
+    struct kerberos *k = state_of(exchange, config, GSS_C_INITIATE);
+    if (k == NULL) return SASL_FAILED;
+    if (k->phase == KERBEROS_LAYER_SENT) return SASL_COMPLETE;
+    if (k->phase == KERBEROS_ESTABLISHED) {
+        const char *error = receive_layer(k, token);
+        return error != NULL ? sasl_fail(exchange, error) : send_layer(exchange, k);
+    }
+    struct view target =
+        sasl_format(k->arena, "%s@%.*s", sasl_string(config->service), SASL_ARG(exchange->host));
+    if (k->peer == GSS_C_NO_NAME &&
+        !import_name(k, target, *k->lib->GSS_C_NT_HOSTBASED_SERVICE, &k->peer))
+        return sasl_fail(exchange, last_error(k));
+    gss_buffer_desc in = buffer_of(token), out = GSS_C_EMPTY_BUFFER;
+    k->major =
+        k->lib->gss_init_sec_context(&k->minor, k->credential, &k->context, k->peer,
+                                     *k->lib->gss_mech_krb5, GSS_C_MUTUAL_FLAG | GSS_C_INTEG_FLAG,
+                                     0, GSS_C_NO_CHANNEL_BINDINGS, &in, NULL, &out, NULL, NULL);
+    exchange->output = take_buffer(k, &out);
+    if (GSS_ERROR(k->major)) return sasl_fail(exchange, last_error(k));
+    if (!(k->major & GSS_S_CONTINUE_NEEDED)) k->phase = KERBEROS_ESTABLISHED;
+    return SASL_CONTINUE;
+}

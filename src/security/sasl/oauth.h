@@ -1,0 +1,75 @@
+/* oauth.h - the parts of OAUTHBEARER. A returned string is an error; NULL is success.
+ *
+ * An *_open function reports to `settings->error`; close its result even then. */
+#pragma once
+
+#include <json-c/json.h>
+
+#include "security/sasl/inside.h"
+
+/* ---- endpoint.c: a file: or http(s): URL ---- */
+
+struct endpoint {
+    struct view path; /* Of a file: URL; else null. */
+    struct view url;
+    struct view ca;                  /* PEM; null: the system's trust store. */
+    struct view authorization, form; /* A header line and the body of a POST; empty: a GET. */
+    long connect_timeout_ms, timeout_ms;
+    const void *curl;
+};
+
+/* For the URL in the setting `name`. */
+MUST_USE bool endpoint_open(struct sasl_settings *settings, const char *name, struct endpoint *out);
+const char *endpoint_read(const struct endpoint *endpoint,
+                          struct arena *arena,
+                          struct view *body); /* Blocks. */
+
+/* ---- jwt.c ---- */
+
+struct jwt {
+    struct view text;
+    json_object *header, *claims;
+    bool is_signed;
+};
+
+/* Validates nothing but the syntax. Call jwt_release() in either case. */
+MUST_USE bool jwt_parse(struct arena *arena, struct view text, struct jwt *out);
+void jwt_release(struct jwt *jwt);
+
+json_object *jwt_json(struct view text); /* An object, for json_object_put(); else NULL. */
+struct view jwt_string(json_object *object, const char *name); /* Null unless it is a string. */
+bool jwt_has(json_object *object, const char *name, struct view value); /* String or array. */
+
+#define JWT_TIME_ABSENT  (-1)
+#define JWT_TIME_INVALID (-2)
+int64_t jwt_time_ms(const struct jwt *jwt, const char *claim);
+
+struct jwt_validator {
+    struct jwks *keys; /* NULL: unsecured tokens. */
+    struct view subject_claim, scope_claim;
+    struct view audiences, issuer, required_scope; /* Empty: any. */
+    int64_t skew_ms;
+};
+
+struct jwt_validator *jwt_validator_open(struct sasl_settings *settings);
+
+/* Sets the exchange's `user` and `expiry_wall_ms`, or its `message` to the error JSON. */
+const char *jwt_validate(const struct jwt_validator *validator,
+                         const struct jwt *jwt,
+                         struct sasl_exchange *exchange);
+
+/* ---- jwks.c: the issuer's public keys; thread-safe, and not for an event loop ---- */
+
+struct jwks *jwks_open(struct sasl_settings *settings);
+void jwks_close(struct jwks *jwks); /* Accepts NULL. */
+bool jwks_prefetch(struct jwks *jwks, int64_t wall_ms);
+
+/* Whether this login must call jwks_download(), which blocks on the network, before it verifies. */
+bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms);
+void jwks_download(struct jwks *jwks, int64_t wall_ms);
+const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt);
+
+/* ---- oauth_login.c ---- */
+
+struct oauth_login *oauth_login_open(struct sasl_settings *settings);
+void oauth_login_close(struct oauth_login *login);

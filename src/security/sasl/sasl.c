@@ -1,0 +1,184 @@
+/* sasl.c - builds profiles and logins, and passes each step to its mechanism. */
+#include "security/sasl/inside.h"
+#include "security/sasl/kerberos.h"
+#include "security/sasl/oauth.h"
+#include "text/out.h"
+
+/* Unless sasl.server.max.receive.size is set. Active Directory's tickets stay below 48,000. */
+#define TOKEN_MAX_BYTES (64u * 1024u)
+#define USER_MAX_BYTES  4096u
+#define ROUNDS_MAX      8u
+
+static const struct {
+    const char *name;
+    sasl_stepper *server, *client;
+} mechanisms[SASL_MECHANISMS] = {
+    {"PLAIN",         plain_server_step,    plain_client_step   },
+    {"SCRAM-SHA-256", scram_server_step,    scram_client_step   },
+    {"SCRAM-SHA-512", scram_server_step,    scram_client_step   },
+    {"OAUTHBEARER",   oauth_server_step,    oauth_client_step   },
+    {"GSSAPI",        kerberos_server_step, kerberos_client_step},
+};
+
+const char *sasl_mechanism_name(enum sasl_mechanism mechanism)
+{
+    assert(mechanism < SASL_MECHANISMS);
+    return mechanisms[mechanism].name;
+}
+
+enum sasl_mechanism sasl_mechanism_of(struct view name)
+{
+    enum sasl_mechanism mechanism = SASL_PLAIN;
+    while (mechanism < SASL_MECHANISMS && !view_is(name, mechanisms[mechanism].name))
+        mechanism++;
+    return mechanism;
+}
+
+static bool select_mechanism(struct sasl_settings *settings, struct view name)
+{
+    enum sasl_mechanism mechanism = sasl_mechanism_of(name);
+    if (mechanism != SASL_MECHANISMS) return sasl_settings_select(settings, mechanism);
+    char shown[32];
+    return sasl_settings_fail(settings,
+                              "unsupported SASL mechanism \"%s\"; use PLAIN, SCRAM-SHA-256, "
+                              "SCRAM-SHA-512, OAUTHBEARER or GSSAPI",
+                              say_bytes(sasl_until(&name, '='), shown, sizeof(shown)));
+}
+
+static void enable(struct sasl_profile *profile, struct sasl_settings *settings)
+{
+    enum sasl_mechanism mechanism = settings->mechanism;
+    if (profile->enabled[mechanism]) return;
+    profile->enabled[mechanism] = true;
+    profile->names[profile->count++] = view_of_string(sasl_mechanism_name(mechanism));
+    profile->max_reauth_ms[mechanism] = sasl_setting_number(settings, "connections.max.reauth.ms");
+    if (mechanism == SASL_PLAIN && sasl_settings_require(settings, JAAS_PLAIN, "PlainLoginModule"))
+        profile->plain = settings->jaas;
+    if (mechanism == SASL_OAUTHBEARER) profile->oauth = jwt_validator_open(settings);
+    if (mechanism == SASL_GSSAPI) profile->kerberos = kerberos_server_open(settings);
+}
+
+struct sasl_profile *sasl_profile_open(struct sasl_settings *settings)
+{
+    struct sasl_profile *profile = arena_get(settings->arena, sizeof(*profile));
+    if (!sasl_settings_valid(settings) || profile == NULL) return NULL;
+    settings->mechanism = SASL_MECHANISMS;
+    profile->secret = sasl_random(settings->arena, 32);
+    profile->failure_delay_ms =
+        sasl_setting_number(settings, "connection.failed.authentication.delay.ms");
+    profile->token_max_bytes = TOKEN_MAX_BYTES;
+    if (!sasl_setting_given(settings, "sasl.server.max.receive.size").null)
+        profile->token_max_bytes =
+            (uint32_t)sasl_setting_number(settings, "sasl.server.max.receive.size");
+    if (!sasl_setting_given(settings, "sasl.jaas.config").null)
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s: sasl.jaas.config is ignored without the prefix listener.name.NAME.MECHANISM.",
+            settings->listener);
+    struct view rest = config_list(sasl_setting(settings, "sasl.enabled.mechanisms")), name;
+    while (config_list_next(&rest, &name) && select_mechanism(settings, name))
+        enable(profile, settings);
+    if (profile->count == 0) (void)sasl_settings_fail(settings, "sasl.enabled.mechanisms is empty");
+    if (sasl_settings_valid(settings)) return profile;
+    sasl_profile_close(profile);
+    return NULL;
+}
+
+void sasl_profile_close(struct sasl_profile *profile)
+{
+    if (profile == NULL) return;
+    if (profile->oauth != NULL) jwks_close(profile->oauth->keys);
+    if (profile->kerberos != NULL) kerberos_rules_free(profile->kerberos->rules);
+}
+
+bool sasl_profile_prefetch(const struct sasl_profile *profile, int64_t wall_ms)
+{
+    struct jwks *keys = profile->oauth != NULL ? profile->oauth->keys : NULL;
+    return keys == NULL || jwks_prefetch(keys, wall_ms);
+}
+
+/* In Java either module supplies the password of either mechanism. */
+static void read_password(struct sasl_login *login, struct sasl_settings *settings)
+{
+    const struct jaas *jaas = &settings->jaas;
+    enum jaas_module module = login->mechanism == SASL_PLAIN ? JAAS_PLAIN : JAAS_SCRAM;
+    if (jaas_option(jaas, module, "username").null)
+        module = module == JAAS_PLAIN ? JAAS_SCRAM : JAAS_PLAIN;
+    login->username = jaas_option(jaas, module, "username");
+    login->password = jaas_option(jaas, module, "password");
+    login->delegation_token = sasl_is_ignoring_case(jaas_option(jaas, module, "tokenauth"), "true");
+    if (settings->listener != NULL) return;
+    struct view username = sasl_setting(settings, "sasl.username");
+    struct view password = sasl_setting(settings, "sasl.password");
+    if (!username.null) login->username = username;
+    if (!password.null) login->password = password;
+}
+
+struct sasl_login *sasl_login_open(struct sasl_settings *settings, struct view mechanism)
+{
+    struct sasl_login *login = arena_get(settings->arena, sizeof(*login));
+    if (!sasl_settings_valid(settings) || login == NULL) return NULL;
+    if (!select_mechanism(settings, mechanism)) return NULL;
+    login->mechanism = settings->mechanism;
+    if (login->mechanism == SASL_OAUTHBEARER)
+        login->oauth = oauth_login_open(settings);
+    else if (login->mechanism == SASL_GSSAPI)
+        login->kerberos = kerberos_client_open(settings);
+    else
+        read_password(login, settings);
+    return sasl_settings_valid(settings) ? login : NULL;
+}
+
+void sasl_login_close(struct sasl_login *login)
+{
+    if (login != NULL && login->oauth != NULL) oauth_login_close(login->oauth);
+}
+
+bool sasl_gs2_header(struct view *rest, struct view *authzid)
+{
+    if (!sasl_skip(rest, "n,")) return false;
+    *authzid = sasl_until(rest, ',');
+    return !rest->null && (authzid->size == 0 || (sasl_skip(authzid, "a=") && authzid->size > 0));
+}
+
+static enum sasl_status client_step(struct sasl_exchange *exchange, struct view token)
+{
+    const struct sasl_login *login = exchange->login;
+    assert(exchange->mechanism == login->mechanism);
+    if (login->oauth == NULL && login->kerberos == NULL &&
+        (login->username.size == 0 || login->password.size == 0))
+        return sasl_fail(exchange, "no username and password are set; see sasl.jaas.config");
+    return mechanisms[exchange->mechanism].client(exchange, token);
+}
+
+static enum sasl_status server_step(struct sasl_exchange *exchange, struct view token)
+{
+    assert(exchange->profile->enabled[exchange->mechanism]);
+    enum sasl_status status = mechanisms[exchange->mechanism].server(exchange, token);
+    struct view user = exchange->user;
+    if (status == SASL_COMPLETE &&
+        (user.size > USER_MAX_BYTES || !sasl_in_range(user, 1, 0xff) || !out_is_utf8(user)))
+        return sasl_fail(exchange, "the user name must be 1 to 4096 bytes of UTF-8 without NUL");
+    return status;
+}
+
+enum sasl_status sasl_step(struct sasl_exchange *exchange, struct view token)
+{
+    exchange->output = VIEW_NULL;
+    if (exchange->round == ROUNDS_MAX) return sasl_fail(exchange, "too many SASL tokens");
+    if (token.size == 0) token = VIEW("");
+    enum sasl_status status =
+        exchange->login != NULL ? client_step(exchange, token) : server_step(exchange, token);
+    if (exchange->arena.failed) { /* A comparison may have seen an empty value. */
+        exchange->reason = "out of memory";
+        return SASL_RETRIABLE;
+    }
+    if (status != SASL_MOVE) exchange->round++;
+    return status;
+}
+
+void sasl_exchange_free(struct sasl_exchange *exchange)
+{
+    if (exchange->mechanism == SASL_GSSAPI && exchange->state != NULL) kerberos_end(exchange);
+    exchange->state = NULL;
+    arena_free(&exchange->arena);
+}

@@ -1,0 +1,166 @@
+/* settings.c - finds the SASL settings of a listener or a client, in Kafka's order. */
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "security/java_options.h"
+#include "security/sasl/inside.h"
+#include "sys/file.h"
+
+#define NAME_BYTES 256
+
+bool sasl_settings_fail(struct sasl_settings *settings, const char *format, ...)
+{
+    if (settings->error[0] != '\0') return false;
+    va_list list;
+    va_start(list, format);
+    (void)vsnprintf(settings->error, sizeof(settings->error), format, list);
+    va_end(list);
+    return false;
+}
+
+bool sasl_settings_valid(struct sasl_settings *settings)
+{
+    if (settings->arena->failed) return sasl_settings_fail(settings, "out of memory");
+    return settings->error[0] == '\0';
+}
+
+static char *lower_case(char *text)
+{
+    for (char *c = text; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return text;
+}
+
+/* `name` with the longest prefix that applies. */
+static const char *full_name(const struct sasl_settings *settings, const char *name, char *out)
+{
+    if (settings->listener == NULL || settings->mechanism == SASL_MECHANISMS) return name;
+    (void)snprintf(out, NAME_BYTES, "listener.name.%s.%s.%s", settings->listener,
+                   sasl_mechanism_name(settings->mechanism), name);
+    return lower_case(out);
+}
+
+static struct view lookup(struct sasl_settings *settings, const char *name)
+{
+    struct view value = settings->lookup(settings->context, view_of_string(name));
+    return sasl_copy(settings->arena, value);
+}
+
+struct view sasl_setting_given(struct sasl_settings *settings, const char *name)
+{
+    char full[NAME_BYTES];
+    struct view value = VIEW_NULL;
+    if (full_name(settings, name, full) != name) value = lookup(settings, full);
+    if (value.null && settings->listener != NULL) {
+        (void)snprintf(full, sizeof(full), "listener.name.%s.%s", settings->listener, name);
+        value = lookup(settings, lower_case(full));
+    }
+    return value.null ? lookup(settings, name) : value;
+}
+
+struct view sasl_setting(struct sasl_settings *settings, const char *name)
+{
+    struct view value = sasl_setting_given(settings, name);
+    const struct config_def *def = config_find(CONFIG_BROKER, view_of_string(name));
+    return value.null && def != NULL ? view_of_string(def->default_text) : value;
+}
+
+int64_t sasl_setting_number(struct sasl_settings *settings, const char *name)
+{
+    int64_t number = 0;
+    struct view value = sasl_setting(settings, name);
+    if (!value.null && !config_parse_int64(value, &number))
+        (void)sasl_settings_fail(settings, "%s must be an integer", name);
+    return MIN(MAX(number, 0), INT64_MAX / 4096); /* Safe to scale and to add to a time. */
+}
+
+/* A custom class could reject a login that the built-in code accepts. */
+static bool validate_classes(struct sasl_settings *settings)
+{
+    static const struct {
+        const char *setting, *classes;
+    } known[] = {
+        {"sasl.server.callback.handler.class",
+         "plain.internals.PlainServerCallbackHandler,authenticator.SaslServerCallbackHandler,"
+         "oauthbearer.OAuthBearerValidatorCallbackHandler,"
+         "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"                    },
+        {"sasl.login.callback.handler.class",
+         "oauthbearer.OAuthBearerLoginCallbackHandler,"
+         "oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler"                        },
+        {"sasl.client.callback.handler.class",
+         "authenticator.SaslClientCallbackHandler,kerberos.KerberosClientCallbackHandler,"
+         "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler"                                      },
+        {"sasl.login.class",                     "authenticator.DefaultLogin,kerberos.KerberosLogin,"
+                             "oauthbearer.internals.OAuthBearerRefreshingLogin"},
+        {"sasl.oauthbearer.jwt.validator.class",
+         "oauthbearer.DefaultJwtValidator,oauthbearer.BrokerJwtValidator"                                  },
+        {"sasl.oauthbearer.jwt.retriever.class",
+         "oauthbearer.DefaultJwtRetriever,oauthbearer.ClientCredentialsJwtRetriever,"
+         "oauthbearer.FileJwtRetriever"                                                                    },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
+        struct view value = sasl_setting_given(settings, known[i].setting), rest = value;
+        if (value.size == 0 || (sasl_skip(&rest, "org.apache.kafka.common.security.") &&
+                                config_list_has(view_of_string(known[i].classes), rest)))
+            continue;
+        return sasl_settings_fail(settings, "%s: the Java class %s has no built-in equivalent",
+                                  known[i].setting,
+                                  sasl_contains(value, "=") ? "[hidden]" : sasl_string(value));
+    }
+    return true;
+}
+
+static bool read_jaas_file(struct sasl_settings *settings)
+{
+    struct arena *arena = settings->arena;
+    struct view text, path = java_options_property(arena, "java.security.auth.login.config");
+    if (path.null) return true;
+    (void)sasl_skip(&path, "="); /* To Java: use no other file. */
+    (void)sasl_skip(&path, "file:");
+    int error = file_read_all(sasl_string(path), SASL_FILE_MAX_BYTES, arena, &text);
+    if (error != 0)
+        return sasl_settings_fail(settings, "java.security.auth.login.config: cannot read %s: %s",
+                                  sasl_string(path), say_errno(error));
+    struct jaas *jaas = &settings->jaas;
+    if (settings->listener == NULL) {
+        *jaas = jaas_parse_file(arena, text, VIEW("KafkaClient"));
+    } else {
+        char name[NAME_BYTES];
+        (void)snprintf(name, sizeof(name), "%s", settings->listener);
+        *jaas =
+            jaas_parse_file(arena, text, sasl_format(arena, "%s.KafkaServer", lower_case(name)));
+        if (jaas->error == NULL && jaas->modules == 0)
+            *jaas = jaas_parse_file(arena, text, VIEW("KafkaServer"));
+    }
+    return jaas->error == NULL ||
+           sasl_settings_fail(settings, "java.security.auth.login.config: %s:%u: %s",
+                              sasl_string(path), jaas->line, jaas->error);
+}
+
+bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism mechanism)
+{
+    char full[NAME_BYTES];
+    settings->mechanism = mechanism;
+    settings->jaas = (struct jaas){0};
+    if (!validate_classes(settings)) return false;
+    const char *name = full_name(settings, "sasl.jaas.config", full);
+    struct view text = lookup(settings, name);
+    if (text.null) return read_jaas_file(settings);
+    settings->jaas = jaas_parse_entry(settings->arena, text);
+    return settings->jaas.error == NULL ||
+           sasl_settings_fail(settings, "%s: %s", name, settings->jaas.error);
+}
+
+bool sasl_settings_require(struct sasl_settings *settings,
+                           enum jaas_module module,
+                           const char *name)
+{
+    char full[NAME_BYTES];
+    return (settings->jaas.modules & module) != 0 ||
+           sasl_settings_fail(settings,
+                              "sasl.enabled.mechanisms has %s, which needs %s in %s or in the "
+                              "KafkaServer section of a JAAS file",
+                              sasl_mechanism_name(settings->mechanism), name,
+                              full_name(settings, "sasl.jaas.config", full));
+}

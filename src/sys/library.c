@@ -1,0 +1,23 @@
+/* library.c - shared libraries that are loaded only when a setting needs them. */
+#include "sys/library.h"
+
+#include <dlfcn.h>
+
+const char *library_load(const char *file,
+                         const struct library_symbol *symbols,
+                         size_t count,
+                         void *functions)
+{
+#ifdef DOHLE_STATIC
+    return "the static build cannot load libraries";
+#else
+    void *library = dlopen(file, RTLD_NOW | RTLD_LOCAL);
+    if (library == NULL) return dlerror();
+    for (size_t i = 0; i < count; i++) {
+        void *found = dlsym(library, symbols[i].name);
+        if (found == NULL) return "the installed version is too old";
+        memcpy((char *)functions + symbols[i].offset, &found, sizeof(found));
+    }
+    return NULL;
+#endif
+}
