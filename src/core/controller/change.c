@@ -192,7 +192,8 @@ static void change_find_elr(struct change *change)
             i < change->elr.count ? change->elr.items[i] : old.items[i - change->elr.count];
         if (image_ids_have(change->isr, id) || id == change->unclean || image_ids_have(elr, id))
             continue;
-        items[elr.count++] = id;
+        /* A removed replica deletes its log. Kafka leaves it eligible. */
+        if (image_ids_have(change->replicas, id)) items[elr.count++] = id;
     }
     change->elr = elr;
 }

@@ -7,6 +7,7 @@
 #include "gen/alter_partition_response.h"
 #include "gen/assign_replicas_to_dirs_request.h"
 #include "gen/assign_replicas_to_dirs_response.h"
+#include "gen/config_record.h"
 #include "gen/controller_registration_request.h"
 #include "gen/controller_registration_response.h"
 #include "gen/elect_leaders_request.h"
@@ -271,6 +272,23 @@ static void test_reassignment_shrinks(void **state)
     assert_int_equal(reassign(rig, true, -1, NULL), KAFKA_NONE);
     assert_string_equal(rig->text, "PC t-0 isr=[1] leader=1 replicas=[2,1,3] removing=[] adding=[]"
                                    " dirs=[D0,D0,D0]");
+}
+
+static void test_removed_replica_is_not_eligible(void **state)
+{
+    struct cluster_rig *rig = *state;
+    struct config_record *config = step_add(rig_step(rig), &wire_config_record, 0);
+    config->resource_type = IMAGE_RESOURCE_BROKER;
+    config->name = VIEW("min.insync.replicas");
+    config->value = VIEW("2");
+    rig_append(rig);
+    TOPIC(rig, "t", 1, 2);
+    assert_int_equal(REASSIGN(rig, 3, 4), KAFKA_NONE);
+    set_isr(rig, 1, 1, 4);
+    assert_int_equal(reassign(rig, true, -1, NULL), KAFKA_NONE);
+    const struct image_topic *topic = image_topic(cluster_image(rig->cluster), VIEW("t"));
+    assert_int_equal(image_list(image_partition(topic, 0), IMAGE_ISR).count, 1);
+    assert_int_equal(image_list(image_partition(topic, 0), IMAGE_ELR).count, 0);
 }
 
 /* A new order of the same brokers is done at once; so is dropping one. */
@@ -541,7 +559,7 @@ int main(void)
         TEST_22(test_unclean_periodic),      TEST_22(test_balance),
         TEST_22(test_assign_directories),    TEST_22(test_update_features),
         TEST_22(test_elr_needs_metadata),    TEST_33(test_controllers),
-        TEST_22(test_controllers_before_33),
+        TEST_22(test_controllers_before_33), TEST_33(test_removed_replica_is_not_eligible),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

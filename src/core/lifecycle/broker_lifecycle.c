@@ -91,7 +91,13 @@ enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
 {
     /* A renewal after UnregisterBroker gets a new epoch, which the metadata may show first. */
     bool renewing = life->must_register || life->in_flight == BROKER_SEND_REGISTRATION;
-    if (!renewing && facts->registered_epoch > life->epoch) stop(life, BROKER_STOP_REPLACED);
+    if (!renewing && facts->registered_epoch > life->epoch) {
+        /* Until the first heartbeat, a delayed request of the previous run can replace it. */
+        if (life->state == BROKER_STARTING)
+            life->must_register = true;
+        else
+            stop(life, BROKER_STOP_REPLACED);
+    }
     life->next_ms = check_deadlines(life, facts);
     if (life->state == BROKER_STOPPED) life->next_ms = INT64_MAX;
     if (life->state == BROKER_STOPPED || life->in_flight != BROKER_SEND_NOTHING)

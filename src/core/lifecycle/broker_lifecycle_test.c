@@ -1,0 +1,220 @@
+/* broker_lifecycle_test.c - the broker's state machine against a scripted controller. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "core/lifecycle/broker_lifecycle.h"
+#include "gen/broker_heartbeat_response.h"
+#include "gen/errors.h"
+
+struct fixture {
+    struct broker_lifecycle life;
+    struct broker_facts facts;
+};
+
+#define EXPECT(f, request)                                                                         \
+    assert_int_equal(broker_lifecycle_poll(&(f).life, &(f).facts), BROKER_SEND_##request)
+#define RESPOND(f, ...)                                                                            \
+    broker_lifecycle_heartbeat(&(f).life, KAFKA_NONE,                                              \
+                               &(struct broker_heartbeat_response){__VA_ARGS__})
+
+/* Nothing is sent for exactly `ms`, which then pass. */
+static void expect_pause(struct fixture *f, int64_t ms)
+{
+    EXPECT(*f, NOTHING);
+    f->facts.now_ms += ms;
+    assert_int_equal(f->life.next_ms, f->facts.now_ms);
+}
+
+static struct fixture registering(void)
+{
+    struct fixture f = {
+        .facts = {.now_ms = 1, .registered_epoch = 7, .cordons_supported = true}
+    };
+    broker_lifecycle_init(&f.life, &(struct broker_lifecycle_options){2000, 9000, 30000});
+    EXPECT(f, REGISTRATION);
+    EXPECT(f, NOTHING);
+    return f;
+}
+
+static struct fixture running(void)
+{
+    struct fixture f = registering();
+    broker_lifecycle_registered(&f.life, KAFKA_NONE, 100);
+    f.facts.metadata_offset = f.facts.registered_epoch = 100;
+    f.facts.ready = true;
+    EXPECT(f, HEARTBEAT);
+    RESPOND(f, .is_caught_up = true);
+    assert_int_equal(f.life.state, BROKER_RUNNING);
+    return f;
+}
+
+static void test_startup(void **state)
+{
+    (void)state;
+    struct fixture f = registering();
+    broker_lifecycle_registered(&f.life, KAFKA_NONE, 100);
+    expect_pause(&f, 2000);
+    EXPECT(f, HEARTBEAT);
+    assert_true(f.life.report.want_fence);
+    assert_false(f.life.report.has_cordons);
+    RESPOND(f, .is_caught_up = true, .is_fenced = true);
+    assert_int_equal(f.life.state, BROKER_RECOVERY);
+    f.facts.ready = true;
+    EXPECT(f, HEARTBEAT);
+    assert_false(f.life.report.want_fence);
+    assert_true(f.life.report.has_cordons);
+    RESPOND(f, .is_caught_up = true);
+    assert_int_equal(f.life.state, BROKER_RUNNING);
+    f.facts.metadata_offset++;
+    expect_pause(&f, 2000);
+    EXPECT(f, HEARTBEAT);
+}
+
+static void test_registration_errors(void **state)
+{
+    (void)state;
+    struct fixture f = registering();
+    broker_lifecycle_registered(&f.life, KAFKA_DUPLICATE_BROKER_REGISTRATION, -1);
+    expect_pause(&f, 250);
+    EXPECT(f, REGISTRATION);
+    broker_lifecycle_registered(&f.life, KAFKA_NONE, -5);
+    expect_pause(&f, 250);
+    EXPECT(f, REGISTRATION);
+    broker_lifecycle_registered(&f.life, KAFKA_UNSUPPORTED_VERSION, -1);
+    assert_int_equal(f.life.stop_reason, BROKER_STOP_REJECTED);
+    EXPECT(f, NOTHING);
+}
+
+static void test_registration_is_overtaken(void **state)
+{
+    (void)state;
+    struct fixture f = registering();
+    broker_lifecycle_registered(&f.life, KAFKA_NONE, 100);
+    f.facts.registered_epoch = 101;
+    EXPECT(f, REGISTRATION);
+    broker_lifecycle_registered(&f.life, KAFKA_DUPLICATE_BROKER_REGISTRATION, -1);
+    assert_int_equal(f.life.stop_reason, BROKER_STOP_REPLACED);
+}
+
+static void test_sole_voter_is_idle(void **state)
+{
+    (void)state;
+    struct fixture f = running();
+    f.facts.sessionless = true;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.next_ms, INT64_MAX);
+    f.facts.cordoned = 2;
+    EXPECT(f, HEARTBEAT);
+    broker_lifecycle_renew(&f.life);
+    RESPOND(f, .is_caught_up = true);
+    EXPECT(f, REGISTRATION);
+    broker_lifecycle_registered(&f.life, KAFKA_NONE, 100);
+    EXPECT(f, HEARTBEAT);
+    assert_int_equal(f.life.report.cordoned, 2);
+}
+
+static void test_progress_is_reported_early(void **state)
+{
+    (void)state;
+    for (int fenced = 0; fenced < 2; fenced++) {
+        struct fixture f = running();
+        f.facts.fenced = fenced;
+        f.facts.peer_shutting_down = !fenced;
+        f.facts.metadata_offset++;
+        expect_pause(&f, 10);
+        EXPECT(f, HEARTBEAT);
+        RESPOND(f, .is_caught_up = true);
+        expect_pause(&f, 2000);
+    }
+}
+
+static void test_stale_epoch(void **state)
+{
+    (void)state;
+    struct fixture f = running();
+    for (int i = 0; i < 10; i++) {
+        expect_pause(&f, 2000);
+        EXPECT(f, HEARTBEAT);
+        broker_lifecycle_heartbeat(&f.life, KAFKA_STALE_BROKER_EPOCH, NULL);
+    }
+    assert_int_equal(f.life.state, BROKER_RUNNING);
+    f.facts.registered_epoch = 200;
+    EXPECT(f, NOTHING);
+    assert_int_equal(f.life.stop_reason, BROKER_STOP_REPLACED);
+}
+
+static void test_controlled_shutdown(void **state)
+{
+    (void)state;
+    struct fixture f = running();
+    broker_lifecycle_shut_down(&f.life, f.facts.now_ms, 30000);
+    EXPECT(f, HEARTBEAT);
+    assert_true(f.life.report.want_shut_down);
+    RESPOND(f, .should_shut_down = false);
+    expect_pause(&f, 10);
+    EXPECT(f, HEARTBEAT);
+    RESPOND(f, .should_shut_down = true);
+    assert_int_equal(f.life.stop_reason, BROKER_STOP_CLEAN);
+
+    f = registering();
+    broker_lifecycle_shut_down(&f.life, f.facts.now_ms, 30000);
+    assert_int_equal(f.life.stop_reason, BROKER_STOP_CLEAN);
+}
+
+/* Every heartbeat gets `error` and no approval. Returns how long the broker goes on. */
+static int64_t time_to_stop(struct fixture *f, int16_t error)
+{
+    int64_t began_ms = f->facts.now_ms;
+    while (f->life.state != BROKER_STOPPED && f->facts.now_ms < 1000000) {
+        if (broker_lifecycle_poll(&f->life, &f->facts) == BROKER_SEND_HEARTBEAT)
+            broker_lifecycle_heartbeat(&f->life, error, &(struct broker_heartbeat_response){0});
+        else if (f->life.state != BROKER_STOPPED)
+            f->facts.now_ms = f->life.next_ms;
+    }
+    return f->facts.now_ms - began_ms;
+}
+
+static void test_shutdown_is_bounded(void **state)
+{
+    (void)state;
+    struct fixture silent = running();
+    broker_lifecycle_shut_down(&silent.life, silent.facts.now_ms, 30000);
+    struct fixture refusing = silent;
+    assert_int_equal(time_to_stop(&silent, KAFKA_REQUEST_TIMED_OUT), 9000);
+    assert_int_equal(time_to_stop(&refusing, KAFKA_NONE), 30000);
+    assert_int_equal(refusing.life.stop_reason, BROKER_STOP_TIMED_OUT);
+}
+
+static void test_directory_failures(void **state)
+{
+    (void)state;
+    struct fixture f = running();
+    f.facts.offline = 2;
+    EXPECT(f, HEARTBEAT);
+    assert_int_equal(f.life.report.offline, 2);
+    RESPOND(f, .is_caught_up = true);
+    expect_pause(&f, 2000);
+    f.facts.offline = 6;
+    assert_int_equal(time_to_stop(&f, KAFKA_REQUEST_TIMED_OUT), 30000);
+    assert_int_equal(f.life.report.offline, 6);
+    assert_int_equal(f.life.stop_reason, BROKER_STOP_DIRECTORY_UNREPORTED);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_startup),
+        cmocka_unit_test(test_registration_is_overtaken),
+        cmocka_unit_test(test_registration_errors),
+        cmocka_unit_test(test_sole_voter_is_idle),
+        cmocka_unit_test(test_progress_is_reported_early),
+        cmocka_unit_test(test_stale_epoch),
+        cmocka_unit_test(test_controlled_shutdown),
+        cmocka_unit_test(test_shutdown_is_bounded),
+        cmocka_unit_test(test_directory_failures),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
