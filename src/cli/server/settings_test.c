@@ -193,13 +193,13 @@ static void refused(void **state)
         {"dohle.ack.durability=maybe",                                                       "must be one of: sync, replicated"                                },
         {"a=\\u12",                                                                          "s.properties:1: \\u without four"                                },
         {"node.id=1\nbroker.id=2",                                                           "broker.id = \"2\": must equal node.id (1)"                       },
-        {"process.roles=broker",                                                             "broker-only nodes are not supported"                             },
+        {"process.roles=broker",                                                             "a broker needs controller.quorum"                                },
         {"process.roles=controller",                                                         "must include a controller listener"                              },
         {"process.roles=controller\nlisteners=C://127.0.0.1:0\ncontroller.listener.names=C",
          "listener C needs a fixed port"                                                                                                                       },
         {"process.roles=controller\ncontroller.listener.names=C\n"
          "listeners=C://127.0.0.1:1,PLAINTEXT://127.0.0.1:2",                       "PLAINTEXT is not in controller.listener.names"                   },
-        {"controller.quorum.voters=1@a:1,2@b:2",                                             "more than one voter"                                             },
+        {"controller.quorum.voters=1@a:1,2@b:2",                                             "is required when the controller quorum"                          },
         {"max.connections.per.ip=0",                                                         "max.connections.per.ip.overrides"                                },
         {"queued.max.request.bytes=1000",                                                    "must not be less than socket.request.max.bytes"                  },
         {"authorizer.class.name=org.example.Own",                                            "no ACL would be enforced"                                        },
@@ -291,21 +291,42 @@ static void expect(bool accepted, const char *text, const char *said)
 #define VOTERS    "controller.quorum.voters="
 #define BOOTSTRAP "controller.quorum.bootstrap.servers="
 
-static void quorum_is_this_node(void **state)
+#define BROKER                                                                                     \
+    "process.roles=broker\nnode.id=2\ncontroller.listener.names=C\nlisteners=PLAINTEXT://:1\n"
+
+static void expect_quorum(enum node_quorum quorum, const char *text)
+{
+    struct rig rig;
+    rig_open(&rig);
+    if (!load(&rig, text) || rig.settings.quorum != quorum)
+        fail_msg("%s\nlogged: %s", text, rig.said);
+    rig_close(&rig);
+}
+
+static void quorum_membership(void **state)
 {
     (void)state;
-    expect(true, CONTROLLER("") VOTERS "1@kafka:29093 ", "");
-    expect(true, CONTROLLER("") VOTERS "1@:9093", "");
-    expect(false, CONTROLLER("") VOTERS "2@localhost:9093", "voter 2 is not this node");
+    expect_quorum(NODE_QUORUM_STANDALONE, CONTROLLER("") VOTERS "1@kafka:29093 ");
+    expect_quorum(NODE_QUORUM_STANDALONE, CONTROLLER("") VOTERS "1@:9093");
+    expect(false, CONTROLLER("") VOTERS "2@localhost:9093", "must contain node.id 1");
     expect(false, CONTROLLER("") VOTERS "localhost:9093", "must be ID@HOST:PORT");
-    expect(false, "broker.id=3\n" VOTERS "1@localhost:9093", "voter 1 is not this node");
-    expect(true, CONTROLLER("") BOOTSTRAP "localhost:9093, 127.0.0.1:9093", "");
-    expect(true, CONTROLLER("[::1]") BOOTSTRAP "C://[::1]:9093", "");
-    expect(true, CONTROLLER("") BOOTSTRAP "kafka:19093\nadvertised.listeners=C://kafka:19093", "");
-    expect(false, CONTROLLER("") BOOTSTRAP "localhost:9094", "entry 1 is not a controller");
-    expect(false, CONTROLLER("") BOOTSTRAP "localhost:9093,203.0.113.9:9093", "entry 2 is not");
-    expect(false, CONTROLLER("127.0.0.1") BOOTSTRAP "127.0.0.2:9093", "s.properties:5:");
-    expect(false, BOOTSTRAP "localhost:9093", "entry 1 is not a controller");
+    expect(false, "broker.id=3\n" VOTERS "1@localhost:9093", "must contain node.id 3");
+    expect_quorum(NODE_QUORUM_STANDALONE,
+                  CONTROLLER("") BOOTSTRAP "localhost:9093, 127.0.0.1:9093");
+    expect_quorum(NODE_QUORUM_STANDALONE, CONTROLLER("[::1]") BOOTSTRAP "C://[::1]:9093");
+    expect_quorum(NODE_QUORUM_STANDALONE,
+                  CONTROLLER("") BOOTSTRAP "kafka:19093\nadvertised.listeners=C://kafka:19093");
+    expect_quorum(NODE_QUORUM_JOIN, CONTROLLER("") BOOTSTRAP "localhost:9094");
+    expect_quorum(NODE_QUORUM_JOIN, CONTROLLER("") BOOTSTRAP "localhost:9093,203.0.113.9:9093");
+    expect_quorum(NODE_QUORUM_JOIN, CONTROLLER("127.0.0.1") BOOTSTRAP "127.0.0.2:9093");
+    expect(false, BOOTSTRAP "localhost:9093", "node.id: is required");
+    expect_quorum(NODE_QUORUM_STATIC, CONTROLLER("") VOTERS "1@a:1, 2@[::1]:2");
+    expect_quorum(NODE_QUORUM_STATIC, BROKER VOTERS "1@a:1");
+    expect_quorum(NODE_QUORUM_JOIN, BROKER BOOTSTRAP "a:1,b:2");
+    expect(false, CONTROLLER("") VOTERS "1@a:1,1@b:2", "duplicate voter id 1");
+    expect(false, CONTROLLER("") VOTERS "1@a:1\n" BOOTSTRAP "b:2", "names another node");
+    expect(false, BROKER VOTERS "2@a:1", "must not contain node.id 2");
+    expect(false, BROKER VOTERS "1@a:1\nlisteners=PLAINTEXT://:1,C://:2", "is in listeners");
     expect(false, CONTROLLER("") BOOTSTRAP "localhost", "is not HOST:PORT");
 }
 
@@ -395,7 +416,7 @@ int main(void)
         cmocka_unit_test(ignored_settings_are_told),
         cmocka_unit_test(order_of_sources),
         cmocka_unit_test(warned),
-        cmocka_unit_test(quorum_is_this_node),
+        cmocka_unit_test(quorum_membership),
         cmocka_unit_test(unsafe_settings),
         cmocka_unit_test(secrets_are_not_logged),
         cmocka_unit_test(values_are_normalized),
