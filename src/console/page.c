@@ -85,7 +85,7 @@ static void fill_metrics(struct shard *shard, void *argument)
 {
     struct metrics_question *question = argument;
     if (shard->index == 0) stats_fill(shard, &question->stats);
-    metrics_gather(&question->metrics, &shard->metrics);
+    metrics_gather(&question->metrics, shard_metrics(shard));
     stats_client_metrics(shard, &question->clients);
     stats_client_quotas(shard, &question->quotas);
 }

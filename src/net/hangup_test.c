@@ -76,9 +76,21 @@ static void half_close_gets_its_response(void **state)
     close(fd);
 }
 
+static void gauges_are_current_within_an_iteration(void **state)
+{
+    struct rig *rig = *state;
+    int fd = client_open(rig);
+    assert_int_equal(shard_metrics(rig->shard)->values[METRIC_CONNECTIONS], 1);
+    connection_close(newest_connection(rig->shard), "a reason");
+    assert_int_equal(shard_metrics(rig->shard)->values[METRIC_CONNECTIONS], 0);
+    assert_non_null(strstr(rig->said, "closed: a reason\n"));
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        RIG_TEST(gauges_are_current_within_an_iteration),
         RIG_TEST(close_before_the_first_response),
         RIG_TEST(reset_keeps_the_throttle_and_does_not_spin),
         RIG_TEST(reset_abandons_a_long_poll),

@@ -238,7 +238,7 @@ static void bury_all(struct shard *shard)
     }
 }
 
-static void gauges(struct shard *shard)
+const struct metrics *shard_metrics(struct shard *shard)
 {
     struct shard_state *state = shard->state;
     metric_set(&shard->metrics, METRIC_CONNECTIONS, state->connection_count);
@@ -246,6 +246,7 @@ static void gauges(struct shard *shard)
     metric_set(&shard->metrics, METRIC_RECEIVE_BUDGET_BYTES, state->budget_used_bytes);
     /* The node's: told once. */
     if (shard->index == 0) metric_set(&shard->metrics, METRIC_MEMORY_BYTES, mem_used(shard->mem));
+    return &shard->metrics;
 }
 
 uint32_t shard_turn(struct shard *shard, int64_t until_ms)
@@ -279,7 +280,6 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     metric_add(&shard->metrics, METRIC_TURNS, 1);
     metric_max(&shard->metrics, METRIC_TURN_MAX_US, (uint64_t)took_us);
     if (took_us > SHARD_LONG_US) metric_add(&shard->metrics, METRIC_TURNS_LONG, 1);
-    gauges(shard);
     return happened;
 }
 

@@ -224,8 +224,12 @@ void shard_horizon_ask(struct shard *shard, int64_t due_ms);
 /* Begin or end to call hooks.charge. */
 void shard_charge(struct shard *shard, enum shard_charging charging);
 
-/* Hold all reading (unsynced bytes at their cap), or let it go on. */
+/* Pause reading (unsynced bytes at their cap), or resume. Controller listeners and the requests of
+ * followers are exempt. */
 void shard_hold(struct shard *shard, bool held);
+
+/* The shard's metrics, with its gauges brought up to date. Read them through this. */
+const struct metrics *shard_metrics(struct shard *shard);
 
 /* Numbers for draining and tests. */
 uint32_t shard_connection_count(const struct shard *shard);
