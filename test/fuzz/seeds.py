@@ -7,6 +7,7 @@
 import gzip
 import json
 import re
+import ssl
 import struct
 import sys
 from pathlib import Path
@@ -75,6 +76,15 @@ def seed_pcap():
         by_ports.setdefault(frozenset((packet[2][at:at + 2], packet[2][at + 2:at + 4])), []).append(packet)
     for style, some in enumerate(by_ports.values()):
         yield bytes([style % 3]) + packets.write(head, some[:60])
+
+
+def seed_keystore():
+    """The sample JKS stores, and their certificate as PEM, behind each choice that the target's first byte makes."""
+    stores = [path.read_bytes() for path in sorted((ROOT / "test/security/tls/stores").glob("*.jks"))]
+    pem = ssl.DER_cert_to_PEM_cert(stores[1].partition(b"X.509")[2][4:-20]).encode()
+    for choice in range(4):
+        yield from (bytes([choice]) + store for store in stores)
+        yield bytes([4 + choice]) + pem
 
 
 def seed_record():

@@ -188,7 +188,10 @@ static bool create_objects(struct tls_context *context, struct tls_error *error)
     SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_clear_mode(ssl, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_num_tickets(ssl, 0);
+    /* The ticket is useless without a cache, but it carries the ACK for the client's Finished.
+     * A client with Nagle's algorithm would otherwise delay its first request by 40 ms. */
+    SSL_CTX_set_num_tickets(ssl, 1);
+    SSL_CTX_set_session_id_context(ssl, (const uint8_t *)"dohle", 5);
     SSL_CTX_set_verify_depth(ssl, TLS_CHAIN_LENGTH_MAX);
     SSL_CTX_set_dh_auto(ssl, 1);
     return true;

@@ -6,6 +6,7 @@ from pathlib import Path
 import kmsg
 from certificates import Authority, Identity
 from dohle import Node, Suite
+from nodes import Cluster
 
 TEMPORARY = tempfile.TemporaryDirectory(prefix="dohle-tls-")
 DIRECTORY = Path(TEMPORARY.name)
@@ -20,6 +21,21 @@ def tls_node(settings: dict, protocol: str = "SSL", inter_broker: bool = False) 
     node = Node(settings)
     node.settings["listeners"] = f"{protocol}://{node.address}" + ("" if inter_broker else ",PLAINTEXT://127.0.0.1:0")
     return node
+
+
+class TlsCluster(Cluster):
+    protocol = "SSL"
+
+    def authenticate(self, connection: kmsg.Connection, host: str) -> None:
+        CA.wrap(connection, host, SERVER)
+
+
+def tls_cluster(settings: dict, **nodes: list[str]) -> Cluster:
+    """Mutual TLS on every listener. The brokers' certificate is a super user."""
+    return TlsCluster(**nodes, settings={
+        **MUTUAL, "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "inter.broker.listener.name": "SSL",
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:broker",
+        "ssl.principal.mapping.rules": "RULE:^CN=(broker)$/$1/,DEFAULT", **settings})
 
 
 def connect(node: Node, identity: Identity | None = None) -> kmsg.Connection:
