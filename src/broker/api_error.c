@@ -107,6 +107,8 @@ static void set_absent(const struct wire_field *field, int16_t version, uint8_t 
         *(struct wire_array *)slot = (struct wire_array){NULL, null ? -1 : 0};
     else if (field->type == WIRE_STRING)
         *(struct view *)slot = null ? VIEW_NULL : VIEW_EMPTY;
+    else if (field->type == WIRE_RECORDS)
+        *(struct view *)slot = VIEW_EMPTY;
 }
 
 static bool fill(const struct api_error *error,
