@@ -13,7 +13,8 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
 
-from dohle import ROOT
+from dohle import ROOT, Node
+from kafka import Kafka
 from servers import RETENTION_BYTES, Server
 from warmup import Figures, Round
 
@@ -41,8 +42,8 @@ class Workload:
     concurrent: bool = False  # The servers cannot disturb each other and are measured at the same time.
 
 
-def replay(mode: str, server: Server, *flags: str, **options: float | str) -> Figures:
-    command = [str(REPLAY), mode, server.node.address, f"--server-pid={server.pid}", *flags,
+def replay(mode: str, node: Node | Kafka, *flags: str, **options: float | str) -> Figures:
+    command = [str(REPLAY), mode, node.address, f"--server-pid={node.process.pid}", *flags,
                *(f"--{name}={value}" for name, value in options.items())]
     done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     result = json.loads(done.stdout or "{}")
@@ -57,7 +58,7 @@ def launch(server: Server) -> float:
     server.node.launch()
     while True:
         try:
-            replay("first", server, topic="first")
+            replay("first", server.node, topic="first")
             return time.monotonic() - started
         except RuntimeError:  # A starting server may close the connection.
             if server.node.process.poll() is not None or time.monotonic() > started + TIMEOUT_S:
@@ -73,7 +74,7 @@ def start(server: Server) -> Iterator[Round]:
             times.append(launch(server))
         return time.monotonic() - started, {"start_ms": statistics.median(times) * 1e3}
     yield run_round
-    if replay("verify", server, topic="first", requests=1)["records"] < 1:
+    if replay("verify", server.node, topic="first", requests=1)["records"] < 1:
         raise RuntimeError("the first record is missing")
 
 
@@ -93,7 +94,7 @@ def produce(server: Server, *, records: int, size: int, partitions: int = 1, fol
     def run_round(seconds: float) -> tuple[float, Figures]:
         nonlocal acknowledged
         flags = ("--follow", f"--offset={acknowledged}") if follow else ()
-        result = replay("produce", server, *flags, seconds=seconds, **shape, **options)
+        result = replay("produce", server.node, *flags, seconds=seconds, **shape, **options)
         acknowledged += int(result["all"]) * records
         if server.disk_bytes() > DISK_LIMIT_BYTES:
             raise RuntimeError(f"retention does not keep up: the log is larger than {DISK_LIMIT_BYTES >> 30} GiB")
@@ -104,10 +105,10 @@ def produce(server: Server, *, records: int, size: int, partitions: int = 1, fol
             "p50_ms": result[prefix + "p50_us"] / 1e3, "p99_ms": result[prefix + "p99_us"] / 1e3,
             "peak_rss_mib": server.memory_mib("VmHWM")}
 
-    replay("create", server, partitions=partitions)
+    replay("create", server.node, partitions=partitions)
     yield run_round
     retained_batches = RETENTION_BYTES // (BATCH_OVERHEAD_BYTES + records * (size + RECORD_OVERHEAD_BYTES))
-    stored = replay("verify", server, requests=retained_batches, **shape)["records"]
+    stored = replay("verify", server.node, requests=retained_batches, **shape)["records"]
     if stored != acknowledged:
         raise RuntimeError(f"{acknowledged} records were acknowledged, but {stored} were stored")
 
@@ -117,14 +118,14 @@ def fetch(server: Server) -> Iterator[Round]:
     shape = {"records": 150, "size": 100, "requests": 8000}
 
     def run_round(seconds: float) -> tuple[float, Figures]:
-        result = replay("fetch", server, seconds=seconds, connections=4, **shape)
+        result = replay("fetch", server.node, seconds=seconds, connections=4, **shape)
         return result["seconds"], {"mb_per_s": result["answer_bytes"] / 1e6 / result["seconds"],
                                    "cpu_s_per_gb": result["server_cpu_s"] * 1e9 / result["answer_bytes"]}
 
-    replay("create", server)
-    replay("produce", server, seconds=TIMEOUT_S, connections=4, depth=5, **shape)
+    replay("create", server.node)
+    replay("produce", server.node, seconds=TIMEOUT_S, connections=4, depth=5, **shape)
     yield run_round
-    if replay("verify", server, **shape)["records"] != shape["requests"] * shape["records"]:
+    if replay("verify", server.node, **shape)["records"] != shape["requests"] * shape["records"]:
         raise RuntimeError("records are missing from the fetched topic")
 
 
