@@ -371,6 +371,20 @@ bool log_segment_age(const struct log *log, uint32_t index, int64_t *base, int64
 /* ---- aborted transactions ---------------------------------------------------------------------
  */
 
+/* The position of the first entry whose marker is at or after `offset`. */
+static uint32_t first_ending_from(const struct index *txns, int64_t offset)
+{
+    uint32_t low = 0, high = txns->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (index_get_txn(txns, middle).offset_last < offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 int log_aborted_in(struct log *log,
                    const struct log_read *in,
                    struct log_aborted *out,
@@ -387,9 +401,9 @@ int log_aborted_in(struct log *log,
             int result = look_txns_start(log, log->segments[at]);
             if (result != LOG_OK) return result;
         }
-        for (uint32_t i = 0; i < txns->count; i++) {
+        for (uint32_t i = first_ending_from(txns, in->offset); i < txns->count; i++) {
             struct index_txn txn = index_get_txn(txns, i);
-            if (txn.offset_last >= in->offset && txn.offset_first < in->offset_end) {
+            if (txn.offset_first < in->offset_end) {
                 if (*count < capacity)
                     out[*count] = (struct log_aborted){txn.producer_id, txn.offset_first};
                 (*count)++;

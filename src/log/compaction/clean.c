@@ -142,25 +142,33 @@ static int clean_compare_aborted(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static int clean_gather_aborted(struct clean *clean)
+/* The aborted transactions that begin in the sources. An index entry is in the segment of its
+ * marker, which may be any later one. Returns their number; `out` may be NULL. */
+static uint32_t clean_list_aborted(const struct clean *clean, struct clean_aborted *out)
 {
     const struct log *log = clean->log;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < clean->source_count; i++)
-        count += log->segments[i]->txns.count;
-    if (count == 0) return 0;
-    clean->aborted = mem_get(&clean->memory.mem, count * sizeof(clean->aborted[0]));
-    if (clean->aborted == NULL) return -ENOMEM;
-    clean->aborted_count = count;
-    uint32_t at = 0;
-    for (uint32_t i = 0; i < clean->source_count; i++) {
+    for (uint32_t i = 0; i < log->segment_count; i++) {
         const struct index *txns = &log->segments[i]->txns;
         for (uint32_t k = 0; k < txns->count; k++) {
             struct index_txn txn = index_get_txn(txns, k);
-            clean->aborted[at++] = (struct clean_aborted){txn.producer_id, txn.offset_first,
-                                                          txn.offset_last, txn.last_stable};
+            if (txn.offset_first >= clean->dirty_end) continue;
+            if (out != NULL)
+                out[count] = (struct clean_aborted){txn.producer_id, txn.offset_first,
+                                                    txn.offset_last, txn.last_stable};
+            count++;
         }
     }
+    return count;
+}
+
+static int clean_gather_aborted(struct clean *clean)
+{
+    uint32_t count = clean_list_aborted(clean, NULL);
+    if (count == 0) return 0;
+    clean->aborted = mem_get(&clean->memory.mem, count * sizeof(clean->aborted[0]));
+    if (clean->aborted == NULL) return -ENOMEM;
+    clean->aborted_count = clean_list_aborted(clean, clean->aborted);
     qsort(clean->aborted, count, sizeof(clean->aborted[0]), clean_compare_aborted);
     return 0;
 }

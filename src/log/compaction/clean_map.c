@@ -126,7 +126,7 @@ static bool clean_begin_up_to(struct clean_txns *txns, int64_t offset)
         const struct clean_aborted *aborted = &txns->aborted[txns->next];
         struct clean_producer *producer = clean_producer(txns, aborted->producer_id);
         if (producer == NULL) return false;
-        producer->aborting = true;
+        producer->aborting = aborted->offset_last >= offset; /* A pass may start after it. */
         producer->observed = false;
         producer->transaction = *aborted;
         txns->next++;

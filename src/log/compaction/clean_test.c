@@ -244,6 +244,40 @@ static void markers_go_behind_their_horizon(void **state)
     }
 }
 
+/* An aborted record does not replace a committed one, wherever its marker is. */
+static void abort_marker_in_the_active_segment(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    put(rig, log, 1, false);
+    rig_append(
+        rig, log,
+        &(struct rig_batch){.count = 1, .key_from = 1, .producer_id = 4, .transactional = true});
+    roll(rig, log);
+    rig_marker(rig, log, 4, 0, false);
+    log_set_high_watermark(log, log_end_assigned(log));
+    clean(rig);
+    assert_string_equal(contents(rig, log, FIRST), "[0-0 0][1-1]");
+}
+
+/* The second pass starts after the abort marker, and must not take later records for aborted. */
+static void commit_after_an_abort_that_was_cleaned(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    put(rig, log, 1, false);
+    for (int32_t i = 0; i < 2; i++) {
+        rig_append(
+            rig, log,
+            &(struct rig_batch){
+                .count = 1, .key_from = 1, .producer_id = 4, .sequence = i, .transactional = true});
+        rig_marker(rig, log, 4, 0, i == 1);
+        roll(rig, log);
+        clean(rig);
+    }
+    assert_string_equal(contents(rig, log, FIRST), "[2-2 c 2][3-3 3][4-4 c 4]");
+}
+
 /* Case 124: without a policy nothing goes: not by its keys, not by its age, not by its size. */
 static void no_policy_keeps_all(void **state)
 {
@@ -515,6 +549,8 @@ int main(void)
         CLEAN_TEST(producers_are_copied_in_slices),
         CLEAN_TEST(aborted_transactions_go),
         CLEAN_TEST(markers_go_behind_their_horizon),
+        CLEAN_TEST(abort_marker_in_the_active_segment),
+        CLEAN_TEST(commit_after_an_abort_that_was_cleaned),
         CLEAN_TEST(no_policy_keeps_all),
         CLEAN_TEST(committed_transactions_stay),
         CLEAN_TEST(compressed_batches),
