@@ -38,6 +38,9 @@ extern const struct cli_command command_topic_create;
 extern const struct cli_command command_topic_delete;
 extern const struct cli_command command_topic_describe;
 extern const struct cli_command command_topic_list;
+extern const struct cli_command command_txn_abort;
+extern const struct cli_command command_txn_describe;
+extern const struct cli_command command_txn_list;
 extern const struct cli_command command_wire_decode;
 extern const struct cli_command command_wire_encode;
 extern const struct cli_command command_wire_diff;
@@ -71,6 +74,9 @@ const struct cli_command *const cli_commands[] = {
     &command_group_describe,
     &command_group_reset_offsets,
     &command_group_delete,
+    &command_txn_list,
+    &command_txn_describe,
+    &command_txn_abort,
     &command_acl_add,
     &command_acl_list,
     &command_acl_remove,
@@ -101,6 +107,7 @@ const struct cli_family cli_families[] = {
     {"config", CLI_RUN, "broker configs: list, explain"},
     {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
     {"group", CLI_TALK, "consumer groups: list, describe, reset-offsets, delete"},
+    {"txn", CLI_TALK, "transactions: list, describe, abort"},
     {"acl", CLI_TALK, "access control: add, list, remove"},
     {"cluster", CLI_TALK, "clusters: describe, brokers, quorum, health, rebalance"},
     {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},

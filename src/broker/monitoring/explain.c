@@ -145,7 +145,7 @@ static void text_open(struct out *out, const struct explained *e)
     out_format(out,
                "  open transactions hold %u of its offsets, the oldest of producer %lld at offset "
                "%lld of __consumer_offsets\n"
-               "  only Apache Kafka can end them; until then OffsetFetch with RequireStable "
+               "  until they end, OffsetFetch with RequireStable "
                "returns UNSTABLE_OFFSET_COMMIT for these partitions\n",
                open.count, (long long)open.producer_id, (long long)open.record_offset);
 }

@@ -7,6 +7,7 @@
 #include "broker/broker.h"
 #include "broker/follower/followers.h"
 #include "broker/monitoring/explain.h"
+#include "broker/monitoring/explain_transaction.h"
 #include "broker/shard/shards.h"
 
 enum { HTTP_OK = 200, HTTP_BAD_REQUEST = 400, HTTP_NOT_FOUND = 404, HTTP_MISDIRECTED = 421 };
@@ -194,6 +195,7 @@ int explain_partition_text(struct shard *shard, struct view rest, struct out *ou
     for (uint32_t i = 0; i < replicas.count; i++)
         text_replica(out, &subject, replicas.items[i]);
     text_local(out, &subject);
+    if (subject.log != NULL) explain_transaction_text(out, subject.replica);
     return status;
 }
 
@@ -261,6 +263,7 @@ int explain_partition_json(struct shard *shard, struct view rest, struct out *ou
         }
         out_char(out, ']');
         json_local(out, &subject);
+        if (subject.log != NULL) explain_transaction_json(out, subject.replica);
     }
     out_text(out, "}\n");
     return status;

@@ -143,7 +143,6 @@ def test_transactions_that_kafka_left_open():
                 ours["changed"] = change(node.port)
                 counts["mixed, then"] = holds("mixed", node)
                 node.stop()
-                said = node.said()
         finally:
             beside.join()
         same(first, theirs["left"], "Kafka again")
@@ -154,7 +153,6 @@ def test_transactions_that_kafka_left_open():
         assert [partition(stable, "words", i) for i in range(9)] == [(88, -1), (0, 20), (0, 10), (88, -1), (88, -1), (0, -1), (0, 39), (88, -1), (88, -1)], stable
         assert [partition(any_one, "words", i)[1] for i in range(9)] == [10, 20, 10, -1, 60, -1, 39, 57, 10], any_one
         assert counts == {"mixed": 9, "all-committed": 0, "all-aborted": 0, "all-open": 2, "left": 1, "mixed, then": 4}, counts
-        assert "has 12 offsets of open transactions" in said, said
         with kafka.Kafka(data=copy, settings=SETTINGS) as behind:
             behind.start()
             same({name: theirs["changed"][name] for name in first}, answers(behind.port), "Kafka behind Dohle")

@@ -7,7 +7,7 @@ EMPTY = "a topic without partitions: Kafka leaves it out of its answer, ours has
 
 ACCEPTED = [
     (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+$", NOT_BUILT),
-    (r"topics.versions", r"^ApiVersions v", r"^\.FinalizedFeatures\.(transaction|share|streams)\.version$", NOT_BUILT),
+    (r"topics.versions", r"^ApiVersions v", r"^\.FinalizedFeatures\.(share|streams)\.version$", NOT_BUILT),
     (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+\.MinVersion$", "old clients are served (docs/compatibility.md)"),
     (r"records.produce_versions", r"^Produce v[012] ", r"", "old clients are served (docs/compatibility.md)"),
     (r"topics.metadata", r"\{\"Name\": null\}", r"", ACCIDENT),

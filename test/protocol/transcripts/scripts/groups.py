@@ -25,7 +25,7 @@ def script_find(side):
                 if version == 0 and kind:
                     continue
                 if kind == 1:
-                    continue  # No transactions here yet.
+                    side.until(lambda a: a["ErrorCode"] == 0, "FindCoordinator", version, {"Key": key, "KeyType": kind}, quiet=True)
                 side.ask("FindCoordinator", version, {"Key": key, **({"KeyType": kind} if version else {})})
     for version in range(4, 7):
         for kind in (0, 3, -1):
