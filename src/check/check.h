@@ -67,6 +67,7 @@ extern const struct check_suite check_broker_liveness; /* Brokers, of a controll
 struct check_target {
     const char *host;
     const char *port;
+    struct peer_transport *transport; /* Borrowed. NULL: plaintext. */
 };
 
 /* What of a suite is to be run. */

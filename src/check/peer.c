@@ -66,7 +66,11 @@ enum peer_result peer_open(struct check_peer *peer, const struct check_target *t
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *addresses = NULL;
 
-    *peer = (struct check_peer){.fd = -1};
+    *peer = (struct check_peer){.fd = -1, .transport = target->transport};
+    if (peer->transport != NULL) {
+        peer->connection = peer->transport->open(target);
+        return peer->connection != NULL ? PEER_OK : PEER_UNREACHABLE;
+    }
     if (getaddrinfo(target->host, target->port, &hints, &addresses) != 0) return PEER_UNREACHABLE;
     for (const struct addrinfo *a = addresses; a != NULL && peer->fd < 0; a = a->ai_next)
         peer->fd = connect_to(a);
@@ -77,6 +81,8 @@ enum peer_result peer_open(struct check_peer *peer, const struct check_target *t
 void peer_close(struct check_peer *peer)
 {
     if (peer->fd >= 0) close(peer->fd);
+    if (peer->connection != NULL) peer->transport->close(peer->connection);
+    peer->connection = NULL;
     peer->fd = -1;
 }
 
@@ -85,6 +91,8 @@ enum peer_result peer_send(struct check_peer *peer, struct view frame)
     int64_t deadline_ms = peer_now_ms() + PEER_CONNECT_MS;
     uint32_t at = 0;
 
+    if (peer->connection != NULL)
+        return peer->transport->send(peer->connection, frame, deadline_ms);
     if (peer->fd < 0) return PEER_CLOSED;
     while (at < frame.size) {
         ssize_t sent = send(peer->fd, frame.data + at, frame.size - at, MSG_NOSIGNAL);
@@ -97,7 +105,12 @@ enum peer_result peer_send(struct check_peer *peer, struct view frame)
 
 bool peer_readable(struct check_peer *peer, int64_t deadline_ms)
 {
-    return peer->fd >= 0 && ready(peer->fd, POLLIN, deadline_ms);
+    if (peer->connection == NULL) return peer->fd >= 0 && ready(peer->fd, POLLIN, deadline_ms);
+    if (peer->peeked) return true;
+    enum peer_result result =
+        peer->transport->receive(peer->connection, &peer->next_byte, 1, deadline_ms);
+    peer->peeked = result == PEER_OK;
+    return result != PEER_SILENT;
 }
 
 static enum peer_result read_all(struct check_peer *peer,
@@ -106,6 +119,10 @@ static enum peer_result read_all(struct check_peer *peer,
                                  int64_t deadline_ms)
 {
     uint32_t at = 0;
+    if (peer->peeked) out[at++] = peer->next_byte;
+    peer->peeked = false;
+    if (peer->connection != NULL)
+        return peer->transport->receive(peer->connection, out + at, size - at, deadline_ms);
     while (at < size) {
         if (!ready(peer->fd, POLLIN, deadline_ms)) return PEER_SILENT;
         ssize_t got = recv(peer->fd, out + at, size - at, 0);
@@ -122,7 +139,7 @@ enum peer_result peer_receive(struct check_peer *peer,
 {
     uint8_t head[4];
 
-    if (peer->fd < 0) return PEER_CLOSED;
+    if (peer->fd < 0 && peer->connection == NULL) return PEER_CLOSED;
     enum peer_result result = read_all(peer, head, sizeof(head), deadline_ms);
     if (result != PEER_OK) return result;
     uint32_t size = load_be32(head);
@@ -138,5 +155,6 @@ enum peer_result peer_receive(struct check_peer *peer,
 bool peer_ended(const struct check_peer *peer)
 {
     uint8_t byte;
+    if (peer->connection != NULL) return !peer->peeked;
     return recv(peer->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
 }

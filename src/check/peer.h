@@ -9,6 +9,10 @@
 struct check_peer {
     int fd;              /* -1: not open. */
     int32_t correlation; /* Of the newest request. */
+    const struct peer_transport *transport;
+    void *connection; /* Of `transport`, instead of `fd`; NULL: none. */
+    bool peeked;      /* `next_byte` was received from `connection` but not consumed. */
+    uint8_t next_byte;
 };
 
 enum peer_result {
@@ -17,6 +21,14 @@ enum peer_result {
     PEER_CLOSED,      /* The server closed the connection, or it broke. */
     PEER_SILENT,      /* The deadline passed. */
     PEER_STRANGE,     /* Bytes came that are not the frame that was waited for. */
+};
+
+/* Connections with TLS or SASL. `open` returns one that is authenticated, or NULL. */
+struct peer_transport {
+    void *(*open)(const struct check_target *target);
+    void (*close)(void *connection);
+    enum peer_result (*send)(void *connection, struct view bytes, int64_t deadline_ms);
+    enum peer_result (*receive)(void *connection, uint8_t *out, uint32_t size, int64_t deadline_ms);
 };
 
 /* The clock of all rows: milliseconds, monotonic. */

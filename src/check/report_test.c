@@ -31,7 +31,7 @@ static struct check_report report_of(struct check_result *results, uint32_t coun
 {
     return (struct check_report){
         .suite = &suite,
-        .target = {"host", "9"},
+        .target = {"host", "9", NULL},
         .results = results,
         .count = count,
         .room = count
@@ -88,7 +88,7 @@ static void a_run_is_inert_after_its_first_failure(void **state)
     struct check_result result = {0};
     struct check_run run = {.result = &result, .row = &rows[0]};
 
-    run_begin(&run, &(struct check_target){"127.0.0.1", "1"});
+    run_begin(&run, &(struct check_target){"127.0.0.1", "1", NULL});
     run_expect(&run, "one", KAFKA_NONE, 0);
     run_need(&run, "two", KAFKA_NONE, 0);
     assert_false(run.over);
@@ -113,7 +113,7 @@ static void nobody_there_is_trouble(void **state)
     struct check_report report;
 
     memory_init(&mem, 0);
-    assert_false(check_suite_run(&suite, &(struct check_target){"127.0.0.1", "1"},
+    assert_false(check_suite_run(&suite, &(struct check_target){"127.0.0.1", "1", NULL},
                                  &(struct check_wish){0}, &mem, &report));
     assert_string_equal(report.trouble, "127.0.0.1:1 cannot be reached");
     check_report_free(&report, &mem);

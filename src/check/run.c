@@ -321,7 +321,7 @@ static void find(struct check_run *run, int64_t limit_ms)
     (void)snprintf(run->host, sizeof(run->host), "%.*s", (int)answer->host.size,
                    (const char *)answer->host.data);
     (void)snprintf(run->port, sizeof(run->port), "%d", answer->port);
-    run->target = (struct check_target){run->host, run->port};
+    run->target = (struct check_target){run->host, run->port, run->target.transport};
     run->node_id = answer->node_id;
 }
 

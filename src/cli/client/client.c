@@ -55,10 +55,10 @@ static void on_log(const rd_kafka_t *handle, int level, const char *facility, co
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-static enum cli_exit set_one(struct client *client,
-                             rd_kafka_conf_t *conf,
-                             const char *name,
-                             const char *value)
+enum cli_exit client_set(struct client *client,
+                         rd_kafka_conf_t *conf,
+                         const char *name,
+                         const char *value)
 {
     char error[512];
     if (client->rd.conf_set(conf, name, value, error, sizeof(error)) == RD_KAFKA_CONF_OK)
@@ -72,7 +72,7 @@ static enum cli_exit set_pairs(struct client *client,
 {
     enum cli_exit code = CLI_OK;
     for (; code == CLI_OK && pairs != NULL && *pairs != NULL; pairs += 2)
-        code = set_one(client, conf, pairs[0], pairs[1]);
+        code = client_set(client, conf, pairs[0], pairs[1]);
     return code;
 }
 
@@ -82,8 +82,8 @@ static enum cli_exit set_properties(struct client *client,
 {
     enum cli_exit code = CLI_OK;
     for (uint32_t i = 0; code == CLI_OK && i < list->count; i++)
-        code = set_one(client, conf, (const char *)list->items[i].name.data,
-                       (const char *)list->items[i].value.data);
+        code = client_set(client, conf, (const char *)list->items[i].name.data,
+                          (const char *)list->items[i].value.data);
     return code;
 }
 
@@ -92,19 +92,29 @@ static enum cli_exit configure(struct client *client,
                                rd_kafka_conf_t *conf,
                                const char *const *settings)
 {
-    struct arena arena;
     struct client_config config;
-    arena_init(&arena, client->cli->mem, 0);
-    enum cli_exit code = client_config_read(client->cli, &arena, &config);
-    if (code == CLI_OK) code = set_one(client, conf, "client.id", "dohle");
+    arena_init(&client->arena, client->cli->mem, 0);
+    enum cli_exit code = client_config_read(client->cli, &client->arena, &config);
+    if (code == CLI_OK) code = client_credentials_set(client, conf, &config);
+    if (code == CLI_OK) code = client_set(client, conf, "client.id", "dohle");
     if (code == CLI_OK) code = set_pairs(client, conf, client->defaults);
     if (code == CLI_OK) code = set_properties(client, conf, &config.file);
     if (code == CLI_OK) code = set_pairs(client, conf, settings);
     if (code == CLI_OK) code = set_properties(client, conf, &config.overrides);
-    if (code == CLI_OK) code = set_one(client, conf, "bootstrap.servers", config.bootstrap);
+    if (code == CLI_OK) code = client_set(client, conf, "bootstrap.servers", config.bootstrap);
     (void)snprintf(client->bootstrap, sizeof(client->bootstrap), "%s", config.bootstrap);
-    arena_free(&arena);
     return code;
+}
+
+static enum cli_exit start_token_refresh(struct client *client)
+{
+    rd_kafka_error_t *error =
+        client->start_token_refresh == NULL ? NULL : client->start_token_refresh(client->handle);
+    if (error == NULL) return CLI_OK;
+    (void)cli_fail(client->cli, CLI_FAILED, "cannot refresh OAuth tokens: %s",
+                   client->rd.error_string(error));
+    client->rd.error_destroy(error);
+    return CLI_FAILED;
 }
 
 enum cli_exit client_open(struct cli *cli,
@@ -134,7 +144,7 @@ enum cli_exit client_open(struct cli *cli,
     out->rd.conf_set_error_cb(conf, on_error);
     if (out->on_delivery != NULL) out->rd.conf_set_dr_msg_cb(conf, out->on_delivery);
     out->handle = out->rd.new(type, conf, error, sizeof(error));
-    if (out->handle != NULL) return CLI_OK;
+    if (out->handle != NULL) return start_token_refresh(out);
     out->rd.conf_destroy(conf);
     return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not create the client: %s", error);
 }
@@ -143,6 +153,8 @@ void client_close(struct client *client)
 {
     if (client->handle != NULL) client->rd.destroy(client->handle);
     client->handle = NULL;
+    client_credentials_free(client);
+    arena_free(&client->arena);
 }
 
 /* ---- what went wrong ------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "cli/cli.h"
-#include "cli/client/client_config.h"
+#include "cli/client/client_security.h"
 
 #include <librdkafka/rdkafka.h>
 
@@ -19,6 +19,9 @@
     X(conf_set_log_cb)                                                                             \
     X(conf_set_error_cb)                                                                           \
     X(conf_set_dr_msg_cb)                                                                          \
+    X(conf_set_oauthbearer_token_refresh_cb)                                                       \
+    X(oauthbearer_set_token)                                                                       \
+    X(oauthbearer_set_token_failure)                                                               \
     X(new)                                                                                         \
     X(destroy)                                                                                     \
     X(destroy_flags)                                                                               \
@@ -132,6 +135,12 @@ struct client {
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     char reason[512]; /* The last thing that the library said about a connection. */
+
+    struct arena arena; /* The configuration. */
+    struct client_security security;
+    int exports[3]; /* Memory files with the TLS stores as PEM. */
+    uint32_t export_count;
+    rd_kafka_error_t *(*start_token_refresh)(rd_kafka_t *handle); /* NULL without OAUTHBEARER. */
 };
 
 /* Load the library and make a client of this type from the command's options; `settings` are pairs
@@ -145,6 +154,16 @@ MUST_USE enum cli_exit client_open(struct cli *cli,
 
 /* Also of a client that did not open. */
 void client_close(struct client *client);
+
+/* Between client.c and client_credentials.c. Errors are printed. */
+MUST_USE enum cli_exit client_set(struct client *client,
+                                  rd_kafka_conf_t *conf,
+                                  const char *name,
+                                  const char *value);
+MUST_USE enum cli_exit client_credentials_set(struct client *client,
+                                              rd_kafka_conf_t *conf,
+                                              const struct client_config *config);
+void client_credentials_free(struct client *client);
 
 /* Say that `what` ("topic \"x\"", "the list of topics") failed and what the error means to a
  * person; `detail`, the broker's own words, may be NULL. CLI_FAILED. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "security/providers.h"
 #include "text/nearest.h"
 
 #define CONFIG_FILE_BYTES (1024u * 1024u)
@@ -19,18 +20,24 @@ static const char *const ignored[] = {
     "max.poll.records", "metadata.max.idle.ms", "metadata.recovery.*", "metric.reporters",
     "metrics.*", "partitioner.adaptive.*", "partitioner.availability.*", "receive.buffer.bytes",
     "retry.backoff.max.ms", "sasl.login.refresh.*", "schema.registry.*", "send.buffer.bytes",
-    "socket.connection.setup.timeout.max.ms", "ssl.enabled.protocols", "ssl.keystore.type",
-    "ssl.protocol", "ssl.truststore.password", "ssl.truststore.type",
+    "socket.connection.setup.timeout.max.ms", "ssl.enabled.protocols", "ssl.protocol",
+    "ssl.*manager.algorithm", "ssl.client.auth", "sasl.kerberos.ticket.renew.*", "config.providers",
+};
+
+/* Properties that client_credentials.c applies. */
+static const char *const credentials[] = {
+    "sasl.jaas.config", "sasl.login.*", "sasl.oauthbearer.client.*", "sasl.oauthbearer.jwt.*",
+    "sasl.oauthbearer.method", "sasl.oauthbearer.scope*", "sasl.oauthbearer.sub.claim.name",
+    "sasl.oauthbearer.token.endpoint.url", "ssl.cipher.suites", "ssl.keystore.key", "ssl.keystore.type",
+    "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.certificate.chain",
+    "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
+    "ssl.truststore.certificates",
 };
 
 /* Java's name, librdkafka's name. */
 static const char *const renamed[][2] = {
     {"fetch.max.wait.ms", "fetch.wait.max.ms"},
     {"max.request.size", "message.max.bytes"},
-    {"ssl.keystore.certificate.chain", "ssl.certificate.pem"},
-    {"ssl.keystore.key", "ssl.key.pem"},
-    {"ssl.truststore.certificates", "ssl.ca.pem"},
-    {"ssl.truststore.location", "ssl.ca.location"},
 };
 
 /* Name, Java's value, librdkafka's value. */
@@ -75,49 +82,25 @@ static void add(struct config_reader *r, const char *name, const char *value)
         (struct property){.name = view_of_string(name), .value = view_of_string(value)};
 }
 
-/* The next word or quoted string of a JAAS entry, unescaped in place. NULL at the end. */
-static char *jaas_word(char **cursor)
+static bool is_credential(const char *name)
 {
-    static const char separators[] = " \t\r\n=;";
-    char *at = *cursor + strspn(*cursor, separators), *word = at, *to = at;
-    if (*at == '\0') return NULL;
-    const char *stop = *at == '"' ? "\"" : *at == '\'' ? "'" : separators;
-    at += stop != separators;
-    while (strchr(stop, *at) == NULL) {
-        at += *at == '\\' && at[1] != '\0';
-        *to++ = *at++;
-    }
-    *cursor = at + (*at != '\0');
-    *to = '\0';
-    return word;
+    for (size_t i = 0; i < ARRAY_SIZE(credentials); i++)
+        if (fnmatch(credentials[i], name, 0) == 0) return true;
+    return false;
 }
 
-static enum cli_exit add_jaas(struct config_reader *r, char *entry)
+static void remember(struct properties *given, const char *name, const char *value)
 {
-    const char *user = NULL, *password = NULL, *word;
-    while ((word = jaas_word(&entry)) != NULL) {
-        if (strcmp(word, "username") == 0) user = jaas_word(&entry);
-        if (strcmp(word, "password") == 0) password = jaas_word(&entry);
-    }
-    if (user == NULL || password == NULL)
-        return invalid(r, "sasl.jaas.config",
-                       "only username and password (PLAIN, SCRAM) are supported");
-    add(r, "sasl.username", user);
-    add(r, "sasl.password", password);
-    return CLI_OK;
+    if (strcmp(name, "sasl.mechanisms") == 0) name = "sasl.mechanism";
+    const struct property *found = properties_find(given, view_of_string(name));
+    uint32_t at = found != NULL ? (uint32_t)(found - given->items) : given->count++;
+    assert(at < given->room);
+    given->items[at] =
+        (struct property){.name = view_of_string(name), .value = view_of_string(value)};
 }
 
-static bool has_value(const struct properties *all, const char *name, const char *value)
-{
-    const struct property *found = properties_find(all, view_of_string(name));
-    return found != NULL && view_is(found->value, value);
-}
-
-/* Add at most two librdkafka properties for one of `all`. */
-static enum cli_exit translate(struct config_reader *r,
-                               const struct properties *all,
-                               const char *name,
-                               char *value)
+/* Adds the property under librdkafka's name, if the library is to get it. */
+static enum cli_exit translate(struct config_reader *r, const char *name, const char *value)
 {
     if (strcmp(name, "bootstrap.servers") == 0 || strcmp(name, "metadata.broker.list") == 0) {
         r->config->bootstrap = value;
@@ -126,16 +109,7 @@ static enum cli_exit translate(struct config_reader *r,
     /* Ignoring this typo would send the command to another cluster. */
     if (nearest_distance(view_of_string(name), VIEW("bootstrap.servers")) <= 3)
         return invalid(r, name, "unknown property; did you mean bootstrap.servers?");
-    if (strcmp(name, "sasl.jaas.config") == 0) return add_jaas(r, value);
-    if (strcmp(name, "ssl.truststore.location") == 0 &&
-        !has_value(all, "ssl.truststore.type", "PEM"))
-        return invalid(
-            r, name,
-            "only ssl.truststore.type=PEM is supported; export the CA with `keytool -exportcert -rfc`");
-    if (strcmp(name, "ssl.keystore.location") == 0 && has_value(all, "ssl.keystore.type", "PEM")) {
-        add(r, "ssl.certificate.location", value);
-        name = "ssl.key.location";
-    }
+    if (providers_setting(view_of_string(name)) || is_credential(name)) return CLI_OK;
     for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
         if (fnmatch(ignored[i], name, 0) == 0) return CLI_OK;
     for (size_t i = 0; i < ARRAY_SIZE(renamed); i++)
@@ -151,14 +125,20 @@ static enum cli_exit translate(struct config_reader *r,
 static enum cli_exit translate_all(struct config_reader *r, const struct properties *all)
 {
     enum cli_exit code = CLI_OK;
-    r->target->room = 2 * all->count + 1;
+    struct properties *given = &r->config->given;
+    if (given->items == NULL) {
+        given->room = all->count + CLI_GIVEN_MAX;
+        given->items = arena_get(r->arena, given->room * sizeof(struct property));
+    }
+    r->target->room = all->count + 1;
     r->target->items = arena_get(r->arena, r->target->room * sizeof(struct property));
     for (uint32_t i = 0; i < all->count && code == CLI_OK; i++) {
         char *name = copy_trimmed(r->arena, all->items[i].name);
         char *value = copy_trimmed(r->arena, all->items[i].value);
-        if (r->target->items == NULL || name == NULL || value == NULL)
+        if (r->target->items == NULL || given->items == NULL || name == NULL || value == NULL)
             return (enum cli_exit)cli_fail(r->cli, CLI_FAILED, "out of memory");
-        code = translate(r, all, name, value);
+        remember(given, name, value);
+        code = translate(r, name, value);
     }
     return code;
 }
@@ -167,10 +147,12 @@ static enum cli_exit translate_all(struct config_reader *r, const struct propert
 static void escape_credentials(struct out *out, struct view text)
 {
     static const char *const names[] = {"sasl.username", "sasl.password", "ssl.key.password"};
+    /* Java has the last of these names too. */
+    bool java = text.size > 0 && memmem(text.data, text.size, "ssl.keystore.", 13) != NULL;
     bool literal = false, line_start = true;
     for (uint32_t at = 0; at < text.size; at++) {
         uint8_t c = text.data[at];
-        for (size_t i = 0; line_start && !literal && i < ARRAY_SIZE(names); i++)
+        for (size_t i = 0; line_start && !literal && i < ARRAY_SIZE(names) - java; i++)
             literal = text.size - at > strlen(names[i]) &&
                       memcmp(text.data + at, names[i], strlen(names[i])) == 0;
         out_repeat(out, (char)c, literal && c == '\\' ? 2 : 1);
@@ -194,7 +176,12 @@ static enum cli_exit read_file(struct config_reader *r)
         escaped.failed ? PROPERTIES_E_NO_MEMORY
                        : properties_parse(&all, out_so_far(&escaped), r->arena, &line);
     out_free(&escaped);
-    if (result == PROPERTIES_OK) return translate_all(r, &all);
+    if (result == PROPERTIES_OK) {
+        const struct property *failed = NULL;
+        const char *error = providers_resolve(&all, r->arena, &failed);
+        return error != NULL ? invalid(r, (const char *)failed->name.data, error)
+                             : translate_all(r, &all);
+    }
     return (enum cli_exit)cli_fail(r->cli, CLI_USAGE, "%s:%u: %s", r->source, line,
                                    result == PROPERTIES_E_ESCAPE
                                        ? "invalid \\u escape; write a backslash as \\\\"
@@ -202,7 +189,9 @@ static enum cli_exit read_file(struct config_reader *r)
                                                                 : "too many properties");
 }
 
-enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct client_config *out)
+enum cli_exit client_config_read_properties(struct cli *cli,
+                                            struct arena *arena,
+                                            struct client_config *out)
 {
     struct config_reader r = {cli, arena, out, &out->file, cli_value(cli, "client-config")};
     struct property items[CLI_GIVEN_MAX];
@@ -221,7 +210,12 @@ enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct cl
         items[given.count++] = (struct property){.name = view_of(text, (uint32_t)(equals - text)),
                                                  .value = view_of_string(equals + 1)};
     }
-    code = translate_all(&r, &given);
+    return translate_all(&r, &given);
+}
+
+enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct client_config *out)
+{
+    enum cli_exit code = client_config_read_properties(cli, arena, out);
     if (cli_has(cli, "bootstrap")) out->bootstrap = cli_value(cli, "bootstrap");
     /* -b "$UNSET" must not fall back to some other cluster. */
     if (code == CLI_OK && *out->bootstrap == '\0')
@@ -229,13 +223,14 @@ enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct cl
     return code;
 }
 
-enum cli_exit client_config_require_plaintext(struct cli *cli, const struct client_config *config)
+const char *client_config_get(const struct client_config *config, const char *name)
 {
-    const struct property *found = properties_find(&config->overrides, VIEW("security.protocol"));
-    if (found == NULL) found = properties_find(&config->file, VIEW("security.protocol"));
-    if (found == NULL || strcasecmp((const char *)found->value.data, "PLAINTEXT") == 0)
-        return CLI_OK;
-    return (enum cli_exit)cli_fail(cli, CLI_USAGE,
-                                   "security.protocol=%s: this command supports only PLAINTEXT",
-                                   (const char *)found->value.data);
+    const struct property *found = properties_find(&config->given, view_of_string(name));
+    return found == NULL ? NULL : (const char *)found->value.data;
+}
+
+bool client_config_is(const struct client_config *config, const char *name, const char *value)
+{
+    const char *given = client_config_get(config, name);
+    return given != NULL && strcasecmp(given, value) == 0;
 }

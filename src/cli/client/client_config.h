@@ -11,16 +11,19 @@
     CLI_OPTION("bootstrap", 'b', "HOST:PORT", \
                "Bootstrap servers, separated by commas; also --bootstrap-server, --brokers. " \
                "Default: bootstrap.servers of -X or -F, DOHLE_BOOTSTRAP, localhost:9092."), \
+    CLIENT_PROPERTY_OPTIONS
+#define CLIENT_PROPERTY_OPTIONS \
     CLI_OPTION("client-config", 'F', "FILE", \
                "client.properties, with Java's or librdkafka's names; also --command-config."), \
     CLI_OPTION("set", 'X', "NAME=VALUE", "A client property; overrides -F; may be repeated.")
 /* clang-format on */
 
-/* Names are librdkafka's. Names and values are NUL-terminated. */
+/* Names and values are NUL-terminated. */
 struct client_config {
     const char *bootstrap;       /* Never empty. Not repeated in the lists below. */
-    struct properties file;      /* From -F. */
-    struct properties overrides; /* From -X. */
+    struct properties file;      /* From -F, translated for librdkafka. */
+    struct properties overrides; /* From -X, likewise. */
+    struct properties given;     /* Both, merged and not translated. */
 };
 
 /* Read the CLIENT_CONFIG_OPTIONS. The result lives in `arena`. Errors are printed. */
@@ -28,6 +31,11 @@ MUST_USE enum cli_exit client_config_read(struct cli *cli,
                                           struct arena *arena,
                                           struct client_config *out);
 
-/* For commands without TLS and SASL: CLI_USAGE, printed, if the configuration requires either. */
-MUST_USE enum cli_exit client_config_require_plaintext(struct cli *cli,
-                                                       const struct client_config *config);
+/* The same for a command that has only the CLIENT_PROPERTY_OPTIONS. */
+MUST_USE enum cli_exit client_config_read_properties(struct cli *cli,
+                                                     struct arena *arena,
+                                                     struct client_config *out);
+
+/* A property of `given`, or NULL; and whether it has this value, ignoring case. */
+const char *client_config_get(const struct client_config *config, const char *name);
+bool client_config_is(const struct client_config *config, const char *name, const char *value);

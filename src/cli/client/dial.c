@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,6 +98,7 @@ int dial_resolve(const struct dial_host *host, struct dial_addresses *out)
         memcpy(&address->at, at->ai_addr, at->ai_addrlen);
         address->size = at->ai_addrlen;
         address_text(address);
+        memcpy(address->host, host->name, sizeof(address->host));
     }
     freeaddrinfo(found);
     return out->count > 0 ? 0 : EAI_NONAME;
@@ -127,18 +129,6 @@ bool dial_is_loopback(const struct dial_address *address)
 
 /* ---- the socket ------------------------------------------------------------------------------ */
 
-/* Wait until the socket is ready for `events`. False: the deadline has passed. */
-static bool wait_for(int fd, short events, int64_t limit_ms)
-{
-    for (;;) {
-        int64_t left_ms = limit_ms - clock_now_ms();
-        struct pollfd one = {fd, events, 0};
-        int ready = poll(&one, 1, (int)MAX(left_ms, 0));
-        if (ready > 0) return true;
-        if (ready == 0 && left_ms <= 0) return false;
-    }
-}
-
 int dial_connect(const struct dial_address *address, int timeout_ms)
 {
     int64_t limit_ms = clock_now_ms() + timeout_ms;
@@ -147,9 +137,10 @@ int dial_connect(const struct dial_address *address, int timeout_ms)
     int fd = socket(address->at.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
     if (fd < 0) return -errno;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     if (connect(fd, (const struct sockaddr *)&address->at, address->size) != 0) {
         error = errno;
-        if (error == EINPROGRESS && !wait_for(fd, POLLOUT, limit_ms)) {
+        if (error == EINPROGRESS && !dial_wait(fd, POLLOUT, limit_ms)) {
             error = ETIMEDOUT;
         } else if (error == EINPROGRESS) {
             (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
@@ -168,52 +159,11 @@ int dial_open(struct dial *dial, const struct dial_address *address, int timeout
     dial->fd = fd;
     dial->timeout_ms = timeout_ms;
     dial->first_size = 0;
+    dial->authenticate_ms = 0;
+    memcpy(dial->host, address->host, sizeof(dial->host));
     for (uint32_t i = 0; i < DIAL_APIS_MAX; i++)
         dial->apis[i] = (struct dial_range){0, -1};
     return 0;
-}
-
-void dial_close(struct dial *dial)
-{
-    if (dial->fd >= 0) close(dial->fd);
-    dial->fd = -1;
-}
-
-static enum dial_result failed(struct dial *dial)
-{
-    dial->error = errno;
-    return errno == ECONNRESET || errno == EPIPE ? DIAL_CLOSED : DIAL_FAILED;
-}
-
-static enum dial_result send_all(struct dial *dial, struct view bytes, int64_t limit_ms)
-{
-    uint32_t at = 0;
-    while (at < bytes.size) {
-        ssize_t sent = send(dial->fd, bytes.data + at, bytes.size - at, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EAGAIN && errno != EINTR) return failed(dial);
-        if (sent < 0 && !wait_for(dial->fd, POLLOUT, limit_ms)) return DIAL_SILENT;
-        if (sent > 0) at += (uint32_t)sent;
-    }
-    return DIAL_OK;
-}
-
-/* Exactly `size` bytes; `*got` tells how many came in any case. */
-static enum dial_result receive(struct dial *dial,
-                                struct view into,
-                                int64_t limit_ms,
-                                uint32_t *got)
-{
-    uint8_t *out;
-    memcpy(&out, &into.data, sizeof(out)); /* The caller's own buffer. */
-    *got = 0;
-    while (*got < into.size) {
-        ssize_t size = recv(dial->fd, out + *got, into.size - *got, 0);
-        if (size == 0) return DIAL_CLOSED;
-        if (size < 0 && errno != EAGAIN && errno != EINTR) return failed(dial);
-        if (size < 0 && !wait_for(dial->fd, POLLIN, limit_ms)) return DIAL_SILENT;
-        if (size > 0) *got += (uint32_t)size;
-    }
-    return DIAL_OK;
 }
 
 /* ---- frames ---------------------------------------------------------------------------------- */
@@ -225,7 +175,7 @@ static enum dial_result receive_frame(struct dial *dial, struct arena *arena, st
     uint8_t head[8];
     uint32_t got;
 
-    enum dial_result result = receive(dial, view_of(head, sizeof(head)), limit_ms, &got);
+    enum dial_result result = dial_receive(dial, head, sizeof(head), limit_ms, &got);
     memcpy(dial->first, head, got);
     dial->first_size = got;
     if (result != DIAL_OK) return got > 0 && result != DIAL_FAILED ? DIAL_FOREIGN : result;
@@ -235,7 +185,7 @@ static enum dial_result receive_frame(struct dial *dial, struct arena *arena, st
     uint8_t *bytes = arena_take(arena, (size_t)size + 4);
     if (bytes == NULL) return DIAL_DAMAGED;
     memcpy(bytes, head, sizeof(head));
-    result = receive(dial, view_of(bytes + 8, size - 4), limit_ms, &got);
+    result = dial_receive(dial, bytes + 8, size - 4, limit_ms, &got);
     *out = view_of(bytes, size + 4);
     return result;
 }
@@ -253,7 +203,7 @@ static enum dial_result ask_version(struct dial *dial,
     struct view frame = frame_encode(&kind, &header, question->request, arena);
 
     if (frame.null) return DIAL_DAMAGED;
-    enum dial_result result = send_all(dial, frame, clock_now_ms() + dial->timeout_ms);
+    enum dial_result result = dial_send(dial, frame, clock_now_ms() + dial->timeout_ms);
     /* Who closes because of what was sent may still have said something. */
     if (result == DIAL_OK || result == DIAL_CLOSED) result = receive_frame(dial, arena, &frame);
     if (result != DIAL_OK) return result;
@@ -280,7 +230,8 @@ enum dial_result dial_ask(struct dial *dial,
     at.version_max = MIN(at.version_max, theirs.max);
     if (at.version_max < theirs.min || at.version_max < question->api->served_min)
         return DIAL_LACKING;
-    return ask_version(dial, &at, arena, response);
+    enum dial_result result = dial_authenticate(dial);
+    return result == DIAL_OK ? ask_version(dial, &at, arena, response) : result;
 }
 
 enum dial_result dial_versions(struct dial *dial,
@@ -298,7 +249,7 @@ enum dial_result dial_versions(struct dial *dial,
     struct frame_header header = {++dial->correlation_id, VIEW("dohle")};
     struct view frame = frame_encode(&kind, &header, &request, arena);
     if (frame.null) return DIAL_DAMAGED;
-    enum dial_result result = send_all(dial, frame, clock_now_ms() + dial->timeout_ms);
+    enum dial_result result = dial_send(dial, frame, clock_now_ms() + dial->timeout_ms);
     if (result == DIAL_OK || result == DIAL_CLOSED) result = receive_frame(dial, arena, &frame);
     if (result != DIAL_OK) return result;
     if (frame.size >= 10 && load_be16(frame.data + 8) == KAFKA_UNSUPPORTED_VERSION) {
@@ -327,9 +278,44 @@ const char *dial_result_text(const struct dial *dial, enum dial_result result)
     case DIAL_FOREIGN: return "responded with something other than the Kafka protocol";
     case DIAL_DAMAGED: return "sent a malformed response";
     case DIAL_LACKING: return "supports no compatible version of this API";
+    case DIAL_SASL_UNUSED: return "does not use SASL on this listener; check security.protocol";
+    case DIAL_TLS_FAILED:
+    case DIAL_SASL_MECHANISM:
+    case DIAL_SASL_FAILED: return dial->reason;
     case DIAL_FAILED: return strerror(dial->error);
     }
     return "?";
+}
+
+static const char *set_up(struct dial *dial)
+{
+    struct api_versions_response versions;
+    struct arena arena;
+    char text[sizeof(dial->reason)];
+    arena_init(&arena, dial->mem, 0);
+    enum dial_result result = dial_versions(dial, &arena, &versions);
+    arena_free(&arena);
+    if (result == DIAL_OK) result = dial_authenticate(dial);
+    if (result == DIAL_OK) return NULL;
+    (void)snprintf(text, sizeof(text), "%s%.520s", result == DIAL_FAILED ? "" : "the server ",
+                   dial_result_text(dial, result));
+    dial_close(dial);
+    return memcpy(dial->reason, text, sizeof(text));
+}
+
+const char *dial_reach(struct dial *dial, const struct dial_host *host, int timeout_ms)
+{
+    struct dial_addresses addresses;
+    int code = dial_resolve(host, &addresses);
+    if (code != 0) return gai_strerror(code);
+    const char *error = NULL; /* Of a server that was reached, which says more than a refusal. */
+    for (uint32_t i = 0; i < addresses.count; i++) {
+        code = dial_open(dial, &addresses.items[i], timeout_ms);
+        if (code != 0) continue;
+        error = set_up(dial);
+        if (error == NULL) return NULL;
+    }
+    return error != NULL ? error : strerror(-code);
 }
 
 /* ---- what else it may be --------------------------------------------------------------------- */
@@ -361,8 +347,8 @@ enum dial_smell dial_smell(const struct dial *dial,
     uint32_t got = 0;
     if (dial_open(&other, address, timeout_ms) != 0) return DIAL_SMELLS_NOT;
     int64_t limit_ms = clock_now_ms() + timeout_ms;
-    if (send_all(&other, view_of(client_hello, sizeof(client_hello)), limit_ms) == DIAL_OK &&
-        receive(&other, view_of(answer, sizeof(answer)), limit_ms, &got) != DIAL_OK)
+    if (dial_send(&other, view_of(client_hello, sizeof(client_hello)), limit_ms) == DIAL_OK &&
+        dial_receive(&other, answer, sizeof(answer), limit_ms, &got) != DIAL_OK)
         got = 0;
     dial_close(&other);
     bool handshake_or_alert = answer[0] == 0x16 || answer[0] == 0x15;

@@ -1,12 +1,13 @@
 /* dial.h - a plain client of one connection, for the tools that look at a server from outside.
  *
  * Resolve, connect, ask: each step has a deadline and tells what went wrong as a value, so that the
- * caller can say what to change. No TLS, no SASL: dial_smell() says whether the other side wants
- * TLS. Blocking; one thread. */
+ * caller can say what to change. With `security` set, the first request is preceded by the TLS
+ * handshake and the first dial_ask() by SASL. Blocking; one thread. */
 #pragma once
 
 #include "base/arena.h"
 #include "base/view.h"
+#include "security/tls/tls.h"
 #include "wire/wire.h"
 
 #include <sys/socket.h>
@@ -34,7 +35,8 @@ void dial_host_text(const struct dial_host *host, char out[DIAL_TEXT_BYTES]);
 struct dial_address {
     struct sockaddr_storage at;
     socklen_t size;
-    char text[64]; /* "127.0.0.1:9092", "[::1]:9092" */
+    char host[256]; /* The name that was resolved, for TLS and Kerberos. */
+    char text[64];  /* "127.0.0.1:9092", "[::1]:9092" */
 };
 
 struct dial_addresses {
@@ -69,6 +71,13 @@ struct dial {
     uint8_t first[16];                     /* The first bytes of what came last, */
     uint32_t first_size;                   /* for who must say what it was. */
     int error;                             /* With DIAL_FAILED: the errno. */
+
+    const struct client_security *security; /* Borrowed. NULL: plaintext. */
+    struct dial_tls *tls;
+    char host[256];
+    int64_t authenticate_ms;      /* When SASL is next due. */
+    enum tls_problem tls_problem; /* With DIAL_TLS_FAILED. */
+    char reason[544];
 };
 
 enum dial_result {
@@ -79,14 +88,36 @@ enum dial_result {
     DIAL_DAMAGED, /* It is an answer whose body cannot be read. */
     DIAL_LACKING, /* The server offers no version of this API that is in the range asked for. */
     DIAL_FAILED,  /* The socket failed: `error`. */
+    DIAL_TLS_FAILED,
+    DIAL_SASL_UNUSED,    /* The listener has no SASL. */
+    DIAL_SASL_MECHANISM, /* The listener does not offer the mechanism. */
+    DIAL_SASL_FAILED,
 };
 
-/* What a result means, for a person, lower case, no full stop. Static or of strerror(). */
+/* What a result means, for a person, lower case, no full stop. May point into `dial`. */
 const char *dial_result_text(const struct dial *dial, enum dial_result result);
 
 /* Connect `dial` (its fd is -1). 0 or -errno. */
 MUST_USE int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms);
 void dial_close(struct dial *dial);
+
+/* Connects to the first address of `host` that works, learns its versions and authenticates.
+ * Returns NULL, or the error, which may point into `dial`. */
+MUST_USE const char *dial_reach(struct dial *dial, const struct dial_host *host, int timeout_ms);
+
+/* Single steps, without effect unless they are due. SASL needs dial_versions() first. */
+MUST_USE enum dial_result dial_start_tls(struct dial *dial);
+MUST_USE enum dial_result dial_authenticate(struct dial *dial);
+const struct tls_session *dial_tls_session(const struct dial *dial); /* NULL: plaintext. */
+
+/* Bytes, until a deadline of clock_now_ms(). `*got` is set in any case. */
+MUST_USE enum dial_result dial_send(struct dial *dial, struct view bytes, int64_t limit_ms);
+MUST_USE enum dial_result dial_receive(struct dial *dial,
+                                       uint8_t *out,
+                                       uint32_t size,
+                                       int64_t limit_ms,
+                                       uint32_t *got);
+MUST_USE bool dial_wait(int fd, short events, int64_t limit_ms); /* False: timed out. */
 
 /* Ask for the server's versions (ApiVersions v4, or v0 where that is too new) and keep them for
  * dial_ask. `out`, a struct api_versions_response, is in the arena. */

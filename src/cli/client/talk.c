@@ -7,7 +7,6 @@
 
 #include "cli/clock.h"
 
-#include "gen/api_versions_response.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
 #include "gen/list_offsets_request.h"
@@ -77,24 +76,10 @@ const void *talk_ask(struct talk *talk, struct dial *dial, const struct talk_que
     }
 }
 
-/* Connect to one of the host's addresses and learn its versions. 0, or -errno. */
-static int reach(struct talk *talk, const struct dial_host *host, struct dial *dial)
+const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial)
 {
-    struct dial_addresses addresses;
-    struct api_versions_response *versions =
-        talk_new(talk, wire_api(18)->response); /* ApiVersions. */
-    if (versions == NULL) return -ENOMEM;
-    if (dial_resolve(host, &addresses) != 0) return -EHOSTUNREACH;
-    int result = -EHOSTUNREACH;
-    for (uint32_t i = 0; i < addresses.count; i++) {
-        dial->mem = talk->cli->mem;
-        result = dial_open(dial, &addresses.items[i], talk->timeout_ms);
-        if (result != 0) continue;
-        if (dial_versions(dial, &talk->arena, versions) == DIAL_OK) return 0;
-        dial_close(dial);
-        result = -EPROTO;
-    }
-    return result;
+    *dial = (struct dial){.fd = -1, .mem = talk->cli->mem, .security = &talk->security};
+    return dial_reach(dial, host, talk->timeout_ms);
 }
 
 /* The first of the bootstrap servers that answers. */
@@ -102,7 +87,7 @@ static enum cli_exit reach_any(struct talk *talk, const char *servers)
 {
     char text[300];
     struct dial_host host;
-    int result = -EINVAL;
+    const char *error = strerror(EINVAL);
     for (const char *at = servers; *at != '\0';) {
         size_t size = strcspn(at, ", ");
         (void)snprintf(text, sizeof(text), "%.*s", (int)MIN(size, sizeof(text) - 1), at);
@@ -111,11 +96,11 @@ static enum cli_exit reach_any(struct talk *talk, const char *servers)
         if (!dial_host_parse(text, &host))
             return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE,
                                            "invalid address \"%s\": expected HOST:PORT", text);
-        result = reach(talk, &host, &talk->boot);
-        if (result == 0) return CLI_OK;
+        error = talk_reach(talk, &host, &talk->boot);
+        if (error == NULL) return CLI_OK;
     }
     (void)cli_fail(talk->cli, CLI_FAILED, "could not connect to a broker at %s: %s", servers,
-                   strerror(-result));
+                   error);
     cli_hint(talk->cli, "run `dohle doctor %s` to diagnose the connection", servers);
     return CLI_FAILED;
 }
@@ -126,34 +111,39 @@ enum cli_exit talk_open(struct cli *cli, struct talk *out)
     struct client_config config;
     *out = (struct talk){.cli = cli};
     out->boot.fd = -1;
-    for (int i = 0; i < TALK_BROKERS_MAX; i++)
-        out->brokers[i].fd = -1;
     arena_init(&out->arena, cli->mem, 0);
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &seconds);
     if (code != CLI_OK) return code;
     out->timeout_ms = (int)seconds * 1000;
     code = client_config_read(cli, &out->arena, &config);
-    if (code == CLI_OK) code = client_config_require_plaintext(cli, &config);
+    if (code == CLI_OK) code = client_security_open(cli, &config, &out->arena, &out->security);
     if (code == CLI_OK) code = reach_any(out, config.bootstrap);
     if (code != CLI_OK) return code;
     struct metadata_request *ask = talk_new(out, &wire_metadata_request);
     if (ask != NULL) ask->topics.count = -1;
     out->metadata =
         talk_ask(out, &out->boot, &(struct talk_question){&wire_metadata_request, ask, 12, NULL});
-    return out->metadata == NULL ? CLI_FAILED : CLI_OK;
+    if (out->metadata == NULL) return CLI_FAILED;
+    out->brokers =
+        talk_get(out, (size_t)MAX(out->metadata->brokers.count, 0) * sizeof(*out->brokers));
+    if (out->brokers == NULL) return CLI_FAILED;
+    while (out->broker_count < out->metadata->brokers.count)
+        out->brokers[out->broker_count++].fd = -1;
+    return CLI_OK;
 }
 
 void talk_close(struct talk *talk)
 {
     if (talk->boot.fd >= 0) dial_close(&talk->boot);
-    for (int i = 0; i < TALK_BROKERS_MAX; i++)
+    for (int i = 0; i < talk->broker_count; i++)
         if (talk->brokers[i].fd >= 0) dial_close(&talk->brokers[i]);
+    client_security_close(&talk->security);
     arena_free(&talk->arena);
 }
 
 struct dial *talk_broker(struct talk *talk, int32_t id)
 {
-    int32_t count = MIN(talk->metadata->brokers.count, TALK_BROKERS_MAX);
+    int32_t count = MIN(talk->metadata->brokers.count, talk->broker_count);
     for (int32_t i = 0; i < count; i++) {
         const struct metadata_response_metadata_response_broker *broker =
             &talk->metadata->brokers.items[i];
@@ -162,10 +152,10 @@ struct dial *talk_broker(struct talk *talk, int32_t id)
         if (talk->brokers[i].fd >= 0) return &talk->brokers[i];
         (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)broker->host.size,
                        (const char *)broker->host.data);
-        int result = reach(talk, &host, &talk->brokers[i]);
-        if (result == 0) return &talk->brokers[i];
+        const char *error = talk_reach(talk, &host, &talk->brokers[i]);
+        if (error == NULL) return &talk->brokers[i];
         (void)cli_fail(talk->cli, CLI_FAILED, "broker %d at %s:%d: %s", id, host.name, broker->port,
-                       strerror(-result));
+                       error);
         return NULL;
     }
     (void)cli_fail(talk->cli, CLI_FAILED, "broker %d is not available", id);

@@ -2,15 +2,13 @@
  * brokers of a cluster.
  *
  * Over the wire library and dial.h, not librdkafka: older librdkafkas cannot describe groups of the
- * new protocol. So no TLS and no SASL. A question that fails was said on standard error. */
+ * new protocol. A question that fails was said on standard error. */
 #pragma once
 
 #include "cli/cli.h"
-#include "cli/client/client_config.h"
+#include "cli/client/client_security.h"
 #include "cli/client/dial.h"
 #include "gen/errors.h"
-
-#define TALK_BROKERS_MAX 64
 
 #define TALK_OPTIONS                                                                               \
     CLIENT_CONFIG_OPTIONS, CLI_OPTION("timeout", 0, "SECONDS", "Request timeout (default: 10)."),  \
@@ -24,13 +22,19 @@ struct talk {
     int timeout_ms;
     struct dial boot;
     const struct metadata_response *metadata; /* All brokers and topics. */
-    struct dial brokers[TALK_BROKERS_MAX];    /* By their place in the metadata. */
+    struct dial *brokers;                     /* By their place in the metadata. */
+    int32_t broker_count;
+    struct client_security security;
 };
 
 /* Reach the cluster by the command's options. CLI_OK, or it was said. talk_close in any case.
  */
 MUST_USE enum cli_exit talk_open(struct cli *cli, struct talk *out);
 void talk_close(struct talk *talk);
+
+/* Connects to any host with the command's security settings; the caller closes `dial`. Returns
+ * NULL, or the error, which is not printed. */
+MUST_USE const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial);
 
 /* The connection to a broker of the cluster; NULL: said. */
 MUST_USE struct dial *talk_broker(struct talk *talk, int32_t id);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/diagnose/check_transport.h"
 
 #define HOST_BYTES 256
 
@@ -30,8 +31,14 @@ static int run_suite(struct cli *cli,
     struct check_report report;
 
     enum cli_exit code = split(cli, cli->words[0], host, &target.port);
+    struct check_secure_transport secure = {0};
+    struct arena arena;
+    arena_init(&arena, cli->mem, 0);
+    if (code == CLI_OK) code = check_transport_open(cli, &arena, &target, &secure);
+    bool ran = code == CLI_OK && check_suite_run(suite, &target, wish, cli->mem, &report);
+    client_security_close(&secure.security);
+    arena_free(&arena);
     if (code != CLI_OK) return (int)code;
-    bool ran = check_suite_run(suite, &target, wish, cli->mem, &report);
     if (!ran) code = (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", report.trouble);
     if (ran && cli_has(cli, "json")) check_report_json(&cli->out, &report);
     if (ran && !cli_has(cli, "json")) check_report_text(&cli->out, &report);
@@ -61,6 +68,7 @@ static int run_broker_liveness(struct cli *cli)
 static const struct cli_option options[] = {
     CLI_FLAG("json", 0, "Print one line of JSON instead of the table."),
     CLI_OPTION("only", 0, "TEXT", "Run only the cases whose id contains TEXT."),
+    CLIENT_PROPERTY_OPTIONS,
     CLI_OPTIONS_END,
 };
 
@@ -72,6 +80,7 @@ static const struct cli_option liveness_options[] = {
                0,
                "COMMAND",
                "Shell command that restarts the server; enables the restart cases."),
+    CLIENT_PROPERTY_OPTIONS,
     CLI_OPTIONS_END,
 };
 

@@ -1,7 +1,7 @@
 /* doctor.c - `dohle doctor`: walk the way that a client walks, and name the hop that fails.
  *
- *   resolve -> connect -> ApiVersions -> Metadata -> each advertised address: resolve, connect,
- *   ApiVersions, Metadata (is it the same cluster?) -> with --write: produce, fetch
+ *   resolve -> connect -> TLS -> ApiVersions -> SASL -> Metadata -> each advertised address:
+ * resolve, connect, ApiVersions, Metadata (is it the same cluster?) -> with --write: produce, fetch
  *
  * What follows is only walked if what comes before works; each broker is. */
 #include "cli/diagnose/doctor.h"
@@ -20,6 +20,7 @@
 #include "gen/metadata_response.h"
 #include "gen/sasl_handshake_request.h"
 #include "gen/sasl_handshake_response.h"
+#include "security/sasl/sasl.h"
 
 #define METADATA_KEY       3
 #define SASL_HANDSHAKE_KEY 17
@@ -92,6 +93,8 @@ void doctor_reach(struct doctor *doctor,
 {
     memset(out, 0, sizeof(*out));
     out->refused = "";
+    dial->mem = doctor->cli->mem;
+    dial->security = doctor->security;
     int code = dial_resolve(host, &out->addresses);
     if (code != 0) {
         out->error = DOCTOR_RESOLVE + code;
@@ -150,6 +153,46 @@ static bool walk_to_target(struct doctor *doctor, struct dial *dial)
     return true;
 }
 
+/* ---- TLS and SASL ---------------------------------------------------------------------------- */
+
+static bool passed(struct doctor *doctor,
+                   const char *hop,
+                   const struct dial *dial,
+                   enum dial_result result)
+{
+    if (result == DIAL_OK) return true;
+    doctor_found(
+        doctor, DOCTOR_FAIL, hop,
+        doctor_text(doctor, "%s %s", doctor->reached.text, dial_result_text(dial, result)));
+    doctor_why_answer(doctor, hop, dial, result);
+    return false;
+}
+
+static bool check_tls(struct doctor *doctor, struct dial *dial)
+{
+    struct tls_certificate peer;
+    if (!passed(doctor, "TLS", dial, dial_start_tls(dial))) return false;
+    const struct tls_session *session = dial_tls_session(dial);
+    if (session == NULL || !tls_session_peer(session, &peer)) return true;
+    int64_t days = (peer.expires_wall_ms - clock_us(CLOCK_REALTIME) / 1000) / 86400000;
+    doctor_found(doctor, days < 30 ? DOCTOR_WARN : DOCTOR_OK, "TLS",
+                 doctor_text(doctor, "%s, certificate %s, issuer %s, expires on %s",
+                             tls_session_version(session), peer.subject, peer.issuer,
+                             peer.expires));
+    return true;
+}
+
+static bool check_sasl(struct doctor *doctor, struct dial *dial)
+{
+    const struct sasl_login *login = doctor->security->login;
+    if (!passed(doctor, "SASL", dial, dial_authenticate(dial))) return false;
+    if (login != NULL)
+        doctor_found(
+            doctor, DOCTOR_OK, "SASL",
+            doctor_text(doctor, "authenticated with %s", sasl_mechanism_name(login->mechanism)));
+    return true;
+}
+
 /* ---- ApiVersions and Metadata ---------------------------------------------------------------- */
 
 static int16_t feature_level(const struct api_versions_response *response, const char *name)
@@ -165,13 +208,7 @@ static bool walk_versions(struct doctor *doctor, struct dial *dial)
     struct api_versions_response response;
     doctor_begin(doctor);
     enum dial_result result = dial_versions(dial, &doctor->arena, &response);
-    if (result != DIAL_OK) {
-        doctor_found(
-            doctor, DOCTOR_FAIL, "ApiVersions",
-            doctor_text(doctor, "%s %s", doctor->reached.text, dial_result_text(dial, result)));
-        doctor_why_answer(doctor, "ApiVersions", dial, result);
-        return false;
-    }
+    if (!passed(doctor, "ApiVersions", dial, result)) return false;
     if (response.error_code != 0) {
         doctor_found(doctor, DOCTOR_FAIL, "ApiVersions", "returned an error");
         doctor_why_error(doctor, "ApiVersions", response.error_code, VIEW_NULL);
@@ -203,7 +240,8 @@ static enum dial_result ask_metadata(struct doctor *doctor,
  * else its mechanisms. */
 static const char *sasl_mechanisms(struct doctor *doctor)
 {
-    struct dial dial = {.fd = -1, .mem = doctor->cli->mem};
+    struct client_security without_login = {.tls = doctor->security->tls};
+    struct dial dial = {.fd = -1, .security = &without_login, .mem = doctor->cli->mem};
     struct api_versions_response versions;
     struct sasl_handshake_request request;
     struct sasl_handshake_response response;
@@ -228,7 +266,8 @@ static const char *sasl_mechanisms(struct doctor *doctor)
 
 static void metadata_failed(struct doctor *doctor, const struct dial *dial, enum dial_result result)
 {
-    const char *mechanisms = result == DIAL_CLOSED ? sasl_mechanisms(doctor) : NULL;
+    const char *mechanisms =
+        result == DIAL_CLOSED && doctor->security->login == NULL ? sasl_mechanisms(doctor) : NULL;
     doctor_found(
         doctor, DOCTOR_FAIL, "Metadata",
         doctor_text(doctor, "%s %s", doctor->reached.text, dial_result_text(dial, result)));
@@ -345,8 +384,8 @@ static bool any_failed(const struct doctor *doctor)
 static void walk(struct doctor *doctor)
 {
     struct dial dial = {.fd = -1, .mem = doctor->cli->mem};
-    if (walk_to_target(doctor, &dial) && walk_versions(doctor, &dial) &&
-        walk_metadata(doctor, &dial)) {
+    if (walk_to_target(doctor, &dial) && check_tls(doctor, &dial) && walk_versions(doctor, &dial) &&
+        check_sasl(doctor, &dial) && walk_metadata(doctor, &dial)) {
         for (uint32_t i = 0; i < doctor->broker_count; i++)
             walk_to_broker(doctor, &doctor->brokers[i]);
         if (cli_has(doctor->cli, "write") && !any_failed(doctor)) doctor_write(doctor, &dial);
@@ -409,7 +448,7 @@ static void json_end(struct doctor *doctor)
     out_text(out, "}\n");
 }
 
-static int diagnose(struct cli *cli, const char *where)
+static int diagnose(struct cli *cli, const char *where, const struct client_security *security)
 {
     long long timeout_s = 5;
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 300}, &timeout_s);
@@ -419,6 +458,7 @@ static int diagnose(struct cli *cli, const char *where)
     struct doctor *doctor = mem_get(cli->mem, sizeof(*doctor));
     if (doctor == NULL) return cli_fail(cli, CLI_FAILED, "out of memory");
     doctor->cli = cli;
+    doctor->security = security;
     doctor->json = cli_has(cli, "json");
     doctor->timeout_ms = (int)timeout_s * 1000;
     int result = CLI_OK;
@@ -446,16 +486,19 @@ static int run(struct cli *cli)
 {
     struct arena arena;
     struct client_config config;
+    struct client_security security = {0};
     char first[300];
     if (cli->word_count > 0 && cli_has(cli, "bootstrap"))
         return cli_fail(cli, CLI_USAGE, "HOST:PORT and --bootstrap cannot be used together");
     arena_init(&arena, cli->mem, 0);
     enum cli_exit code = client_config_read(cli, &arena, &config);
-    if (code == CLI_OK) code = client_config_require_plaintext(cli, &config);
+    if (code == CLI_OK) code = client_security_open(cli, &config, &arena, &security);
     const char *servers = cli->word_count > 0 ? cli->words[0] : config.bootstrap;
     (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(servers, ","), servers);
+    int result = code == CLI_OK ? diagnose(cli, first, &security) : (int)code;
+    client_security_close(&security);
     arena_free(&arena);
-    return code == CLI_OK ? diagnose(cli, first) : (int)code;
+    return result;
 }
 
 static const struct cli_option options[] = {
@@ -478,7 +521,8 @@ const struct cli_command command_doctor = {
         "sends ApiVersions and Metadata, connects to each advertised listener, and with "
         "--write produces and fetches one record. Reports the first step that fails, its cause "
         "and possible fixes. HOST:PORT defaults to the first bootstrap server.\n\n"
-        "Detects listeners that require TLS or SASL, but supports neither.\n\n"
+        "Uses TLS and SASL as -F and -X say. Recognizes a wrong security protocol, an expired "
+        "certificate, a wrong host name, an unknown CA and a wrong SASL mechanism.\n\n"
         "The exit code is 0 if clients can connect, even with warnings, and 1 otherwise.",
     .options = options,
     .words_max = 1,

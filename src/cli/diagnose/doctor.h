@@ -9,6 +9,7 @@
 #pragma once
 
 #include "cli/cli.h"
+#include "cli/client/client_security.h"
 #include "cli/client/dial.h"
 
 #define DOCTOR_STEPS_MAX   256
@@ -41,6 +42,7 @@ struct doctor_broker {
 struct doctor {
     struct cli *cli;
     struct arena arena;
+    const struct client_security *security;
     bool json;
     int timeout_ms;
     struct dial_host target;

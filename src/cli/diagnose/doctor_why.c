@@ -125,13 +125,73 @@ static void why_tls(struct doctor *doctor, const char *hop)
     change(found, "or use a PLAINTEXT listener of the broker, on another port");
 }
 
+struct security_advice {
+    const char *kind, *fix;
+};
+
+static const struct security_advice tls_advice[] = {
+    [TLS_PROBLEM_OTHER] =
+        {"tls-handshake",
+                             "see the broker's log; compare ssl.enabled.protocols and ssl.cipher.suites, and check whether ssl.client.auth requires a client certificate"           },
+    [TLS_PROBLEM_NOT_TLS] =
+        {"tls-unused",
+                             "use the port of an SSL or SASL_SSL listener, or the listener's own security.protocol"                                                                 },
+    [TLS_PROBLEM_EXPIRED] =
+        {"tls-expired",
+                             "renew the certificate and reload the broker's keystore; also check this machine's clock"                                                              },
+    [TLS_PROBLEM_HOST_NAME] =
+        {"tls-host-name",
+                             "use a name of the certificate in bootstrap.servers and advertised.listeners, or issue a certificate with this host as a subject alternative name"     },
+    [TLS_PROBLEM_UNKNOWN_CA] =
+        {"tls-unknown-ca",
+                             "add the CA to ssl.truststore.location (Java) or ssl.ca.location (librdkafka); intermediate CAs belong in the broker's keystore"                       },
+    [TLS_PROBLEM_CLIENT_CERTIFICATE] =
+        {"tls-client-certificate",
+                             "use a valid certificate from a CA that the broker trusts: ssl.keystore.location (Java), or ssl.certificate.location and ssl.key.location (librdkafka)"},
+};
+
+static struct security_advice security_advice_for(const struct dial *dial, enum dial_result result)
+{
+    switch (result) {
+    case DIAL_TLS_FAILED: return tls_advice[dial->tls_problem];
+    case DIAL_SASL_UNUSED:
+        return (struct security_advice){
+            "sasl-unused", "use the port of a SASL listener, or a security.protocol without SASL"};
+    case DIAL_SASL_MECHANISM:
+        return (struct security_advice){
+            "sasl-mechanism",
+            "set sasl.mechanism to one that is offered, or add it to the broker's sasl.enabled.mechanisms"};
+    case DIAL_SASL_FAILED:
+        return (struct security_advice){
+            "sasl-credentials",
+            "check the credentials in sasl.jaas.config (Java), or sasl.username and sasl.password (librdkafka); the broker's log has the details"};
+    default: return (struct security_advice){0};
+    }
+}
+
+/* False: the failure is not one of TLS or SASL. */
+static bool why_security(struct doctor *doctor,
+                         const char *hop,
+                         const struct dial *dial,
+                         enum dial_result result)
+{
+    struct security_advice advice = security_advice_for(dial, result);
+    if (advice.kind == NULL) return false;
+    struct doctor_diagnosis *found = begin(doctor, hop, advice.kind);
+    if (found == NULL) return true;
+    found->cause = doctor_text(doctor, "The server %s.", dial_result_text(dial, result));
+    change(found, advice.fix);
+    return true;
+}
+
 void doctor_why_answer(struct doctor *doctor,
                        const char *hop,
                        const struct dial *dial,
                        enum dial_result result)
 {
+    if (why_security(doctor, hop, dial, result)) return;
     enum dial_smell smell = dial_smell(dial, &doctor->reached, doctor->timeout_ms);
-    if (smell == DIAL_SMELLS_TLS) {
+    if (smell == DIAL_SMELLS_TLS && doctor->security->tls == NULL) {
         why_tls(doctor, hop);
         return;
     }
@@ -164,9 +224,13 @@ void doctor_why_sasl(struct doctor *doctor, const char *hop, const char *mechani
                                "The listener requires SASL authentication; it offers %s. An "
                                "unauthenticated client is disconnected.",
                                mechanisms[0] == '\0' ? "no mechanism" : mechanisms);
-    change(found, "in the client's configuration: security.protocol=SASL_PLAINTEXT, sasl.mechanism "
-                  "(one of these), and user and password (sasl.jaas.config in Java, sasl.username "
-                  "and sasl.password in librdkafka)");
+    change(found,
+           doctor_text(
+               doctor,
+               "in the client's configuration: security.protocol=%s, sasl.mechanism "
+               "(one of these), and user and password (sasl.jaas.config in Java, sasl.username "
+               "and sasl.password in librdkafka)",
+               doctor->security->tls != NULL ? "SASL_SSL" : "SASL_PLAINTEXT"));
 }
 
 /* ---- the advertised address ------------------------------------------------------------------ */
