@@ -14,6 +14,9 @@
 
 #define EXPIRY_WARNING_MS (30 * INT64_C(86400000))
 
+static const char self_check_failed[] =
+    "brokers with these stores could not connect to each other: ";
+
 struct entry {
     char name[NODE_NAME_BYTES];
     struct tls_context *context;
@@ -142,11 +145,11 @@ static struct tls_context *load(const struct source *source,
     if (source->node->process->state < PROCESS_SERVING) old = NULL;
     struct tls_context *next = tls_context_new(&settings, &error);
     bool ok = next != NULL && (old == NULL || tls_context_may_replace(old, next, &error));
-    if (ok && entry->inter_broker) {
-        stage = "brokers with these stores could not connect to each other: ";
+    if (ok && old != NULL && entry->inter_broker) {
+        stage = self_check_failed;
         ok = tls_context_can_connect(next, next, &error);
         /* Stores that no longer work, such as an expired certificate, may be replaced freely. */
-        if (ok && old != NULL && tls_context_can_connect(old, old, &error))
+        if (ok && tls_context_can_connect(old, old, &error))
             ok = tls_context_can_connect(old, next, &error) &&
                  tls_context_can_connect(next, old, &error);
     }
@@ -195,7 +198,9 @@ static bool load_all(struct node *first)
         entry->context = load(&source, entry, old, why);
         if (entry->context == NULL) {
             say(first->say, SAY_ERROR, SAY_IN_CONFIG, "%s%s", why,
-                old != NULL ? "; the previous stores stay in use" : "");
+                old != NULL && first->process->state >= PROCESS_SERVING
+                    ? "; the previous stores stay in use"
+                    : "");
             entry->context = old;
             ok = false;
             continue;
@@ -216,6 +221,22 @@ int listener_tls_open(struct node *first)
     for (uint32_t i = 0; i < process->shard_count; i++)
         transport_set_tls_provider(process->peers[i]->shard, provide);
     return load_all(first) ? 0 : -EINVAL;
+}
+
+int listener_tls_start(struct node *first)
+{
+    const struct table *table = &first->process->tls->table;
+    if (!load_all(first)) return -EINVAL;
+    for (const struct entry *entry = table->entries; entry < table->entries + table->count;
+         entry++) {
+        struct tls_error error;
+        if (!entry->inter_broker || tls_context_can_connect(entry->context, entry->context, &error))
+            continue;
+        say(first->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s%s", entry->name,
+            self_check_failed, error.text);
+        return -EINVAL;
+    }
+    return 0;
 }
 
 void listener_tls_reload(struct node *first)

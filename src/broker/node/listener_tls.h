@@ -14,6 +14,10 @@ struct cluster_override;
 MUST_USE int listener_tls_open(struct node *first);
 void listener_tls_close(struct node *first);
 
+/* Once the metadata has caught up: applies the dynamic settings and checks that the inter-broker
+ * listener trusts itself. 0, or -EINVAL, which was logged. */
+MUST_USE int listener_tls_start(struct node *first);
+
 /* Loads what has changed in the listeners, their settings or their files. A failure is logged, and
  * that listener keeps its stores. */
 void listener_tls_reload(struct node *first);

@@ -348,6 +348,7 @@ static bool take_back(struct node *first)
 
 int listening_open_controller(struct node *first)
 {
+    listener_tls_reload(first); /* The local metadata may name newer stores. */
     int result = 0;
     for (uint32_t i = 0; i < first->options.listener_count && result == 0; i++)
         if (first->options.listeners[i].controller) result = open_one(first, i);
@@ -363,7 +364,7 @@ int listening_open(struct node *first)
     given->loopback = first->options.loopback;
     memcpy(given->listeners, first->options.listeners, sizeof(given->listeners));
     bool back = take_back(first);
-    listener_tls_reload(first);
+    if (listener_tls_start(first) != 0) return -EINVAL;
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
         const struct node_listener *in = &first->options.listeners[i];
         if (in->name[0] == '\0' || first->listeners[i] != NULL) continue;
