@@ -41,6 +41,9 @@ extern const struct cli_command command_topic_list;
 extern const struct cli_command command_txn_abort;
 extern const struct cli_command command_txn_describe;
 extern const struct cli_command command_txn_list;
+extern const struct cli_command command_user_delete;
+extern const struct cli_command command_user_list;
+extern const struct cli_command command_user_set;
 extern const struct cli_command command_wire_decode;
 extern const struct cli_command command_wire_encode;
 extern const struct cli_command command_wire_diff;
@@ -77,6 +80,9 @@ const struct cli_command *const cli_commands[] = {
     &command_txn_list,
     &command_txn_describe,
     &command_txn_abort,
+    &command_user_set,
+    &command_user_list,
+    &command_user_delete,
     &command_acl_add,
     &command_acl_list,
     &command_acl_remove,
@@ -108,6 +114,7 @@ const struct cli_family cli_families[] = {
     {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
     {"group", CLI_TALK, "consumer groups: list, describe, reset-offsets, delete"},
     {"txn", CLI_TALK, "transactions: list, describe, abort"},
+    {"user", CLI_TALK, "SCRAM users: set, list, delete"},
     {"acl", CLI_TALK, "access control: add, list, remove"},
     {"cluster", CLI_TALK, "clusters: describe, brokers, quorum, health, rebalance"},
     {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int read_open_file(int fd, uint32_t max_bytes, struct arena *arena, struct view *out)
+int file_read_descriptor(int fd, uint32_t max_bytes, struct arena *arena, struct view *out)
 {
     struct stat status;
     if (fstat(fd, &status) != 0) return -errno;
@@ -16,7 +16,7 @@ static int read_open_file(int fd, uint32_t max_bytes, struct arena *arena, struc
     uint8_t *bytes = arena_get(arena, room + 1);
     if (bytes == NULL) return -ENOMEM;
     while (size < room) {
-        ssize_t got = read(fd, bytes + size, room - size);
+        ssize_t got = pread(fd, bytes + size, room - size, (off_t)size);
         if (got < 0 && errno != EINTR) return -errno;
         if (got == 0) break;
         if (got > 0) size += (size_t)got;
@@ -29,7 +29,7 @@ int file_read_all(const char *path, uint32_t max_bytes, struct arena *arena, str
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* Opening a FIFO must not wait. */
     if (fd < 0) return -errno;
-    int result = read_open_file(fd, max_bytes, arena, out);
+    int result = file_read_descriptor(fd, max_bytes, arena, out);
     (void)close(fd);
     return result;
 }

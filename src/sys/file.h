@@ -9,3 +9,7 @@ MUST_USE int file_read_all(const char *path,
                            uint32_t max_bytes,
                            struct arena *arena,
                            struct view *out);
+MUST_USE int file_read_descriptor(int fd,
+                                  uint32_t max_bytes,
+                                  struct arena *arena,
+                                  struct view *out);

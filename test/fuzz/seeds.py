@@ -96,6 +96,23 @@ def seed_record():
             yield bytes([2 + 4 * codec, 11]) + path.read_bytes()[61:]
 
 
+def seed_jaas():
+    for module in ("PlainLoginModule", "com.sun.security.auth.module.Krb5LoginModule", "example.OtherLoginModule"):
+        for options in ("", 'user_a="b\\"\\101\\n" c=d', "/* x */ a = 'b' // y\n"):
+            entry = f"{module} required {options};"
+            yield entry.encode()
+            yield f"Client {{ {entry} }};\r\nKafkaServer {{ {entry} {entry} }};".encode()
+
+
+def seed_sasl():
+    yield from (b"\0\0alice\0secret", b"\0bob\0alice\0secret", b"\0alice")
+    for mechanism, proof in ((b"\1", b"A" * 43 + b"="), (b"\2", b"A" * 86 + b"==")):
+        for first in (b"n,,n=alice,r=x", b"n,a=a=2C=3D,n=a=2C=3D,r=x,a=b", b"n,,n=alice,r=x,tokenauth=true"):
+            yield mechanism + first + b"\xff@,x=y,p=" + proof
+    yield b"\3n,a=b,\1auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIiwiZXhwIjo5LCJzY29wZSI6ImEifQ.\1x=y\1\1\xff\1"
+    yield b'\4{"sub":"a\\u00e9","iat":1.5,"exp":1e3,"scope":["b","a"],"x":{"y":null}}'
+
+
 def main():
     target, place = sys.argv[1], Path(sys.argv[2])
     seeds = list(globals()["seed_" + target]())

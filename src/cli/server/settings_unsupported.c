@@ -16,17 +16,24 @@ static bool has_sasl_listener(const struct settings *settings)
     return false;
 }
 
-/* Does `name` start with the prefix of a configured listener? Kafka wants it in lower case. */
+/* Kafka wants the prefix in lower case. */
+static bool has_prefix(const char *name, struct view listener)
+{
+    char prefix[NODE_NAME_BYTES + 16];
+    (void)snprintf(prefix, sizeof(prefix), "listener.name.%.*s.", (int)listener.size,
+                   listener.data);
+    for (char *c = prefix; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+/* Does `name` start with the prefix of a listener that the node has or connects to? */
 static bool names_listener(const struct settings *settings, const char *name)
 {
-    for (uint32_t i = 0; i < settings->listener_count; i++) {
-        char prefix[NODE_NAME_BYTES + 16];
-        (void)snprintf(prefix, sizeof(prefix), "listener.name.%s.", settings->listeners[i].name);
-        for (char *c = prefix; *c != '\0'; c++)
-            *c = (char)tolower((unsigned char)*c);
-        if (strncmp(name, prefix, strlen(prefix)) == 0) return true;
-    }
-    return false;
+    for (uint32_t i = 0; i < settings->listener_count; i++)
+        if (has_prefix(name, view_of_string(settings->listeners[i].name))) return true;
+    struct view rest = config_list(settings_value(settings, "controller.listener.names")), first;
+    return config_list_next(&rest, &first) && has_prefix(name, first);
 }
 
 /* An implemented setting can still have a value or a prefix that does nothing. */

@@ -22,6 +22,7 @@
 #include "broker/monitoring/stats.h"
 #include "broker/raft/raft.h"
 #include "cli/server/start_cluster.h"
+#include "cli/server/start_secure.h"
 #include "console/console.h"
 #include "io/posix/posix.h"
 #include "sys/memory.h"
@@ -69,6 +70,7 @@ struct start {
     struct process *node;
     struct console *console;
     struct start_tap tap;
+    struct start_secure *secure; /* NULL without --secure. */
 };
 
 /* What the process has computed until now lies between exec and here. */
@@ -98,6 +100,8 @@ static enum cli_exit collect_set(struct start *start)
         code = add_set(start, "listeners=PLAINTEXT://127.0.0.1:0");
     for (size_t i = 0; start->test.on && i < ARRAY_SIZE(quick) && code == CLI_OK; i++)
         code = add_set(start, quick[i]);
+    for (size_t i = 0; start->secure != NULL && i < START_SECURE_SETTINGS && code == CLI_OK; i++)
+        code = add_set(start, start->secure->set[i]);
     int at = 0;
     const char *text;
     while (code == CLI_OK && (text = cli_next(start->cli, "set", &at)) != NULL)
@@ -123,6 +127,7 @@ static enum cli_exit open_node(struct start *start)
     enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
     if (code != CLI_OK) return code;
     if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
+    if (start->secure != NULL) options.format = &start->secure->format;
     options.ios = start->ios;
     options.shard_count = start->shard_count;
     start->node = node_start(&options);
@@ -251,16 +256,21 @@ void start_test_finish_ready(struct cli *cli,
     out_format(out, ",\"ms\":%.1f}\n", ready_ms(exec_us));
 }
 
-static void put_ready_json(struct start *start)
+static enum cli_exit put_ready_json(struct start *start)
 {
     struct out *out = &start->cli->out;
     struct io_address address;
     node_address(start->node, &address);
+    if (start->secure != NULL &&
+        start_secure_write(start->cli, start->secure, start->test.directory, &address) != CLI_OK)
+        return CLI_FAILED;
     out_format(out, "{\"ready\":true,\"bootstrap\":\"%s:%u\",\"port\":%u,\"pid\":%d,\"node\":%d",
                address.host, address.port, address.port, (int)getpid(), start->settings.node_id);
     out_text(out, ",\"cluster\":");
     out_quoted(out, view_of_string(start->node->cluster_id));
+    if (start->secure != NULL) start_secure_put_ready(start->secure, out);
     start_test_finish_ready(start->cli, &start->test, &start->settings, start->exec_us);
+    return CLI_OK;
 }
 
 /* ---- serving --------------------------------------------------------------------------------- */
@@ -306,7 +316,7 @@ static enum cli_exit serve(struct start *start)
             return (enum cli_exit)cli_fail(
                 start->cli, CLI_FAILED,
                 "could not create the thread that watches the parent process");
-        put_ready_json(start);
+        if (put_ready_json(start) != CLI_OK) return CLI_FAILED;
     } else {
         put_ready(start);
     }
@@ -397,6 +407,14 @@ static enum cli_exit begin_test(struct start *start)
         .count = (int)count,
         .run_node = run_cluster_node,
     };
+    if (cli_has(cli, "secure")) {
+        if (count > 0 || !cli_has(cli, "test"))
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                           "--secure goes with --test, without --nodes");
+        start->secure = start_secure_new(&start->config);
+        if (start->secure == NULL)
+            return (enum cli_exit)cli_fail(cli, CLI_FAILED, "OpenSSL could not generate the keys");
+    }
     start->test.on = cli_has(cli, "test");
     if (start->test.on) return start_test_begin(cli, &start->test);
     if (count == 0 && !cli_has(cli, "topic")) return CLI_OK;
@@ -442,12 +460,14 @@ static const struct cli_option options[] = {
     {"test",            't', NULL,              NULL,
      "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
      "ready line as JSON; exits when standard input closes or the parent process exits"                                                                              },
+    {"secure",          0,   NULL,              NULL,
+     "with --test: SASL_SSL and ACLs; the ready line has a new CA and user"                                                                                          },
     {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"                                           },
     {"nodes",           0,   "N",               NULL,
      "with --test: a cluster of N processes, controlled by lines on standard input: start, stop, restart, kill, pause or resume NODE...; leader TOPIC PARTITION NODE"},
     {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"                                          },
     {"tap",             0,   "FILE",            NULL,
-     "capture all requests and responses (pcapng), for `wire decode --pcap`, tshark and Wireshark"                                                                   },
+     "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                                                   },
     {NULL,              0,   NULL,              NULL,                    NULL                                                                                        },
 };
 

@@ -43,7 +43,7 @@ struct start_test {
 /* Make the directory, read --topic, find out who ends us. An enum cli_exit; said if not CLI_OK. */
 MUST_USE enum cli_exit start_test_begin(struct cli *cli, struct start_test *test);
 
-/* Create the topics on a node that is ready, over a socket as any client. False: it was said. */
+/* Create the topics on a node that is ready, without a login. False: it was said. */
 MUST_USE bool start_test_topics(const struct start_test *test,
                                 struct process *node,
                                 const struct say *say);

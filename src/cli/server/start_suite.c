@@ -3,28 +3,25 @@
  * Its directory is private and goes with it. It ends when the process that started it ends, told by
  * a pidfd (the death signal of prctl follows the parent's *thread*, which in Java and Go is not
  * what is meant), and when standard input ends, if that is a pipe, a socket or a terminal. */
-#include <arpa/inet.h>
 #include <errno.h>
 #include <ftw.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "broker/broker.h"
+#include "broker/controller/controller.h"
 #include "cli/clock.h"
 #include "cli/server/start.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
 #include "gen/errors.h"
-#include "gen/request_header.h"
-#include "sys/memory.h"
 
-#define SUITE_FRAME_BYTES 65536u
-#define SUITE_WAIT_MS     10000
+#define SUITE_WAIT_MS 10000
 
 /* ---- beginning and ending -------------------------------------------------------------------- */
 
@@ -176,40 +173,6 @@ void start_test_request(const struct start_test *test,
     request->timeout_ms = SUITE_WAIT_MS;
 }
 
-static struct view build_request(const struct start_test *test, uint8_t *out, size_t room)
-{
-    static const int16_t version = 5;
-    struct create_topics_request_creatable_topic topics[START_TOPICS_MAX];
-    struct create_topics_request request;
-    start_test_request(test, topics, &request);
-    struct request_header header = {wire_create_topics_request.api_key, version, 1, VIEW("dohle"),
-                                    VIEW_EMPTY};
-    const struct wire_form *head = wire_form(&wire_request_header, 2);
-    const struct wire_form *body = wire_form(&wire_create_topics_request, version);
-    size_t size = wire_size(head, &header) + wire_size(body, &request);
-    if (size + 4 > room) return VIEW_NULL;
-    store_be32(out, (uint32_t)size);
-    size_t at = 4 + wire_encode(head, &header, out + 4, NULL, 0, NULL);
-    at += wire_encode(body, &request, out + at, NULL, 0, NULL);
-    return view_of(out, (uint32_t)at);
-}
-
-/* Receive a whole frame while the node turns. Its size without the length, or -1. */
-static int64_t receive_frame(int fd, struct process *node, uint8_t *out, size_t room)
-{
-    size_t at = 0;
-    int64_t limit_ms = clock_now_ms() + SUITE_WAIT_MS;
-    while (clock_now_ms() < limit_ms) {
-        ssize_t got = recv(fd, out + at, room - at, MSG_DONTWAIT);
-        if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) return -1;
-        if (got > 0) at += (size_t)got;
-        if (at >= 4 && load_be32(out) + 4 > room) return -1;
-        if (at >= 4 && load_be32(out) + 4 == at) return (int64_t)at - 4;
-        if (got < 0) (void)node_turn(node, clock_now_ms() + 10);
-    }
-    return -1;
-}
-
 bool start_test_created(const struct create_topics_response *response, const struct say *say_to)
 {
     bool fine = true;
@@ -226,55 +189,46 @@ bool start_test_created(const struct create_topics_response *response, const str
     return fine;
 }
 
-/* Correlation id and an empty tag section stand before
- * the body. */
-static bool check_reply(struct view frame, struct mem *mem, const struct say *say_to)
-{
-    struct arena arena;
-    struct create_topics_response response;
-    arena_init(&arena, mem, 0);
-    struct reader in = reader_of(view_of(frame.data + 5, frame.size - 5));
-    bool fine = wire_decode(&in, wire_form(&wire_create_topics_response, 5), &arena, &response);
-    fine = fine && start_test_created(&response, say_to);
-    arena_free(&arena);
-    return fine;
-}
+struct creation {
+    struct controller_call call;
+    bool done;
+    int16_t error;
+};
 
-static int connect_to(const struct process *node)
+static void creation_done(struct controller_call *call, int16_t error)
 {
-    struct io_address address;
-    struct sockaddr_in to = {.sin_family = AF_INET};
-    node_address(node, &address);
-    to.sin_port = htons(address.port);
-    const char *host = strcmp(address.host, "0.0.0.0") == 0 || strcmp(address.host, "::") == 0
-                           ? "127.0.0.1"
-                           : address.host;
-    if (inet_pton(AF_INET, host, &to.sin_addr) != 1) return -1;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0) return fd;
-    if (fd >= 0) close(fd);
-    return -1;
+    struct creation *creation = container_of(call, struct creation, call);
+    creation->done = true;
+    creation->error = error;
 }
 
 bool start_test_topics(const struct start_test *test,
                        struct process *node,
                        const struct say *say_to)
 {
-    uint8_t bytes[SUITE_FRAME_BYTES];
     if (test->topic_count == 0) return true;
-    struct view request = build_request(test, bytes, sizeof(bytes));
-    int fd = connect_to(node);
-    int64_t size = -1;
-    if (fd >= 0 && !request.null &&
-        send(fd, request.data, request.size, MSG_NOSIGNAL) == (ssize_t)request.size)
-        size = receive_frame(fd, node, bytes, sizeof(bytes));
-    if (fd >= 0) close(fd);
-    if (size < 5) {
+    struct create_topics_request_creatable_topic topics[START_TOPICS_MAX];
+    struct create_topics_request request;
+    struct create_topics_response response;
+    struct arena arena;
+    arena_init(&arena, node->peers[0]->mem, 0);
+    start_test_request(test, topics, &request);
+    wire_defaults(&wire_create_topics_response, &response);
+    struct creation creation = {0};
+    creation.call = (struct controller_call){.api_key = API_CREATE_TOPICS,
+                                             .version = 5,
+                                             .in = &request,
+                                             .out = &response,
+                                             .arena = &arena,
+                                             .timeout_ms = SUITE_WAIT_MS,
+                                             .done = creation_done};
+    controller_submit(node->peers[0], &creation.call);
+    while (!creation.done)
+        (void)node_turn(node, clock_now_ms() + 10);
+    if (creation.error != KAFKA_NONE)
         say(say_to, SAY_ERROR, SAY_IN_START, "the topics were not created: %s",
-            fd < 0 ? "no connection" : "no response");
-        return false;
-    }
-    struct mem mem;
-    memory_init(&mem, 0);
-    return check_reply(view_of(bytes + 4, (uint32_t)size), &mem, say_to);
+            kafka_error_name(creation.error));
+    bool created = creation.error == KAFKA_NONE && start_test_created(&response, say_to);
+    arena_free(&arena);
+    return created;
 }

@@ -11,22 +11,37 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/server/tap_filter.h"
 #include "cli/wire/pcapng.h"
 
 struct tapped {
     struct map_node node;
     const struct io_stream *stream; /* The key. */
     struct pcapng_flow flow;
+    struct start_tap *all;
+    struct tap_filter filter;
 };
+
+/* A full disk or a lack of memory ends the capture, not the server. */
+static void stop(struct start_tap *all)
+{
+    static const char message[] = "dohle: cannot write the --tap file; the capture has stopped\n";
+    if (all->fd >= 0) (void)!write(STDERR_FILENO, message, sizeof(message) - 1);
+    all->fd = -1;
+}
 
 static void append(void *context, const struct stream_segment *segment)
 {
     struct start_tap *all = context;
-    if (all->fd < 0 || pcapng_append(all->fd, segment) == 0) return;
-    /* A full disk ends the capture, not the server. */
-    static const char message[] = "dohle: cannot write the --tap file; the capture has stopped\n";
-    (void)!write(STDERR_FILENO, message, sizeof(message) - 1);
-    all->fd = -1;
+    if (all->fd >= 0 && pcapng_append(all->fd, segment) != 0) stop(all);
+}
+
+static void emit(struct tap_filter *filter, bool received, struct view bytes)
+{
+    struct tapped *tapped = container_of(filter, struct tapped, filter);
+    struct stream_segment segment =
+        pcapng_data(&tapped->flow, received, bytes, clock_us(CLOCK_REALTIME));
+    append(tapped->all, &segment);
 }
 
 /* False: a Unix socket, which no packet can show. */
@@ -48,13 +63,21 @@ static struct tapped *begin(struct start_tap_handle *handle, struct io_stream *s
 {
     struct io_address peer, local;
     struct tapped *new = mem_get(handle->flows.mem, sizeof(*new));
-    if (new == NULL) return NULL;
+    if (new == NULL) {
+        stop(handle->all); /* The filter cannot start in the middle of a frame. */
+        return NULL;
+    }
     io_stream_peer(handle->io, stream, &peer);
     io_stream_local(handle->io, stream, &local);
     new->stream = stream;
+    new->all = handle->all;
+    new->filter.emit = emit;
+    tap_filter_init(&new->filter, handle->flows.mem);
     new->node.key = view_of(&new->stream, sizeof(new->stream));
-    if (!endpoint_of(&peer, &new->flow.client) || !endpoint_of(&local, &new->flow.server) ||
-        !map_insert(&handle->flows, &new->node)) {
+    if (!endpoint_of(&peer, &new->flow.client) || !endpoint_of(&local, &new->flow.server))
+        return mem_put(handle->flows.mem, new, sizeof(*new));
+    if (!map_insert(&handle->flows, &new->node)) {
+        stop(handle->all);
         mem_put(handle->flows.mem, new, sizeof(*new));
         return NULL;
     }
@@ -68,9 +91,7 @@ static void on_bytes(struct io_tap *tap, struct io_stream *stream, bool received
     struct tapped *tapped = find(handle, stream);
     if (tapped == NULL) tapped = begin(handle, stream);
     if (tapped == NULL) return;
-    struct stream_segment segment =
-        pcapng_data(&tapped->flow, received, bytes, clock_us(CLOCK_REALTIME));
-    append(handle->all, &segment);
+    tap_filter_take(&tapped->filter, received, bytes);
 }
 
 static void on_closed(struct io_tap *tap, struct io_stream *stream)
@@ -80,6 +101,7 @@ static void on_closed(struct io_tap *tap, struct io_stream *stream)
     if (tapped == NULL) return;
     pcapng_close(&tapped->flow, clock_us(CLOCK_REALTIME), append, handle->all);
     map_remove(&handle->flows, &tapped->node);
+    tap_filter_free(&tapped->filter);
     mem_put(handle->flows.mem, tapped, sizeof(*tapped));
 }
 
@@ -116,6 +138,7 @@ void start_tap_end(struct start_tap *tap)
         while ((node = map_next(&handle->flows, NULL)) != NULL) {
             struct tapped *tapped = container_of(node, struct tapped, node);
             map_remove(&handle->flows, node);
+            tap_filter_free(&tapped->filter);
             mem_put(handle->flows.mem, tapped, sizeof(*tapped));
         }
         map_free(&handle->flows);

@@ -1,9 +1,12 @@
 /* endpoint.c - reads the JWKS and token endpoints, with libcurl unless they are files. */
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "security/java_options.h"
 #include "security/sasl/oauth.h"
+#include "security/tls/tls.h"
 #include "sys/file.h"
 #include "sys/library.h"
 #include "text/out.h"
@@ -13,8 +16,10 @@
 
 #define FUNCTIONS(X)                                                                               \
     X(curl_global_init)                                                                            \
-    X(curl_easy_init) X(curl_easy_setopt) X(curl_easy_perform) X(curl_easy_getinfo)                \
-        X(curl_easy_strerror) X(curl_easy_cleanup) X(curl_slist_append) X(curl_slist_free_all)
+    X(curl_easy_init)                                                                              \
+    X(curl_easy_setopt)                                                                            \
+    X(curl_easy_perform) X(curl_easy_getinfo) X(curl_easy_strerror) X(curl_easy_cleanup)           \
+        X(curl_slist_append) X(curl_slist_free_all)
 
 struct functions {
     FUNCTIONS(LIBRARY_POINTER)
@@ -33,25 +38,42 @@ static bool load_curl(struct sasl_settings *settings, const char *name, struct e
            sasl_settings_fail(settings, "%s needs the package libcurl4: %s", name, error);
 }
 
-/* Kafka takes the TLS settings of these endpoints from the JAAS options. */
+/* libcurl reads only PEM. */
+static bool convert_trust_store(struct sasl_settings *settings,
+                                const struct tls_settings *tls,
+                                struct view *pem)
+{
+    struct tls_error error;
+    struct tls_context *context = tls_context_new(tls, &error);
+    if (context == NULL) return sasl_settings_fail(settings, "OAuth endpoint: %s", error.text);
+    int fd = memfd_create("truststore", MFD_CLOEXEC);
+    bool converted = fd >= 0 && tls_context_export(context, TLS_PART_TRUST, fd) == 0 &&
+                     file_read_descriptor(fd, SASL_FILE_MAX_BYTES, settings->arena, pem) == 0;
+    if (fd >= 0) (void)close(fd);
+    (void)tls_context_release(context);
+    return converted ||
+           sasl_settings_fail(settings, "OAuth endpoint: could not convert the truststore to PEM");
+}
+
+/* Kafka takes the TLS settings of these endpoints from the JAAS options, or else from the JVM. */
 static bool read_trust_store(struct sasl_settings *settings, struct endpoint *out)
 {
-    const struct jaas *jaas = &settings->jaas;
-    for (const struct jaas_option *option = jaas->options; option != NULL; option = option->next) {
-        struct view name = option->name;
-        if (sasl_skip(&name, "ssl.") && !sasl_skip(&name, "truststore."))
+    struct tls_settings tls = {.client = true};
+    struct view *values = tls.values;
+    for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++) {
+        values[i] = jaas_option(&settings->jaas, JAAS_OAUTHBEARER, tls_setting_name(i));
+        if (!values[i].null && (i < TLS_TRUSTSTORE_TYPE || i > TLS_TRUSTSTORE_CERTIFICATES))
             return sasl_settings_fail(settings, "the JAAS option %s is not supported",
-                                      sasl_string(option->name));
+                                      tls_setting_name(i));
     }
-    out->ca = jaas_option(jaas, JAAS_OAUTHBEARER, "ssl.truststore.certificates");
-    struct view path = jaas_option(jaas, JAAS_OAUTHBEARER, "ssl.truststore.location");
-    if (path.null) path = java_options_property(settings->arena, "javax.net.ssl.trustStore");
-    if (path.null || !out->ca.null) return true;
-    int error = file_read_all(sasl_string(path), SASL_FILE_MAX_BYTES, settings->arena, &out->ca);
-    if (error == 0 && sasl_contains(out->ca, "-----BEGIN CERTIFICATE-----")) return true;
-    return sasl_settings_fail(
-        settings, "the JAAS option ssl.truststore.location: %s: %s", sasl_string(path),
-        error != 0 ? say_errno(error) : "must be PEM; convert it with keytool -list -rfc");
+    if (values[TLS_TRUSTSTORE_LOCATION].null && values[TLS_TRUSTSTORE_CERTIFICATES].null) {
+        values[TLS_TRUSTSTORE_LOCATION] =
+            java_options_property(settings->arena, "javax.net.ssl.trustStore");
+        values[TLS_TRUSTSTORE_PASSWORD] =
+            java_options_property(settings->arena, "javax.net.ssl.trustStorePassword");
+        if (values[TLS_TRUSTSTORE_LOCATION].null) return true;
+    }
+    return convert_trust_store(settings, &tls, &out->ca);
 }
 
 static long timeout_of(struct sasl_settings *settings, const char *name)

@@ -1,0 +1,269 @@
+/* user.c - `dohle user set`, `list` and `delete`: SCRAM credentials. */
+#include <unistd.h>
+
+#include "cli/client/talk.h"
+#include "gen/alter_user_scram_credentials_request.h"
+#include "gen/alter_user_scram_credentials_response.h"
+#include "gen/describe_user_scram_credentials_request.h"
+#include "gen/describe_user_scram_credentials_response.h"
+#include "security/sasl/crypto.h"
+#include "security/sasl/text.h"
+
+#define PASSWORD_MAX_BYTES 4096u
+
+typedef struct describe_user_scram_credentials_response_describe_user_scram_credentials_result
+    user_result;
+
+static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_256, SASL_SCRAM_SHA_512};
+
+static bool is_selected(const struct cli *cli, enum sasl_mechanism mechanism)
+{
+    const char *only = cli_value(cli, "mechanism");
+    return only == NULL || sasl_mechanism_of(view_of_string(only)) == mechanism;
+}
+
+static int user_failed(struct talk *talk, struct view user, int16_t error)
+{
+    char name[256];
+    return talk_fail(
+        talk,
+        sasl_string(sasl_format(&talk->arena, "user \"%s\"", say_bytes(user, name, sizeof(name)))),
+        error);
+}
+
+static void print_change(struct cli *cli,
+                         struct view user,
+                         enum sasl_mechanism mechanism,
+                         const char *verb)
+{
+    struct out *out = &cli->out;
+    if (cli_has(cli, "json")) {
+        out_text(out, "{\"user\":");
+        out_quoted(out, user);
+        out_format(out, ",\"mechanism\":\"%s\",\"done\":\"%s\"}\n", sasl_mechanism_name(mechanism),
+                   verb);
+    } else {
+        out_format(out, "%s the %s credential of ", verb, sasl_mechanism_name(mechanism));
+        out_literal(out, user);
+        out_char(out, '\n');
+    }
+}
+
+/* A request may name a user only once, so it has one change. False: no response, printed. */
+static bool alter(struct talk *talk,
+                  const struct alter_user_scram_credentials_request *request,
+                  int16_t *error)
+{
+    const struct alter_user_scram_credentials_response *response = talk_ask(
+        talk, &talk->boot,
+        &(struct talk_question){&wire_alter_user_scram_credentials_request, request, 0, NULL});
+    if (response == NULL) return false;
+    *error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (response->results.count == 1) *error = response->results.items[0].error_code;
+    return true;
+}
+
+/* ---- set ------------------------------------------------------------------------------------- */
+
+/* Without the line ending. Null: failed, printed. */
+static struct view read_password(struct cli *cli, struct arena *arena)
+{
+    const char *path = cli_value(cli, "password-file");
+    if (path == NULL && isatty(STDIN_FILENO)) {
+        struct view typed = sasl_copy(arena, view_of_string(getpass("Password: ")));
+        if (!typed.null && view_is(typed, getpass("Repeat it: "))) return typed;
+        (void)cli_fail(cli, CLI_FAILED, "the passwords differ");
+        return VIEW_NULL;
+    }
+    size_t room_bytes = 0;
+    struct view text =
+        cli_read_text(cli, path != NULL ? path : "-", PASSWORD_MAX_BYTES, &room_bytes);
+    if (text.null) return text;
+    struct view password = sasl_copy(arena, text);
+    mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
+    while (password.size > 0 &&
+           (password.data[password.size - 1] == '\n' || password.data[password.size - 1] == '\r'))
+        password.size--;
+    return password;
+}
+
+static int set_user(struct talk *talk, struct view user, int32_t iterations)
+{
+    struct cli *cli = talk->cli;
+    struct arena *arena = &talk->arena;
+    struct view password = read_password(cli, arena);
+    if (password.null) return CLI_FAILED;
+    if (!sasl_in_range(password, ' ', 0xff) || !out_is_utf8(password))
+        return cli_fail(
+            cli, CLI_FAILED,
+            "the password must be one line of UTF-8 text, on standard input or in --password-file");
+    for (size_t i = 0; i < ARRAY_SIZE(mechanisms); i++) {
+        if (!is_selected(cli, mechanisms[i])) continue;
+        struct view salt = sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES));
+        struct alter_user_scram_credentials_request_scram_credential_upsertion credential = {
+            .name = user,
+            .mechanism = (int8_t)mechanisms[i],
+            .iterations = iterations,
+            .salt = salt,
+            .salted_password =
+                sasl_salted_password(arena, mechanisms[i], password, salt, iterations),
+        };
+        if (arena->failed) return cli_fail(cli, CLI_FAILED, "out of memory");
+        struct alter_user_scram_credentials_request request = {.upsertions.items = &credential,
+                                                               .upsertions.count = 1};
+        int16_t error;
+        if (!alter(talk, &request, &error)) return CLI_FAILED;
+        if (error != KAFKA_NONE) return user_failed(talk, user, error);
+        print_change(cli, user, mechanisms[i], "set");
+    }
+    return CLI_OK;
+}
+
+static int run_set(struct cli *cli)
+{
+    struct view user = view_of_string(cli->words[0]);
+    long long iterations = SCRAM_ITERATIONS_MIN;
+    if (cli_integer(cli, "iterations",
+                    (struct cli_range){SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX},
+                    &iterations) != CLI_OK)
+        return CLI_USAGE;
+    if (!sasl_in_range(user, ' ', '~'))
+        return cli_fail(cli, CLI_USAGE, "a SCRAM user name must be printable ASCII");
+    struct talk talk;
+    int code = (int)talk_open(cli, &talk);
+    if (code == CLI_OK) code = set_user(&talk, user, (int32_t)iterations);
+    talk_close(&talk);
+    return code;
+}
+
+/* ---- delete ---------------------------------------------------------------------------------- */
+
+static int delete_user(struct talk *talk, struct view user)
+{
+    bool found = false;
+    for (size_t i = 0; i < ARRAY_SIZE(mechanisms); i++) {
+        if (!is_selected(talk->cli, mechanisms[i])) continue;
+        struct alter_user_scram_credentials_request_scram_credential_deletion credential = {
+            .name = user, .mechanism = (int8_t)mechanisms[i]};
+        struct alter_user_scram_credentials_request request = {.deletions.items = &credential,
+                                                               .deletions.count = 1};
+        int16_t error;
+        if (!alter(talk, &request, &error)) return CLI_FAILED;
+        if (error == KAFKA_RESOURCE_NOT_FOUND) continue;
+        if (error != KAFKA_NONE) return user_failed(talk, user, error);
+        print_change(talk->cli, user, mechanisms[i], "deleted");
+        found = true;
+    }
+    return found ? CLI_OK : user_failed(talk, user, KAFKA_RESOURCE_NOT_FOUND);
+}
+
+static int run_delete(struct cli *cli)
+{
+    struct talk talk;
+    int opened = (int)talk_open(cli, &talk), code = opened;
+    for (int i = 0; opened == CLI_OK && i < cli->word_count; i++)
+        if (delete_user(&talk, view_of_string(cli->words[i])) != CLI_OK) code = CLI_FAILED;
+    talk_close(&talk);
+    return code;
+}
+
+/* ---- list ------------------------------------------------------------------------------------ */
+
+static void print_user(struct cli *cli, const user_result *user)
+{
+    struct out *out = &cli->out;
+    for (int32_t i = 0; i < user->credential_infos.count; i++) {
+        int8_t id = user->credential_infos.items[i].mechanism;
+        int32_t iterations = user->credential_infos.items[i].iterations;
+        const char *mechanism = id == SASL_SCRAM_SHA_256 || id == SASL_SCRAM_SHA_512
+                                    ? sasl_mechanism_name((enum sasl_mechanism)id)
+                                    : "UNKNOWN";
+        if (cli_has(cli, "json")) {
+            out_text(out, "{\"user\":");
+            out_quoted(out, user->user);
+            out_format(out, ",\"mechanism\":\"%s\",\"iterations\":%d}\n", mechanism, iterations);
+        } else {
+            out_escaped(out, user->user);
+            out_column(out, 30);
+            out_format(out, " %s  %d iterations\n", mechanism, iterations);
+        }
+    }
+}
+
+static int list_users(struct talk *talk)
+{
+    struct describe_user_scram_credentials_request request = {.users.count = -1};
+    const struct describe_user_scram_credentials_response *response = talk_ask(
+        talk, &talk->boot,
+        &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
+    if (response == NULL) return CLI_FAILED;
+    if (response->error_code != KAFKA_NONE)
+        return talk_fail(talk, "DescribeUserScramCredentials", response->error_code);
+    for (int32_t i = 0; i < response->results.count; i++)
+        print_user(talk->cli, &response->results.items[i]);
+    if (response->results.count == 0 && !cli_has(talk->cli, "json"))
+        (void)fputs("no SCRAM users\n", talk->cli->errors);
+    return CLI_OK;
+}
+
+static int run_list(struct cli *cli)
+{
+    struct talk talk;
+    int code = (int)talk_open(cli, &talk);
+    if (code == CLI_OK) code = list_users(&talk);
+    talk_close(&talk);
+    return code;
+}
+
+#define MECHANISM_OPTION                                                                           \
+    CLI_CHOICE("mechanism", 'm', "NAME", "SCRAM-SHA-256|SCRAM-SHA-512",                            \
+               "Only this mechanism (default: both).")
+
+static const struct cli_option list_options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
+static const struct cli_option delete_options[] = {MECHANISM_OPTION, TALK_OPTIONS, CLI_OPTIONS_END};
+static const struct cli_option set_options[] = {
+    CLI_OPTION("password-file", 0, "FILE", "Read the password from this file."),
+    MECHANISM_OPTION,
+    CLI_OPTION("iterations", 0, "N", "From 4096 (default) to 16384."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_user_set;
+const struct cli_command command_user_set = {
+    .name = "user set",
+    .group = CLI_TALK,
+    .summary = "create a SCRAM user or change a password",
+    .arguments = "NAME [--password-file FILE] [-b HOST:PORT] [--json]",
+    .about =
+        "Prompts for the password, or reads it from standard input. It is never an argument, because other users can see those.",
+    .options = set_options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run_set,
+};
+
+extern const struct cli_command command_user_list;
+const struct cli_command command_user_list = {
+    .name = "user list",
+    .group = CLI_TALK,
+    .summary = "list SCRAM users and their mechanisms",
+    .arguments = "[-b HOST:PORT] [--json]",
+    .options = list_options,
+    .run = run_list,
+};
+
+extern const struct cli_command command_user_delete;
+const struct cli_command command_user_delete = {
+    .name = "user delete",
+    .destructive = true,
+    .group = CLI_TALK,
+    .summary = "delete the SCRAM credentials of users",
+    .arguments = "NAME... [-b HOST:PORT] [--json]",
+    .about =
+        "Open connections last until connections.max.reauth.ms. The user's ACLs and delegation tokens remain.",
+    .options = delete_options,
+    .words_min = 1,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_delete,
+};

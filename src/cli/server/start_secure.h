@@ -1,0 +1,31 @@
+/* start_secure.h - `dohle start --test --secure`: SASL_SSL and ACLs, with a CA and a super user
+ * that are generated for this run. The private keys stay in memory. */
+#pragma once
+
+#include "broker/raft/raft_format.h"
+#include "cli/cli.h"
+#include "gen/user_scram_credential_record.h"
+#include "io/io.h"
+
+#define START_SECURE_SETTINGS 12u
+
+struct start_secure {
+    struct arena *arena;
+    const char *set[START_SECURE_SETTINGS]; /* NAME=VALUE each. */
+    struct node_format format;              /* Has the user's SCRAM credentials. */
+    struct user_scram_credential_record credentials[2];
+    const char *password, *ca;
+    struct view ca_path, config_path;
+};
+
+/* In the arena. NULL: out of memory, or OpenSSL failed. */
+MUST_USE struct start_secure *start_secure_new(struct arena *arena);
+
+/* Writes ca.pem and client.properties into the private `directory`. Errors are printed. */
+MUST_USE enum cli_exit start_secure_write(struct cli *cli,
+                                          struct start_secure *secure,
+                                          const char *directory,
+                                          const struct io_address *address);
+
+/* Appends the member "security" to the ready line. */
+void start_secure_put_ready(const struct start_secure *secure, struct out *out);
