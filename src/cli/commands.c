@@ -7,11 +7,17 @@ extern const struct cli_command command_acl_list;
 extern const struct cli_command command_acl_remove;
 extern const struct cli_command command_check_broker_liveness;
 extern const struct cli_command command_check_liveness;
+extern const struct cli_command command_check_migration;
 extern const struct cli_command command_cluster_brokers;
 extern const struct cli_command command_cluster_describe;
 extern const struct cli_command command_cluster_health;
 extern const struct cli_command command_cluster_quorum;
 extern const struct cli_command command_cluster_rebalance;
+extern const struct cli_command command_cluster_add_controller;
+extern const struct cli_command command_cluster_remove_controller;
+extern const struct cli_command command_cluster_unregister;
+extern const struct cli_command command_cluster_features;
+extern const struct cli_command command_cluster_set;
 extern const struct cli_command command_config_explain;
 extern const struct cli_command command_config_list;
 extern const struct cli_command command_consume;
@@ -73,6 +79,11 @@ const struct cli_command *const cli_commands[] = {
     &command_cluster_quorum,
     &command_cluster_health,
     &command_cluster_rebalance,
+    &command_cluster_add_controller,
+    &command_cluster_remove_controller,
+    &command_cluster_unregister,
+    &command_cluster_features,
+    &command_cluster_set,
     &command_group_list,
     &command_group_describe,
     &command_group_reset_offsets,
@@ -104,6 +115,7 @@ const struct cli_command *const cli_commands[] = {
     &command_doctor,
     &command_check_liveness,
     &command_check_broker_liveness,
+    &command_check_migration,
     &command_completions,
     &command_man,
 };
@@ -116,11 +128,11 @@ const struct cli_family cli_families[] = {
     {"txn", CLI_TALK, "transactions: list, describe, abort"},
     {"user", CLI_TALK, "SCRAM users: set, list, delete"},
     {"acl", CLI_TALK, "access control: add, list, remove"},
-    {"cluster", CLI_TALK, "clusters: describe, brokers, quorum, health, rebalance"},
+    {"cluster", CLI_TALK, "clusters: status, rebalancing, members, features, defaults"},
     {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},
     {"log", CLI_LOOK, "log segments and indexes: dump, check"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
-    {"check", CLI_CHECK, "test a running server for conformance with Apache Kafka"},
+    {"check", CLI_CHECK, "a server's conformance with Kafka; a node's migration"},
 };
 /* clang-format on */
 const int cli_family_count = ARRAY_SIZE(cli_families);

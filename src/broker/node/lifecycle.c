@@ -127,7 +127,7 @@ static const char *registration_error(int16_t error)
         return "the controller has another cluster id; check --cluster-id and controller.quorum.*";
     case KAFKA_UNSUPPORTED_VERSION:
         return "the cluster has finalized a feature level that this build does not support; see "
-               "`kafka-features.sh describe`";
+               "`dohle cluster features`";
     case KAFKA_INVALID_REGISTRATION:
         return "the controller rejected the log directories; one may be a copy of another "
                "broker's (directory.id in meta.properties)";

@@ -8,6 +8,9 @@
 #include "broker/options.h"
 #include "broker/process.h"
 
+/* The served APIs, by key. */
+extern const struct api api_table[API_KEY_END];
+
 /* Lock the log directories and begin the startup, which proceeds in node_turn_shard() until the
  * state is PROCESS_SERVING or, after a failure, PROCESS_STOPPED. NULL without memory. */
 MUST_USE struct process *node_start(const struct node_options *options);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/node/node.h"
 #include "broker/raft/subscriber.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
@@ -29,8 +30,6 @@ static inline struct node_private *private_of(struct node *node)
 {
     return container_of(node, struct node_private, node);
 }
-
-extern const struct api api_table[API_KEY_END];
 
 /* Allocate the state of shard `index`. NULL without memory. */
 MUST_USE struct node *node_new(const struct node_options *options,

@@ -19,6 +19,7 @@
 #include "broker/node/listening.h"
 #include "broker/node/node.h"
 #include "broker/node/node_inside.h"
+#include "broker/node/tiered_topics.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
 #include "broker/security/sasl_node.h"
@@ -270,6 +271,7 @@ static int advance_electing(struct process *process)
         if (first->image_offset > private_of(first)->catch_up_offset) set_deadline(process);
         return check_deadline(process, node_not_ready(process));
     }
+    if (!tiered_topics_check(first)) return -ENOTSUP;
     int result = listening_open(first);
     if (result != 0) return result;
     for (uint32_t i = 0; i < process->shard_count; i++)

@@ -12,6 +12,7 @@
 #include "security/sasl/scram_argument.h"
 
 #define INITIAL_VOTERS_MAX 16u
+#define CREDENTIALS_MAX    48u /* With the features, they must fit RAFT_BOOTSTRAP_RECORDS. */
 
 struct format {
     struct cli *cli;
@@ -23,7 +24,7 @@ struct format {
     struct quorum_endpoint endpoints[INITIAL_VOTERS_MAX];
     struct settings_voter addresses[INITIAL_VOTERS_MAX];
     struct node_feature features[CLI_GIVEN_MAX];
-    struct user_scram_credential_record credentials[CLI_GIVEN_MAX];
+    struct user_scram_credential_record credentials[CREDENTIALS_MAX];
 };
 
 /* ---- voters ---------------------------------------------------------------------------------- */
@@ -185,6 +186,8 @@ static int read_credentials(struct format *format)
     format->contents.credentials = format->credentials;
     for (const char *text; (text = cli_next(format->cli, "add-scram", &at)) != NULL;) {
         uint32_t index = format->contents.credential_count++;
+        if (index == CREDENTIALS_MAX)
+            return cli_fail(format->cli, CLI_USAGE, "more than %u --add-scram options", index);
         const char *error =
             scram_argument_parse(&format->arena, view_of_string(text), &format->credentials[index]);
         if (metadata_version(format) < FEATURE_METADATA_SCRAM)
@@ -214,6 +217,10 @@ static int read_options(struct format *format, struct io *io, const struct say *
     if (code == CLI_OK) code = read_quorum(format);
     if (code == CLI_OK) code = read_features(format);
     if (code == CLI_OK) code = read_credentials(format);
+    if (code == CLI_OK && format->settings.broker_only &&
+        (cli_has(cli, "add-scram") || cli_has(cli, "feature") || cli_has(cli, "release-version")))
+        cli_warn(cli,
+                 "credentials and feature levels take effect only where controllers are formatted");
     return code;
 }
 

@@ -1,0 +1,381 @@
+/* cluster_change.c - the commands that change a cluster's voters, brokers, features and defaults.
+ */
+#include <unistd.h>
+
+#include "cli/admin/cluster_state.h"
+#include "cli/clock.h"
+#include "core/config.h"
+#include "core/metadata/feature.h"
+#include "core/metadata/image.h"
+#include "gen/add_raft_voter_request.h"
+#include "gen/add_raft_voter_response.h"
+#include "gen/api_versions_response.h"
+#include "gen/incremental_alter_configs_request.h"
+#include "gen/incremental_alter_configs_response.h"
+#include "gen/metadata_response.h"
+#include "gen/remove_raft_voter_request.h"
+#include "gen/remove_raft_voter_response.h"
+#include "gen/unregister_broker_request.h"
+#include "gen/unregister_broker_response.h"
+#include "gen/update_features_request.h"
+#include "gen/update_features_response.h"
+#include "sys/say.h"
+
+#define RETRY_US 200000
+
+/* The words of a command, validated before anything is sent. */
+struct change {
+    struct talk talk;
+    int32_t id;
+    struct dial_host address;
+    struct update_features_request_feature_update_key features[CLI_WORDS_MAX];
+    struct incremental_alter_configs_request_alterable_config configs[CLI_WORDS_MAX];
+};
+
+static const void *send_request(struct talk *talk, const struct wire_message *type, const void *in)
+{
+    return talk_ask(talk, &talk->boot, &(struct talk_question){type, in, INT16_MAX, NULL});
+}
+
+static int finish(struct talk *talk, int16_t error, struct view message, const char *done)
+{
+    char text[1024];
+    if (error != KAFKA_NONE)
+        return cli_fail(talk->cli, CLI_FAILED, "%s%s%s", kafka_error_name(error),
+                        message.size > 0 ? ": " : "",
+                        message.size > 0 ? say_bytes(message, text, sizeof(text)) : "");
+    out_format(&talk->cli->out, "%s\n", cli_has(talk->cli, "json") ? "{\"ok\":true}" : done);
+    return CLI_OK;
+}
+
+static int run_change(struct cli *cli, struct change *change, int (*action)(struct change *change))
+{
+    int code = (int)talk_open(cli, &change->talk);
+    if (code == CLI_OK) code = action(change);
+    talk_close(&change->talk);
+    return code;
+}
+
+static int run_on_node(struct cli *cli, int (*action)(struct change *change))
+{
+    struct change change = {0};
+    int64_t id;
+    if (!config_parse_int64(view_of_string(cli->words[0]), &id) || id < 0 || id > INT32_MAX)
+        return cli_fail(cli, CLI_USAGE, "\"%s\" is not a node id", cli->words[0]);
+    if (cli->word_count > 1 &&
+        (strchr(cli->words[1], ':') == NULL || !dial_host_parse(cli->words[1], &change.address)))
+        return cli_fail(cli, CLI_USAGE, "\"%s\" is not HOST:PORT", cli->words[1]);
+    change.id = (int32_t)id;
+    return run_change(cli, &change, action);
+}
+
+/* ---- voters ---------------------------------------------------------------------------------- */
+
+/* A node whose disk was replaced is listed twice for a while; the latest fetch counts. */
+static const struct uuid *directory_of(const struct describe_quorum_response_replica_state *items,
+                                       int32_t count,
+                                       int32_t id)
+{
+    const struct describe_quorum_response_replica_state *found = NULL;
+    for (int32_t i = 0; i < count; i++)
+        if (items[i].replica_id == id &&
+            (found == NULL || items[i].last_fetch_timestamp > found->last_fetch_timestamp))
+            found = &items[i];
+    return found != NULL ? &found->replica_directory_id : NULL;
+}
+
+static int add_controller(struct change *change)
+{
+    struct talk *talk = &change->talk;
+    const struct describe_quorum_response_partition_data *quorum = cluster_state_quorum(talk);
+    if (quorum == NULL) return CLI_FAILED;
+    if (directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id) !=
+        NULL)
+        return cli_fail(talk->cli, CLI_FAILED, "node %d is already a voter", change->id);
+    const struct uuid *directory =
+        directory_of(quorum->observers.items, quorum->observers.count, change->id);
+    if (directory == NULL)
+        return cli_fail(talk->cli, CLI_FAILED, "node %d is not an observer; start it first",
+                        change->id);
+    const char *name = cli_value(talk->cli, "listener");
+    struct add_raft_voter_request_listener listener = {
+        .name = view_of_string(name != NULL ? name : "CONTROLLER"),
+        .host = view_of_string(change->address.name),
+        .port = change->address.port,
+    };
+    struct add_raft_voter_request in = {
+        .cluster_id = talk->metadata->cluster_id,
+        .timeout_ms = talk->timeout_ms / 2,
+        .voter_id = change->id,
+        .voter_directory_id = *directory,
+        .listeners = {&listener, 1},
+        .ack_when_committed = true,
+    };
+    for (int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;; (void)usleep(RETRY_US)) {
+        const struct add_raft_voter_response *out =
+            send_request(talk, &wire_add_raft_voter_request, &in);
+        if (out == NULL) return CLI_FAILED;
+        /* That error also means that the node has not caught up yet. */
+        if (out->error_code != KAFKA_REQUEST_TIMED_OUT || clock_now_ms() >= deadline_ms)
+            return finish(talk, out->error_code, out->error_message, "added the voter");
+    }
+}
+
+static int remove_controller(struct change *change)
+{
+    struct talk *talk = &change->talk;
+    const struct describe_quorum_response_partition_data *quorum = cluster_state_quorum(talk);
+    if (quorum == NULL) return CLI_FAILED;
+    const struct uuid *directory =
+        directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
+    if (directory == NULL)
+        return cli_fail(talk->cli, CLI_FAILED, "node %d is not a voter", change->id);
+    struct remove_raft_voter_request in = {.cluster_id = talk->metadata->cluster_id,
+                                           .voter_id = change->id,
+                                           .voter_directory_id = *directory};
+    const struct remove_raft_voter_response *out =
+        send_request(talk, &wire_remove_raft_voter_request, &in);
+    if (out == NULL) return CLI_FAILED;
+    return finish(talk, out->error_code, out->error_message, "removed the voter");
+}
+
+/* ---- brokers --------------------------------------------------------------------------------- */
+
+/* Why the broker should stay registered, or NULL. */
+static const char *still_in_use(const struct metadata_response *metadata, int32_t id)
+{
+    for (int32_t i = 0; i < metadata->topics.count; i++) {
+        const struct metadata_response_metadata_response_topic *topic = &metadata->topics.items[i];
+        for (int32_t p = 0; p < topic->partitions.count; p++)
+            for (int32_t r = 0; r < topic->partitions.items[p].replica_nodes.count; r++)
+                if (topic->partitions.items[p].replica_nodes.items[r] == id)
+                    return "has replicas; move them with `dohle cluster rebalance --drain`";
+    }
+    for (int32_t i = 0; i < metadata->brokers.count; i++)
+        if (metadata->brokers.items[i].node_id == id) return "is running; stop it";
+    return NULL;
+}
+
+static int unregister(struct change *change)
+{
+    struct talk *talk = &change->talk;
+    const char *reason = still_in_use(talk->metadata, change->id);
+    if (reason != NULL && !cli_has(talk->cli, "force"))
+        return cli_fail(talk->cli, CLI_FAILED, "broker %d %s, or use --force", change->id, reason);
+    struct unregister_broker_request in = {.broker_id = change->id};
+    const struct unregister_broker_response *out =
+        send_request(talk, &wire_unregister_broker_request, &in);
+    if (out == NULL) return CLI_FAILED;
+    return finish(talk, out->error_code, out->error_message, "unregistered the broker");
+}
+
+/* ---- features and defaults ------------------------------------------------------------------- */
+
+static bool split_assignment(const char *word, struct view *name, struct view *value)
+{
+    const char *sign = strchr(word, '=');
+    if (sign == NULL || sign == word || strlen(word) > INT16_MAX) return false;
+    *name = view_of(word, (uint32_t)(sign - word));
+    *value = view_of_string(sign + 1);
+    return true;
+}
+
+static int finalized_level(const struct api_versions_response *versions, struct view name)
+{
+    for (int32_t i = 0; i < versions->finalized_features.count; i++)
+        if (view_equal(versions->finalized_features.items[i].name, name))
+            return versions->finalized_features.items[i].max_version_level;
+    return 0;
+}
+
+static int list_features(struct change *change)
+{
+    struct talk *talk = &change->talk;
+    struct out *out = &talk->cli->out;
+    struct api_versions_response versions;
+    enum dial_result result = dial_versions(&talk->boot, &talk->arena, &versions);
+    if (result != DIAL_OK)
+        return cli_fail(talk->cli, CLI_FAILED, "ApiVersions: %s",
+                        dial_result_text(&talk->boot, result));
+    bool json = cli_has(talk->cli, "json");
+    if (json) out_char(out, '{');
+    for (int32_t i = 0; i < versions.supported_features.count; i++) {
+        const struct api_versions_response_supported_feature_key *feature =
+            &versions.supported_features.items[i];
+        if (json && i > 0) out_char(out, ',');
+        if (json)
+            out_quoted(out, feature->name);
+        else
+            out_escaped(out, feature->name);
+        out_format(
+            out, json ? ":{\"level\":%d,\"min\":%d,\"max\":%d}" : "=%d (supported: %d to %d)\n",
+            finalized_level(&versions, feature->name), feature->min_version, feature->max_version);
+    }
+    if (json) out_text(out, "}\n");
+    return CLI_OK;
+}
+
+static int raise_features(struct change *change)
+{
+    struct talk *talk = &change->talk;
+    struct update_features_request in = {
+        .timeout_ms = talk->timeout_ms,
+        .feature_updates = {change->features, talk->cli->word_count}
+    };
+    const struct update_features_response *out =
+        send_request(talk, &wire_update_features_request, &in);
+    if (out == NULL) return CLI_FAILED;
+    for (int32_t i = 0; i < out->results.count; i++) /* Before version 2. */
+        if (out->results.items[i].error_code != KAFKA_NONE)
+            return finish(talk, out->results.items[i].error_code,
+                          out->results.items[i].error_message, "");
+    return finish(talk, out->error_code, out->error_message, "updated the feature levels");
+}
+
+static int run_features(struct cli *cli)
+{
+    struct change change = {0};
+    for (int i = 0; i < cli->word_count; i++) {
+        struct view name = VIEW_EMPTY, value = VIEW_EMPTY;
+        bool valid = split_assignment(cli->words[i], &name, &value);
+        int64_t level = view_is(name, FEATURE_METADATA) ? feature_metadata_level(value) : 0;
+        if (!valid || (level == 0 && !config_parse_int64(value, &level)) || level < 0 ||
+            level > INT16_MAX)
+            return cli_fail(cli, CLI_USAGE, "\"%s\" is not NAME=LEVEL", cli->words[i]);
+        change.features[i].feature = name;
+        change.features[i].max_version_level = (int16_t)level;
+        change.features[i].upgrade_type = 1; /* UPGRADE */
+    }
+    return run_change(cli, &change, cli->word_count == 0 ? list_features : raise_features);
+}
+
+static int set_defaults(struct change *change)
+{
+    struct talk *talk = &change->talk;
+    struct incremental_alter_configs_request_alter_configs_resource all_brokers = {
+        .resource_type = IMAGE_RESOURCE_BROKER,
+        .resource_name = VIEW_EMPTY,
+        .configs = {change->configs, talk->cli->word_count}
+    };
+    struct incremental_alter_configs_request in = {
+        .resources = {&all_brokers, 1}
+    };
+    const struct incremental_alter_configs_response *out =
+        send_request(talk, &wire_incremental_alter_configs_request, &in);
+    if (out == NULL) return CLI_FAILED;
+    if (out->responses.count != 1)
+        return talk_fail(talk, "IncrementalAlterConfigs", KAFKA_UNKNOWN_SERVER_ERROR);
+    return finish(talk, out->responses.items[0].error_code, out->responses.items[0].error_message,
+                  "updated the cluster defaults");
+}
+
+static int run_set(struct cli *cli)
+{
+    struct change change = {0};
+    for (int i = 0; i < cli->word_count; i++) {
+        if (!split_assignment(cli->words[i], &change.configs[i].name, &change.configs[i].value))
+            return cli_fail(cli, CLI_USAGE, "argument %d is not NAME=VALUE", i + 1);
+        /* Brokers store unknown names without complaint. */
+        if (config_resolve(CONFIG_BROKER, change.configs[i].name) == NULL)
+            return cli_fail(cli, CLI_USAGE, "unknown broker config %.*s; see `dohle config list`",
+                            (int)change.configs[i].name.size, cli->words[i]);
+    }
+    return run_change(cli, &change, set_defaults);
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+static int run_add_controller(struct cli *cli)
+{
+    return run_on_node(cli, add_controller);
+}
+
+static int run_remove_controller(struct cli *cli)
+{
+    return run_on_node(cli, remove_controller);
+}
+
+static int run_unregister(struct cli *cli)
+{
+    return run_on_node(cli, unregister);
+}
+
+static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
+static const struct cli_option add_options[] = {
+    CLI_OPTION("listener", 0, "NAME", "The controller listener's name (default: CONTROLLER)."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+static const struct cli_option unregister_options[] = {
+    CLI_FLAG("force", 0, "Even if the broker is running or has replicas."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_cluster_add_controller;
+const struct cli_command command_cluster_add_controller = {
+    .name = "cluster add-controller",
+    .group = CLI_TALK,
+    .summary = "make a running controller a voter",
+    .arguments = "ID HOST:PORT [-b HOST:PORT]",
+    .about =
+        "HOST:PORT is the node's controller listener. The quorum must be dynamic (kraft.version 1).",
+    .options = add_options,
+    .words_min = 2,
+    .words_max = 2,
+    .run = run_add_controller,
+};
+
+extern const struct cli_command command_cluster_remove_controller;
+const struct cli_command command_cluster_remove_controller = {
+    .name = "cluster remove-controller",
+    .group = CLI_TALK,
+    .summary = "remove a voter from the quorum",
+    .arguments = "ID [-b HOST:PORT]",
+    .about = "Remove it before you stop it. A majority of the remaining voters must be running.",
+    .options = options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run_remove_controller,
+    .destructive = true,
+};
+
+extern const struct cli_command command_cluster_unregister;
+const struct cli_command command_cluster_unregister = {
+    .name = "cluster unregister",
+    .group = CLI_TALK,
+    .summary = "remove a stopped broker from the cluster",
+    .arguments = "ID [-b HOST:PORT]",
+    .about = "Its data is not deleted, and it registers again if it is started.",
+    .options = unregister_options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run_unregister,
+    .destructive = true,
+};
+
+extern const struct cli_command command_cluster_features;
+const struct cli_command command_cluster_features = {
+    .name = "cluster features",
+    .group = CLI_TALK,
+    .summary = "list or raise feature levels",
+    .arguments = "[NAME=LEVEL]... [-b HOST:PORT]",
+    .about = "metadata.version also takes a release, such as 4.4. Raising it cannot be undone.",
+    .options = options,
+    .words_min = 0,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_features,
+};
+
+extern const struct cli_command command_cluster_set;
+const struct cli_command command_cluster_set = {
+    .name = "cluster set",
+    .group = CLI_TALK,
+    .summary = "set dynamic configs for all brokers",
+    .arguments = "NAME=VALUE... [-b HOST:PORT]",
+    .about = "The values override server.properties, and are overridden by topic configs.",
+    .options = options,
+    .words_min = 1,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_set,
+};

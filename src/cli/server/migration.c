@@ -1,0 +1,259 @@
+/* migration.c - `dohle check migration`: runs the checks of a startup over a Kafka node's settings
+ * and directories, read-only, and prints what they log. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "broker/node/ignored_configs.h"
+#include "broker/node/tiered_topics.h"
+#include "broker/raft/metadata_log.h"
+#include "cli/server/start.h"
+#include "core/metadata/feature.h"
+#include "io/posix/posix.h"
+
+struct migration {
+    struct cli *cli;
+    struct say say;
+    struct arena config, scratch;
+    struct settings settings;
+    struct process process; /* With `node`: as much of a node as the shared checks read. */
+    struct node node;
+    uint32_t errors, warnings;
+
+    char log[METADATA_PATH_BYTES];
+    int64_t next_offset;
+    int read_result; /* Of the last file of the metadata log. */
+    const char *fault;
+};
+
+#define REPORT(m, level, ...) say(&(m)->say, SAY_##level, SAY_IN_NODE, __VA_ARGS__)
+
+/* "DATE TIME LEVEL LOGGER: TEXT" becomes "LEVEL: TEXT". */
+static void put_finding(void *context, const char *line, size_t size)
+{
+    struct migration *m = context;
+    const char *words[5] = {line}, *end = line + size;
+    for (size_t i = 1; i < ARRAY_SIZE(words); i++) {
+        const char *space = memchr(words[i - 1], ' ', (size_t)(end - words[i - 1]));
+        assert(space != NULL);
+        words[i] = space + 1;
+    }
+    bool error = words[2][0] == 'e', warning = words[2][0] == 'w';
+    m->errors += error;
+    m->warnings += warning;
+    out_format(&m->cli->out, "%s: %.*s",
+               error     ? "error"
+               : warning ? "warning"
+                         : "note",
+               (int)(end - words[4]), words[4]);
+}
+
+/* ---- directories ----------------------------------------------------------------------------- */
+
+static void check_directory(struct migration *m, const char *path)
+{
+    struct log_meta meta;
+    int32_t *id = &m->node.options.node_id;
+    char *cluster = m->process.cluster_id;
+    int result = log_meta_read(m->node.io, path, &meta);
+    if (result != LOG_META_OK) {
+        REPORT(m, ERROR, "%s/meta.properties: %s", path,
+               result < 0 ? say_errno(result) : "missing or invalid");
+        return;
+    }
+    if (*id < 0) *id = meta.node_id;
+    if (cluster[0] == '\0') memcpy(cluster, meta.cluster_id, sizeof(meta.cluster_id));
+    if (meta.version == 0)
+        REPORT(m, ERROR, "%s belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first",
+               path);
+    else if (meta.node_id != *id || strcmp(meta.cluster_id, cluster) != 0)
+        REPORT(m, ERROR, "%s belongs to node %d of cluster %s, not to node %d of cluster %s", path,
+               meta.node_id, meta.cluster_id, *id, cluster);
+    if (access(path, W_OK) != 0)
+        REPORT(m, WARN, "this user cannot write %s; run Dohle as Kafka's user", path);
+}
+
+/* ---- the metadata log ------------------------------------------------------------------------ */
+
+static bool apply_record(void *context,
+                         const struct batch_header *batch,
+                         int64_t offset,
+                         bool control,
+                         struct view key,
+                         struct view value)
+{
+    struct migration *m = context;
+    struct step_record record;
+    (void)key;
+    if (offset < m->next_offset) return true; /* The snapshot contains it. */
+    m->fault = "records are missing";
+    if (offset > m->next_offset) return false;
+    m->fault = "a record of an unknown type or version";
+    arena_reset(&m->scratch);
+    if (!control && !step_decode(value, &m->scratch, &record)) return false;
+    enum image_result result =
+        control ? IMAGE_OK : image_apply(m->node.image, &record, offset, batch->base_offset);
+    m->fault = result == IMAGE_E_FAULT ? image_fault(m->node.image) : "out of memory";
+    m->next_offset += result == IMAGE_OK;
+    return result == IMAGE_OK;
+}
+
+/* An incomplete batch may end the last segment. Elsewhere it shows as missing records. */
+static bool read_segment(void *context, const char *name)
+{
+    struct migration *m = context;
+    if (strspn(name, "0123456789") != 20 || strcmp(name + 20, ".log") != 0) return true;
+    m->read_result =
+        metadata_file_read(m->node.io, m->log, name, &(struct metadata_reader){apply_record, m});
+    return m->read_result == 0 || m->read_result == -EBADMSG;
+}
+
+static bool load_metadata(struct migration *m)
+{
+    struct metadata_checkpoint oldest, newest = {0};
+    struct view separate = settings_given(&m->settings, VIEW("metadata.log.dir"));
+    (void)snprintf(m->log, sizeof(m->log), "%s/" QUORUM_TOPIC "-0",
+                   separate.size > 0 ? (const char *)separate.data : m->settings.log_dirs[0]);
+    int result = metadata_checkpoint_range(m->node.io, m->log, &oldest, &newest);
+    if (result == 0) {
+        result = metadata_checkpoint_read(m->node.io, m->log, newest,
+                                          &(struct metadata_reader){apply_record, m});
+        m->next_offset = newest.end;
+    }
+    if (result == 0 || result == -ENOENT)
+        result = io_disk_list(m->node.io, m->log, read_segment, m);
+    if (result == 0 && m->read_result == -EBADMSG)
+        REPORT(
+            m, WARN,
+            "%s: the batch at offset %lld is incomplete or corrupt; later metadata was not checked",
+            m->log, (long long)m->next_offset);
+    else if (result == 0)
+        result = m->read_result;
+    if (result != 0)
+        REPORT(m, ERROR, "could not read %s at offset %lld: %s", m->log, (long long)m->next_offset,
+               result == -ECANCELED ? m->fault : say_errno(result));
+    return result == 0;
+}
+
+static void check_features(struct migration *m)
+{
+    for (const struct image_object *object = NULL;
+         (object = image_next(m->node.image, IMAGE_FEATURE, object)) != NULL;) {
+        const struct image_feature *used = (const struct image_feature *)object;
+        const struct feature *known = feature_find(used->name);
+        char name[128];
+        if (known == NULL || used->level < known->min || used->level > known->max)
+            REPORT(m, ERROR, "feature level %s=%d is not supported",
+                   say_bytes(used->name, name, sizeof(name)), used->level);
+    }
+    static const struct {
+        const char *feature, *request, *clients;
+    } protocols[] = {
+        {"share.version",   "ShareFetchRequest",            "share groups"                      },
+        {"streams.version", "StreamsGroupHeartbeatRequest", "groups with group.protocol=streams"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(protocols) && !m->settings.controller_only; i++) {
+        int16_t key = wire_message_by_name(view_of_string(protocols[i].request))->api_key;
+        if (image_feature_level(m->node.image, view_of_string(protocols[i].feature)) > 0 &&
+            node_api(&m->node, key) == NULL)
+            REPORT(m, WARN, "%s is enabled, but this build does not serve %s", protocols[i].feature,
+                   protocols[i].clients);
+    }
+}
+
+static void check_replicas(struct migration *m)
+{
+    uint32_t alone = 0;
+    for (const struct image_object *object = NULL;
+         (object = image_next(m->node.image, IMAGE_TOPIC, object)) != NULL;) {
+        const struct image_topic *topic = (const struct image_topic *)object;
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            const struct image_partition *partition = image_partition(topic, i);
+            if (partition == NULL) continue;
+            struct image_ids isr = image_list(partition, IMAGE_ISR);
+            alone += isr.count == 1 && isr.items[0] == m->node.options.node_id;
+        }
+    }
+    if (alone > 0)
+        REPORT(m, WARN,
+               "partitions without another in-sync replica, which are offline during the swap: %u",
+               alone);
+}
+
+static void check_metadata(struct migration *m)
+{
+    if (!load_metadata(m)) return;
+    if (image_metadata_version(m->node.image) == 0)
+        REPORT(m, WARN, "%s is empty, so no topics or dynamic configs were checked", m->log);
+    check_features(m);
+    (void)!tiered_topics_check(&m->node);
+    ignored_configs_open(&m->node);
+    ignored_configs_close(&m->node);
+    if (image_count(m->node.image, IMAGE_ACL) > 0 &&
+        settings_value(&m->settings, "authorizer.class.name").size == 0)
+        REPORT(m, WARN,
+               "the cluster has ACLs, but without authorizer.class.name this node enforces none");
+    check_replicas(m);
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int check(struct migration *m, const char *file)
+{
+    struct settings *settings = &m->settings;
+    enum cli_exit loaded = start_load_settings(m->cli, (struct settings_source){.file = file},
+                                               settings, &m->config, &m->say);
+    if (loaded != CLI_OK && settings->log_dir_count == 0) return CLI_FAILED;
+    m->node.options.node_id = settings->node_id;
+    m->node.options.controller_only = settings->controller_only;
+    for (uint32_t i = 0; i < settings->log_dir_count; i++)
+        check_directory(m, settings->log_dirs[i]);
+    check_metadata(m);
+    if (!settings->controller_only && settings_given(settings, VIEW("dohle.ack.durability")).null)
+        REPORT(
+            m, INFO,
+            "acks=all will wait for the disk; dohle.ack.durability=replicated keeps Kafka's behaviour");
+    bool possible = loaded == CLI_OK && m->errors == 0;
+    out_format(&m->cli->out, "Dohle %s replace this node (errors: %u, warnings: %u)\n",
+               possible ? "can" : "cannot", m->errors, m->warnings);
+    return possible ? CLI_OK : CLI_FAILED;
+}
+
+static int run(struct cli *cli)
+{
+    const char *file = cli_value(cli, "config");
+    if (file == NULL) return cli_fail(cli, CLI_USAGE, "--config FILE is required");
+    struct io *io = posix_new(cli->mem);
+    if (io == NULL) return cli_fail(cli, CLI_FAILED, "could not set up I/O: %s", strerror(errno));
+    struct migration m = {.cli = cli, .process = {.apis = api_table}};
+    m.say = (struct say){.fd = -1, .sink = put_finding, .context = &m};
+    m.node = (struct node){.process = &m.process, .io = io, .mem = cli->mem, .say = &m.say};
+    m.node.image = image_new(cli->mem, io_random(io, IO_RANDOM_HASH));
+    arena_init(&m.config, cli->mem, 0);
+    arena_init(&m.scratch, cli->mem, 0);
+    int code = m.node.image != NULL ? check(&m, file) : cli_fail(cli, CLI_FAILED, "out of memory");
+    image_free(m.node.image);
+    arena_free(&m.scratch);
+    arena_free(&m.config);
+    io_free(io);
+    return code;
+}
+
+static const struct cli_option options[] = {
+    CLI_OPTION("config", 'c', "FILE", "The Kafka node's server.properties."),
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_check_migration;
+const struct cli_command command_check_migration = {
+    .name = "check migration",
+    .group = CLI_CHECK,
+    .summary = "list what would stop or alter replacing a Kafka node",
+    .arguments = "--config FILE",
+    .about =
+        "Reads the node's settings and its copy of the cluster's metadata, and changes nothing; "
+        "Kafka may be running. The exit code is 1 if there is an error. Warnings and notes "
+        "name what would behave differently. Key stores and JAAS files are not opened.",
+    .options = options,
+    .run = run,
+};
