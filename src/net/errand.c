@@ -101,6 +101,14 @@ static void errand_returned(void *owner, struct letter *letter)
     errand->done(errand);
 }
 
+static void errand_post(struct errand *errand, struct shard *to)
+{
+    if (errand->there == errand->home)
+        mailbox_post_own(&to->state->mailbox, &errand->letter);
+    else
+        shard_post(to, &errand->letter);
+}
+
 /* On the shard there. */
 void errand_answered(struct errand *errand, void *response, const char *closed)
 {
@@ -109,7 +117,7 @@ void errand_answered(struct errand *errand, void *response, const char *closed)
     errand->request.gone = NULL;
     errand->request.hurry = NULL;
     errand->letter.open = errand_returned;
-    shard_post(errand->home, &errand->letter);
+    errand_post(errand, errand->home);
 }
 
 void errand_send(struct errand *errand)
@@ -118,7 +126,7 @@ void errand_send(struct errand *errand)
     errand->state = ERRAND_OUT;
     errand->letter.open = errand_opened;
     if (errand->there == errand->home) errand->home->state->local_errands++;
-    shard_post(errand->there, &errand->letter);
+    errand_post(errand, errand->there);
 }
 
 bool errand_local_pending(const struct shard *shard)

@@ -25,6 +25,9 @@ void mailbox_init(struct mailbox *mailbox, void (*wake)(void *context), void *wa
 /* Give a letter; wakes the owner if the box was empty. */
 void mailbox_post(struct mailbox *mailbox, struct letter *letter);
 
+/* The same without a wake-up, for an owner that checks mailbox_empty() before it sleeps. */
+void mailbox_post_own(struct mailbox *mailbox, struct letter *letter);
+
 /* Open what is there now, oldest first. Returns the number of letters. */
 uint32_t mailbox_open(struct mailbox *mailbox, void *owner);
 
