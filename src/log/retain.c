@@ -138,6 +138,8 @@ static bool retain_may(const struct log *log, uint32_t i)
     bool last = i + 1 == log->segment_count;
     int64_t next = last ? log->end : log->segments[i + 1]->base;
     if (log->watermark < next) return false;
+    /* Queued writes point to their segment, and wait for the sync of the one before it. */
+    if (log->written < log->end && log->durable < next) return false;
     return !last || segment->size_bytes > 0;
 }
 

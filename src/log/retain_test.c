@@ -1,6 +1,7 @@
 /* retain_test.c - what leaves one log at its beginning, on real files: by size, by time, by a
  * client's will. Numbers are those of the format's test list (test/cases/broker.md). */
 #include "log/rig_test.h"
+#include "log/state.h"
 
 /* Let the retention task run now. */
 static void retain(struct rig *rig, int64_t high_watermark)
@@ -103,6 +104,22 @@ static void delete_records(void **state)
     assert_int_equal(query.offset, 15);
 }
 
+/* A follower of the metadata log learns a high watermark before its own writes are done. */
+static void segments_with_queued_writes_stay(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = -1});
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_settle(rig);
+    log_set_high_watermark(log, 1);
+    log->written = log->durable = 0; /* As on a disk that has sealed the indexes first. */
+    bool may_go = log_first_may_go(log);
+    log->written = log->durable = 1;
+    assert_false(may_go);
+    assert_true(log_first_may_go(log));
+}
+
 int main(void)
 {
 #define LOG_TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
@@ -111,6 +128,7 @@ int main(void)
         LOG_TEST(retention_by_time),
         LOG_TEST(retention_of_the_future),
         LOG_TEST(delete_records),
+        LOG_TEST(segments_with_queued_writes_stay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,13 +70,14 @@ static size_t length_of(const struct list *list)
 }
 
 /* NULL unless the partition is a member whose log is usable. */
-static struct follower *member_of(const struct fetcher *fetcher,
-                                  struct uuid topic_id,
-                                  int32_t partition)
+static struct follower *member_of(struct fetcher *fetcher, struct uuid topic_id, int32_t partition)
 {
     const struct replica *replica = replica_find(fetcher->node, topic_id, partition);
-    if (replica == NULL || replica->follower == NULL || !log_is_ready(replica->log)) return NULL;
-    return replica->follower->fetcher == fetcher ? replica->follower : NULL;
+    if (replica == NULL || replica->follower == NULL || replica->follower->fetcher != fetcher)
+        return NULL;
+    if (log_is_ready(replica->log)) return replica->follower;
+    fetcher->session_stale = true; /* Its part of the response is dropped. */
+    return NULL;
 }
 
 static void fail(struct fetcher *fetcher, const char *problem)
@@ -148,6 +149,11 @@ static const void *build_fetch(struct net_call *call, int16_t version, struct ar
     struct fetcher *fetcher = container_of(call, struct fetcher, call);
     const struct node *node = fetcher->node;
     if (fetcher->session_stale || fetcher->session_id == 0) restart_session(fetcher);
+    list_foreach (link, &fetcher->changed) { /* A move locks the log without an event. */
+        struct follower *follower = container_of(link, struct follower, changed);
+        if (follower->state == FOLLOWER_READY && !log_is_ready(follower->wait.replica->log))
+            follower_resume(follower);
+    }
     size_t room = length_of(&fetcher->changed) + 1;
     struct fetch_request *request = arena_take(scratch, sizeof(*request));
     struct fetch_request_fetch_topic *topics = arena_take(scratch, room * sizeof(*topics));

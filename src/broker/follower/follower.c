@@ -100,6 +100,21 @@ int32_t follower_max_bytes(const struct follower *follower)
                                 : (int32_t)MIN(throttle_rate(replica, THROTTLE_FOLLOWER), bytes);
 }
 
+/* Retention, compaction and consumers rely on everything below the high watermark being stored. A
+ * new log start offset, or the end of a move that delays it, causes an event that resumes. */
+static void adopt_offsets(const struct follower *follower)
+{
+    struct log *log = follower->wait.replica->log;
+    int64_t high_watermark =
+        MIN(follower->high_watermark, replica_stored_end(follower->wait.replica));
+    if (high_watermark > log_high_watermark(log)) {
+        log_set_high_watermark(log, high_watermark);
+        log_nudge(log);
+    }
+    int64_t start = MIN(follower->log_start, log_high_watermark(log));
+    if (start > log_start(log)) (void)!log_delete_records(log, start);
+}
+
 void follower_resume(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
@@ -107,6 +122,7 @@ void follower_resume(struct follower *follower)
         enter(follower, FOLLOWER_LOADING);
         return;
     }
+    adopt_offsets(follower);
     if (replica_stored_end(replica) < log_end_assigned(replica->log)) {
         enter(follower, FOLLOWER_SYNCING);
         return;
@@ -128,7 +144,8 @@ static void replica_changed(struct replica_wait *wait, struct replica *replica, 
     if (wait->replica == NULL || partition_role(replica->state) != PARTITION_FOLLOWER ||
         partition_leader_epoch(replica->state) != follower->leader_epoch)
         follower_stop(follower, replica);
-    else if (follower->state < FOLLOWER_READY || (events & LOG_EVENT_FAILED))
+    else if (follower->state < FOLLOWER_READY || (events & LOG_EVENT_FAILED) ||
+             (follower->state == FOLLOWER_READY && (events & (LOG_EVENT_START | LOG_EVENT_READY))))
         follower_resume(follower);
 }
 
@@ -199,7 +216,8 @@ static void change_log(struct follower *follower,
     *truncation =
         (struct truncation){.task.done = truncated, .mem = node->mem, .follower = follower};
     follower->truncation = truncation;
-    follower->min_offset = 0;
+    follower->min_offset = follower->high_watermark = follower->log_start = 0;
+    follower->fetcher->session_stale = true; /* Or the leader would not send its offsets again. */
     follower->fetcher->all->truncations++;
     enter(follower, FOLLOWER_LOADING);
     change(replica->log, offset, &truncation->task);
@@ -289,15 +307,10 @@ void follower_fetched(struct follower *follower,
     if (data->records.size > 0 && !append(follower, data->records, buf)) return;
     follower->problem = NULL;
     follower->lag = MAX(data->high_watermark, log_end_assigned(log)) - log_end_assigned(log);
-    if (data->high_watermark > log_high_watermark(log)) {
-        log_set_high_watermark(log, data->high_watermark);
-        log_nudge(log);
-    }
-    int64_t start = MIN(data->log_start_offset, log_high_watermark(log));
-    bool raises_start = start > log_start(log);
-    int result = raises_start ? log_delete_records(log, start) : LOG_OK;
-    if (result != LOG_OK)
-        follower_fail(follower, log_problem(result));
-    else if (data->records.size > 0 || raises_start || !follower->wait.replica->caught_up)
+    follower->high_watermark = data->high_watermark;
+    follower->log_start = data->log_start_offset;
+    if (data->records.size > 0 || !follower->wait.replica->caught_up)
         follower_resume(follower);
+    else
+        adopt_offsets(follower);
 }

@@ -36,6 +36,7 @@ struct follower {
     bool warned;          /* About the current run of failures. */
     int64_t fetch_offset; /* As last sent. */
     int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
+    int64_t high_watermark, log_start; /* The leader's, as of the last response that matched. */
     int64_t lag;
     int64_t retry_ms, backoff_ms;
     int64_t failing_since_ms;

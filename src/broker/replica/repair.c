@@ -52,7 +52,9 @@ bool repair_directory(const struct replica *replica, struct uuid *directory)
              has_successor(replica, state))
         *directory = resigned;
     if (failure != LOG_OK) return true;
-    if (replica->caught_up ||
+    /* A new leader's high watermark can be stale. An ELR member must first rejoin the ISR. */
+    bool in_elr = image_ids_have(image_list(state, IMAGE_ELR), node->options.node_id);
+    if ((replica->caught_up && !in_elr) ||
         image_directory_online(node->image, node->options.node_id, *directory))
         return false;
     if (lost || !replica->opened) return true;

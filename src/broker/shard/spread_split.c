@@ -11,6 +11,7 @@
 #include "gen/describe_log_dirs_response.h"
 #include "gen/list_groups_response.h"
 #include "gen/list_transactions_response.h"
+#include "gen/produce_response.h"
 #include "gen/write_txn_markers_response.h"
 
 /* Any array of a generated struct. */
@@ -359,6 +360,34 @@ static bool join_topic(struct spread *spread,
     return true;
 }
 
+static bool add_leader_endpoint(struct request *request,
+                                struct produce_response *all,
+                                const struct produce_response_node_endpoint *endpoint)
+{
+    size_t count = (size_t)all->node_endpoints.count;
+    for (size_t i = 0; i < count; i++)
+        if (all->node_endpoints.items[i].node_id == endpoint->node_id) return true;
+    struct produce_response_node_endpoint *items = broker_array(request, count + 1, sizeof(*items));
+    if (items == NULL) return false;
+    if (count > 0) memcpy(items, all->node_endpoints.items, count * sizeof(*items));
+    items[all->node_endpoints.count++] = *endpoint;
+    all->node_endpoints.items = items;
+    return true;
+}
+
+/* Each shard names the leaders of its own partitions (KIP-951). False: no memory. */
+static bool join_leader_endpoints(struct spread *spread, struct produce_response *all)
+{
+    for (uint32_t i = 0; i < spread->node->count; i++) {
+        const struct produce_response *part =
+            spread->errands[i] == NULL ? NULL : spread->errands[i]->response;
+        for (int32_t e = 0; part != NULL && e < part->node_endpoints.count; e++)
+            if (!add_leader_endpoint(spread->request, all, &part->node_endpoints.items[e]))
+                return false;
+    }
+    return true;
+}
+
 static void *join_topics(struct spread *spread)
 {
     const struct spread_rule *rule = spread->rule;
@@ -373,6 +402,8 @@ static void *join_topics(struct spread *spread)
         taken[i].topic_index = -1;
     for (int32_t t = 0; t < asked.count; t++)
         if (!join_topic(spread, taken, t, &owner, &all)) return NULL;
+    if (request->api->key == API_PRODUCE && !join_leader_endpoints(spread, (void *)frame))
+        return NULL;
     array_set(frame, rule->response.at, all);
     return frame;
 }
