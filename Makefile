@@ -32,7 +32,9 @@ WARN    += -Werror
 endif
 # -g costs nothing at run time; `strip` removes it.
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
-OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 -g)
+OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 -g $(HARDEN))
+# Some compilers define _FORTIFY_SOURCE themselves.
+HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 # sim/ includes its own headers by folder too.
@@ -47,7 +49,7 @@ LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson
 # stands in for it. It loads no library: no health by HTTP, no commands that need librdkafka or libpcap.
 ifdef STATIC
 CPPFLAGS += -DDOHLE_STATIC
-LIBS     = -static -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lssl -lcrypto -lpthread -ldl
+LIBS     = -static-pie -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lssl -lcrypto -lpthread -ldl
 NOT_LINKED = src/record/crc.c
 else
 NOT_LINKED = src/record/crc_plain.c
@@ -71,6 +73,7 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
 LDFLAGS += $(SANFLAGS) -static-libgcc -Wl,-z,pack-relative-relocs -Wl,-z,now -Wl,--gc-sections
+LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
 FOLDERS  = base wire core record text sys io log security net broker console check
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
