@@ -26,6 +26,12 @@ void model_check_elected(struct model_node *node)
     model_require(node, model->leaders[epoch] == 0, "two leaders in one epoch");
     model->leaders[epoch] = (int8_t)(node->id + 1);
     model->counts.elections++;
+    uint32_t voters = model_voters(node), votes = 0;
+    for (int32_t i = 0; i < model->node_count; i++)
+        votes += (voters >> i & 1) && (i == node->id || model->votes[i][epoch] == node->id + 1 ||
+                                       model->nodes[i].disk.wiped);
+    model_require(node, 2 * votes > (uint32_t)__builtin_popcount(voters),
+                  "a leader without a majority of votes");
     for (int64_t i = 0; i < model->committed_end && model->committed_in[i] < epoch; i++)
         model_require(node, has_batch(&node->disk, model->committed[i], node->disk.end),
                       "a leader lacks a committed batch");

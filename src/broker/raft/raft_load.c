@@ -67,6 +67,21 @@ static void describe_self(const struct node *node, struct own_entry *out)
     }
 }
 
+/* As in Kafka, controller.quorum.voters names a wildcard listener that is not advertised. */
+static void advertise_static_address(const struct node *node,
+                                     const struct quorum_options *options,
+                                     struct quorum_endpoint *own)
+{
+    for (uint32_t i = 0; i < node->options.listener_count; i++) {
+        const struct node_listener *listener = &node->options.listeners[i];
+        bool wildcard = listener->named[0] == '\0' || strcmp(listener->named, "0.0.0.0") == 0;
+        if (view_is(own->name, listener->name) && (!wildcard || listener->advertised_port != 0))
+            return;
+    }
+    for (uint32_t i = 0; options->voter_count > 1 && i < options->voter_count; i++)
+        if (options->voters[i].id == options->self.id) *own = options->voters[i].endpoints[0];
+}
+
 static int open_quorum(struct raft *raft)
 {
     struct node *node = raft->node;
@@ -91,6 +106,7 @@ static int open_quorum(struct raft *raft)
         raft_fail(raft, INVALID_SERVERS);
         return -EINVAL;
     }
+    advertise_static_address(node, &options, &self.endpoints[0]);
 
     char text[QUORUM_STATE_BYTES] = "";
     struct quorum_stored stored;
@@ -250,23 +266,6 @@ static bool runs_alone(const struct raft *raft)
            (raft->stored_as_leader || quorum_kraft_version(raft->quorum) == 0);
 }
 
-/* A listener without a host keeps the host under which the other voters know it. */
-static void keep_listed_hosts(const struct raft *raft,
-                              const struct quorum_voter *listed,
-                              struct own_entry *self)
-{
-    const struct node_options *options = &raft->node->options;
-    for (uint32_t i = 0; i < options->listener_count; i++) {
-        const struct node_listener *listener = &options->listeners[i];
-        const struct quorum_endpoint *known =
-            quorum_voter_endpoint(listed, view_of_string(listener->name));
-        if (known == NULL || listener->advertised_host[0] != '\0') continue;
-        for (uint32_t k = 0; k < self->voter.endpoint_count; k++)
-            if (view_equal(self->endpoints[k].name, known->name))
-                self->endpoints[k].host = known->host;
-    }
-}
-
 static bool has_controller_listener(const struct node_options *options)
 {
     for (uint32_t i = 0; i < options->listener_count; i++)
@@ -279,24 +278,17 @@ static const char *admit_controller(struct raft *raft)
 {
     const struct node_options *options = &raft->node->options;
     struct cluster_bootstrap bootstrap = {raft->bootstrap, raft->bootstrap_count};
-    struct own_entry self;
-    uint32_t count;
-    const struct quorum_voter *voters = quorum_voters(raft->quorum, &count);
-    describe_self(raft->node, &self);
-    for (uint32_t i = 0; i < count; i++)
-        if (voters[i].id == self.voter.id && (count > 1 || quorum_kraft_version(raft->quorum) == 0))
-            keep_listed_hosts(raft, &voters[i], &self);
-    if (!quorum_set_self(raft->quorum, &self.voter, runs_alone(raft)))
+    if (runs_alone(raft) && !quorum_assume_sole_voter(raft->quorum))
         return raft_error_text(-ENOMEM);
     if (quorum_sole_voter(raft->quorum)) {
         /* A static quorum has no voter records: only quorum-state names its members. */
-        bool may_have_shrunk = quorum_kraft_version(raft->quorum) > 0 && has_controller_listener(options);
- if (raft->stored_with_others && !may_have_shrunk)
-            return OTHER_VOTERS;
+        bool may_have_shrunk =
+            quorum_kraft_version(raft->quorum) > 0 && has_controller_listener(options);
+        if (raft->stored_with_others && !may_have_shrunk) return OTHER_VOTERS;
         return raft->scan_offset == 0 && !cluster_bootstrap_ok(&bootstrap) ? NO_METADATA : NULL;
     }
     if (!has_controller_listener(options) ||
-        (count == 0 && options->quorum == NODE_QUORUM_STANDALONE))
+        (voter_count(raft) == 0 && options->quorum == NODE_QUORUM_STANDALONE))
         return OTHER_VOTERS;
     return raft->stored_invalid
                ? "quorum-state is corrupt, so this node could vote twice; delete the file once the other voters have a leader"

@@ -45,6 +45,8 @@ static void note_outcome(struct raft_peer *peer, const struct net_response *resp
     struct node *node = peer->raft->node;
     bool rejected = needs_operator(error);
     const char *failure = response->status == NET_CALL_UNSUPPORTED_VERSION ? "" : response->error;
+    if (error == KAFKA_UNKNOWN_LEADER_EPOCH && peer->channel == QUORUM_CHANNEL_FETCH)
+        failure = "its epoch is lower than this node's (UNKNOWN_LEADER_EPOCH)";
     peer->done_ms = io_now_ms(node->io);
     (void)snprintf(peer->error, sizeof(peer->error), "%s",
                    rejected ? kafka_error_name(error) : failure);

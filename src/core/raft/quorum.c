@@ -70,15 +70,10 @@ struct quorum *quorum_new(struct mem *mem,
     return q;
 }
 
-bool quorum_set_self(struct quorum *quorum, const struct quorum_voter *self, bool sole)
+bool quorum_assume_sole_voter(struct quorum *quorum)
 {
     assert(!quorum->started);
-    struct voter_set *copy = quorum_voters_copy(quorum->mem, self, 1, -1);
-    if (copy == NULL) return false;
-    quorum_voters_free(quorum->mem, quorum->self);
-    quorum->self = copy;
-    if (!sole) return true;
-    struct voter_set *set = quorum_voters_copy(quorum->mem, copy->voters, 1, -1);
+    struct voter_set *set = quorum_voters_copy(quorum->mem, quorum_self(quorum), 1, -1);
     if (set != NULL) list_append(&quorum->sets, &set->link);
     return set != NULL;
 }

@@ -140,9 +140,8 @@ MUST_USE struct quorum *quorum_new(struct mem *mem,
                                    const struct quorum_stored *stored,
                                    const struct quorum_log *log);
 
-/* Before the first tick: replace this node's own entry; with `sole`, also make it the only static
- * voter. False without memory. */
-MUST_USE bool quorum_set_self(struct quorum *quorum, const struct quorum_voter *self, bool sole);
+/* Before the first tick: make this node the only voter. False without memory. */
+MUST_USE bool quorum_assume_sole_voter(struct quorum *quorum);
 
 /* Returns NULL. */
 struct quorum *quorum_free(struct quorum *quorum);

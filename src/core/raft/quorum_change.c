@@ -109,9 +109,21 @@ bool quorum_change_due(const struct quorum *quorum)
            quorum->change.voters->offset == quorum_set(quorum)->offset;
 }
 
+/* Checked before the probe, so that the leader connects only on behalf of a real observer. */
+static bool new_voter_has_caught_up(const struct quorum *q)
+{
+    const struct voter_set *set = q->change.voters;
+    const struct quorum_replica *replica = quorum_replica_of(q, &set->voters[set->count - 1]);
+    return replica != NULL && replica->caught_up_wall_ms >= 0;
+}
+
 void quorum_change_tick(struct quorum *q, const struct quorum_event *event)
 {
     struct quorum_change *change = &q->change;
+    if (change->state == VOTERS_PROBING && !new_voter_has_caught_up(q))
+        quorum_change_end(
+            q, KAFKA_REQUEST_TIMED_OUT,
+            VIEW("no observer with this node id and directory id has caught up with the leader"));
     if (change->state == VOTERS_IDLE) return;
     if (change->deadline_ms == 0)
         change->deadline_ms = event->now_ms + q->config.request_timeout_ms;
@@ -147,11 +159,6 @@ static struct verdict check_probe(const struct quorum *q,
     if (!supports(voter, q->kraft_version))
         return REJECT(INVALID_REQUEST,
                       "the new voter does not support the cluster's kraft.version");
-    const struct quorum_replica *replica = quorum_replica_of(q, voter);
-    if (replica == NULL || replica->caught_up_wall_ms < 0)
-        return REJECT(
-            REQUEST_TIMED_OUT,
-            "no observer with this node id and directory id has caught up with the leader");
     return ACCEPT;
 }
 

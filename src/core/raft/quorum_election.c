@@ -193,12 +193,12 @@ static uint32_t voters_with(const struct quorum *q, enum quorum_reply reply)
 
 static bool has_majority(const struct quorum *q)
 {
-    return (uint32_t)__builtin_popcount(voters_with(q, REPLY_GRANTED)) > quorum_set(q)->count / 2;
+    return quorum_count_bits(voters_with(q, REPLY_GRANTED)) > quorum_set(q)->count / 2;
 }
 
 static bool prevents_majority(const struct quorum *q, enum quorum_reply reply)
 {
-    return 2 * (uint32_t)__builtin_popcount(voters_with(q, reply)) >= quorum_set(q)->count;
+    return 2 * quorum_count_bits(voters_with(q, reply)) >= quorum_set(q)->count;
 }
 
 static void give_up_election(struct quorum *q, const struct quorum_event *event)

@@ -123,6 +123,14 @@ static inline struct view quorum_listener(const struct quorum *q)
     return quorum_self(q)->endpoints[0].name;
 }
 
+static inline uint32_t quorum_count_bits(uint64_t bits)
+{
+    uint32_t count = 0;
+    for (; bits != 0; bits >>= 1)
+        count += bits & 1;
+    return count;
+}
+
 /* A null id is accepted, an empty one is not. */
 static inline bool quorum_cluster_matches(const struct quorum *q, struct view cluster_id)
 {

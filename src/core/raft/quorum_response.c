@@ -150,8 +150,8 @@ static void on_foreign_cluster(struct quorum *q, uint32_t index)
     uint32_t server_count = q->bootstrap_servers->count;
     if (q->cluster_confirmed) return;
     q->foreign_servers |= 1ull << index;
-    uint32_t voters = (uint32_t)__builtin_popcountll(q->foreign_servers >> server_count);
-    uint32_t servers = (uint32_t)__builtin_popcountll(q->foreign_servers) - voters;
+    uint32_t voters = quorum_count_bits(q->foreign_servers >> server_count);
+    uint32_t servers = quorum_count_bits(q->foreign_servers) - voters;
     if (servers > server_count / 2 || voters > quorum_set(q)->count / 2)
         q->failure =
             "the controllers have another cluster id (INCONSISTENT_CLUSTER_ID); check cluster.id in meta.properties and the controller.quorum settings";
