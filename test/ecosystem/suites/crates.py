@@ -142,6 +142,7 @@ class LibrdkafkaSuite:
     settings: dict = field(default_factory=lambda: {"num.partitions": "4"})
     name: str = "librdkafka"
     others: bool = True  # Also run the tests that `whole` and `parts` do not name.
+    nodes: int = 1
     secured: bool = False  # Connect by SASL_SSL with a client certificate.
     toolchain = "rust"  # Its source comes in a crate.
     always = False  # Minutes of waiting.

@@ -1,9 +1,12 @@
 """What the libraries' tests expect around them: SASL listeners, users, certificates and Kafka's scripts."""
+import contextlib
 import hashlib
 
 import kafka
 import kmsg
 from certificates import PASSWORD, Authority, openssl
+from dohle import Node
+from nodes import Cluster
 
 MODULES = "org.apache.kafka.common.security"
 SCRAM_USERS = (("adminscram256", "admin-secret-256", 1, "sha256"), ("adminscram512", "admin-secret-512", 2, "sha512"))
@@ -44,6 +47,18 @@ def add_scram_users():
     with kmsg.Connection(9092) as connection:
         results = connection.ask("AlterUserScramCredentials", 0, {"Upsertions": users})["Results"]
     assert not any(result["ErrorCode"] for result in results), results
+
+
+@contextlib.contextmanager
+def brokers(count, security, settings):
+    """Yields the bootstrap servers of one node with the `security` settings, or of a plaintext cluster."""
+    if count > 1:
+        with Cluster(combined=["dohle"] * count, settings=settings) as cluster:
+            yield cluster.start().bootstrap
+        return
+    with Node({**security, **settings}):
+        add_scram_users()
+        yield "localhost:9092"
 
 
 def install_kafka_scripts(directory):
