@@ -252,7 +252,7 @@ enum properties_result properties_set(struct properties *properties,
     if (copy == NULL) return PROPERTIES_E_NO_MEMORY;
     if (name.size > 0) memcpy(copy, name.data, name.size);
     if (value.size > 0) memcpy(copy + name.size + 1, value.data, value.size);
-    struct property property = {view_of(copy, name.size), view_of(copy + name.size + 1, value.size),
-                                0, 0, true, false};
+    struct property property = {
+        view_of(copy, name.size), view_of(copy + name.size + 1, value.size), 0, 0, true, false};
     return put(properties, property, config);
 }

@@ -31,6 +31,11 @@ static void report_config(struct ignored_configs *state,
         reason = dynamic_host_limits_warning(config->value);
         effect = reason == NULL ? CONFIG_EFFECT_NORMAL : CONFIG_EFFECT_UNSAFE;
     }
+    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && def->needs == CONFIG_NEEDS_SASL) {
+        verdict = "";
+        reason = "a change takes effect only when its listener next opens";
+        effect = CONFIG_EFFECT_UNSAFE;
+    }
     if (effect == CONFIG_EFFECT_NORMAL) return;
 
     uint32_t dropped;

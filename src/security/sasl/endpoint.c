@@ -14,12 +14,12 @@
 #define TIMEOUT_MS   5000 /* To connect, and again for the response. */
 #define ALLOWED_URLS "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 
-#define FUNCTIONS(X)                                                                               \
-    X(curl_global_init)                                                                            \
-    X(curl_easy_init)                                                                              \
-    X(curl_easy_setopt)                                                                            \
-    X(curl_easy_perform) X(curl_easy_getinfo) X(curl_easy_strerror) X(curl_easy_cleanup)           \
-        X(curl_slist_append) X(curl_slist_free_all)
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(curl_global_init) X(curl_easy_init) X(curl_easy_setopt) X(curl_easy_perform) \
+    X(curl_easy_getinfo) X(curl_easy_strerror) X(curl_easy_cleanup) X(curl_slist_append) \
+    X(curl_slist_free_all)
+/* clang-format on */
 
 struct functions {
     FUNCTIONS(LIBRARY_POINTER)

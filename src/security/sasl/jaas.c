@@ -113,7 +113,7 @@ static struct view word(struct parser *p, const char *error)
     struct view text = view_of(p->rest.data, 0);
     for (; in_word(peek(p)); text.size++)
         (void)take(p);
-    if (text.size == 0) fail(p, error);
+    if (text.size == 0) fail(p, peek(p) == '#' ? "unexpected '#'; comments start with //" : error);
     return sasl_copy(p->arena, text);
 }
 

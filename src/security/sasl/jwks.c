@@ -15,10 +15,11 @@
 #define RSA_MIN_BASE64     342u  /* A modulus of 2048 bits. */
 #define UNKNOWN_KEY_GAP_MS 10000 /* Between downloads that clients can cause. */
 
-#define FUNCTIONS(X)                                                                               \
-    X(cjose_jwk_import)                                                                            \
-    X(cjose_jwk_release) X(cjose_jws_import) X(cjose_jws_verify) X(cjose_jws_release)              \
-        X(cjose_jws_get_protected) X(cjose_header_get)
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(cjose_jwk_import) X(cjose_jwk_release) X(cjose_jws_import) X(cjose_jws_verify) \
+    X(cjose_jws_release) X(cjose_jws_get_protected) X(cjose_header_get)
+/* clang-format on */
 
 struct functions {
     FUNCTIONS(LIBRARY_POINTER)

@@ -11,14 +11,15 @@
 
 #define NO_SECURITY_LAYER 1
 
-#define FUNCTIONS(X)                                                                               \
-    X(gss_acquire_cred_from)                                                                       \
-    X(gss_release_cred) X(gss_import_name) X(gss_display_name) X(gss_release_name)                 \
-        X(gss_accept_sec_context) X(gss_init_sec_context) X(gss_delete_sec_context) X(gss_wrap)    \
-            X(gss_unwrap) X(gss_release_buffer) X(gss_display_status) X(krb5_init_context)         \
-                X(krb5_free_context) X(krb5_get_default_realm) X(krb5_free_default_realm)          \
-                    X(GSS_C_NT_USER_NAME) X(GSS_C_NT_HOSTBASED_SERVICE) X(gss_mech_krb5)           \
-                        X(gss_mech_set_krb5)
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(gss_acquire_cred_from) X(gss_release_cred) X(gss_import_name) X(gss_display_name) \
+    X(gss_release_name) X(gss_accept_sec_context) X(gss_init_sec_context) \
+    X(gss_delete_sec_context) X(gss_wrap) X(gss_unwrap) X(gss_release_buffer) \
+    X(gss_display_status) X(krb5_init_context) X(krb5_free_context) X(krb5_get_default_realm) \
+    X(krb5_free_default_realm) X(GSS_C_NT_USER_NAME) X(GSS_C_NT_HOSTBASED_SERVICE) \
+    X(gss_mech_krb5) X(gss_mech_set_krb5)
+/* clang-format on */
 
 struct functions {
     FUNCTIONS(LIBRARY_POINTER)
