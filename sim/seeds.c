@@ -7,6 +7,7 @@
  * of the seeds. `--twice` runs every seed twice and compares the traces. With `--lax` the
  * node promises less than the checkers hold it to (it acknowledges before it syncs; a controller
  * waits for a quarter of the session): it proves that they see it. */
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -352,6 +353,10 @@ int main(int argc, char **argv)
         (void)setvbuf(stdout, NULL, _IOLBF, 0); /* Complete up to a failed assertion. */
     }
     seeds.jobs = MIN(MAX(seeds.jobs, 1u), SEEDS_JOBS_MAX);
+    /* Nodes crash and restart all the time: keep their memory instead of faulting it in again. */
+    (void)mallopt(M_MMAP_THRESHOLD, 16 << 20);
+    (void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
+    (void)mallopt(M_TOP_PAD, 16 << 20);
     int64_t start_us = clock_us();
     seeds_run(&seeds);
     print_totals(&seeds, clock_us() - start_us);
