@@ -231,14 +231,36 @@ static void what_is_gone_is_lost(void **state)
     assert_int_equal(logs_replica(rig->logs, &replica, &log), LOG_E_DAMAGED);
 }
 
+/* It would expose records that no other replica has. */
+static void the_high_watermark_of_a_deleted_log_is_not_inherited(void **state)
+{
+    struct rig *rig = *state;
+    rig_fill(rig, rig_log(rig), 5, 100);
+    log_set_high_watermark(rig_log(rig), 5);
+    rig_stop(rig);
+    rig_start(rig);
+    logs_delete(rig->logs, rig_log(rig), NULL);
+    rig_settle(rig);
+    rig_fill(rig, rig_log(rig), 3, 100);
+    rig_crash(rig);
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 3);
+    assert_int_equal(log_high_watermark(rig_log(rig)), 0);
+}
+
 int main(void)
 {
 #define REMADE_TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
     const struct CMUnitTest tests[] = {
-        REMADE_TEST(told_before_the_recovery),   REMADE_TEST(told_while_the_recovery_reads),
-        REMADE_TEST(told_after_the_recovery),    REMADE_TEST(a_damaged_id_is_no_other_topic),
-        REMADE_TEST(a_deleted_name_is_not_lost), REMADE_TEST(a_stray_name_is_not_lost),
-        REMADE_TEST(what_is_gone_is_lost),       cmocka_unit_test(a_stray_outlives_a_power_cut),
+        REMADE_TEST(told_before_the_recovery),
+        REMADE_TEST(told_while_the_recovery_reads),
+        REMADE_TEST(told_after_the_recovery),
+        REMADE_TEST(a_damaged_id_is_no_other_topic),
+        REMADE_TEST(a_deleted_name_is_not_lost),
+        REMADE_TEST(a_stray_name_is_not_lost),
+        REMADE_TEST(what_is_gone_is_lost),
+        cmocka_unit_test(a_stray_outlives_a_power_cut),
+        REMADE_TEST(the_high_watermark_of_a_deleted_log_is_not_inherited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

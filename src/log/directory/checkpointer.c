@@ -43,7 +43,10 @@ static int64_t checkpoint_value(const struct log *log, enum checkpoint_kind kind
     if (!log->has_folder || log->unlisted) return -1;
     switch (kind) {
     case CHECKPOINT_OF_RECOVERY: return log_recovery_point(log);
-    case CHECKPOINT_OF_WATERMARKS: return is_open(log) ? log->watermark : log->checkpoint_watermark;
+    case CHECKPOINT_OF_WATERMARKS:
+        if (!is_open(log)) return log->checkpoint_watermark;
+        return log->change_task == NULL ? log->watermark
+                                        : MIN(log->watermark, log->change_task->offset);
     case CHECKPOINT_OF_CLEANER: return log->checkpoint_cleaner;
     case CHECKPOINT_OF_STARTS: break;
     }
@@ -243,7 +246,7 @@ static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
     uint64_t passed = checkpointer->barrier;
     if (checkpointer->passed == passed) return INT64_MAX;
     bool polls = !parts_first(directory->logs);
-    for (uint32_t kind = CHECKPOINT_OF_RECOVERY; kind <= CHECKPOINT_OF_STARTS; kind++) {
+    for (uint32_t kind = CHECKPOINT_OF_RECOVERY; kind <= CHECKPOINT_OF_WATERMARKS; kind++) {
         struct checkpointer_file *file = &checkpointer->files[kind];
         uint64_t durable = file_durable(file);
         passed = MIN(passed, durable);
@@ -277,6 +280,7 @@ uint64_t log_checkpoint_barrier(struct log_directory *directory)
     struct checkpointer *checkpointer = &directory->checkpointer;
     checkpointer->files[CHECKPOINT_OF_RECOVERY].due = true;
     checkpointer->files[CHECKPOINT_OF_STARTS].due = true;
+    checkpointer->files[CHECKPOINT_OF_WATERMARKS].due = true;
     return ++checkpointer->barrier;
 }
 

@@ -3,8 +3,8 @@
  * The lines are collected in slices. The first shard then writes the file in a job; other shards
  * send their lines to it (parts.c). A failed write is repeated.
  *
- * A barrier tells any shard when the recovery points and log start offsets on disk reflect its
- * state at the time of the request, or a later one. Thread: the shard's. */
+ * A barrier tells any shard when the recovery points, log start offsets and high watermarks on disk
+ * reflect its state at the time of the request, or a later one. Thread: the shard's. */
 #pragma once
 
 #include "io/io.h"

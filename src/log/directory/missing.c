@@ -75,7 +75,6 @@ bool log_missing_removed(struct log_directory *directory, struct view topic, int
 {
     struct log_missing *missing = &directory->missing;
     uint64_t barrier = log_checkpoint_barrier(directory);
-    directory->logs->watermarks_moved = true;
     directory->checkpointer.files[CHECKPOINT_OF_CLEANER].due = true;
     struct entry *entry =
         entry_get(&missing->removed, names_deleted_topic(topic, partition), partition);

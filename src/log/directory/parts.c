@@ -89,7 +89,9 @@ bool logs_take_lines(struct logs *logs, const struct logs_lines *lines)
     assert(parts_first(logs));
     assert(lines->directory < logs->directory_count);
     if (!lines_keep(logs, lines)) return false;
-    if (lines->kind == CHECKPOINT_OF_WATERMARKS)
+    const struct parts_lines *kept =
+        parts_lines_of(&logs->directories[lines->directory], lines->kind, lines->part);
+    if (lines->kind == CHECKPOINT_OF_WATERMARKS && kept->durable >= kept->barrier)
         logs->watermarks_moved = true;
     else
         logs->directories[lines->directory].checkpointer.files[lines->kind].due = true;
