@@ -186,9 +186,10 @@ class LibrdkafkaSuite:
     def configuration(self, address):
         settings = {"bootstrap.servers": address, "test.timeout.multiplier": 3}
         if self.secured:
-            settings |= {"bootstrap.servers": "localhost:9094", "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
+            settings |= {"bootstrap.servers": "127.0.0.1:9094", "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
                          "sasl.username": "adminscram512", "sasl.password": "admin-secret-512", "ssl.ca.location": self.environment["SSL_ca_pem"],
-                         "ssl.certificate.location": self.environment["SSL_pub_pem"], "ssl.key.location": self.environment["SSL_priv_pem"]}
+                         "ssl.certificate.location": self.environment["SSL_pub_pem"], "ssl.key.location": self.environment["SSL_priv_pem"],
+                         "ssl.key.password": self.environment["SSL_password"]}
         return "".join(f"{name}={value}\n" for name, value in settings.items())
 
     def verdicts(self, program, folder, address, arguments, environment):

@@ -41,23 +41,29 @@ def der(identity):
     return path
 
 
-def add_scram_users():
+def add_scram_users(port):
     users = [{"Name": name, "Mechanism": mechanism, "Iterations": 4096, "Salt": b"salt",
               "SaltedPassword": hashlib.pbkdf2_hmac(digest, password.encode(), b"salt", 4096)} for name, password, mechanism, digest in SCRAM_USERS]
-    with kmsg.Connection(9092) as connection:
+    with kmsg.Connection(port) as connection:
         results = connection.ask("AlterUserScramCredentials", 0, {"Upsertions": users})["Results"]
     assert not any(result["ErrorCode"] for result in results), results
 
 
 @contextlib.contextmanager
 def brokers(count, security, settings):
-    """Yields the bootstrap servers of one node with the `security` settings, or of a plaintext cluster."""
+    """Yields the bootstrap servers of the plaintext listeners. SASL_SSL is on port 9094 of the first node."""
     if count > 1:
-        with Cluster(combined=["dohle"] * count, settings=settings) as cluster:
-            yield cluster.start().bootstrap
+        with Cluster(combined=["dohle"] * count, settings={**security, **settings}) as cluster:
+            for node in cluster.nodes:
+                node.settings = {"listeners": f"PLAINTEXT://{node.address},SASL_SSL://127.0.0.1:{9093 + node.id},CONTROLLER://{node.controller_address}",
+                                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
+                                 "super.users": "User:ANONYMOUS"}
+            add_scram_users(cluster.start()[1].port)
+            cluster.create_topic("ready")  # Every node that has this topic has the users too.
+            yield cluster.bootstrap
         return
     with Node({**security, **settings}):
-        add_scram_users()
+        add_scram_users(9092)
         yield "localhost:9092"
 
 
