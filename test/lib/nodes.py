@@ -266,6 +266,13 @@ class Cluster:
     def elect_preferred_leaders(self):
         return self.request("ElectLeaders", 2, {"ElectionType": 0, "TopicPartitions": None, "TimeoutMs": 30000})
 
+    def restore_preferred_leaders(self):
+        def restored():
+            self.elect_preferred_leaders()
+            return all(partition["LeaderId"] == partition["ReplicaNodes"][0] for partition in self.partitions())
+        self.wait_in_sync()
+        wait_for("the preferred leaders", restored)
+
     def out_of_sync(self, topic=None):
         return [p for node in self.brokers if node.running for p in self.partitions(topic, node)
                 if p["LeaderId"] < 0 or set(p["IsrNodes"]) != set(p["ReplicaNodes"])]
