@@ -191,11 +191,16 @@ void model_run_faults(struct model *model)
              snapshot_percent = chance_below(chance, 10);
     model->slow_percent = chance_below(chance, 12);
     model->ambush_percent = chance_below(chance, 30);
-    pick_node(model)->old = chance_percent(chance, 25);
+    bool old = chance_percent(chance, 25);
+    pick_node(model)->old = old;
+    int voters_min = wipes ? 3 : 1;
+    /* Without pre-vote, a former voter that knows none of the current ones raises the epoch of the
+     * observers and never that of the leader (docs/quorum.md). So any two sets overlap here. */
+    if (old) voters_min = MAX(3, model->options.voters - 1);
     for (uint32_t step = 0; step < FAULT_STEPS && model->violation == NULL; step++) {
         model_run(model, chance_below(chance, 10));
         for (int32_t i = 0; i < model->node_count; i++)
-            if (leads(&model->nodes[i])) operate(&model->nodes[i], wipes ? 3 : 1);
+            if (leads(&model->nodes[i])) operate(&model->nodes[i], voters_min);
         struct model_node *node = pick_node(model);
         if (node->quorum == NULL) continue;
         if (chance_percent(chance, snapshot_percent)) model_snapshot(node);
