@@ -691,6 +691,13 @@ void connection_close(struct connection *connection, const char *why)
     output_drop(connection);
     while (!list_empty(&connection->requests))
         request_orphan(container_of(connection->requests.next, struct request, link));
+    if (state->connection_closed != NULL) state->connection_closed(shard, connection->id);
+}
+
+void connection_watch_closes(struct shard *shard,
+                             void (*closed)(struct shard *shard, uint64_t connection_id))
+{
+    shard->state->connection_closed = closed;
 }
 
 void connection_doom(struct connection *connection, const char *why)

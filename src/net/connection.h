@@ -52,3 +52,8 @@ struct view connection_software_version(const struct connection *connection);
 /* Close it: what is encoded but not sent is lost, parked requests are told (request.gone). `why` is
  * a literal for the counted log line; NULL: an ordinary end, no line. */
 void connection_close(struct connection *connection, const char *why);
+
+/* From now on, call `closed` for every connection of the shard that closes, after the `gone` of its
+ * requests. A shard has one such callback. */
+void connection_watch_closes(struct shard *shard,
+                             void (*closed)(struct shard *shard, uint64_t connection_id));

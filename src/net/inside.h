@@ -146,6 +146,7 @@ struct watermark_state {
 };
 
 struct shard_state {
+    void (*connection_closed)(struct shard *shard, uint64_t connection_id); /* Or NULL. */
     struct watermark_state watermarks;
     uint64_t connections_opened;
     struct slice_state slices;

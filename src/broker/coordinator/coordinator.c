@@ -217,6 +217,7 @@ void coordinator_stop(struct node *node)
 {
     for (struct coordinator *c = node->coordinator; c != NULL; c = c->next) {
         c->stopped = true;
+        if (c->type->stop != NULL) c->type->stop(c->shared);
         shard_timer_cancel(&c->refresh_timer);
         for (uint32_t i = 0; i < c->part_count; i++)
             coordinator_part_stop(c->parts[i]);

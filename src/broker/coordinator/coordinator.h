@@ -76,6 +76,8 @@ struct coordinator_type {
     bool (*metadata_relevant)(const struct image_change *change);
     /* The metadata image changed; also while loading. It must not commit. */
     void (*metadata_changed)(void *machine, const struct image_change *change);
+    /* End what the shared state waits for, see coordinator_stop(). May be called repeatedly. */
+    void (*stop)(void *shared);
     /* Whether the shared state has nothing in flight, see coordinator_idle(). */
     bool (*idle)(const void *shared);
 };

@@ -213,17 +213,14 @@ uint32_t quotas_fetch_max(struct node *node, const struct request *request, uint
     return most < max_bytes ? (uint32_t)most : max_bytes;
 }
 
-static struct quota_use fetch_use(const struct request *request,
-                                  const struct fetch_response *response)
+static struct quota_use fetch_use(const struct request *request, const void *response)
 {
-    size_t bytes = wire_size(wire_form(&wire_fetch_response, request->version), response);
+    size_t bytes = wire_size(wire_form(request->api->response, request->version), response);
     return (struct quota_use){QUOTA_FETCH, (double)(bytes + FETCH_RESPONSE_LENGTH),
                               io_now_ms(request->shard->io)};
 }
 
-void quotas_fetch_forwarded(struct node *node,
-                            struct request *request,
-                            const struct fetch_response *response)
+void quotas_fetch_forwarded(struct node *node, struct request *request, const void *response)
 {
     if (request->charged || request->listener->kind == WIRE_CONTROLLER ||
         !quota_any(node->quota, QUOTA_FETCH))

@@ -88,6 +88,10 @@ static bool local_send(struct node *node, uint32_t shard, struct rpc_call *call)
     call->errand = errand_new(requester, node->process->shards[shard]);
     if (call->errand == NULL) return false;
     call->errand->handle = node_api(node, call->type->api_key)->net.handle;
+    if (call->records != NULL) {
+        buf_release(call->errand->request.buf);
+        call->errand->request.buf = buf_hold(call->records);
+    }
     call->errand->done = local_done;
     call->errand->context = call;
     list_append(&node->rpc->local_calls, &call->link);

@@ -42,6 +42,7 @@ struct rpc_type {
 struct rpc_call {
     const struct rpc_type *type;
     const void *request;
+    struct buf *records;   /* Of a Produce request: holds its batches. Otherwise NULL. */
     struct view batch_key; /* Calls with equal keys are never in one batch. */
     /* `error` is NONE, UNSUPPORTED_VERSION or NETWORK_EXCEPTION (the outcome is unknown, also after
      * request.timeout.ms). `response` is NULL on an error and valid only during the callback. It is
