@@ -15,10 +15,11 @@ SCRAM_USERS = (("adminscram256", "admin-secret-256", 1, "sha256"), ("adminscram5
 def secured_node(directory):
     """The settings of the node, and the variables that tell librdkafka's tests about the client certificate."""
     ca = Authority(directory)
+    # With ssl.client.auth=required, librdkafka's test expects the alert of Java 17 instead of the one that TLS 1.3 specifies.
     settings = {
         "listeners": "PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093,SASL_SSL://localhost:9094",
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
-        "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "listener.name.sasl_ssl.ssl.client.auth": "required",
+        "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "listener.name.sasl_ssl.ssl.client.auth": "requested",
         **ca.issue("/CN=localhost").keystore(), **ca.truststore()}
     for prefix in ("listener.name.sasl_plaintext", "listener.name.sasl_ssl"):
         settings |= {
@@ -26,7 +27,7 @@ def secured_node(directory):
             f"{prefix}.scram-sha-256.sasl.jaas.config": f"{MODULES}.scram.ScramLoginModule required;",
             f"{prefix}.scram-sha-512.sasl.jaas.config": f"{MODULES}.scram.ScramLoginModule required;",
             f"{prefix}.oauthbearer.sasl.jaas.config": f"{MODULES}.oauthbearer.OAuthBearerLoginModule required;"}
-    environment = {"SSL_password": PASSWORD, "SSL_ca_pem": ca.certificate, "SSL_all_cas_pem": ca.certificate, "SSL_ca_der": der(ca)}
+    environment = {"SSL_client_auth": "requested", "SSL_password": PASSWORD, "SSL_ca_pem": ca.certificate, "SSL_all_cas_pem": ca.certificate, "SSL_ca_der": der(ca)}
     client = ca.issue("/CN=client", rsa=True)
     key, store = client.directory / "key.der", client.directory / "client.p12"
     openssl("rsa", "-in", client.key, "-traditional", "-outform", "DER", "-out", key)
