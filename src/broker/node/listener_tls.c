@@ -267,7 +267,7 @@ static bool changes_only_stores(const struct source *source,
             continue;
         (void)snprintf(
             why, LISTENERS_FAULT_BYTES,
-            "%s cannot be changed dynamically for the existing listener %s; change the configuration file and restart, or add a new listener",
+            "%s cannot be changed dynamically for the existing listener %.64s; change the configuration file and restart, or add a new listener",
             tls_setting_name(i), entry->name);
         return false;
     }
