@@ -250,6 +250,10 @@ static void test_reassignment(void **state)
         STEP_DONE);
     assert_int_equal(listed.topics.count, 1);
     assert_int_equal(listed.topics.items[0].partitions.items[0].adding_replicas.items[0], 4);
+    const struct image_topic *topic = image_topic(cluster_image(rig->cluster), VIEW("t"));
+    assert_ptr_not_equal(listed.topics.items[0].name.data, topic->name.data);
+    assert_ptr_not_equal(listed.topics.items[0].partitions.items[0].replicas.items,
+                         image_list(image_partition(topic, 0), IMAGE_REPLICAS).items);
 
     assert_int_equal(ALTER(rig, 0, 2, 0, 3, 1, 2, 4), KAFKA_NEW_LEADER_ELECTED);
     assert_string_equal(rig->text, "PC t-0 isr=[2,4] leader=4 replicas=[4,2,3] removing=[]"

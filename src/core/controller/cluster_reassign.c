@@ -193,11 +193,17 @@ enum step_result cluster_alter_reassignments(struct cluster *cluster,
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
-static void list_ids(const struct image_partition *partition, enum image_list list, void *out)
+/* A copy: the response waits for a commit, which can replace the partition. */
+static void list_ids(struct step *step,
+                     const struct image_partition *partition,
+                     enum image_list list,
+                     void *out)
 {
     struct image_ids ids = image_list(partition, list);
     struct wire_array *array = out;
-    array->items = (void *)(uintptr_t)ids.items;
+    array->items = step_get(step, (ids.count + 1) * sizeof(*ids.items));
+    if (array->items == NULL) return;
+    memcpy(array->items, ids.items, ids.count * sizeof(*ids.items));
     array->count = (int32_t)ids.count;
 }
 
@@ -239,7 +245,7 @@ static bool list_topic(
     struct list_partition_reassignments_response_ongoing_topic_reassignment *out)
 {
     int32_t count = in == NULL ? topic->partition_count : MAX(in->partition_indexes.count, 0);
-    out->name = topic->name;
+    out->name = arena_copy(step->arena, topic->name);
     out->partitions.items = step_get(step, (size_t)(count + 1) * sizeof(out->partitions.items[0]));
     if (out->partitions.items == NULL) return false;
     out->partitions.count = 0;
@@ -250,11 +256,11 @@ static bool list_topic(
         struct list_partition_reassignments_response_ongoing_partition_reassignment *item =
             &out->partitions.items[out->partitions.count++];
         item->partition_index = index;
-        list_ids(partition, IMAGE_REPLICAS, &item->replicas);
-        list_ids(partition, IMAGE_ADDING, &item->adding_replicas);
-        list_ids(partition, IMAGE_REMOVING, &item->removing_replicas);
+        list_ids(step, partition, IMAGE_REPLICAS, &item->replicas);
+        list_ids(step, partition, IMAGE_ADDING, &item->adding_replicas);
+        list_ids(step, partition, IMAGE_REMOVING, &item->removing_replicas);
     }
-    return true;
+    return !step->arena->failed;
 }
 
 enum step_result cluster_list_reassignments(const struct image *image,

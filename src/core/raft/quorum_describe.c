@@ -70,13 +70,13 @@ static bool put_nodes(const struct quorum *q,
         for (uint32_t k = 0; k < voter->endpoint_count; k++) {
             struct describe_quorum_response_listener *to = &node->listeners.items[k];
             wire_struct_defaults(&wire_describe_quorum_response_listener_shape, to);
-            to->name = voter->endpoints[k].name;
-            to->host = voter->endpoints[k].host;
+            to->name = arena_copy(event->arena, voter->endpoints[k].name);
+            to->host = arena_copy(event->arena, voter->endpoints[k].host);
             to->port = voter->endpoints[k].port;
         }
         node->listeners.count = (int32_t)voter->endpoint_count;
     }
-    return true;
+    return !event->arena->failed;
 }
 
 /* Anything but the one partition of the metadata log is unknown, as in Kafka all of it then. */
