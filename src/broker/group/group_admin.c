@@ -8,6 +8,7 @@
 #include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/names.h"
+#include "core/share_group/share_group.h"
 #include "gen/consumer_group_describe_request.h"
 #include "gen/consumer_group_describe_response.h"
 #include "gen/delete_groups_request.h"
@@ -16,6 +17,8 @@
 #include "gen/describe_groups_response.h"
 #include "gen/list_groups_request.h"
 #include "gen/list_groups_response.h"
+#include "gen/share_group_describe_request.h"
+#include "gen/share_group_describe_response.h"
 
 /* An answer of several partitions. */
 struct gather {
@@ -28,6 +31,9 @@ struct gather {
     bool (*fill)(struct gather *gather, size_t at);
     size_t next, count;
     struct names seen; /* DeleteGroups: to skip duplicates. */
+    const struct describer *describer;
+    const struct view *group_ids; /* To describe. */
+    bool include_operations;
 };
 
 struct gather_part {
@@ -180,15 +186,77 @@ void handle_describe_groups(struct shard *shard, struct request *request)
     gather_run(gather, describe_fill);
 }
 
-/* ---- ConsumerGroupDescribe ------------------------------------------------------------------- */
+/* ---- ConsumerGroupDescribe, ShareGroupDescribe, StreamsGroupDescribe ------------------------- */
 
-static void consumer_fail(struct gather_part *part, enum kafka_error error)
+/* The entry for one group in the response of such an API. */
+struct describer {
+    enum kafka_error (*describe)(struct request *request, const struct groups *groups, void *entry);
+    const struct wire_struct *shape;
+    size_t size_bytes, id_at, error_at, message_at, operations_at;
+};
+
+#define ENTRY(type) struct type##_group_describe_response_described_group
+#define DESCRIBER(type)                                                                            \
+    {                                                                                              \
+        type##_describe, &wire_##type##_group_describe_response_described_group_shape,             \
+            sizeof(ENTRY(type)), offsetof(ENTRY(type), group_id),                                  \
+            offsetof(ENTRY(type), error_code), offsetof(ENTRY(type), error_message),               \
+            offsetof(ENTRY(type), authorized_operations)                                           \
+    }
+
+static void *entry_field(const struct gather_part *part, size_t at)
 {
-    struct consumer_group_describe_response_described_group *out = part->out;
-    struct view id = out->group_id;
-    wire_struct_defaults(&wire_consumer_group_describe_response_described_group_shape, out);
-    out->group_id = id;
-    out->error_code = (int16_t)error;
+    return (uint8_t *)part->out + at;
+}
+
+/* Leave only the group id and the error in the entry. */
+static void typed_reset(struct gather_part *part, enum kafka_error error)
+{
+    const struct gather *gather = part->gather;
+    const struct describer *d = gather->describer;
+    wire_struct_defaults(d->shape, part->out);
+    *(struct view *)entry_field(part, d->id_at) = gather->group_ids[part - gather->parts];
+    *(int16_t *)entry_field(part, d->error_at) = (int16_t)error;
+    if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+        *(struct view *)entry_field(part, d->message_at) =
+            VIEW("The group has described topic(s) that the client is not authorized to describe.");
+}
+
+static bool typed_fill(struct gather *gather, size_t at)
+{
+    struct request *request = gather->request;
+    const struct describer *d = gather->describer;
+    struct view id = gather->group_ids[at];
+    struct gather_part *item =
+        gather_part(gather, at, typed_reset, (uint8_t *)gather->items + at * d->size_bytes);
+    const int16_t *code = entry_field(item, d->error_at);
+    struct coordinator_part *part;
+    enum kafka_error error = group_coordinator_find(node_of(request->shard), id, &part);
+    if (id.size == 0) error = KAFKA_INVALID_GROUP_ID;
+    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, id))
+        error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    typed_reset(item, KAFKA_NONE);
+    if (error == KAFKA_NONE)
+        error = d->describe(request, group_coordinator_groups(part), item->out);
+    if (error != KAFKA_NONE) typed_reset(item, error);
+    if (*code != KAFKA_NONE)
+        request_error(request, *code);
+    else if (gather->include_operations)
+        *(int32_t *)entry_field(item, d->operations_at) = auth_operations(request, AUTH_GROUP, id);
+    if (error == KAFKA_NONE) gather_hold(item, part);
+    return true;
+}
+
+static struct gather *typed_begin(struct request *request,
+                                  const struct describer *describer,
+                                  const struct view *ids,
+                                  int32_t count)
+{
+    struct gather *gather = gather_begin(request, (size_t)MAX(count, 0), describer->size_bytes);
+    if (gather == NULL) return NULL;
+    gather->describer = describer;
+    gather->group_ids = ids;
+    return gather;
 }
 
 static bool consumer_topics_allowed(
@@ -215,62 +283,58 @@ static bool consumer_allowed(struct request *request,
     return true;
 }
 
-static enum kafka_error consumer_one(struct request *request,
-                                     struct gather_part *item,
-                                     struct coordinator_part **part)
+static enum kafka_error consumer_describe(struct request *request,
+                                          const struct groups *groups,
+                                          void *entry)
 {
-    const struct consumer_group_describe_request *in = request->message;
-    struct consumer_group_describe_response_described_group *out = item->out;
-    struct node *node = node_of(request->shard);
-    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, out->group_id))
-        return KAFKA_GROUP_AUTHORIZATION_FAILED;
-    if (out->group_id.null || out->group_id.size == 0) return KAFKA_INVALID_GROUP_ID;
-    enum kafka_error error = group_coordinator_find(node, out->group_id, part);
-    if (error != KAFKA_NONE) return error;
-    if (!consumer_group_describe(group_coordinator_groups(*part), &request->arena, out))
+    if (!consumer_group_describe(groups, &request->arena, entry))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (!consumer_allowed(request, out)) return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    if (in->include_authorized_operations && out->error_code == KAFKA_NONE)
-        out->authorized_operations = auth_operations(request, AUTH_GROUP, out->group_id);
-    return KAFKA_NONE;
-}
-
-static bool consumer_fill(struct gather *gather, size_t at)
-{
-    struct request *request = gather->request;
-    const struct consumer_group_describe_request *in = request->message;
-    struct consumer_group_describe_response_described_group *items = gather->items;
-    struct coordinator_part *part;
-    wire_struct_defaults(&wire_consumer_group_describe_response_described_group_shape, &items[at]);
-    items[at].group_id = in->group_ids.items[at];
-    struct gather_part *item = gather_part(gather, at, consumer_fail, &items[at]);
-    enum kafka_error error = consumer_one(request, item, &part);
-    if (error != KAFKA_NONE) {
-        request_error(request, (int16_t)error);
-        consumer_fail(item, error);
-        if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED)
-            items[at].error_message = VIEW("The group has described topic(s) that the client is "
-                                           "not authorized to describe.");
-        return true;
-    }
-    if (items[at].error_code != KAFKA_NONE) request_error(request, items[at].error_code);
-    gather_hold(item, part);
-    return true;
+    return consumer_allowed(request, entry) ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
 void handle_consumer_group_describe(struct shard *shard, struct request *request)
 {
+    static const struct describer describer = DESCRIBER(consumer);
     const struct consumer_group_describe_request *in = request->message;
-    size_t count = (size_t)MAX(in->group_ids.count, 0);
-    (void)shard;
-    struct gather *gather = gather_begin(
-        request, count, sizeof(struct consumer_group_describe_response_described_group));
+    struct gather *gather =
+        typed_begin(request, &describer, in->group_ids.items, in->group_ids.count);
     if (gather == NULL) return;
-    struct consumer_group_describe_response_described_group *items = gather->items;
     struct consumer_group_describe_response *out = gather->response;
-    out->groups.items = items;
-    out->groups.count = (int32_t)count;
-    gather_run(gather, consumer_fill);
+    out->groups.items = gather->items;
+    out->groups.count = (int32_t)gather->count;
+    gather->include_operations = in->include_authorized_operations;
+    gather_run(gather, typed_fill);
+}
+
+static enum kafka_error share_describe(struct request *request,
+                                       const struct groups *groups,
+                                       void *entry)
+{
+    struct share_group_describe_response_described_group *out = entry;
+    if (!share_group_describe(groups, &request->arena, out)) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    for (int32_t m = 0; m < out->members.count; m++) {
+        const struct share_group_describe_response_assignment *of =
+            &out->members.items[m].assignment;
+        for (int32_t i = 0; i < of->topic_partitions.count; i++)
+            if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TOPIC,
+                             of->topic_partitions.items[i].topic_name))
+                return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
+    return KAFKA_NONE;
+}
+
+void handle_share_group_describe(struct shard *shard, struct request *request)
+{
+    static const struct describer describer = DESCRIBER(share);
+    const struct share_group_describe_request *in = request->message;
+    struct gather *gather =
+        typed_begin(request, &describer, in->group_ids.items, in->group_ids.count);
+    if (gather == NULL) return;
+    struct share_group_describe_response *out = gather->response;
+    out->groups.items = gather->items;
+    out->groups.count = (int32_t)gather->count;
+    gather->include_operations = in->include_authorized_operations;
+    gather_run(gather, typed_fill);
 }
 
 /* ---- ListGroups ------------------------------------------------------------------------------ */

@@ -167,6 +167,11 @@ static void log_event(void *context, struct view group, const struct group_event
     if (say_on(node->say, SAY_DEBUG, SAY_IN_GROUP)) group_events_log(node->shard, group, event);
 }
 
+static struct view setting(void *node, struct view name)
+{
+    return broker_setting(node, name);
+}
+
 static void *create(struct node *node, struct coordinator_part *part)
 {
     struct group_options options = {
@@ -178,6 +183,8 @@ static void *create(struct node *node, struct coordinator_part *part)
         .retention_ms = broker_setting_number(node, "offsets.retention.minutes") * 60000,
         .told = log_event,
         .told_context = node,
+        .setting = setting,
+        .setting_context = node,
     };
     struct group_machine *m = mem_get(node->mem, sizeof(*m));
     if (m == NULL) return NULL;

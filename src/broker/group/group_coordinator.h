@@ -29,6 +29,9 @@ struct group_regexes *group_coordinator_regexes(const struct node *node);
 /* Is "consumer" in group.coordinator.rebalance.protocols? A gate of the API table. */
 bool group_consumer_protocol_enabled(const struct node *node);
 
+/* The client's address as groups record it ("/127.0.0.1"), in the request's arena. */
+struct view group_client_host(struct request *request);
+
 /* A parked JoinGroup or SyncGroup, in its request's arena. When the machine completes `wait`,
  * `hold` is passed to coordinator_hold(). */
 struct group_call {

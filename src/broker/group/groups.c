@@ -106,7 +106,7 @@ static void wait_end(struct group_call *call)
     call->hold.done(&call->hold, KAFKA_NONE);
 }
 
-static struct view client_host(struct request *request)
+struct view group_client_host(struct request *request)
 {
     const char *host = request->peer.host != NULL ? request->peer.host : "";
     return JOIN(&request->arena, VIEW("/"), view_of_string(host));
@@ -129,7 +129,7 @@ void handle_join_group(struct shard *shard, struct request *request)
     struct group_join join = {
         .request = in,
         .client_id = request->client_id,
-        .client_host = client_host(request),
+        .client_host = group_client_host(request),
     };
     request->patience_ms = MAX(in->rebalance_timeout_ms, in->session_timeout_ms);
     enum step_result result = STEP_MORE;
@@ -288,7 +288,7 @@ static void consumer_step(struct simple_call *call,
     struct consumer_group_beat beat = {
         .request = request->message,
         .client_id = request->client_id,
-        .client_host = client_host(request),
+        .client_host = group_client_host(request),
         .arrived_ms = request->arrived_ms,
         .regex_fault = regex_error,
     };

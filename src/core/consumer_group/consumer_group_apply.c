@@ -268,6 +268,7 @@ static enum groups_result group_for(struct applying *a, struct view id)
     if (a->value == NULL && (group == NULL || group->consumer == NULL)) return GROUPS_OK;
     if (group == NULL) group = group_new(a->groups, id);
     if (group == NULL) return GROUPS_E_MEMORY;
+    if (group->modern != NULL) group_reset(group);
     if (group->consumer == NULL) {
         if (!group->protocol_type.null || group->members.count > 0) return GROUPS_E_FAULT;
         if (!consumer_group_become(group)) return GROUPS_E_MEMORY;

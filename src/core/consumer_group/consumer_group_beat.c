@@ -97,6 +97,7 @@ static enum kafka_error group_look_up(struct beating *b)
     struct group *group = groups_find(b->u.groups, in->group_id);
     bool classic = group != NULL && group->consumer == NULL;
     if (group != NULL && group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (group != NULL && group->modern != NULL) return KAFKA_GROUP_ID_NOT_FOUND;
     if (in->member_epoch != 0 && (group == NULL || classic)) return KAFKA_GROUP_ID_NOT_FOUND;
     b->group = group;
     if (group != NULL && !classic) {

@@ -1,5 +1,5 @@
 /* group.c - see group.h: groups by id, states, timers, the heartbeat. */
-#include "core/consumer_group/consumer_group_internal.h"
+#include "core/group/modern_internal.h"
 #include "core/join.h"
 
 #include "gen/describe_groups_response.h"
@@ -146,9 +146,7 @@ uint64_t groups_work_take(struct groups *groups)
 
 void group_count_work(const struct group *group)
 {
-    const struct map *members =
-        group->consumer != NULL ? &group->consumer->members : &group->members;
-    group->groups->work += 1 + members->count;
+    group->groups->work += 1 + group_type_of(group)->member_count(group);
 }
 
 static void cursor_set(const struct groups *groups, struct groups_cursor *cursor, struct list *link)
@@ -235,6 +233,7 @@ static void group_clear(struct group *group)
 {
     struct groups *groups = group->groups;
     consumer_group_free(group);
+    modern_group_free(group);
     list_foreach (link, &group->member_list) {
         struct member *member = container_of(link, struct member, link);
         assert(member->join == NULL);
@@ -284,10 +283,14 @@ void group_forget(struct group *group)
     /* The step's next records make it one of the other kind: it goes on, with what it remembers. */
     bool changes = settle->set && (settle->upgraded || settle->downgraded) &&
                    view_equal(settle->group, group->id);
-    if (group->offsets.count == 0 && !changes) {
+    if (group->offsets.count == 0 && !changes)
         group_free(group);
-        return;
-    }
+    else
+        group_reset(group);
+}
+
+void group_reset(struct group *group)
+{
     group_clear(group);
     assert(group->members.count == 0);
     group->state = GROUP_EMPTY;
@@ -461,6 +464,11 @@ static int64_t timer_watermark_ms(struct group_timer *timer, const struct step *
     }
     case TIMER_JOIN: return group_watermark_ms(container_of(timer, struct group, join_timer), step);
     case TIMER_SYNC: return group_watermark_ms(container_of(timer, struct group, sync_timer), step);
+    case TIMER_MODERN_SESSION:
+    case TIMER_MODERN_REBALANCE: {
+        const struct modern_member *member = modern_group_timer_member(timer);
+        return member_watermark_ms(member->group->base, &member->connections, step);
+    }
     default:
         return member_watermark_ms(timer_consumer(timer)->group,
                                    &timer_consumer(timer)->connections, step);
@@ -488,6 +496,8 @@ bool groups_tick(struct groups *groups, struct step *step)
         break;
     case TIMER_JOIN: group_join_timer(container_of(timer, struct group, join_timer), step); break;
     case TIMER_SYNC: group_sync_timer(container_of(timer, struct group, sync_timer), step); break;
+    case TIMER_MODERN_SESSION:
+    case TIMER_MODERN_REBALANCE: modern_group_timeout(timer, step); break;
     default: consumer_group_timer(timer_consumer(timer), timer->kind, step); break;
     }
     return true;
@@ -497,14 +507,7 @@ bool groups_tick(struct groups *groups, struct step *step)
 
 struct view group_state_view(const struct group *group)
 {
-    if (group->consumer != NULL) return consumer_group_state(group->consumer);
-    switch (group->state) {
-    case GROUP_EMPTY: return VIEW("Empty");
-    case GROUP_PREPARING: return VIEW("PreparingRebalance");
-    case GROUP_COMPLETING: return VIEW("CompletingRebalance");
-    case GROUP_STABLE: return VIEW("Stable");
-    default: return VIEW("Dead");
-    }
+    return group_type_of(group)->state(group);
 }
 
 static struct view or_empty(struct view text)
@@ -534,7 +537,7 @@ bool group_describe(const struct groups *groups,
                     struct describe_groups_response_described_group *out)
 {
     const struct group *group = groups_find(groups, out->group_id);
-    if (group == NULL || group->consumer != NULL) {
+    if (group == NULL || !group_is_classic(group)) {
         out->group_state = VIEW("Dead");
         if (version < 6) return true;
         out->error_code = KAFKA_GROUP_ID_NOT_FOUND;
@@ -565,9 +568,9 @@ bool groups_list(struct groups_cursor *cursor, struct group_listed *out)
         .id = group->id,
         .protocol_type = or_empty(group->protocol_type),
         .state = group_state_view(group),
-        .type = VIEW("classic"),
+        .type = group_type_of(group)->name,
     };
-    if (group->consumer != NULL) out->type = out->protocol_type = VIEW("consumer");
+    if (!group_is_classic(group)) out->protocol_type = out->type;
     return true;
 }
 
@@ -582,7 +585,7 @@ enum step_result group_delete(struct groups *groups,
            : group->state == GROUP_DEAD  ? KAFKA_GROUP_ID_NOT_FOUND
            : group->state != GROUP_EMPTY ? KAFKA_NON_EMPTY_GROUP
                                          : KAFKA_NONE;
-    bool members = group != NULL && group->consumer != NULL && group->consumer->members.count > 0;
+    bool members = group != NULL && group_type_of(group)->member_count(group) > 0;
     if (*out == KAFKA_NONE && members) *out = KAFKA_NON_EMPTY_GROUP;
     if (*out != KAFKA_NONE) return STEP_DONE;
     enum step_result result = offsets_tombstones(group, step);
@@ -592,12 +595,5 @@ enum step_result group_delete(struct groups *groups,
 
 enum step_result group_end_put(const struct group *group, struct step *step)
 {
-    if (group->consumer != NULL) {
-        /* Its records stand or fall together, and no member has any: they are few. */
-        uint32_t needed = group->consumer->targets.count + group->consumer->regexes.count + 3;
-        if (step_room(step) < needed && step->record_count > 0) return STEP_MORE;
-        return consumer_group_gone(group, step) ? STEP_DONE : STEP_E_MEMORY;
-    }
-    if (step_room(step) == 0) return STEP_MORE;
-    return group_tombstone_put(step, group->id) ? STEP_DONE : STEP_E_MEMORY;
+    return group_type_of(group)->tombstones(group, step);
 }

@@ -55,6 +55,9 @@ struct group_options {
     /* Told each event of a group when it is remembered (group_story.h), or NULL. */
     void (*told)(void *context, struct view group, const struct group_event *event);
     void *told_context;
+    /* The value of a broker setting, for share and streams groups. */
+    struct view (*setting)(void *context, struct view name);
+    void *setting_context;
 };
 
 /* A Join or Sync from its step to its answer. The caller's; it stays until it comes back from
@@ -212,7 +215,7 @@ struct group_listed {
     struct view id;
     struct view protocol_type; /* Empty if there is none. */
     struct view state;         /* "Stable" */
-    struct view type;          /* "classic", "consumer" */
+    struct view type;          /* "classic", "consumer", "share", "streams" */
 };
 
 /* A position among the groups that stays valid while groups are added and removed. It visits each

@@ -4,7 +4,7 @@
 #include "base/map.h"
 #include "base/wheel.h"
 #include "core/consumer_group/consumer_group.h"
-#include "core/group/group_story.h"
+#include "core/group/group_type.h"
 
 #define GROUP_NEW_MEMBER_MS 300000 /* A new member's session until its first join is answered. */
 
@@ -18,7 +18,9 @@ enum group_timer_kind {
     TIMER_CONSUMER_SESSION, /* These are in struct consumer_member. */
     TIMER_CONSUMER_REBALANCE,
     TIMER_CONSUMER_JOIN,
-    TIMER_CONSUMER_SYNC
+    TIMER_CONSUMER_SYNC,
+    TIMER_MODERN_SESSION, /* These are in struct modern_member. */
+    TIMER_MODERN_REBALANCE
 };
 
 struct group_timer {
@@ -99,6 +101,7 @@ struct group {
     uint32_t size_bytes;
     struct consumer_group *consumer; /* Not NULL: a consumer group; all that follows down to the
                                         offsets is then as in an empty classic one. */
+    struct modern_group *modern;     /* The same for a share or streams group. */
     enum group_state state;
     enum group_state previous;
     int64_t state_wall_ms; /* -1: unknown. */
@@ -208,6 +211,17 @@ static inline void group_timer_defer(struct group *group, struct group_timer *ti
     wheel_defer(&group->groups->wheel, &timer->entry, at_ms);
 }
 
+static inline bool group_is_classic(const struct group *group)
+{
+    return group->consumer == NULL && group->modern == NULL;
+}
+
+/* False for share groups, which also never expire. */
+static inline bool group_has_offsets(const struct group *group)
+{
+    return group_type_of(group)->subscribed != NULL;
+}
+
 /* ---- group.c */
 void groups_begin(struct groups *groups, const struct step *step);
 struct group *groups_find(const struct groups *groups, struct view id);
@@ -220,6 +234,8 @@ MUST_USE struct group *group_new(struct groups *groups, struct view id);
 void group_free(struct group *group);
 /* The group is no more, of whichever kind it was; offsets that it has stay, in a simple group. */
 void group_forget(struct group *group);
+/* Make it an empty classic group with the same offsets. No request may be waiting in it. */
+void group_reset(struct group *group);
 /* "Classic group X not found.", or that X (if there is one) is not of this kind. */
 struct view group_missing_text(struct arena *arena,
                                struct view id,
@@ -283,6 +299,7 @@ void group_pending_drop(struct group *group, struct pending_member *pending);
 bool group_supports(const struct group *group, const struct join_group_request *in);
 struct view group_choose(struct group *group);
 bool group_subscribed(const struct group *group, struct view topic);
+bool group_classic_subscribed(const struct group *group, struct view topic);
 int32_t group_rebalance_ms(const struct group *group);
 static inline bool group_all_joined(const struct group *group)
 {

@@ -296,6 +296,15 @@ static enum step_result join_create(struct joining *j)
     return STEP_DONE;
 }
 
+/* Only an empty streams group can become a classic one. */
+static enum step_result join_modern(struct joining *j, struct step *step, struct view id)
+{
+    if (!group_has_offsets(j->group) || group_type_of(j->group)->member_count(j->group) > 0)
+        return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, VIEW_EMPTY);
+    if (id.size > 0) return join_refuse(j, KAFKA_UNKNOWN_MEMBER_ID, id);
+    return group_end_put(j->group, step) == STEP_DONE ? STEP_MORE : STEP_E_MEMORY;
+}
+
 enum step_result group_join(struct groups *groups,
                             struct step *step,
                             const struct group_join *in,
@@ -321,6 +330,7 @@ enum step_result group_join(struct groups *groups,
         return id.size > 0 ? join_refuse(&j, KAFKA_UNKNOWN_MEMBER_ID, id) : join_create(&j);
     if (j.group->state == GROUP_DEAD) return join_refuse(&j, KAFKA_COORDINATOR_NOT_AVAILABLE, id);
     if (j.group->consumer != NULL) return consumer_group_classic_join(j.group, step, in, wait);
+    if (j.group->modern != NULL) return join_modern(&j, step, id);
     if (!join_accepts(&j)) return join_too_many(&j);
     return id.size == 0 ? join_unknown(&j) : join_known(&j);
 }

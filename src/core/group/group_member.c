@@ -351,7 +351,11 @@ static enum subscription subscription_has(struct view metadata, struct view topi
 bool group_subscribed(const struct group *group, struct view topic)
 {
     group_count_work(group);
-    if (group->consumer != NULL) return consumer_group_wants(group->consumer, topic);
+    return group_has_offsets(group) && group_type_of(group)->subscribed(group, topic);
+}
+
+bool group_classic_subscribed(const struct group *group, struct view topic)
+{
     if (!view_is(group->protocol_type, "consumer")) return false;
     if (group->members.count == 0) return false;
     if (group->protocol.null) return true; /* Nobody knows: take it that it is. */

@@ -1,6 +1,6 @@
 /* group_record.c - a classic group as records of __consumer_offsets, written, applied and loaded.
  */
-#include "core/consumer_group/consumer_group_internal.h"
+#include "core/group/modern_internal.h"
 #include "core/names.h"
 
 #include "base/bytes.h"
@@ -219,6 +219,7 @@ static enum groups_result load_group(struct groups *groups,
     if (group == NULL) group = group_new(groups, id);
     if (group == NULL) return GROUPS_E_MEMORY;
     consumer_group_free(group);
+    modern_group_free(group);
     load_clear(group);
     bool made = (in->protocol_type.size == 0 ||
                  group_text_set(groups->mem, &group->protocol_type, in->protocol_type)) &&
@@ -246,6 +247,7 @@ enum groups_result groups_load(struct groups *groups,
     if (!key.null && key.size >= 2 && consumer_key((int16_t)load_be16(key.data)))
         return consumer_group_apply(groups, arena, key, value);
     enum groups_result result = record_decode(arena, key, value, &record);
+    if (result == GROUPS_SKIPPED) return modern_record_apply(groups, arena, key, value);
     if (result != GROUPS_OK) return result;
     if (record.type != KEY_GROUP_METADATA)
         return offsets_apply(groups, record.key, record.value, place);
@@ -267,9 +269,7 @@ bool groups_loaded(struct groups *groups, const struct step *step)
         if (groups->work >= work_end) return false;
         groups_cursor_advance(&groups->starting);
         group_count_work(group);
-        if (group->consumer != NULL) consumer_group_loaded(group);
-        list_foreach (at, &group->member_list)
-            group_touch(container_of(at, struct member, link));
+        group_type_of(group)->loaded(group);
         /* Apache Kafka forgets the second: partitions of who made it a classic group have no owner
          * then until somebody joins or leaves. */
         bool unfinished = group->downgraded && group->members.count > 0;
@@ -314,7 +314,7 @@ static enum groups_result apply_group(struct groups *groups,
     struct group_decision *decision = &groups->decision;
     struct group *group = groups_find(groups, id);
     if (in == NULL) {
-        if (group == NULL || group->consumer != NULL) return GROUPS_OK;
+        if (group == NULL || !group_is_classic(group)) return GROUPS_OK;
         group_waits_end(group, KAFKA_REBALANCE_IN_PROGRESS); /* It is a consumer group now. */
         group_forget(group);
         return GROUPS_OK;
@@ -336,6 +336,7 @@ static enum groups_result apply_one(struct groups *groups,
     if (consumer_key((int16_t)load_be16(key.data)))
         return consumer_group_apply(groups, step->arena, key, value);
     enum groups_result result = record_decode(step->arena, key, value, &record);
+    if (result == GROUPS_SKIPPED) return modern_record_apply(groups, step->arena, key, value);
     if (result != GROUPS_OK) return result;
     const struct group_metadata_key *of = record.key;
     return record.type == KEY_GROUP_METADATA

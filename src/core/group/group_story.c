@@ -2,7 +2,7 @@
  *
  * A group's events lie in a ring that doubles up to GROUP_EVENTS_MAX. Nothing is told while the log
  * is loaded: what it says is state, not something that happens. */
-#include "core/consumer_group/consumer_group_internal.h"
+#include "core/group/modern_internal.h"
 
 #define EVENTS_FIRST 4u
 
@@ -78,12 +78,11 @@ void group_tell(struct group *group, const struct group_telling *telling)
     if (groups->loaded_wall_ms < 0) return;
     struct group_event *event = story_next(group);
     if (event == NULL) return;
-    bool consumer = group->consumer != NULL;
     *event = (struct group_event){
         .wall_ms = groups->wall_ms,
         .contact_wall_ms =
             telling->contact_ms < 0 ? -1 : wall_of(groups, telling->contact_ms, groups_now(groups)),
-        .generation = consumer ? group->consumer->epoch : group->generation,
+        .generation = group_type_of(group)->epoch(group),
         .number = telling->number,
         .kind = (uint8_t)telling->kind,
         .member_size = (uint8_t)MIN(telling->member.size, GROUP_EVENT_ID_BYTES),
@@ -166,8 +165,6 @@ static void explain_classic(const struct group *group, struct view id, struct gr
 {
     const struct member *member = group_member_by_id(group, id);
     out->protocol = group->protocol;
-    out->generation = group->generation;
-    out->member_count = group->members.count;
     if (group_pending(group, id) != NULL) out->standing = GROUP_PENDING_MEMBER;
     if (member == NULL) return;
     out->standing = GROUP_MEMBER;
@@ -186,8 +183,6 @@ static void explain_classic(const struct group *group, struct view id, struct gr
 static void explain_consumer(const struct group *group, struct view id, struct group_explained *out)
 {
     const struct consumer_member *member = consumer_group_member(group->consumer, id);
-    out->generation = group->consumer->epoch;
-    out->member_count = group->consumer->members.count;
     if (member == NULL) return;
     out->standing = GROUP_MEMBER;
     out->instance = member->said.instance;
@@ -196,6 +191,23 @@ static void explain_consumer(const struct group *group, struct view id, struct g
     out->member_epoch = member->now.epoch;
     out->session_ms = (int32_t)consumer_group_session_ms(member);
     out->rebalance_ms = member->said.rebalance_ms;
+    out->deadline_wall_ms = timer_deadline_ms(&member->session);
+    out->contact_wall_ms = out->deadline_wall_ms - out->session_ms;
+}
+
+static void explain_modern(const struct modern_group *group,
+                           struct view id,
+                           struct group_explained *out)
+{
+    const struct modern_member *member = modern_group_member(group, id);
+    if (member == NULL) return;
+    out->standing = GROUP_MEMBER;
+    out->instance = member->instance;
+    out->client_id = member->client_id;
+    out->client_host = member->client_host;
+    out->member_epoch = member->epoch;
+    out->session_ms = (int32_t)modern_group_number(group, &group->type->session);
+    out->rebalance_ms = member->rebalance_ms;
     out->deadline_wall_ms = timer_deadline_ms(&member->session);
     out->contact_wall_ms = out->deadline_wall_ms - out->session_ms;
 }
@@ -216,11 +228,15 @@ void group_explain(const struct groups *groups,
     };
     if (group == NULL) return;
     out->known = true;
-    out->type = group->consumer != NULL ? VIEW("consumer") : VIEW("classic");
+    out->type = group_type_of(group)->name;
+    out->generation = group_type_of(group)->epoch(group);
+    out->member_count = group_type_of(group)->member_count(group);
     out->state = group_state_view(group);
     out->event_count = group->story == NULL ? 0 : group->story->count;
     if (group->consumer != NULL)
         explain_consumer(group, member, out);
+    else if (group->modern != NULL)
+        explain_modern(group->modern, member, out);
     else
         explain_classic(group, member, out);
     if (out->standing != GROUP_MEMBER) return;

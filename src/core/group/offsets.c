@@ -7,7 +7,7 @@
 #include "core/group/offsets.h"
 
 #include "base/bytes.h"
-#include "core/consumer_group/consumer_group_internal.h"
+#include "core/group/modern_internal.h"
 #include "core/group/offsets_internal.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_request.h"
@@ -489,6 +489,8 @@ static enum kafka_error commit_epoch_check(const struct group *group,
 {
     const struct consumer_member *member;
     const struct partition_item *held;
+    if (group != NULL && group->modern != NULL)
+        return modern_group_check_offset(group->modern, commit, put);
     if (group == NULL || group->consumer == NULL) return KAFKA_NONE;
     member = consumer_group_member(group->consumer, commit->member_id);
     if (member == NULL || commit->generation >= member->now.epoch) return KAFKA_NONE;
@@ -506,6 +508,8 @@ enum kafka_error offsets_commit_check(struct groups *groups,
     groups_begin(groups, step);
     if (in->group_id.null) return KAFKA_INVALID_GROUP_ID;
     if (group != NULL && group->consumer != NULL) return commit_consumer_check(group, step, in);
+    if (group != NULL && group->modern != NULL)
+        return modern_group_check_commit(group->modern, in, step->caller.version);
     if (group != NULL) return commit_member_check(group, in);
     if (in->generation < 0) return KAFKA_NONE; /* A simple group begins with its first offset. */
     return in->transactional || step->caller.version >= 9 ? KAFKA_GROUP_ID_NOT_FOUND
@@ -555,6 +559,8 @@ enum kafka_error offsets_fetch_check(const struct groups *groups,
                                      int32_t epoch)
 {
     const struct group *group = groups_find(groups, group_id);
+    if (group != NULL && group->modern != NULL)
+        return modern_group_check_fetch(group->modern, member_id, epoch);
     if (group == NULL || group->consumer == NULL) return KAFKA_NONE;
     if (member_id.null && epoch < 0) return KAFKA_NONE;
     const struct consumer_member *member =
@@ -622,7 +628,8 @@ int32_t *offsets_partitions(const struct groups *groups,
 enum kafka_error offsets_delete_check(const struct groups *groups, struct view group_id)
 {
     const struct group *group = groups_find(groups, group_id);
-    if (group == NULL || group->state == GROUP_DEAD) return KAFKA_GROUP_ID_NOT_FOUND;
+    if (group == NULL || group->state == GROUP_DEAD || !group_has_offsets(group))
+        return KAFKA_GROUP_ID_NOT_FOUND;
     if (group->state != GROUP_EMPTY && !view_is(group->protocol_type, "consumer"))
         return KAFKA_NON_EMPTY_GROUP;
     return KAFKA_NONE;

@@ -36,7 +36,7 @@ static bool offset_expired(const struct group *group, const struct offset *offse
 static bool group_unused(const struct group *group)
 {
     if (group->state != GROUP_EMPTY || group->pending.count > 0) return false;
-    if (group->consumer != NULL && group->consumer->members.count > 0) return false;
+    if (!group_has_offsets(group) || group_type_of(group)->member_count(group) > 0) return false;
     group->groups->work += group->groups->pending_by_partition.count / 16;
     return offsets_open(group->groups, group->id).count == 0;
 }

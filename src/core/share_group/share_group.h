@@ -1,0 +1,45 @@
+/* share_group.h - membership of share groups (KIP-932), a type of core/group/modern_group.h.
+ *
+ * Several members may have a partition, so each moves to its target at once, without revocation.
+ * Only partitions listed as initialized in ShareGroupStatePartitionMetadata are assigned. Pure. */
+#pragma once
+
+#include "core/group/modern_group.h"
+#include "gen/share_group_state_partition_metadata_value.h"
+
+struct image_topic;
+struct share_group_describe_response_described_group;
+
+extern const struct modern_type share_group_type;
+
+/* Valid until the next record is applied. */
+struct share_group_info {
+    bool other_type; /* The id belongs to a group of another type. */
+    int32_t epoch;   /* 1 if there is no such share group. */
+    uint32_t member_count;
+    const struct share_group_state_partition_metadata_value *partitions; /* NULL: no record. */
+    int64_t partitions_applied_ms; /* When that record was applied or loaded, as step.now_ms. */
+};
+
+/* Always fills `out`. False: there is no such share group. O(1). */
+bool share_group_find(const struct groups *groups, struct view id, struct share_group_info *out);
+
+/* The existing topics that members of a share group subscribe to, sorted by name, in `arena`.
+ * NULL: no such group, or no memory. */
+const struct image_topic **share_group_topics(const struct groups *groups,
+                                              struct arena *arena,
+                                              struct view id,
+                                              uint32_t *count);
+
+/* Add a ShareGroupStatePartitionMetadata record, encoded at once. Applying it creates a missing
+ * group; `id` must not be a group of another type. False: no memory. */
+MUST_USE bool share_group_put_partitions(
+    struct groups *groups,
+    struct step *step,
+    struct view id,
+    const struct share_group_state_partition_metadata_value *value);
+
+/* Describe out->group_id, except for the authorized operations, in `arena`. False: no memory. */
+MUST_USE bool share_group_describe(const struct groups *groups,
+                                   struct arena *arena,
+                                   struct share_group_describe_response_described_group *out);
