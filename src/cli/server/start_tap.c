@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/server/tap_filter.h"
 #include "cli/wire/pcapng.h"
+#include "cli/wire/tap_filter.h"
 
 struct tapped {
     struct map_node node;

@@ -323,7 +323,8 @@ const struct cli_command command_wire_tap = {
         "ports after LISTEN, so that clients keep using the proxy; the original frames are "
         "printed. Stop it with Ctrl-C.\n\n"
         "    dohle wire tap 9192 localhost:9092\n    kcat -b localhost:9192 -L\n\n"
-        "TLS connections are forwarded but not decoded.",
+        "TLS connections are forwarded but not decoded. Requests that can carry credentials, "
+        "and their responses, are forwarded but not shown.",
     .options = options,
     .words_min = 2,
     .words_max = 2,

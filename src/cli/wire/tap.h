@@ -16,6 +16,7 @@
 #include "cli/cli.h"
 #include "cli/client/dial.h"
 #include "cli/wire/pcapng.h"
+#include "cli/wire/tap_filter.h"
 #include "cli/wire/wire_stream_print.h"
 #include "record/sink.h"
 #include "text/frame.h"
@@ -57,6 +58,7 @@ struct tap_connection {
     bool dead;
     char local_host[64]; /* By which the client reached us. */
     struct pcapng_flow flow;
+    struct tap_filter filter;
 };
 
 struct tap {

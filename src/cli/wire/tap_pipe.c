@@ -59,6 +59,14 @@ static void learn_addresses(struct tap_connection *c)
     (void)inet_ntop(mine.family, mine.address, c->local_host, sizeof(c->local_host));
 }
 
+static void emit(struct tap_filter *filter, bool from_client, struct view bytes)
+{
+    struct tap_connection *c = container_of(filter, struct tap_connection, filter);
+    struct stream_segment segment =
+        pcapng_data(&c->flow, from_client, bytes, clock_us(CLOCK_REALTIME));
+    tap_show(c->tap, &segment);
+}
+
 struct tap_connection *tap_connection_new(struct tap *tap,
                                           struct tap_listener *listener,
                                           int client,
@@ -78,6 +86,8 @@ struct tap_connection *tap_connection_new(struct tap *tap,
     for (size_t i = 0; i < ARRAY_SIZE(sinks); i++)
         sink_init(sinks[i], tap->cli->mem, PIPE_BYTES_MAX);
     learn_addresses(c);
+    c->filter.emit = emit;
+    tap_filter_init(&c->filter, tap->cli->mem);
     pcapng_open(&c->flow, clock_us(CLOCK_REALTIME), tap_show, tap);
     return c;
 }
@@ -86,6 +96,7 @@ void tap_connection_free(struct tap_connection *c)
 {
     struct tap *tap = c->tap;
     pcapng_close(&c->flow, clock_us(CLOCK_REALTIME), tap_show, tap);
+    tap_filter_free(&c->filter);
     close(c->client);
     close(c->broker);
     struct sink *sinks[] = {&c->up.in, &c->up.out, &c->down.in, &c->down.out};
@@ -154,13 +165,6 @@ static bool map_address(void *context, struct view *host, int32_t *port)
     return true;
 }
 
-static void show(struct tap_connection *c, bool from_client, struct view bytes)
-{
-    struct stream_segment segment =
-        pcapng_data(&c->flow, from_client, bytes, clock_us(CLOCK_REALTIME));
-    tap_show(c->tap, &segment);
-}
-
 static void pass(struct tap_pipe *pipe, struct view bytes)
 {
     sink_put(&pipe->out, bytes.data, bytes.size);
@@ -169,14 +173,14 @@ static void pass(struct tap_pipe *pipe, struct view bytes)
 static void take_request(struct tap_connection *c, struct view frame)
 {
     expect(c, frame);
-    show(c, true, frame);
+    tap_filter_take(&c->filter, true, frame);
     pass(&c->up, frame);
 }
 
 static void take_answer(struct tap_connection *c, struct view frame)
 {
     struct frame_kind kind;
-    show(c, false, frame);
+    tap_filter_take(&c->filter, false, frame);
     if (recall(c, frame, &kind)) {
         pass(&c->down, tap_rewrite(&kind, frame, &c->tap->arena, map_address, c));
         arena_reset(&c->tap->arena);
@@ -215,7 +219,7 @@ static void cut(struct tap_connection *c, struct tap_pipe *pipe)
     uint32_t left = pipe->in.size_bytes - pipe->in_at;
     if (c->raw && left > 0) {
         struct view bytes = view_of(pipe->in.data + pipe->in_at, left);
-        show(c, up, bytes);
+        tap_filter_take(&c->filter, up, bytes);
         pass(pipe, bytes);
         left = 0;
     }

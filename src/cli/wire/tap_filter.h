@@ -1,4 +1,4 @@
-/* tap_filter.h - leaves the frames that can carry credentials out of a --tap capture.
+/* tap_filter.h - leaves the frames that can carry credentials out of a capture.
  *
  * These are SASL tokens, delegation token and SCRAM requests, changes of secret configs, the same
  * inside an Envelope, and reads of the metadata log. A request is omitted together with its

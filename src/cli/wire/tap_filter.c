@@ -1,5 +1,5 @@
-/* tap_filter.c - leaves the frames that can carry credentials out of a --tap capture. */
-#include "cli/server/tap_filter.h"
+/* tap_filter.c - leaves the frames that can carry credentials out of a capture. */
+#include "cli/wire/tap_filter.h"
 
 #include <string.h>
 
