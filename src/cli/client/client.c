@@ -13,6 +13,7 @@
 #include "text/nearest.h"
 
 #define CLIENT_TIMEOUT_S  10
+#define LOGIN_CHECK_MS    500
 #define PROGRESS_EVERY_MS 250
 #define PROGRESS_FIRST_MS 500
 
@@ -43,7 +44,10 @@ static void keep_reason(struct client *client, const char *text)
 static void on_error(rd_kafka_t *handle, int error, const char *reason, void *opaque)
 {
     (void)handle;
-    if (error != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) keep_reason(opaque, reason);
+    struct client *client = opaque;
+    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) return;
+    keep_reason(client, reason);
+    client->login_failed = error == RD_KAFKA_RESP_ERR__AUTHENTICATION;
 }
 
 static void on_log(const rd_kafka_t *handle, int level, const char *facility, const char *text)
@@ -95,6 +99,8 @@ static enum cli_exit configure(struct client *client,
     struct client_config config;
     arena_init(&client->arena, client->cli->mem, 0);
     enum cli_exit code = client_config_read(client->cli, &client->arena, &config);
+    client->uses_tls = code == CLI_OK && client_security_uses_tls(&config);
+    client->uses_sasl = code == CLI_OK && client_security_uses_sasl(&config);
     if (code == CLI_OK) code = client_credentials_set(client, conf, &config);
     if (code == CLI_OK) code = client_set(client, conf, "client.id", "dohle");
     if (code == CLI_OK) code = set_pairs(client, conf, client->defaults);
@@ -179,6 +185,8 @@ int client_fail(struct client *client,
                  client->bootstrap);
         return CLI_FAILED;
     }
+    if (is_unreachable(error) && client->login_failed)
+        return cli_fail(client->cli, CLI_FAILED, "%s: %s", what, client->reason);
     if (is_unreachable(error)) {
         cli_fail(client->cli, CLI_FAILED, "%s: no response from %s in %d s%s%s", what,
                  client->bootstrap, client->timeout_ms / 1000,
@@ -200,8 +208,16 @@ int client_fail(struct client *client,
 const struct rd_kafka_metadata *client_metadata(struct client *client)
 {
     const struct rd_kafka_metadata *metadata = NULL;
-    rd_kafka_resp_err_t error =
-        client->rd.metadata(client->handle, 1, NULL, &metadata, client->timeout_ms);
+    rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR__TRANSPORT;
+    /* librdkafka repeats a rejected login until the timeout, so wait for a connection in steps. */
+    for (int left_ms = client->timeout_ms;
+         left_ms > 0 && is_unreachable(error) && !client->login_failed;) {
+        bool connecting = client->uses_sasl && error == RD_KAFKA_RESP_ERR__TRANSPORT;
+        int wait_ms = connecting ? MIN(left_ms, LOGIN_CHECK_MS) : left_ms;
+        error = client->rd.metadata(client->handle, 1, NULL, &metadata, wait_ms);
+        if (error != RD_KAFKA_RESP_ERR_NO_ERROR) (void)client->rd.poll(client->handle, 0);
+        left_ms -= wait_ms;
+    }
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) return metadata;
     (void)client_fail(client, "could not fetch metadata", error, NULL);
     return NULL;
@@ -232,7 +248,8 @@ const rd_kafka_metadata_topic_t *client_topic(struct client *client,
         if (strcmp(topic->topic, name) == 0) return topic;
         nearest_offer(&nearest, topic->topic);
     }
-    cli_fail(client->cli, CLI_FAILED, "topic \"%s\" does not exist", name);
+    cli_fail(client->cli, CLI_FAILED, "topic \"%s\" does not exist%s", name,
+             client->uses_tls || client->uses_sasl ? ", or this user may not describe it" : "");
     if (nearest.best != NULL) {
         cli_hint(client->cli, "did you mean \"%s\"?", nearest.best);
     } else {

@@ -134,10 +134,12 @@ struct client {
     const char *const *defaults;
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
-    char reason[512]; /* The last thing that the library said about a connection. */
+    char reason[512];  /* The last thing that the library said about a connection. */
+    bool login_failed; /* That was a failed SASL login. */
 
     struct arena arena; /* The configuration. */
     struct client_security security;
+    bool uses_tls, uses_sasl;
     int exports[3]; /* Memory files with the TLS stores as PEM. */
     uint32_t export_count;
     rd_kafka_error_t *(*start_token_refresh)(rd_kafka_t *handle); /* NULL without OAUTHBEARER. */
