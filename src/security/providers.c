@@ -180,3 +180,11 @@ bool providers_setting(struct view name)
     return view_is(name, "class") || view_is(name, "param.allowed.paths") ||
            view_is(name, "param.allowlist.pattern");
 }
+
+const char *providers_validate_dynamic(struct view value)
+{
+    for (struct view rest = value; (void)sasl_until(&rest, '$'), !rest.null;)
+        if (sasl_skip(&rest, "{") && sasl_contains(sasl_until(&rest, '}'), ":") && !rest.null)
+            return "config provider variables are resolved only in the configuration file";
+    return NULL;
+}

@@ -18,3 +18,6 @@ MUST_USE const char *providers_resolve(struct properties *properties,
 
 /* Is this the name of a provider's class or of one of its parameters? */
 bool providers_setting(struct view name);
+
+/* A constant error if the value of a dynamic config has a variable, else NULL. */
+const char *providers_validate_dynamic(struct view value);

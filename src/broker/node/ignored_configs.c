@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
 #include "gen/config_table.h"
+#include "security/providers.h"
 
 struct ignored_configs {
     struct image_watch watch;
@@ -34,6 +35,11 @@ static void report_config(struct ignored_configs *state,
     if (effect == CONFIG_EFFECT_NORMAL && def != NULL && def->needs == CONFIG_NEEDS_SASL) {
         verdict = "";
         reason = "a change takes effect only when its listener next opens";
+        effect = CONFIG_EFFECT_UNSAFE;
+    }
+    if (scope == CONFIG_BROKER && providers_validate_dynamic(config->value) != NULL) {
+        verdict = "";
+        reason = providers_validate_dynamic(config->value);
         effect = CONFIG_EFFECT_UNSAFE;
     }
     if (effect == CONFIG_EFFECT_NORMAL) return;

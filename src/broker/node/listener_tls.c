@@ -11,6 +11,7 @@
 #include "core/config.h"
 #include "core/step.h"
 #include "net/transport.h"
+#include "security/providers.h"
 
 #define EXPIRY_WARNING_MS (30 * INT64_C(86400000))
 
@@ -112,6 +113,7 @@ static void list_names(struct node *node,
 static struct tls_context *current_context(const struct node *node, struct view name, bool *any)
 {
     struct listener_tls *tls = node->process->tls;
+    if (tls == NULL) return NULL; /* In `dohle check migration`. */
     pthread_mutex_lock(&tls->lock);
     const struct entry *entry = find(&tls->table, name);
     struct tls_context *context =
@@ -124,11 +126,23 @@ static struct tls_context *current_context(const struct node *node, struct view 
 /* A node that uses TLS never falls back to plaintext for a name it does not know. */
 static bool provide(struct shard *shard, struct view listener, struct tls_context **out)
 {
-    bool any;
+    bool any = true;
     *out = current_context(node_of(shard), listener, &any);
     if (*out != NULL || !any) return true;
     int protocol = listening_protocol(node_of(shard), listener);
     return protocol >= 0 && !listener_uses_tls(protocol);
+}
+
+/* Kafka may have stored one. Its text would be reported as a wrong password or a missing file. */
+static void explain_variable(const struct tls_settings *settings, struct tls_error *error)
+{
+    for (int i = 0; i < TLS_RELOADABLE_COUNT; i++) {
+        const char *reason = providers_validate_dynamic(settings->values[i]);
+        if (reason != NULL)
+            (void)snprintf(error->text, sizeof(error->text),
+                           "%s: %s, for the providers in config.providers", tls_setting_name(i),
+                           reason);
+    }
 }
 
 /* A new reference to the context that the entry should have, or NULL and the reason. */
@@ -154,6 +168,7 @@ static struct tls_context *load(const struct source *source,
                  tls_context_can_connect(next, old, &error);
     }
     if (ok) return next;
+    if (next == NULL) explain_variable(&settings, &error);
     (void)snprintf(why, LISTENERS_FAULT_BYTES, "listener %s: %s%.370s", entry->name, stage,
                    error.text);
     return tls_context_release(next);

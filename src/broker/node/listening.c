@@ -8,6 +8,7 @@
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
+#include "broker/node/listener_security.h"
 #include "broker/node/listener_tls.h"
 #include "broker/node/listeners.h"
 #include "broker/node/node_inside.h"
@@ -364,7 +365,7 @@ int listening_open(struct node *first)
     given->loopback = first->options.loopback;
     memcpy(given->listeners, first->options.listeners, sizeof(given->listeners));
     bool back = take_back(first);
-    if (listener_tls_start(first) != 0) return -EINVAL;
+    if (!listener_security_check_dynamic(first) || listener_tls_start(first) != 0) return -EINVAL;
     for (uint32_t i = 0; i < first->options.listener_count; i++) {
         const struct node_listener *in = &first->options.listeners[i];
         if (in->name[0] == '\0' || first->listeners[i] != NULL) continue;
@@ -476,7 +477,7 @@ struct view listening_judge(struct request *request,
     for (uint32_t i = 0; i < count; i++)
         asked = asked || is_dynamic(overrides[i].name);
     if (asked) validate_listeners(&wish, node, &set);
-    if (wish.why[0] == '\0' && listener_tls_validate(node, &set, overrides, count, wish.why))
+    if (wish.why[0] == '\0' && listener_security_validate(node, &set, overrides, count, wish.why))
         return VIEW_NULL;
     return broker_text(request, "%s", wish.why);
 }

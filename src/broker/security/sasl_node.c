@@ -4,6 +4,7 @@
 
 #include "broker/security/sasl_inside.h"
 #include "core/config.h"
+#include "security/providers.h"
 
 struct sasl_listener *sasl_node_listener(const struct process *process, struct view name)
 {
@@ -22,6 +23,9 @@ static const struct image_configs *dynamic_configs(const struct node *node)
 
 struct source {
     const struct node *node;
+    const struct cluster_override *overrides;
+    uint32_t override_count;
+    bool prefetch;
     struct sasl_settings settings;
 };
 
@@ -33,6 +37,8 @@ static struct view lookup(void *context, struct view name)
     const struct node_options *options = &source->node->options;
     const struct config_def *def = config_resolve(CONFIG_BROKER, name);
     struct view value = image_config(dynamic_configs(source->node), name);
+    for (uint32_t i = 0; i < source->override_count; i++)
+        if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
     if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY)
         return options->setting != NULL ? options->setting(options->setting_context, name)
                                         : VIEW_NULL;
@@ -47,9 +53,8 @@ const char *sasl_node_validate(struct arena *arena, struct view name, struct vie
 {
     const struct config_def *def = config_resolve(CONFIG_BROKER, name);
     if (def == NULL || value.null) return NULL;
-    for (struct view rest = value; (void)sasl_until(&rest, '$'), !rest.null;)
-        if (sasl_skip(&rest, "{") && sasl_contains(sasl_until(&rest, '}'), ":") && !rest.null)
-            return "config provider variables are resolved only in the configuration file";
+    const char *error = providers_validate_dynamic(value);
+    if (error != NULL) return error;
     return view_is(config_name(def), "sasl.jaas.config") ? jaas_parse_entry(arena, value).error
                                                          : NULL;
 }
@@ -82,21 +87,28 @@ static const char *login_setting(const struct node *node, const struct node_list
 /* Returns an error, or NULL. */
 static const char *configure(struct source *source,
                              struct sasl_listener *out,
-                             bool listens,
-                             const char *setting)
+                             const struct node_listener *in,
+                             bool listens)
 {
     const struct node *node = source->node;
+    const char *setting = login_setting(node, in);
+    memcpy(out->name, in->name, sizeof(out->name));
+    arena_init(&out->arena, node->mem, 0);
+    source->settings.lookup = lookup;
+    source->settings.context = source;
+    source->settings.listener = out->name;
+    source->settings.arena = &out->arena;
     if (listens) {
         out->profile = sasl_profile_open(&source->settings);
         if (out->profile == NULL) return source->settings.error;
         out->profile->find_credential = sasl_inbound_credential;
-        /* Once the event loop runs, the first login downloads the keys instead. */
-        if (node->process->raft == NULL &&
-            !sasl_profile_prefetch(out->profile, io_wall_ms(node->io)))
+        if (source->prefetch && !sasl_profile_prefetch(out->profile, io_wall_ms(node->io)))
             return "sasl.oauthbearer.jwks.endpoint.url must be readable at startup";
     }
     if (setting == NULL) return NULL;
-    struct view name = broker_setting(node, view_of_string(setting));
+    struct view name = lookup(source, view_of_string(setting));
+    if (name.null)
+        name = view_of_string(config_find(CONFIG_BROKER, view_of_string(setting))->default_text);
     enum sasl_mechanism mechanism = sasl_mechanism_of(name);
     if (listens && (mechanism == SASL_MECHANISMS || !out->profile->enabled[mechanism]))
         return sasl_string(
@@ -119,16 +131,11 @@ static int add_listener(struct node *first, const struct node_listener *in, bool
 {
     struct sasl_listener *out = mem_get(first->mem, sizeof(*out));
     if (out == NULL) return -ENOMEM;
-    memcpy(out->name, in->name, sizeof(out->name));
-    arena_init(&out->arena, first->mem, 0);
     out->dynamic = has_dynamic_sasl(first);
-    struct source source = {.node = first};
-    source.settings = (struct sasl_settings){.lookup = lookup,
-                                             .context = &source,
-                                             .listener = out->name,
-                                             .arena = &out->arena,
-                                             .say = first->say};
-    const char *error = configure(&source, out, listens, login_setting(first, in));
+    /* Once the event loop runs, the first login downloads the keys instead. */
+    struct source source = {
+        .node = first, .prefetch = first->process->raft == NULL, .settings.say = first->say};
+    const char *error = configure(&source, out, in, listens);
     if (error != NULL) {
         say(first->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s", in->name, error);
         listener_free(out);
@@ -143,10 +150,37 @@ static int add_listener(struct node *first, const struct node_listener *in, bool
     return 0;
 }
 
+static bool uses_sasl(const struct node_listener *listener)
+{
+    return listener->protocol == LISTENER_SASL_PLAINTEXT || listener->protocol == LISTENER_SASL_SSL;
+}
+
+static void discard_line(void *context, const char *line, size_t size)
+{
+}
+
+const char *sasl_node_check(const struct node *node,
+                            const struct node_listener *listener,
+                            const struct cluster_override *overrides,
+                            uint32_t count,
+                            struct arena *arena)
+{
+    if (!uses_sasl(listener)) return NULL;
+    struct sasl_listener *trial = mem_get(node->mem, sizeof(*trial));
+    if (trial == NULL) return "out of memory";
+    struct say silent = {.fd = -1, .sink = discard_line};
+    struct source source = {
+        .node = node, .overrides = overrides, .override_count = count, .settings.say = &silent};
+    const char *error = configure(&source, trial, listener, true);
+    if (error != NULL)
+        error = sasl_string(sasl_format(arena, "listener %s: %s", listener->name, error));
+    listener_free(trial);
+    return error;
+}
+
 int sasl_node_listen(struct node *first, const struct node_listener *listener)
 {
-    if (listener->protocol != LISTENER_SASL_PLAINTEXT && listener->protocol != LISTENER_SASL_SSL)
-        return 0;
+    if (!uses_sasl(listener)) return 0;
     const struct sasl_listener *known =
         sasl_node_listener(first->process, view_of_string(listener->name));
     if (known != NULL && known->profile != NULL && !known->dynamic && !has_dynamic_sasl(first))

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "core/step.h"
 
 /* Uses the static configuration; may wait for a JWKS endpoint.
  * 0, -ENOMEM, or -EINVAL, which is logged. */
@@ -14,6 +15,14 @@ void sasl_node_close(struct process *process);  /* After the shards have closed.
 
 /* Before a listener opens. Applies the dynamic configuration. Returns as sasl_node_open(). */
 MUST_USE int sasl_node_listen(struct node *first, const struct node_listener *listener);
+
+/* Why the listener could not open with these config changes, or NULL. The text is in `arena`. Reads
+ * local files and changes nothing. Any shard. */
+const char *sasl_node_check(const struct node *node,
+                            const struct node_listener *listener,
+                            const struct cluster_override *overrides,
+                            uint32_t count,
+                            struct arena *arena);
 
 /* Why a dynamic broker config cannot have this value, or NULL. Any thread. */
 const char *sasl_node_validate(struct arena *arena, struct view name, struct view value);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "broker/node/ignored_configs.h"
+#include "broker/node/listener_security.h"
 #include "broker/node/tiered_topics.h"
 #include "broker/raft/metadata_log.h"
 #include "cli/server/start.h"
@@ -208,7 +209,14 @@ static int check(struct migration *m, const char *file)
     m->node.options.controller_only = settings->controller_only;
     for (uint32_t i = 0; i < settings->log_dir_count; i++)
         check_directory(m, settings->log_dirs[i]);
+    m->node.options.setting = settings_given;
+    m->node.options.setting_context = settings;
+    m->node.options.listener_count = settings->listener_count;
+    memcpy(m->node.options.listeners, settings->listeners, sizeof(m->node.options.listeners));
+    /* A starting node uses its static configs first, then the dynamic ones. */
+    bool opens = loaded == CLI_OK && listener_security_check(&m->node);
     check_metadata(m);
+    if (opens) (void)!listener_security_check(&m->node);
     if (!settings->controller_only && settings_given(settings, VIEW("dohle.ack.durability")).null)
         REPORT(
             m, INFO,
@@ -253,7 +261,8 @@ const struct cli_command command_check_migration = {
     .about =
         "Reads the node's settings and its copy of the cluster's metadata, and changes nothing; "
         "Kafka may be running. The exit code is 1 if there is an error. Warnings and notes "
-        "name what would behave differently. Key stores and JAAS files are not opened.",
+        "name what would behave differently. Run it as Kafka's user and with its KAFKA_OPTS, "
+        "because it opens key stores and JAAS files.",
     .options = options,
     .run = run,
 };

@@ -5,9 +5,11 @@
 
 #include "broker/fetch/fetches.h"
 #include "broker/node/dynamic.h"
+#include "broker/node/listener_security.h"
 #include "cli/server/settings.h"
 #include "core/config.h"
 #include "net/listener.h"
+#include "security/sasl/text.h"
 
 static bool has_sasl_listener(const struct settings *settings)
 {
@@ -36,6 +38,22 @@ static bool names_listener(const struct settings *settings, const char *name)
     return config_list_next(&rest, &first) && has_prefix(name, first);
 }
 
+/* Of listener.name.NAME.MECHANISM.SETTING; NULL if it applies or names no mechanism. */
+static const char *mechanism_warning(struct view name, const struct config_def *def)
+{
+    struct view rest = config_without_listener(name);
+    if (rest.size == def->name_size) return NULL;
+    if (!config_list_has(VIEW("plain,scram-sha-256,scram-sha-512,oauthbearer,gssapi"),
+                         sasl_until(&rest, '.')))
+        return "matches no SASL mechanism; the prefix needs its name in lower case";
+    return config_list_has(
+               VIEW(
+                   "sasl.enabled.mechanisms,sasl.server.max.receive.size,connection.failed.authentication.delay.ms"),
+               rest)
+               ? "accepted but ignored: it cannot be set per mechanism"
+               : NULL;
+}
+
 /* An implemented setting can still have a value or a prefix that does nothing. */
 static void check_implemented(struct settings *settings,
                               const struct property *property,
@@ -52,6 +70,8 @@ static void check_implemented(struct settings *settings,
     else if (property->name.size != def->name_size &&
              !names_listener(settings, (const char *)property->name.data))
         warning = "matches no listener; the prefix needs a name from listeners, in lower case";
+    else
+        warning = mechanism_warning(property->name, def);
     if (warning != NULL) settings_report(settings, SAY_WARN, property, "%s", warning);
 }
 
@@ -63,7 +83,11 @@ void settings_check_unsupported(struct settings *settings)
         if (def == NULL) continue;
         const char *reason;
         enum config_effect effect = config_effect(def, property->name, property->value, &reason);
-        if (effect == CONFIG_EFFECT_REFUSED)
+        if (effect == CONFIG_EFFECT_REFUSED ||
+            (effect != CONFIG_EFFECT_NORMAL &&
+             listener_security_needs_plugin(settings->listeners, settings->listener_count,
+                                            settings_given(settings, VIEW("authorizer.class.name")),
+                                            property->name, property->value)))
             settings_report(settings, SAY_ERROR, property,
                             "%s; remove the setting to run without it", reason);
         else if (effect != CONFIG_EFFECT_NORMAL)

@@ -41,6 +41,15 @@ static int32_t config_factor(struct view topic_name, struct view broker_name)
     return config_ends(broker_name, ".hours") ? 60 * 60 * 1000 : 1;
 }
 
+/* Kafka validates a dynamic config after resolving its provider variables, but stores their text.
+ */
+static bool config_unresolved(struct view name, struct view value)
+{
+    if (value.size == 0 || memchr(value.data, '$', value.size) == NULL) return false;
+    const struct config_def *def = config_find(CONFIG_BROKER, name);
+    return def != NULL && config_check(def, value) != CONFIG_OK;
+}
+
 /* The first of the broker's names that `source` has. */
 static bool config_by_synonym(const struct cluster_config_context *context,
                               const struct config_def *def,
@@ -60,7 +69,7 @@ static bool config_by_synonym(const struct cluster_config_context *context,
         struct view name = names == own ? config_name(def) : view_of_string(*names);
         struct view value =
             dynamic != NULL ? image_config(dynamic, name) : config_static(context, name);
-        if (value.null) continue;
+        if (value.null || (dynamic != NULL && config_unresolved(name, value))) continue;
         out->value = config_normalize(def, value);
         out->source = source;
         out->factor = config_factor(config_name(def), name);
