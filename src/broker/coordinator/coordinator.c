@@ -149,6 +149,11 @@ struct coordinator_part *coordinator_at(struct coordinator *coordinator, uint32_
     return index < coordinator->part_count ? coordinator->parts[index] : NULL;
 }
 
+struct node *coordinator_node(const struct coordinator_part *part)
+{
+    return part->node;
+}
+
 uint32_t coordinator_index(const struct coordinator_part *part)
 {
     return part->index;

@@ -5,6 +5,7 @@
  * deferred by its partition, and the last part to be released sends it. */
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/group/group_share.h"
 #include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/names.h"
@@ -479,6 +480,17 @@ static void delete_fail(struct gather_part *part, enum kafka_error error)
     out->error_code = (int16_t)error;
 }
 
+static bool delete_step(struct request *request, struct gather_part *item);
+
+static void share_state_deleted(struct group_share_change *change, enum kafka_error error)
+{
+    struct gather_part *item = change->context;
+    if (error == KAFKA_NONE) error = (enum kafka_error)change->bulk.error;
+    for (bool done = error != KAFKA_NONE; !done;)
+        done = delete_step(item->gather->request, item);
+    gather_done(&item->hold, error);
+}
+
 /* One batch of tombstones. False: the group has more offsets than a batch holds. */
 static bool delete_step(struct request *request, struct gather_part *item)
 {
@@ -487,6 +499,15 @@ static bool delete_step(struct request *request, struct gather_part *item)
     enum kafka_error error = group_coordinator_find(node_of(request->shard), out->group_id, &part);
     if (!auth_allows(request, AUTH_DELETE, AUTH_GROUP, out->group_id))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    struct group_share_change *change =
+        error == KAFKA_NONE ? group_share_deletion(part, out->group_id, &error) : NULL;
+    if (change != NULL) {
+        item->gather->pending++;
+        change->done = share_state_deleted;
+        change->context = item;
+        group_share_start(change, KAFKA_NONE);
+        return true;
+    }
     if (error == KAFKA_NONE) {
         struct step step;
         coordinator_step(part, &step, NULL);

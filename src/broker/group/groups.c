@@ -9,6 +9,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/security/auth.h"
 #include "broker/shard/rpc.h"
+#include "broker/share/share.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/join.h"
 #include "core/transaction/transaction.h"
@@ -380,7 +381,12 @@ static enum kafka_error find_one(struct request *request,
         if (!auth_allows(request, AUTH_DESCRIBE, AUTH_TRANSACTIONAL_ID, key))
             return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         return find_leader(request, VIEW(TRANSACTION_TOPIC), key, out);
-    default: return KAFKA_INVALID_REQUEST; /* Share groups are not implemented. */
+    case KEY_SHARE:
+        if (request->version < 6) return KAFKA_INVALID_REQUEST;
+        if (!auth_is_broker(request)) return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        if (!share_coordinator_key_valid(key)) return KAFKA_INVALID_REQUEST;
+        return find_leader(request, VIEW(SHARE_STATE_TOPIC), key, out);
+    default: return KAFKA_INVALID_REQUEST;
     }
 }
 

@@ -1,6 +1,7 @@
 /* modern_heartbeat.c - ShareGroupHeartbeat and StreamsGroupHeartbeat. */
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/group/group_share.h"
 #include "broker/security/auth.h"
 #include "core/join.h"
 #include "core/share_group/share_group.h"
@@ -94,5 +95,6 @@ void handle_share_group_heartbeat(struct shard *shard, struct request *request)
             h->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     struct coordinator_part *part = run(call, in->group_id);
     if (part == NULL) return;
+    if (h->error == KAFKA_NONE) group_share_initialize(part, in->group_id, &request->arena);
     coordinator_hold(part, &call->hold);
 }

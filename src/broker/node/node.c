@@ -24,6 +24,7 @@
 #include "broker/replica/placed.h"
 #include "broker/security/authorizer.h"
 #include "broker/shard/shards.h"
+#include "broker/share/share.h"
 #include "broker/telemetry/client_metrics.h"
 #include "broker/transaction/transaction_coordinator.h"
 
@@ -270,6 +271,7 @@ int node_open_shard(struct node *node)
 
     int result = node_logs(node);
     if (result == 0) result = node_shard(node);
+    if (result == 0) result = share_open(node);
     if (result == 0) result = transaction_coordinator_open(node);
     return result == 0 ? group_coordinator_open(node) : result;
 }

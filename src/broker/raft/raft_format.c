@@ -52,6 +52,8 @@ static const struct image_range served_features[] = {
     {VIEW("metadata.version"),                 CLUSTER_METADATA_VERSION_MIN, CLUSTER_METADATA_VERSION},
     {VIEW("eligible.leader.replicas.version"), 0,                            1                       },
     {VIEW("group.version"),                    0,                            1                       },
+    {VIEW("share.version"),                    0,                            2                       },
+    {VIEW("streams.version"),                  0,                            1                       },
     {VIEW("transaction.version"),              0,                            2                       },
 };
 

@@ -1,0 +1,318 @@
+/* share_dead_letters.c - produces a record to the group's dead-letter topic for each record that
+ * was rejected or has reached the delivery limit (KIP-1191). As in Kafka, the record is archived
+ * even if that fails, so that a broken dead-letter topic does not stop the group. */
+#include <stdio.h>
+
+#include "broker/metadata/metadata.h"
+#include "broker/share/share_inside.h"
+#include "gen/create_topics_request.h"
+#include "gen/produce_request.h"
+#include "gen/produce_response.h"
+#include "record/batch_build.h"
+
+#define LETTERS_MAX        256
+#define BATCH_BYTES        (256u * 1024u) /* To read or produce at once, unless one record needs more. */
+#define RETRY_FOR_MS       30000
+#define BACKOFF_MS         200
+#define PRODUCE_TIMEOUT_MS 10000
+
+struct share_dead_letters {
+    struct share_partition *partition;
+    struct share_dead_letter letters[LETTERS_MAX];
+    int32_t count;
+    bool busy; /* Reading or producing. */
+    int64_t until_ms;
+    struct shard_timer retry;
+    char name[TOPIC_NAME_MAX + 1];
+    struct rpc_call rpc;
+    struct produce_request request;
+    struct produce_request_topic_produce_data topic;
+    struct produce_request_partition_produce_data data;
+};
+
+void share_dead_letters_free(struct share_partition *p)
+{
+    if (p->dead_letters == NULL) return;
+    shard_timer_cancel(&p->dead_letters->retry);
+    p->dead_letters = mem_put(p->node->mem, p->dead_letters, sizeof(*p->dead_letters));
+}
+
+/* `problem` is NULL if the records were produced. */
+static void finish(struct share_dead_letters *job, const char *problem)
+{
+    struct share_partition *p = job->partition;
+    if (problem == NULL) {
+        p->share->totals.dead_letters += (uint64_t)job->count;
+    } else {
+        p->share->totals.dead_letters_failed += (uint64_t)job->count;
+        share_partition_warn(p, &p->share->dead_letter_log,
+                             "records were archived without a dead letter",
+                             view_of_string(problem));
+    }
+    share_window_archive(&p->window, job->letters, job->count);
+    share_dead_letters_free(p);
+    share_partition_schedule(p);
+}
+
+static void retry_later(struct share_dead_letters *job, const char *problem)
+{
+    struct node *node = job->partition->node;
+    job->busy = false;
+    if (io_now_ms(node->io) >= job->until_ms)
+        finish(job, problem);
+    else
+        shard_timer_set(node->shard, &job->retry, io_now_ms(node->io) + BACKOFF_MS);
+}
+
+static void retry_due(struct shard *shard, struct shard_timer *timer)
+{
+    share_partition_schedule(container_of(timer, struct share_dead_letters, retry)->partition);
+}
+
+/* ---- the batch ------------------------------------------------------------------------------- */
+
+struct builder {
+    const struct share_dead_letters *job;
+    struct view source_topic;
+    struct batch_build batch;
+    int64_t wall_ms;
+    int64_t bytes_max;
+    int32_t count;
+    bool full;
+};
+
+/* Add the next letter. `source` is NULL if its record is not copied. */
+static void add_letter(struct builder *b, const struct record *source)
+{
+    const struct share_partition *p = b->job->partition;
+    const struct share_dead_letter *letter = &b->job->letters[b->count];
+    char partition[16], offset[24], deliveries[8];
+    (void)snprintf(partition, sizeof(partition), "%d", p->key.partition);
+    (void)snprintf(offset, sizeof(offset), "%lld", (long long)letter->offset);
+    (void)snprintf(deliveries, sizeof(deliveries), "%d", letter->delivery_count);
+    struct view cause = letter->rejected ? VIEW("Offset rejected by client.")
+                                         : VIEW("Offset delivery count exceeded the threshold.");
+    const struct record_header headers[] = {
+        {VIEW("__dlq.errors.topic"),          b->source_topic           },
+        {VIEW("__dlq.errors.partition"),      view_of_string(partition) },
+        {VIEW("__dlq.errors.offset"),         view_of_string(offset)    },
+        {VIEW("__dlq.errors.group"),          p->cache->by_id.key       },
+        {VIEW("__dlq.errors.delivery.count"), view_of_string(deliveries)},
+        {VIEW("__dlq.errors.message"),        cause                     },
+    };
+    struct record_input record = {
+        .timestamp_ms = b->wall_ms,
+        .key = source != NULL ? source->key : VIEW_NULL,
+        .value = source != NULL ? source->value : VIEW_NULL,
+        .headers = headers,
+        .header_count = ARRAY_SIZE(headers),
+    };
+    int64_t bytes =
+        (int64_t)batch_build_size(&b->batch) + batch_build_record_size(&record, b->count, 0);
+    b->full = b->count > 0 && bytes > MIN(b->bytes_max, BATCH_BYTES);
+    if (b->full) return;
+    if (bytes > b->bytes_max) record.key = record.value = VIEW_NULL;
+    batch_build_add(&b->batch, &record);
+    b->full = ++b->count == b->job->count;
+}
+
+static bool wants(const struct builder *b, int64_t offset_max)
+{
+    return !b->full && b->job->letters[b->count].offset <= offset_max;
+}
+
+/* False: no memory. Records that cannot be read get letters without key and value. */
+static bool copy_batch(struct builder *b, const struct batch_header *header, struct view bytes)
+{
+    struct compress_work work;
+    struct record_iter iter;
+    struct record record;
+    if (header->magic < 2 || !batch_crc_valid(header, bytes)) return true;
+    compress_work_init(&work, b->job->partition->node->mem);
+    record_iter_begin(&iter, &work, header, bytes);
+    while (wants(b, batch_last_offset(header)) && record_next(&iter, &record))
+        while (wants(b, record.offset))
+            add_letter(b, b->job->letters[b->count].offset == record.offset ? &record : NULL);
+    enum record_fault fault = record_iter_end(&iter);
+    compress_work_free(&work);
+    return fault != RECORD_MEMORY;
+}
+
+/* A batch for the first letters, whose number becomes job->count. NULL: no memory. */
+static struct buf *build(struct share_dead_letters *job, const struct log *log, struct view source)
+{
+    struct node *node = job->partition->node;
+    struct builder b = {.job = job,
+                        .source_topic = log_topic(log),
+                        .wall_ms = io_wall_ms(node->io),
+                        .bytes_max =
+                            topic_setting_number(node, job->topic.name, "max.message.bytes")};
+    struct batch_scan scan = batch_scan_of(source);
+    struct batch_header header;
+    struct view bytes;
+    struct sink sink;
+    struct buf *buf = NULL;
+    int64_t covered = INT64_MAX;
+    bool copied = true;
+    sink_init(&sink, node->mem, INT32_MAX);
+    batch_build_begin(&b.batch, NULL, &sink, &batch_build_plain);
+    while (copied && batch_next(&scan, &header, &bytes)) {
+        covered = MAX(batch_last_offset(&header), job->letters[0].offset);
+        if (wants(&b, covered)) copied = copy_batch(&b, &header, bytes);
+    }
+    while (wants(&b, covered))
+        add_letter(&b, NULL);
+    if (batch_build_finish(&b.batch, -1, &bytes) == RECORD_OK && copied)
+        buf = buf_new(node->mem, bytes.size);
+    if (buf != NULL) memcpy(buf->data, bytes.data, bytes.size);
+    sink_free(&sink);
+    job->count = b.count;
+    return buf;
+}
+
+/* ---- producing ------------------------------------------------------------------------------- */
+
+static void produced(struct rpc_call *rpc, enum kafka_error error, const void *response)
+{
+    struct share_dead_letters *job = container_of(rpc, struct share_dead_letters, rpc);
+    struct share_partition *p = job->partition;
+    const struct produce_response *out = response;
+    int16_t code = (int16_t)(error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR);
+    buf_release(rpc->records);
+    if (out != NULL && out->responses.count == 1 &&
+        out->responses.items->partition_responses.count == 1)
+        code = out->responses.items->partition_responses.items->error_code;
+    if (code == KAFKA_NONE)
+        finish(job, NULL);
+    else if (code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_INVALID_RECORD ||
+             code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+        finish(job, kafka_error_name(code));
+    else if (p->state != SHARE_PARTITION_DROPPED)
+        retry_later(job, kafka_error_name(code));
+    share_partition_unref(p);
+}
+
+static void produce(struct share_partition *p, struct view source)
+{
+    static const struct rpc_type type = {
+        .api_key = API_PRODUCE, .version_min = 9, .version_max = 11};
+    struct share_dead_letters *job = p->dead_letters;
+    const struct log *log = share_partition_log(p);
+    struct rpc_target target;
+    if (log == NULL ||
+        rpc_find_leader(p->node, job->topic.name, job->data.index, &target) != KAFKA_NONE) {
+        retry_later(job, "the dead-letter partition has no leader");
+        return;
+    }
+    struct buf *buf = build(job, log, source);
+    if (buf != NULL) job->data.records = view_of(buf->data, buf->size_bytes);
+    job->topic.partition_data.items = &job->data;
+    job->topic.partition_data.count = 1;
+    job->request = (struct produce_request){.transactional_id = VIEW_NULL,
+                                            .acks = -1,
+                                            .timeout_ms = PRODUCE_TIMEOUT_MS,
+                                            .topic_data.items = &job->topic,
+                                            .topic_data.count = 1};
+    job->rpc = (struct rpc_call){
+        .type = &type, .request = &job->request, .records = buf, .done = produced};
+    job->busy = buf != NULL && rpc_send(p->node, target, &job->rpc);
+    if (job->busy) {
+        p->references++;
+        return;
+    }
+    buf_release(buf);
+    retry_later(job, "the request could not be sent");
+}
+
+static void read_source(struct share_partition *p)
+{
+    struct share_dead_letters *job = p->dead_letters;
+    struct log_read read = {.offset = job->letters[0].offset,
+                            .offset_end = INT64_MAX,
+                            .max_bytes = BATCH_BYTES,
+                            .min_one = true};
+    struct log_range range;
+    int result = log_read(p->wait.replica->log, &read, &range);
+    if (result == LOG_LATER) return;
+    if (result != LOG_E_MEMORY && range.size_bytes == 0) {
+        produce(p, VIEW_NULL);
+        return;
+    }
+    job->busy = result == LOG_OK && share_read_range(p, &range, produce);
+    if (!job->busy) retry_later(job, "out of memory (dohle.memory.max)");
+}
+
+/* ---- the topic ------------------------------------------------------------------------------- */
+
+/* Whoever may configure a group must not be able to write to any topic through it. */
+static const char *topic_problem(const struct node *node, struct view name, bool exists)
+{
+    struct view prefix = broker_setting(node, VIEW("errors.deadletterqueue.topic.name.prefix"));
+    if (!topic_name_valid(name) || view_is(view_of(name.data, MIN(name.size, 2)), "__"))
+        return "errors.deadletterqueue.topic.name is not a valid topic name";
+    if (prefix.size > 0 && !view_equal(view_of(name.data, MIN(name.size, prefix.size)), prefix))
+        return "the topic's name does not start with errors.deadletterqueue.topic.name.prefix";
+    if (exists &&
+        !view_is(topic_setting(node, name, VIEW("errors.deadletterqueue.group.enable")), "true"))
+        return "the topic needs errors.deadletterqueue.group.enable=true";
+    if (!exists &&
+        !view_is(broker_setting(node, VIEW("errors.deadletterqueue.auto.create.topics.enable")),
+                 "true"))
+        return "the topic does not exist and errors.deadletterqueue.auto.create.topics.enable is false";
+    return NULL;
+}
+
+static void create_topic(struct node *node, struct view name)
+{
+    struct create_topics_request_creatable_topic_config configs[] = {
+        {.name = VIEW("errors.deadletterqueue.group.enable"), .value = VIEW("true")      },
+        {.name = VIEW("message.timestamp.type"),              .value = VIEW("CreateTime")},
+    };
+    struct create_topics_request_creatable_topic topic = {.name = name,
+                                                          .num_partitions = -1,
+                                                          .replication_factor = -1,
+                                                          .configs.items = configs,
+                                                          .configs.count = ARRAY_SIZE(configs)};
+    metadata_auto_create_topic(node, &topic, NULL);
+}
+
+static struct share_dead_letters *job_new(struct share_partition *p)
+{
+    struct share_dead_letter first;
+    if (share_window_dead_letters(&p->window, &first, 1) == 0) return NULL;
+    struct share_dead_letters *job = mem_get(p->node->mem, sizeof(*job));
+    if (job == NULL) {
+        shard_session_set(p->node->shard, &p->lock_timer, io_now_ms(p->node->io) + BACKOFF_MS);
+        return NULL;
+    }
+    job->partition = p;
+    job->count = share_window_dead_letters(&p->window, job->letters, LETTERS_MAX);
+    job->until_ms = io_now_ms(p->node->io) + RETRY_FOR_MS;
+    shard_timer_init(&job->retry, retry_due);
+    return job;
+}
+
+void share_dead_letters_run(struct share_partition *p)
+{
+    if (p->dead_letters == NULL) p->dead_letters = job_new(p);
+    struct share_dead_letters *job = p->dead_letters;
+    if (job == NULL || job->busy || wheel_armed(&job->retry.entry)) return;
+    struct view group = p->cache->by_id.key,
+                name = share_config(p->node, group, "errors.deadletterqueue.topic.name");
+    const struct image_topic *topic = name.null ? NULL : image_topic(p->node->image, name);
+    const char *problem = topic_problem(p->node, name, topic != NULL);
+    if (problem != NULL) {
+        finish(job, problem);
+    } else if (topic == NULL || topic->partition_count <= 0) {
+        create_topic(p->node, name);
+        retry_later(job, "the topic could not be created");
+    } else {
+        job->topic.name = view_of(memcpy(job->name, name.data, name.size), name.size);
+        job->data.index = p->key.partition % topic->partition_count;
+        if (view_is(share_config(p->node, group, "errors.deadletterqueue.copy.record.enable"),
+                    "true"))
+            read_source(p);
+        else
+            produce(p, VIEW_NULL);
+    }
+}

@@ -1,0 +1,227 @@
+/* share_read.c - offers the log's batches to a share window. Only their headers are read; the
+ * batches with acquired records are sent from the file. */
+#include "broker/fetch_records.h"
+#include "broker/share/share_inside.h"
+#include "log/scan.h"
+
+#define HEADER_WINDOW_BYTES 4096u
+#define WARM_BYTES          (256u * 1024u)
+#define SPAN_OFFSETS        4096 /* A read_committed fetch starts no batch further from its first. */
+#define BATCHES_MAX         10000u
+
+/* ---- the disk -------------------------------------------------------------------------------- */
+
+struct disk_read {
+    struct io_op op;
+    struct iovec iov;
+    struct log_range range;
+    struct share_partition *partition;
+    void (*done)(struct share_partition *p, struct view bytes);
+};
+
+static void disk_read_done(struct io_op *op)
+{
+    struct disk_read *read = container_of(op, struct disk_read, op);
+    struct share_partition *p = read->partition;
+    uint32_t size = read->range.size_bytes;
+    log_range_release(&read->range);
+    if (p->state != SHARE_PARTITION_DROPPED)
+        read->done(p, op->result == size ? view_of(read + 1, size) : VIEW_NULL);
+    mem_put(p->node->mem, read, sizeof(*read) + size);
+    share_partition_schedule(p);
+    share_partition_unref(p);
+}
+
+bool share_read_range(struct share_partition *p,
+                      struct log_range *range,
+                      void (*done)(struct share_partition *p, struct view bytes))
+{
+    struct disk_read *read = mem_take(p->node->mem, sizeof(*read) + range->size_bytes);
+    if (read == NULL) {
+        log_range_release(range);
+        return false;
+    }
+    *read = (struct disk_read){
+        .op.done = disk_read_done, .range = *range, .partition = p, .done = done};
+    read->iov = (struct iovec){read + 1, range->size_bytes};
+    *range = (struct log_range){0};
+    p->references++;
+    io_read(p->node->io, &read->op, read->range.file, &read->iov, 1, read->range.at_bytes);
+    return true;
+}
+
+static void warmed(struct share_partition *p, struct view bytes)
+{
+    p->reading = false;
+    for (uint32_t left = bytes.null ? p->fetcher_count : 0; left > 0 && p->fetcher_count > 0;
+         left--) {
+        struct share_item *item = container_of(p->fetchers.next, struct share_item, link);
+        item->out.error_code = KAFKA_KAFKA_STORAGE_ERROR;
+        share_visit_try(item->visit, true);
+    }
+}
+
+/* ---- acquiring ------------------------------------------------------------------------------- */
+
+/* The log and the offsets to read; NULL: nothing can be acquired now. */
+static struct log *plan(struct share_partition *p, struct log_read *read)
+{
+    struct log *log =
+        p->state == SHARE_PARTITION_ACTIVE && !p->reading ? share_partition_log(p) : NULL;
+    if (log == NULL) return NULL;
+    share_window_skip_to(&p->window, log_start(log));
+    int64_t end = p->cache->read_committed ? log_last_stable(log) : log_high_watermark(log);
+    read->offset = share_window_next(&p->window);
+    read->offset_end = MIN(end, log_end_written(log));
+    return read->offset < read->offset_end ? log : NULL;
+}
+
+int64_t share_read_available(struct share_partition *p, int64_t wanted)
+{
+    struct log_read read = {.max_bytes = INT32_MAX, .min_one = true};
+    struct log_range range;
+    struct log *log = plan(p, &read);
+    if (log == NULL) return 0;
+    if (wanted <= 1 || log_read(log, &read, &range) != LOG_OK) return wanted;
+    int64_t bytes = range.offset_next < read.offset_end ? wanted : range.size_bytes;
+    log_range_release(&range);
+    return bytes;
+}
+
+struct pass {
+    struct share_partition *partition;
+    struct share_acquisition acquisition;
+    struct log_range range;
+    struct log_aborted *aborted; /* Owned. */
+    uint32_t aborted_count;
+    int64_t offset, offset_end;    /* Batches that start in between are still to be offered. */
+    uint64_t from_bytes, to_bytes; /* The part of the file to send. */
+};
+
+static int find_aborted(struct pass *pass, struct log *log)
+{
+    uint32_t count = 0;
+    pass->offset_end =
+        MIN(pass->range.offset_next, MAX(pass->offset, pass->range.offset_first) + SPAN_OFFSETS);
+    struct log_read read = {.offset = pass->offset, .offset_end = pass->offset_end};
+    int result = log_aborted_in(log, &read, NULL, 0, &count);
+    if (result != LOG_OK || count == 0) return result;
+    pass->aborted = mem_take(pass->partition->node->mem, count * sizeof(*pass->aborted));
+    if (pass->aborted == NULL) return LOG_E_MEMORY;
+    pass->aborted_count = count;
+    return log_aborted_in(log, &read, pass->aborted, count, &count);
+}
+
+/* A marker ends its producer's aborted transaction. It is delivered, and acknowledged as a gap. */
+static bool is_aborted(struct pass *pass, const struct batch_header *batch)
+{
+    if (batch->magic < 2 || !(batch->attributes & BATCH_TRANSACTIONAL)) return false;
+    for (uint32_t i = 0; i < pass->aborted_count; i++) {
+        struct log_aborted *aborted = &pass->aborted[i];
+        if (aborted->producer_id != batch->producer_id ||
+            aborted->offset_first > batch->base_offset)
+            continue;
+        if (!(batch->attributes & BATCH_CONTROL)) return true;
+        aborted->offset_first = INT64_MAX;
+    }
+    return false;
+}
+
+/* The base offset is not covered by a checksum; false if it cannot be right. */
+static bool offer(struct pass *pass, const struct scan *scan)
+{
+    const struct batch_header *batch = &scan->header;
+    int64_t before = pass->acquisition.records, last = batch_last_offset(batch);
+    /* An old compressed message set has only its last offset. */
+    int64_t first = batch->magic < 2 ? pass->offset : batch->base_offset;
+    if (last < pass->offset || last < first || last >= pass->range.offset_next) return false;
+    pass->offset = last + 1;
+    if (first >= pass->offset_end) return true;
+    share_window_acquire(&pass->partition->window, &pass->acquisition,
+                         is_aborted(pass, batch) ? last + 1 : first, last);
+    if (pass->acquisition.records == before) return true;
+    if (before == 0) pass->from_bytes = scan->at - batch_size(batch);
+    pass->to_bytes = scan->at;
+    return true;
+}
+
+static int offer_all(struct pass *pass)
+{
+    struct share_partition *p = pass->partition;
+    struct scan scan;
+    int result = LOG_OK;
+    scan_begin(&scan, p->node->io, p->node->mem, HEADER_WINDOW_BYTES);
+    scan_seek(&scan, pass->range.file, pass->range.at_bytes,
+              pass->range.at_bytes + pass->range.size_bytes);
+    scan.cached = true;
+    for (uint32_t i = 0; i < BATCHES_MAX && result == LOG_OK && !pass->acquisition.stopped &&
+                         pass->offset < pass->offset_end;
+         i++) {
+        enum scan_result found = scan_next(&scan);
+        if (found == SCAN_END) break;
+        if (found == SCAN_FAILED)
+            result = scan_failure(&scan);
+        else if (found != SCAN_BATCH || !offer(pass, &scan))
+            result = LOG_E_DAMAGED;
+        slice_spend(p->node->shard, 1);
+    }
+    if (result == LOG_LATER && pass->acquisition.records == 0) {
+        pass->range.at_bytes = scan.at;
+        pass->range.size_bytes = (uint32_t)MIN(scan.end - scan.at, WARM_BYTES);
+        p->reading = share_read_range(p, &pass->range, warmed);
+        if (!p->reading) result = LOG_E_MEMORY;
+    }
+    scan_end(&scan);
+    return result;
+}
+
+static int run_pass(struct pass *pass, struct log *log, const struct log_read *read)
+{
+    int result = log_read(log, read, &pass->range);
+    if (result != LOG_OK) return result;
+    if (pass->range.size_bytes == 0) {
+        if (read->min_one && pass->range.batch_too_big == 0) /* Compaction has removed the rest. */
+            share_window_acquire(&pass->partition->window, &pass->acquisition, read->offset_end,
+                                 read->offset_end - 1);
+        return LOG_OK;
+    }
+    if (pass->partition->cache->read_committed) result = find_aborted(pass, log);
+    return result == LOG_OK ? offer_all(pass) : result;
+}
+
+void share_read_acquire(struct share_item *item)
+{
+    struct share_work *work = item->visit->work;
+    struct request *request = item->visit->request;
+    struct share_partition *p = item->partition;
+    struct log_read read = {.max_bytes = (uint32_t)(work->max_bytes - work->bytes),
+                            .min_one = work->records == 0};
+    struct log *log = plan(p, &read);
+    if (log == NULL) return;
+    struct pass pass = {.partition = p, .offset = read.offset, .offset_end = read.offset_end};
+    pass.acquisition = (struct share_acquisition){
+        .arena = &request->arena,
+        .member = work->member,
+        .now_ms = io_now_ms(p->node->io),
+        .records_max = work->in->max_records - work->records,
+        .exact = work->in->share_acquire_mode == 1,
+        .batch_size = work->in->batch_size,
+    };
+    int result = run_pass(&pass, log, &read);
+    share_window_acquire_end(&p->window);
+    if (share_window_next(&p->window) != read.offset) share_partition_schedule(p);
+    if (pass.acquisition.records > 0) {
+        pass.range.at_bytes = pass.from_bytes;
+        pass.range.size_bytes = (uint32_t)(pass.to_bytes - pass.from_bytes);
+        work->bytes += pass.range.size_bytes;
+        work->records += pass.acquisition.records;
+        p->share->totals.acquired += (uint64_t)pass.acquisition.records;
+        item->out.records = fetch_records(request, &pass.range);
+        item->out.acquired_records.items = pass.acquisition.acquired;
+        item->out.acquired_records.count = pass.acquisition.acquired_count;
+    } else if (result != LOG_LATER) {
+        item->out.error_code = replica_error(result);
+    }
+    log_range_release(&pass.range);
+    mem_put(p->node->mem, pass.aborted, pass.aborted_count * sizeof(*pass.aborted));
+}
