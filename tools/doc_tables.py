@@ -85,10 +85,16 @@ def own_settings() -> str:
                  ([f"`{c['name']}`", f"`{c['default']}`", c["meaning"]] for c in load(SCHEMA / "configs.json") if c.get("own")))
 
 
+def metric_row(metric: dict[str, Any]) -> list[str]:
+    suffix = "_total" if metric["kind"] == "counter" else ""
+    labels = "{" + ",".join(metric["labels"]) + "}" if "labels" in metric else ""
+    jmx = " ".join(f"`{part}`" for part in metric.get("jmx", "").split())
+    return [f"`dohle_{metric['name']}{suffix}{labels}`", metric["kind"], metric["about"], jmx or "none"]
+
+
 def metrics() -> str:
-    suffix = {"counter": "_total", "gauge": ""}
-    return table(["Metric", "Type", "Description"],
-                 ([f"`dohle_{m['name']}{suffix[m['kind']]}`", m["kind"], m["about"]] for m in load(SCHEMA / "metrics.json")["metrics"]))
+    schema = load(SCHEMA / "metrics.json")
+    return table(["Metric", "Type", "Description", "Closest JMX metric"], map(metric_row, schema["collected"] + schema["metrics"]))
 
 
 BLOCKS = [

@@ -2,7 +2,8 @@
  *
  *   metricc SCHEMA_DIR OUTPUT_DIR
  *
- * Writes OUTPUT_DIR/metrics.h (enum metric) and OUTPUT_DIR/metrics.c (the table of net/metrics.h).
+ * Writes OUTPUT_DIR/metrics.h (enum metric) and OUTPUT_DIR/metrics.c (the table of net/metrics.h),
+ * and OUTPUT_DIR/collected_metrics.inc (one macro call for each metric that a scrape computes).
  */
 #include <ctype.h>
 #include <json-c/json.h>
@@ -23,6 +24,29 @@ static const char *text_of(struct json_object *entry, const char *key)
     return json_object_get_string(value);
 }
 
+static void write_upper(FILE *out, const char *name)
+{
+    for (const char *at = name; *at != '\0'; at++)
+        fputc(toupper((unsigned char)*at), out);
+}
+
+static void write_collected(FILE *out, struct json_object *metrics)
+{
+    fputs("/* Made by tools/metricc from schema/metrics.json. */\n", out);
+    for (size_t i = 0; i < json_object_array_length(metrics); i++) {
+        struct json_object *entry = json_object_array_get_idx(metrics, i);
+        const char *name = text_of(entry, "name"), *kind = text_of(entry, "kind");
+        struct json_object *about = json_object_new_string(text_of(entry, "about"));
+        fputs("COLLECTED(", out);
+        write_upper(out, name);
+        fprintf(out, ", \"dohle_%s%s\", \"%s\", %d, %s)\n", name,
+                strcmp(kind, "counter") == 0 ? "_total" : "", kind,
+                json_object_object_get_ex(entry, "labels", NULL) || strcmp(kind, "histogram") == 0,
+                json_object_to_json_string_ext(about, JSON_C_TO_STRING_NOSLASHESCAPE));
+        json_object_put(about);
+    }
+}
+
 static void write_header(FILE *out, struct json_object *metrics)
 {
     fputs("/* metrics.h - made by tools/metricc from schema/metrics.json. */\n#pragma once\n\n"
@@ -31,8 +55,7 @@ static void write_header(FILE *out, struct json_object *metrics)
     for (size_t i = 0; i < json_object_array_length(metrics); i++) {
         const char *name = text_of(json_object_array_get_idx(metrics, i), "name");
         fputs("    METRIC_", out);
-        for (const char *at = name; *at != '\0'; at++)
-            fputc(toupper((unsigned char)*at), out);
+        write_upper(out, name);
         fputs(",\n", out);
     }
     fputs("    METRIC_COUNT\n};\n", out);
@@ -78,6 +101,9 @@ int main(int argc, char **argv)
     struct output table = output_open("%s/metrics.c", argv[2]);
     write_table(table.file, metrics);
     output_close(&table);
+    struct output collected = output_open("%s/collected_metrics.inc", argv[2]);
+    write_collected(collected.file, json_object_object_get(root, "collected"));
+    output_close(&collected);
     json_object_put(root);
     return 0;
 }

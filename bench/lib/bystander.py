@@ -1,6 +1,6 @@
 """The longest wait of an uninvolved client while another client makes the server work hard.
 
-    ./dev bench bystander [SCENARIO...]     gzip topics partitions groups offsets producers throttled; default: all
+    ./dev bench bystander [SCENARIO...]     gzip topics partitions groups offsets producers throttled metrics; default: all
 
 Exits with 1 if a wait exceeds the target or a scenario fails. On a loaded machine, read the CPU columns instead of the wait.
 DOHLE=PATH measures another binary.
@@ -11,16 +11,18 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import guard
 import probe
 from batches import batch, record
-from dohle import ROOT, Node
+from dohle import ROOT, Node, free_port
 from kmsg import Connection, request_bytes, response_of
 
 TARGET_MS = 25
+SCRAPE_TARGET_MS = 200
 TOPICS, PARTITIONS, GROUPS, OFFSETS, PRODUCERS = 20_000, 9_999, 50_000, 100_000, 100_000
 TIMEOUT_MS = 60_000
 TOPIC_RESOURCE, BROKER_RESOURCE = 2, 4
@@ -235,7 +237,36 @@ def throttled(node: Node) -> Steps:
     yield "JoinGroup beside a throttled producer", waits
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (gzip, topics, partitions, groups, offsets, producers, throttled)}
+def metrics(node: Node) -> Steps:
+    """1,000 topics of 10 partitions with two records each; each of 1,000 groups has committed offsets in 10 topics."""
+    address = node.settings["dohle.http.listener"] = f"127.0.0.1:{free_port()}"
+    restart(node)
+    names = [f"topic-{index:03}" for index in range(1000)]
+    create(node, names[:500], 10)
+    create(node, names[500:], 10)
+    wait_for_coordinator(node)
+    request = produce_request(batch(values=[b"a", b"b"], first_ms=int(time.time() * 1e3)), 10, acks=-1)
+    commits = []
+    for first in range(0, len(names), 10):
+        chunk = names[first:first + 10]
+        call(node, "Produce", 8, {**request, "TopicData": [{**request["TopicData"][0], "Name": name} for name in chunk]})
+        template = frame("OffsetCommit", 7, {"GroupId": "group-###", "Topics": [commit_request("", name, 10)["Topics"][0] for name in chunk]})
+        commits += [template.replace(b"###", b"%03d" % index) for index in range(first, first + 10)]
+    exchange(node, commits, depth=100)
+    durations = []
+
+    def scrape() -> None:
+        started = time.monotonic()
+        with urllib.request.urlopen(f"http://{address}/metrics", timeout=probe.TIMEOUT_S) as response:
+            text = response.read()
+        durations.append((time.monotonic() - started) * 1e3)
+        require(text.count(b"\ndohle_group_members{") == 1000 and b"\ndohle_group_lag_max 10\n" in text, "the scrape is incomplete")
+    yield "/metrics, 10,000 partitions, 1,000 groups, 100,000 offsets", watch(node, lambda: [scrape() for _ in range(5)])
+    print(f"  longest of {len(durations)} scrapes: {max(durations):.0f} ms", flush=True)
+    require(max(durations) < SCRAPE_TARGET_MS, f"a scrape took more than {SCRAPE_TARGET_MS} ms")
+
+
+SCENARIOS = {scenario.__name__: scenario for scenario in (gzip, topics, partitions, groups, offsets, producers, throttled, metrics)}
 # Only while the groups are created, which is not measured: a sync per commit would take most of the run.
 SETUP = {"groups": {"dohle.ack.durability": "replicated"}}
 

@@ -79,6 +79,8 @@ struct metrics_question {
     struct stats stats;
     struct out clients; /* What they pushed. */
     struct out quotas;  /* What they use of theirs. */
+    struct scrape *scrape;
+    enum scrape_status status;
 };
 
 static void fill_metrics(struct shard *shard, void *argument)
@@ -93,10 +95,28 @@ static void fill_metrics(struct shard *shard, void *argument)
 static void drop_metrics(void *argument)
 {
     struct metrics_question *question = argument;
+    scrape_release(question->scrape);
     metrics_free(&question->metrics);
     out_free(&question->clients);
     out_free(&question->quotas);
     free(question);
+}
+
+static void step_scrape(struct shard *shard, void *argument)
+{
+    struct metrics_question *question = argument;
+    question->status = scrape_step(question->scrape, shard);
+}
+
+static enum ask_result run_scrape(struct console *console, struct metrics_question *question)
+{
+    static const struct timespec pause = {.tv_nsec = 2000000};
+    for (;;) {
+        enum ask_result result =
+            ask_shard(console, scrape_shard(question->scrape), step_scrape, question, drop_metrics);
+        if (result != ASK_DONE || question->status == SCRAPE_DONE) return result;
+        if (question->status == SCRAPE_WAITING) (void)nanosleep(&pause, NULL);
+    }
 }
 
 static void put_head(struct out *out, const char *name, const char *kind, const char *about)
@@ -152,7 +172,9 @@ static void put_process(struct out *out)
 static void metrics_page(struct console *console, struct console_reply *reply)
 {
     struct metrics_question *question = calloc(1, sizeof(*question));
-    if (question == NULL) {
+    if (question != NULL) question->scrape = scrape_new();
+    if (question == NULL || question->scrape == NULL) {
+        free(question);
         text_reply(reply, 500, "out of memory");
         return;
     }
@@ -165,6 +187,7 @@ static void metrics_page(struct console *console, struct console_reply *reply)
     for (uint32_t i = 1; next == ASK_DONE; i++)
         next = ask_shard(console, i, fill_metrics, question, drop_metrics);
     if (next == ASK_SILENT) result = next;
+    if (result == ASK_DONE) result = run_scrape(console, question);
     if (result != ASK_DONE) {
         if (result == ASK_NONE) drop_metrics(question);
         text_reply(reply, 503, "the node is starting or stopping, or a shard is not responding");
@@ -180,6 +203,10 @@ static void metrics_page(struct console *console, struct console_reply *reply)
     if (!reply->restricted) {
         out_view(&reply->body, out_so_far(&question->quotas));
         out_view(&reply->body, out_so_far(&question->clients));
+    }
+    if (!scrape_print(question->scrape, reply->restricted, &reply->body)) {
+        out_reset(&reply->body);
+        text_reply(reply, 500, "out of memory");
     }
     drop_metrics(question);
 }

@@ -163,7 +163,15 @@ static void commit_done(struct log_commit *commit)
 
 static void commit_files_done(struct io_op *op)
 {
-    commit_done(container_of(op, struct log_commit, durable));
+    struct log_commit *commit = container_of(op, struct log_commit, durable);
+    struct logs *logs = commit->directory->logs;
+    histogram_observe(&logs->sync_durations, io_now_us(logs->io) - commit->started_us);
+    commit_done(commit);
+}
+
+const struct histogram *log_sync_durations(const struct logs *logs)
+{
+    return &logs->sync_durations;
 }
 
 static void commit_names_done(struct io_op *op)
@@ -282,6 +290,7 @@ static void commit_start(struct log_directory *directory)
         commit->waiting++;
         logs->in_flight++;
         commit->durable.done = commit_files_done;
+        commit->started_us = io_now_us(logs->io);
         io_durable(logs->io, &commit->durable, commit->files, commit->file_count);
     }
     if (names > 0) {

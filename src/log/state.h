@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/map.h"
+#include "log/commit.h"
 #include "log/directory/checkpointer.h"
 #include "log/directory/missing.h"
 #include "log/directory/removal.h"
@@ -281,7 +282,8 @@ struct log_move {
 struct log_commit {
     struct io_op durable;
     struct io_op names;
-    uint32_t waiting; /* Of the two, how many are in flight. */
+    int64_t started_us; /* Of `durable`, on the monotonic clock. */
+    uint32_t waiting;   /* Of the two, how many are in flight. */
     bool running;
     bool stalled;            /* The last commit could not open a directory to sync it. */
     int64_t retry_ms;        /* Monotonic: when a stalled commit is repeated. */
@@ -348,6 +350,7 @@ struct logs {
     struct logs_options options; /* `paths` is not kept. */
     struct log_directory *directories;
     uint32_t directory_count;
+    struct histogram sync_durations;
     struct map map;                 /* struct log. */
     struct map leaving;             /* Deleted logs whose directory has not been renamed yet. */
     uint32_t leaving_unmapped;      /* Such logs that are not in the map. */

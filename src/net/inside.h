@@ -6,6 +6,7 @@
 #include "net/authentication.h"
 #include "net/client.h"
 #include "net/connection.h"
+#include "net/latency.h"
 #include "net/range.h"
 #include "net/request.h"
 #include "net/shard.h"
@@ -176,6 +177,7 @@ struct shard_state {
     uint32_t request_count;
 
     struct buf *receive; /* What all connections receive into first. NULL until one does. */
+    struct latency latency;
     uint64_t budget_used_bytes;
     struct connection *favoured; /* Its frame is received though the budget is used up. */
 

@@ -167,6 +167,7 @@ static void account(struct request *request)
     if (!request->errors_counted) request_error(request, KAFKA_NONE);
     int64_t now_ms = io_now_ms(shard->io);
     int64_t took_ms = now_ms - request->arrived_ms;
+    latency_observe(&shard->state->latency, shard->mem, request->api->key, took_ms);
     if (settings->slow_request_ms > 0 &&
         took_ms > settings->slow_request_ms + request->patience_ms) {
         uint32_t dropped;

@@ -498,10 +498,16 @@ struct shard *shard_close(struct shard *shard)
     output_free_spares(shard);
     buf_release(state->receive);
     buf_release(state->transports.scratch);
+    latency_free(&state->latency, mem);
     map_free(&state->peers);
     map_free(&state->watermarks.backlogs);
     metrics_free(&shard->metrics);
     mem_put(mem, state, sizeof(*state));
     mem_put(mem, shard, sizeof(*shard));
     return NULL;
+}
+
+const struct latency *shard_latency(const struct shard *shard)
+{
+    return &shard->state->latency;
 }

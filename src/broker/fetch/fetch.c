@@ -362,6 +362,21 @@ static void fetch_withhold(struct fetch *fetch, struct fetch_response *response)
     response->session_id = 0;
 }
 
+static void fetch_count_traffic(struct node *node, const struct fetch_response *response)
+{
+    for (int32_t t = 0; t < response->responses.count; t++) {
+        const struct fetch_response_fetchable_topic_response *sent = &response->responses.items[t];
+        struct traffic_counts counts = {0};
+        for (int32_t p = 0; p < sent->partitions.count; p++)
+            counts.consumed_bytes += sent->partitions.items[p].records.size;
+        if (counts.consumed_bytes == 0) continue;
+        const struct image_topic *topic = uuid_is_zero(sent->topic_id)
+                                              ? image_topic(node->image, sent->topic)
+                                              : image_topic_by_id(node->image, sent->topic_id);
+        if (topic != NULL) traffic_count(&node->replicas->traffic, topic->id, counts);
+    }
+}
+
 static void fetch_respond(struct request *request)
 {
     struct fetch *fetch = request->parked;
@@ -379,6 +394,8 @@ static void fetch_respond(struct request *request)
         ; /* A part of another shard's answer, which is charged as a whole. */
     else if (quotas_fetch(fetch->node, request, response))
         fetch_withhold(fetch, response);
+    else
+        fetch_count_traffic(fetch->node, response);
     fetch_detach(fetch);
     request_reply(request, response);
 }

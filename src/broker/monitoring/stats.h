@@ -1,6 +1,7 @@
 /* stats.h - what the console may ask of a node: one small struct, filled on the node's thread. */
 #pragma once
 
+#include "broker/monitoring/scrape.h"
 #include "net/shard.h"
 #include "text/out.h"
 

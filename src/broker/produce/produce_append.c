@@ -151,8 +151,16 @@ static void produce_acknowledge(struct produce_part *part)
     produce_become(part, PRODUCE_DONE);
 }
 
-static void produce_appended(struct produce_part *part, const struct log_appended *appended)
+static void produce_appended(struct produce_part *part,
+                             int result,
+                             const struct log_appended *appended)
 {
+    struct traffic_counts counts = {.produced_bytes = part->records.size,
+                                    .produced_records =
+                                        (uint64_t)(appended->offset_end - appended->offset_first)};
+    if (result != LOG_DUPLICATE)
+        traffic_count(&part->produce->node->replicas->traffic, part->wait.replica->topic_id,
+                      counts);
     part->out->error_code = KAFKA_NONE;
     bool nothing = appended->offset_first == appended->offset_end; /* No whole message was there. */
     part->out->base_offset = nothing ? -1 : appended->offset_first;
@@ -199,7 +207,7 @@ void produce_append(struct produce_part *part)
     }
     if (result == LOG_E_BUSY) list_append(&node->produces->busy, &part->busy);
     if (result == LOG_OK || result == LOG_DUPLICATE)
-        produce_appended(part, &appended);
+        produce_appended(part, result, &appended);
     else if (result == LOG_LATER || result == LOG_E_BUSY)
         produce_become(part, PRODUCE_QUEUED);
     else

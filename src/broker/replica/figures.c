@@ -23,23 +23,12 @@ static void count_leader(struct replica *replica,
     out->reassigning += counts[IMAGE_ADDING] + counts[IMAGE_REMOVING] > 0;
 }
 
-struct replicas_figures replicas_figures(const struct node *node)
+void replica_figures_add(struct replica *replica, struct replicas_figures *figures)
 {
-    const struct replicas *all = node->replicas;
-    struct replicas_figures out = {
-        .replicas = all->by_id.count,
-        .isr_shrinks = all->isr.shrinks,
-        .isr_expands = all->isr.expands,
-        .isr_failures = all->isr.failures,
-        .repairs = all->repair_count,
-    };
-    list_foreach (link, &all->all) {
-        struct replica *replica = container_of(link, struct replica, link);
-        const struct image_partition *state = replica_metadata(replica);
-        if (is_offline(replica))
-            out.offline++;
-        else if (state->leader == node->options.node_id)
-            count_leader(replica, state->counts, &out);
-    }
-    return out;
+    const struct image_partition *state = replica_metadata(replica);
+    figures->replicas++;
+    if (is_offline(replica))
+        figures->offline++;
+    else if (state->leader == replica->node->options.node_id)
+        count_leader(replica, state->counts, figures);
 }

@@ -35,6 +35,7 @@ void replicas_init(struct node *node)
     list_init(&node->replicas->to_retry);
     list_init(&node->replicas->reviewed);
     isr_init(&node->replicas->isr);
+    map_init(&node->replicas->traffic.topics, node->mem, node->replicas->by_id.seed);
     throttle_init(&node->replicas->throttles);
     list_init(&node->replicas->deferred);
     node->replicas->configure_next = &node->replicas->all;
@@ -223,6 +224,7 @@ void replicas_free(struct node *node)
     for (struct list *link; (link = list_pop(&node->replicas->deferred)) != NULL;)
         mem_put(node->mem, container_of(link, struct deferred, link), sizeof(struct deferred));
     map_free(&node->replicas->by_id);
+    traffic_free(&node->replicas->traffic);
 }
 
 static void replica_log_moved(struct log_watch *watch, struct log *log, int events);
@@ -457,6 +459,9 @@ static bool replica_defer(struct node *node, const struct image_change *change)
 
 void replicas_follow(struct node *node, const struct image_change *change)
 {
+    if (change->kind == IMAGE_TOPIC && change->now == NULL)
+        traffic_topic_deleted(&node->replicas->traffic,
+                              ((const struct image_topic *)change->before)->id);
     if (change->kind != IMAGE_PARTITION || !node->replicas->following) return;
     if (!replica_defer(node, change)) replica_apply(node, change);
 }

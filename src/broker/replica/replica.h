@@ -13,6 +13,7 @@
 #include "broker/raft/follow.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/throttle.h"
+#include "broker/replica/traffic.h"
 #include "core/replication/partition.h"
 #include "log/log_manager.h"
 
@@ -95,6 +96,7 @@ struct replicas {
     uint64_t repair_count; /* Damaged replicas replaced since startup. */
     struct isr_changes isr;
     struct throttles throttles;
+    struct traffic traffic;
     struct followers *followers; /* Owned by follower/. NULL until a replica follows. */
     uint32_t config_epoch;       /* Counts calls of replicas_configure_all(). */
     struct list *configure_next; /* Its position in `all`; `&all` when it has finished. */
@@ -112,11 +114,10 @@ void replicas_free(struct node *node);
 struct replicas_figures {
     uint32_t replicas, leaders, offline;
     uint32_t under_replicated, at_min_isr, under_min_isr, reassigning; /* Of those it leads. */
-    uint64_t isr_shrinks, isr_expands, isr_failures, repairs;          /* Since startup. */
 };
 
-/* Of this shard. O(replicas). */
-struct replicas_figures replicas_figures(const struct node *node);
+/* Count one replica. O(1). */
+void replica_figures_add(struct replica *replica, struct replicas_figures *figures);
 
 /* By topic id and index; NULL: not here. O(1). */
 struct replica *replica_find(const struct node *node, struct uuid topic_id, int32_t partition);

@@ -214,6 +214,19 @@ struct coordinator *transaction_coordinator(const struct node *node)
     return coordinator_of(node, &transaction_type);
 }
 
+static int64_t oldest_age_ms(const struct transactions *all, int64_t wall_ms)
+{
+    const struct list *lists[] = {&all->ongoing, &all->prepared, &all->completing};
+    int64_t oldest_ms = wall_ms;
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
+        list_foreach (link, lists[i]) {
+            int64_t start_ms = container_of(link, struct transaction, link)->now.start_wall_ms;
+            if (start_ms >= 0 && start_ms < oldest_ms) oldest_ms = start_ms;
+        }
+    }
+    return wall_ms - oldest_ms;
+}
+
 struct transaction_stats transaction_coordinator_stats(const struct node *node)
 {
     struct coordinator *coordinator = transaction_coordinator(node);
@@ -224,6 +237,8 @@ struct transaction_stats transaction_coordinator_stats(const struct node *node)
     for (uint32_t i = 0; (part = coordinator_at(coordinator, i)) != NULL; i++) {
         if (coordinator_status(part) != KAFKA_NONE) continue;
         const struct transaction_machine *m = coordinator_machine(part);
+        int64_t age_ms = oldest_age_ms(&m->all, io_wall_ms(node->io));
+        stats.oldest_age_ms = MAX(stats.oldest_age_ms, age_ms);
         stats.ids += m->all.by_id.count;
         stats.ongoing += m->all.counts[TRANSACTION_ONGOING];
         stats.completing +=

@@ -15,9 +15,10 @@ struct transaction_stats {
     uint64_t committed, aborted;       /* Since startup. */
     uint64_t timed_out;                /* Counted in `aborted` too, once they complete. */
     uint64_t marker_retries;
+    int64_t oldest_age_ms; /* Of the ongoing and completing ones; 0: none. */
 };
 
-/* O(partitions of __transaction_state). */
+/* O(partitions of __transaction_state + open transactions). */
 struct transaction_stats transaction_coordinator_stats(const struct node *node);
 
 /* The transactional id and start time of a producer's ongoing transaction, if this shard

@@ -105,7 +105,7 @@ struct transaction_options {
     int16_t version; /* The finalized transaction.version. */
 };
 
-/* The caller may read `by_id`, `counts`, `ongoing` and `producer_id_wanted`, and change `options`.
+/* The caller may read `by_id`, `counts`, the lists and `producer_id_wanted`, and change `options`.
  */
 struct transactions {
     struct mem *mem;

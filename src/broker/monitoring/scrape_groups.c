@@ -1,0 +1,138 @@
+/* scrape_groups.c - the groups that a shard coordinates, and their lag. */
+#include <stdio.h>
+
+#include "broker/group/group_coordinator.h"
+#include "broker/monitoring/scrape_inside.h"
+#include "core/group/group_scan.h"
+#include "core/group/group_story.h"
+
+static struct scrape_lag *lag_of(struct scrape *scrape,
+                                 struct map *lags,
+                                 struct scrape_group *group,
+                                 struct scrape_topic *topic)
+{
+    const void *key[] = {group, topic};
+    struct scrape_lag *lag = scrape_entry(scrape, lags, view_of(key, sizeof(key)), sizeof(*lag));
+    if (lag == NULL) return NULL;
+    lag->group = group;
+    lag->topic = topic;
+    return lag;
+}
+
+static void lag_add(struct scrape_lag *lag, int64_t records)
+{
+    if (records > 0) lag->records += MIN(records, INT64_MAX - lag->records);
+}
+
+static void want_high_watermark(struct scrape *scrape, struct scrape_partition *partition)
+{
+    struct scrape_topic *topic = partition->topic;
+    if (partition->wanted) return;
+    if (topic->wanted == NULL) {
+        topic->next_wanted = scrape->wanted;
+        scrape->wanted = topic;
+    }
+    partition->wanted = true;
+    partition->next_wanted = topic->wanted;
+    topic->wanted = partition;
+}
+
+static void visit_offset(void *context, struct map_node *entry)
+{
+    struct scrape *scrape = context;
+    struct group_scanned_offset committed;
+    scrape->items++;
+    if (!group_scan_offset(entry, &committed) || committed.offset < 0) return;
+    const struct image_topic *known = image_topic(scrape->node->image, committed.topic);
+    if (known == NULL || image_partition(known, committed.partition) == NULL) return;
+    struct scrape_partition *partition =
+        scrape_partition(scrape, committed.topic, committed.partition);
+    if (partition == NULL || partition->last_group == scrape->unread) return;
+    partition->last_group = scrape->unread;
+    struct scrape_lag *lag = lag_of(scrape, &scrape->lags, scrape->unread, partition->topic);
+    if (lag == NULL) return;
+    if (partition->high_watermark >= 0) {
+        lag_add(lag, partition->high_watermark - committed.offset);
+        return;
+    }
+    struct scrape_commit *commit = arena_take(&scrape->arena, sizeof(*commit));
+    if (commit == NULL) return;
+    *commit = (struct scrape_commit){scrape->commits, lag, partition, committed.offset};
+    scrape->commits = commit;
+    want_high_watermark(scrape, partition);
+}
+
+/* The groups of the current partition of __consumer_offsets; NULL unless it is active. */
+static struct groups *current_groups(const struct scrape *scrape)
+{
+    struct coordinator_part *part = coordinator_at(group_coordinator(scrape->node), scrape->part);
+    return coordinator_status(part) == KAFKA_NONE ? group_coordinator_groups(part) : NULL;
+}
+
+static void visit_group(void *context, struct map_node *entry)
+{
+    struct scrape *scrape = context;
+    struct scrape_group *group = scrape_entry(scrape, &scrape->groups, entry->key, sizeof(*group));
+    struct group_explained found;
+    char labels[96];
+    scrape->items++;
+    if (group == NULL || group->state != NULL) return;
+    group_explain(current_groups(scrape), entry->key, VIEW(""), (struct group_now){0}, &found);
+    (void)snprintf(labels, sizeof(labels), "type=\"%.*s\",state=\"%.*s\"", (int)found.type.size,
+                   (const char *)found.type.data, (int)found.state.size,
+                   (const char *)found.state.data);
+    group->state =
+        scrape_entry(scrape, &scrape->states, view_of_string(labels), sizeof(*group->state));
+    if (group->state == NULL) return;
+    group->state->count++;
+    group->members = found.member_count;
+    group->next_unread = scrape->unread;
+    scrape->unread = group;
+}
+
+/* List some groups. False: all partitions are listed. */
+static bool list_groups(struct scrape *scrape)
+{
+    struct coordinator *coordinator = group_coordinator(scrape->node);
+    if (coordinator == NULL || coordinator_at(coordinator, scrape->part) == NULL) return false;
+    const struct groups *groups = current_groups(scrape);
+    if (scrape_sweep(scrape, groups == NULL ? NULL : group_scan_ids(groups), visit_group))
+        scrape->part++;
+    return true;
+}
+
+/* Read some offsets. False: all groups are read. */
+static bool read_offsets(struct scrape *scrape)
+{
+    struct coordinator_part *part;
+    const struct map *offsets = NULL;
+    if (scrape->unread == NULL) return false;
+    struct view id = scrape->unread->node.key;
+    if (group_coordinator_find(scrape->node, id, &part) == KAFKA_NONE)
+        offsets = group_scan_offsets(group_coordinator_groups(part), id);
+    if (scrape_sweep(scrape, offsets, visit_offset)) scrape->unread = scrape->unread->next_unread;
+    return true;
+}
+
+bool scrape_groups(struct scrape *scrape)
+{
+    while (list_groups(scrape) || read_offsets(scrape))
+        if (++scrape->items >= SCRAPE_STEP_ITEMS) return false;
+    scrape->part = 0;
+    return true;
+}
+
+void scrape_groups_finish(struct scrape *scrape)
+{
+    for (const struct scrape_commit *at = scrape->commits; at != NULL; at = at->next) {
+        if (at->partition->high_watermark < 0)
+            at->lag->unknown = true;
+        else
+            lag_add(at->lag, at->partition->high_watermark - at->offset);
+    }
+    map_foreach (entry, &scrape->lags) {
+        const struct scrape_lag *lag = container_of(entry, struct scrape_lag, node);
+        scrape_add(scrape, COLLECTED_GROUP_LAG_UNKNOWN, lag->unknown);
+        scrape_max(scrape, COLLECTED_GROUP_LAG_MAX, (double)lag->records);
+    }
+}

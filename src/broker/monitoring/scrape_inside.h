@@ -1,0 +1,136 @@
+/* scrape_inside.h - private to the scrape*.c files. */
+#pragma once
+
+#include "broker/broker.h"
+#include "broker/monitoring/scrape.h"
+#include "broker/node/listener_tls.h"
+#include "broker/replica/replica.h"
+#include "log/sweep.h"
+#include "net/latency.h"
+
+/* A step ends once it has visited this many replicas, groups or offsets. */
+#define SCRAPE_STEP_ITEMS 1024u
+
+enum collected {
+#define COLLECTED(id, name, kind, labelled, about) COLLECTED_##id,
+#include "gen/collected_metrics.inc"
+#undef COLLECTED
+    COLLECTED_COUNT
+};
+
+/* Each of the following entries starts with its node in a map of the scrape. */
+
+struct scrape_topic {
+    struct map_node node; /* The key is the name. */
+    struct traffic_counts traffic;
+    uint32_t traffic_shards; /* The shards below this index are counted. */
+    uint32_t replicas, under_replicated;
+    uint64_t size_bytes;
+    bool size_unknown;
+    struct scrape_partition *wanted; /* Those whose leader is still to be asked. */
+    struct scrape_topic *next_wanted;
+};
+
+struct scrape_partition {
+    struct map_node node;
+    struct scrape_topic *topic;
+    int32_t index;
+    bool counted, wanted;
+    int64_t high_watermark;                /* -1: unknown. */
+    const struct scrape_group *last_group; /* A sweep may visit an offset twice. */
+    struct scrape_partition *next_wanted;
+};
+
+/* The groups of one type and state. */
+struct scrape_state {
+    struct map_node node; /* The key is the text of the labels. */
+    uint32_t count;
+};
+
+struct scrape_group {
+    struct map_node node;       /* The key is the id. */
+    struct scrape_state *state; /* NULL: another node coordinates it. */
+    uint32_t members;
+    struct scrape_group *next_unread;
+};
+
+struct scrape_lag {
+    struct map_node node;
+    struct scrape_group *group;
+    struct scrape_topic *topic;
+    int64_t records;
+    bool unknown;
+};
+
+/* A committed offset whose partition's high watermark was not known when it was read. */
+struct scrape_commit {
+    struct scrape_commit *next;
+    struct scrape_lag *lag;
+    struct scrape_partition *partition;
+    int64_t offset;
+};
+
+struct scrape {
+    _Atomic uint32_t references;
+    struct mem mem;
+    struct arena arena; /* Its `failed` records every failed allocation. */
+
+    /* The position. */
+    uint32_t phase, shard;
+    uint32_t part; /* Of __consumer_offsets. */
+    struct log_sweep sweep;
+    struct node *node; /* Only during a step. */
+    uint32_t items;    /* Visited in this step. */
+    uint32_t logs_opened;
+    struct scrape_group *unread; /* Groups of this shard whose offsets are still to be read. */
+
+    /* ListOffsets requests; for the first shard. */
+    struct scrape_topic *wanted;
+    uint32_t calls;
+    int64_t deadline_ms;
+    bool done; /* Late responses are ignored. */
+
+    /* The results. */
+    double values[COLLECTED_COUNT]; /* Of the metrics without labels. */
+    struct replicas_figures replicas;
+    struct map topics, partitions, groups, states, lags, share_lags;
+    struct scrape_commit *commits;
+    struct histogram requests[LATENCY_APIS], syncs;
+    struct listener_certificate certificates[LISTENER_TLS_MAX];
+    uint32_t certificate_count;
+    const char *quorum_role; /* NULL: unknown. */
+};
+
+static inline void scrape_add(struct scrape *scrape, enum collected metric, uint64_t amount)
+{
+    scrape->values[metric] += (double)amount;
+}
+
+static inline void scrape_max(struct scrape *scrape, enum collected metric, double value)
+{
+    if (value > scrape->values[metric]) scrape->values[metric] = value;
+}
+
+/* Find an entry, or create a zeroed one with a copy of the key. NULL: out of memory. */
+void *scrape_entry(struct scrape *scrape, struct map *map, struct view key, size_t size_bytes);
+struct scrape_topic *scrape_topic(struct scrape *scrape, struct view name);
+struct scrape_partition *scrape_partition(struct scrape *scrape, struct view topic, int32_t index);
+
+/* Continue the sweep of a map, or start one; the context of `visit` is the scrape. True: it ended.
+ */
+bool scrape_sweep(struct scrape *scrape,
+                  const struct map *map,
+                  void (*visit)(void *context, struct map_node *entry));
+
+/* The phases. Each returns true when it has finished on the current shard. */
+bool scrape_totals(struct scrape *scrape);
+bool scrape_traffic(struct scrape *scrape);
+bool scrape_replicas(struct scrape *scrape);
+bool scrape_groups(struct scrape *scrape);
+
+/* The last phase, on the first shard: get the missing high watermarks from their leaders. */
+enum scrape_status scrape_leaders(struct scrape *scrape);
+
+/* Derive the remaining results after SCRAPE_DONE. */
+void scrape_replicas_finish(struct scrape *scrape);
+void scrape_groups_finish(struct scrape *scrape);

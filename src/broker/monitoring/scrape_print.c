@@ -1,0 +1,235 @@
+/* scrape_print.c - a finished scrape as Prometheus text, with bounded cardinality. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/monitoring/scrape_inside.h"
+
+#define TOPICS_MAX        2000u
+#define GROUPS_MAX        2000u
+#define LAGS_MAX          5000u
+#define GROUP_LABEL_BYTES 200u
+
+static const struct {
+    const char *name, *kind;
+    bool labelled;
+    const char *about;
+} definitions[COLLECTED_COUNT] = {
+#define COLLECTED(id, name, kind, labelled, about) {name, kind, labelled, about},
+#include "gen/collected_metrics.inc"
+#undef COLLECTED
+};
+
+/* Returns the metric's name. */
+static const char *put_family(struct out *out, enum collected metric)
+{
+    const char *name = definitions[metric].name;
+    out_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, definitions[metric].about, name,
+               definitions[metric].kind);
+    return name;
+}
+
+/* `label` may be empty. */
+static void put_histogram(struct out *out,
+                          const char *name,
+                          const char *label,
+                          const struct histogram *histogram)
+{
+    char labels[96] = "";
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
+        count += histogram->counts[i];
+        out_format(out, "%s_bucket{%s%sle=\"", name, label, label[0] == '\0' ? "" : ",");
+        if (i + 1 < HISTOGRAM_BUCKETS)
+            out_format(out, "%g", (double)histogram_bound_us(i) / 1e6);
+        else
+            out_text(out, "+Inf");
+        out_format(out, "\"} %" PRIu64 "\n", count);
+    }
+    if (label[0] != '\0') (void)snprintf(labels, sizeof(labels), "{%s}", label);
+    out_format(out, "%s_sum%s %.6f\n%s_count%s %" PRIu64 "\n", name, labels,
+               (double)histogram->sum_us / 1e6, name, labels, count);
+}
+
+static void put_histograms(const struct scrape *scrape, struct out *out)
+{
+    static const struct histogram empty;
+    const char *name = put_family(out, COLLECTED_REQUEST_DURATION_SECONDS);
+    for (int key = 0; key < LATENCY_APIS; key++) {
+        char label[80];
+        if (memcmp(&scrape->requests[key], &empty, sizeof(empty)) == 0) continue;
+        (void)snprintf(label, sizeof(label), "api=\"%s\"", wire_api((int16_t)key)->name);
+        put_histogram(out, name, label, &scrape->requests[key]);
+    }
+    put_histogram(out, put_family(out, COLLECTED_LOG_SYNC_DURATION_SECONDS), "", &scrape->syncs);
+}
+
+/* Start a series. A value that is long, not UTF-8 or has control characters is shortened to ASCII
+ * and gets a hash, so that it neither breaks the scrape nor merges with another. */
+static void put_series(struct out *out,
+                       const char *name,
+                       const char *label,
+                       struct view value,
+                       uint32_t max_bytes)
+{
+    bool exact = value.size <= max_bytes && out_is_utf8(value);
+    for (uint32_t i = 0; exact && i < value.size; i++)
+        exact = value.data[i] >= ' ';
+    out_format(out, "%s{%s=\"", name, label);
+    for (uint32_t i = 0; i < MIN(value.size, max_bytes); i++) {
+        uint8_t c = value.data[i];
+        if (c == '"' || c == '\\') out_char(out, '\\');
+        out_char(out, (char)(exact || (c >= ' ' && c <= '~') ? c : '?'));
+    }
+    if (!exact) out_format(out, "~%016" PRIx64, map_hash(0, value));
+    out_char(out, '"');
+}
+
+/* ---- selection ------------------------------------------------------------------------------- */
+
+struct selection {
+    const void **entries;
+    uint32_t count;
+};
+
+struct selector {
+    bool (*eligible)(const void *entry);
+    int (*compare)(const void *a, const void *b);
+    uint32_t max;
+};
+
+/* The first eligible entries in the selector's order. `map` may be NULL. */
+static struct selection select_entries(struct scrape *scrape,
+                                       const struct map *map,
+                                       struct selector selector)
+{
+    struct selection result = {0};
+    if (map == NULL || map->count == 0) return result;
+    result.entries = arena_take(&scrape->arena, map->count * sizeof(*result.entries));
+    if (result.entries == NULL) return result;
+    map_foreach (entry, map)
+        if (selector.eligible(entry)) result.entries[result.count++] = entry;
+    qsort(result.entries, result.count, sizeof(*result.entries), selector.compare);
+    if (result.count > selector.max) {
+        scrape_add(scrape, COLLECTED_LABEL_SETS_DROPPED, result.count - selector.max);
+        result.count = selector.max;
+    }
+    return result;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const struct map_node *left = *(const void *const *)a, *right = *(const void *const *)b;
+    return view_compare(left->key, right->key);
+}
+
+static int by_lag(const void *a, const void *b)
+{
+    const struct scrape_lag *left = *(const void *const *)a, *right = *(const void *const *)b;
+    if (left->records != right->records) return left->records > right->records ? -1 : 1;
+    int order = view_compare(left->group->node.key, right->group->node.key);
+    return order != 0 ? order : view_compare(left->topic->node.key, right->topic->node.key);
+}
+
+static bool topic_is_local(const void *entry)
+{
+    const struct scrape_topic *topic = entry;
+    return topic->replicas > 0 || topic->traffic_shards > 0;
+}
+
+static bool group_is_local(const void *entry)
+{
+    return ((const struct scrape_group *)entry)->state != NULL;
+}
+
+static bool lag_is_known(const void *entry)
+{
+    return !((const struct scrape_lag *)entry)->unknown;
+}
+
+/* ---- families -------------------------------------------------------------------------------- */
+
+static void put_topics(struct scrape *scrape, const struct map *map, struct out *out)
+{
+    static const enum collected metrics[] = {
+        COLLECTED_TOPIC_PRODUCED_BYTES, COLLECTED_TOPIC_PRODUCED_RECORDS,
+        COLLECTED_TOPIC_CONSUMED_BYTES, COLLECTED_TOPIC_SIZE_BYTES,
+        COLLECTED_TOPIC_UNDER_REPLICATED_PARTITIONS};
+    struct selection topics =
+        select_entries(scrape, map, (struct selector){topic_is_local, by_key, TOPICS_MAX});
+    for (size_t m = 0; m < ARRAY_SIZE(metrics); m++) {
+        const char *name = put_family(out, metrics[m]);
+        for (uint32_t i = 0; i < topics.count; i++) {
+            const struct scrape_topic *topic = topics.entries[i];
+            const uint64_t values[] = {
+                topic->traffic.produced_bytes, topic->traffic.produced_records,
+                topic->traffic.consumed_bytes, topic->size_bytes, topic->under_replicated};
+            if (metrics[m] == COLLECTED_TOPIC_SIZE_BYTES && topic->size_unknown) continue;
+            put_series(out, name, "topic", topic->node.key, TOPIC_NAME_MAX);
+            out_format(out, "} %" PRIu64 "\n", values[m]);
+        }
+    }
+}
+
+static void put_members(struct scrape *scrape, const struct map *map, struct out *out)
+{
+    struct selection groups =
+        select_entries(scrape, map, (struct selector){group_is_local, by_key, GROUPS_MAX});
+    const char *name = put_family(out, COLLECTED_GROUP_MEMBERS);
+    for (uint32_t i = 0; i < groups.count; i++) {
+        const struct scrape_group *group = groups.entries[i];
+        put_series(out, name, "group", group->node.key, GROUP_LABEL_BYTES);
+        out_format(out, "} %u\n", group->members);
+    }
+}
+
+static void put_lags(struct scrape *scrape,
+                     const struct map *map,
+                     enum collected metric,
+                     struct out *out)
+{
+    struct selection lags =
+        select_entries(scrape, map, (struct selector){lag_is_known, by_lag, LAGS_MAX});
+    const char *name = put_family(out, metric);
+    for (uint32_t i = 0; i < lags.count; i++) {
+        const struct scrape_lag *lag = lags.entries[i];
+        put_series(out, name, "group", lag->group->node.key, GROUP_LABEL_BYTES);
+        broker_put_label(out, "topic", lag->topic->node.key);
+        out_format(out, "} %" PRId64 "\n", lag->records);
+    }
+}
+
+static void put_node(const struct scrape *scrape, struct out *out)
+{
+    const char *name = put_family(out, COLLECTED_GROUPS);
+    map_foreach (entry, &scrape->states)
+        out_format(out, "%s{%.*s} %u\n", name, (int)entry->key.size, (const char *)entry->key.data,
+                   container_of(entry, struct scrape_state, node)->count);
+    name = put_family(out, COLLECTED_QUORUM_STATE);
+    if (scrape->quorum_role != NULL)
+        out_format(out, "%s{state=\"%s\"} 1\n", name, scrape->quorum_role);
+    name = put_family(out, COLLECTED_TLS_CERTIFICATE_EXPIRY_TIMESTAMP_SECONDS);
+    for (uint32_t i = 0; i < scrape->certificate_count; i++) {
+        const struct listener_certificate *entry = &scrape->certificates[i];
+        put_series(out, name, "listener", view_of_string(entry->listener), NODE_NAME_BYTES);
+        out_format(out, "} %" PRId64 "\n", entry->certificate.expires_wall_ms / 1000);
+    }
+    for (enum collected metric = 0; metric < COLLECTED_COUNT; metric++) {
+        if (definitions[metric].labelled) continue;
+        name = put_family(out, metric);
+        out_format(out, "%s %.15g\n", name, scrape->values[metric]);
+    }
+}
+
+bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
+{
+    assert(scrape->done);
+    scrape_replicas_finish(scrape);
+    scrape_groups_finish(scrape);
+    put_histograms(scrape, out);
+    put_topics(scrape, restricted ? NULL : &scrape->topics, out);
+    put_members(scrape, restricted ? NULL : &scrape->groups, out);
+    put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);
+    put_node(scrape, out); /* Last, because it reports what the others dropped. */
+    return !scrape->arena.failed && !out->failed;
+}

@@ -1,0 +1,113 @@
+/* scrape_totals.c - the metrics that the parts of a node already keep as totals. */
+#include "broker/controller/controller.h"
+#include "broker/follower/followers.h"
+#include "broker/monitoring/scrape_inside.h"
+#include "broker/raft/raft.h"
+#include "broker/security/authorizer.h"
+#include "broker/security/sasl_node.h"
+#include "broker/transaction/transaction_coordinator.h"
+#include "log/commit.h"
+
+static void collect_quorum(struct scrape *scrape, struct raft *raft)
+{
+    struct raft_status status = raft_status(raft);
+    double *values = scrape->values;
+    scrape->quorum_role = status.role;
+    values[COLLECTED_QUORUM_HAS_LEADER] = status.has_leader;
+    values[COLLECTED_QUORUM_LEADER_ID] = status.leader_id;
+    values[COLLECTED_QUORUM_EPOCH] = status.epoch;
+    values[COLLECTED_QUORUM_VOTERS] = status.voter_count;
+    values[COLLECTED_QUORUM_LEADER_CHANGES] = (double)status.leader_changes;
+    values[COLLECTED_QUORUM_LOG_END_OFFSET] = (double)status.log_end;
+    values[COLLECTED_QUORUM_HIGH_WATERMARK] = (double)status.high_watermark;
+    values[COLLECTED_QUORUM_APPLIED_OFFSET] = (double)status.applied;
+    values[COLLECTED_QUORUM_SNAPSHOT_OFFSET] = (double)status.snapshot_end;
+}
+
+static void collect_cluster(struct scrape *scrape, const struct node *node)
+{
+    const struct image *image = node->image;
+    scrape_add(scrape, COLLECTED_CONTROLLER_ACTIVE,
+               node->process->controller != NULL && controller_active(node));
+    scrape_add(scrape, COLLECTED_CLUSTER_TOPICS, image_count(image, IMAGE_TOPIC));
+    scrape_add(scrape, COLLECTED_CLUSTER_PARTITIONS, image_count(image, IMAGE_PARTITION));
+    scrape_add(scrape, COLLECTED_CLUSTER_OFFLINE_PARTITIONS, image_leaderless(image));
+    for (const struct image_object *at = NULL;
+         (at = image_next(image, IMAGE_BROKER, at)) != NULL;) {
+        bool fenced = ((const struct image_node *)at)->fenced;
+        scrape_add(scrape,
+                   fenced ? COLLECTED_CLUSTER_FENCED_BROKERS : COLLECTED_CLUSTER_ACTIVE_BROKERS, 1);
+    }
+}
+
+static void collect_security(struct scrape *scrape, const struct node *node)
+{
+    struct sasl_node_stats sasl = sasl_node_stats(node->process);
+    scrape_add(scrape, COLLECTED_SASL_AUTHENTICATIONS, sasl.successful);
+    scrape_add(scrape, COLLECTED_SASL_AUTHENTICATIONS_FAILED, sasl.failed);
+    scrape_add(scrape, COLLECTED_SASL_REAUTHENTICATIONS, sasl.successful_reauthentications);
+    scrape_add(scrape, COLLECTED_SASL_REAUTHENTICATIONS_FAILED, sasl.failed_reauthentications);
+    scrape_add(scrape, COLLECTED_ACLS, authorizer_stats(node).acl_count);
+    scrape->certificate_count = listener_tls_certificates(node, scrape->certificates);
+}
+
+static void collect_replication(struct scrape *scrape, const struct node *node)
+{
+    const struct replicas *replicas = node->replicas;
+    struct followers_figures followers = followers_figures(node);
+    scrape_add(scrape, COLLECTED_ISR_SHRINKS, replicas->isr.shrinks);
+    scrape_add(scrape, COLLECTED_ISR_EXPANDS, replicas->isr.expands);
+    scrape_add(scrape, COLLECTED_ISR_UPDATES_FAILED, replicas->isr.failures);
+    scrape_add(scrape, COLLECTED_REPLICA_REPAIRS, replicas->repair_count);
+    scrape_add(scrape, COLLECTED_FOLLOWER_FAILING_PARTITIONS, followers.failing);
+    scrape_add(scrape, COLLECTED_FOLLOWER_FETCHED_BYTES, followers.fetched_bytes);
+    scrape_add(scrape, COLLECTED_FOLLOWER_TRUNCATIONS, followers.truncations);
+    scrape_max(scrape, COLLECTED_FOLLOWER_LAG_MAX, (double)followers.max_lag);
+}
+
+static void collect_transactions(struct scrape *scrape, const struct node *node)
+{
+    struct transaction_stats stats = transaction_coordinator_stats(node);
+    scrape_add(scrape, COLLECTED_TRANSACTIONAL_IDS, stats.ids);
+    scrape_add(scrape, COLLECTED_TRANSACTIONS_OPEN, stats.ongoing);
+    scrape_add(scrape, COLLECTED_TRANSACTIONS_COMPLETING, stats.completing);
+    scrape_add(scrape, COLLECTED_TRANSACTIONS_COMMITTED, stats.committed);
+    scrape_add(scrape, COLLECTED_TRANSACTIONS_ABORTED, stats.aborted);
+    scrape_add(scrape, COLLECTED_TRANSACTIONS_TIMED_OUT, stats.timed_out);
+    scrape_add(scrape, COLLECTED_TRANSACTION_MARKER_RETRIES, stats.marker_retries);
+    scrape_max(scrape, COLLECTED_TRANSACTION_OLDEST_AGE_SECONDS, (double)stats.oldest_age_ms / 1e3);
+}
+
+static void collect_logs(struct scrape *scrape, const struct logs *logs)
+{
+    uint32_t offline = 0;
+    for (uint32_t i = 0; i < logs_dir_count(logs); i++) {
+        struct log_dir_info directory;
+        logs_dir_info(logs, i, &directory);
+        offline += directory.error != 0;
+    }
+    scrape_max(scrape, COLLECTED_LOG_DIRECTORIES_OFFLINE, offline);
+    histogram_merge(&scrape->syncs, log_sync_durations(logs));
+}
+
+bool scrape_totals(struct scrape *scrape)
+{
+    const struct node *node = scrape->node;
+    const struct latency *latency = shard_latency(node->shard);
+    const struct traffic_counts *traffic = &node->replicas->traffic.total;
+    for (int key = 0; key < LATENCY_APIS; key++)
+        if (latency->by_api[key] != NULL)
+            histogram_merge(&scrape->requests[key], latency->by_api[key]);
+    scrape_add(scrape, COLLECTED_PRODUCED_BYTES, traffic->produced_bytes);
+    scrape_add(scrape, COLLECTED_PRODUCED_RECORDS, traffic->produced_records);
+    scrape_add(scrape, COLLECTED_CONSUMED_BYTES, traffic->consumed_bytes);
+    scrape_add(scrape, COLLECTED_AUTHORIZATIONS_DENIED, authorizer_stats(node).denied_count);
+    collect_logs(scrape, node->logs);
+    collect_replication(scrape, node);
+    collect_transactions(scrape, node);
+    if (node->index > 0) return true;
+    collect_quorum(scrape, node->process->raft);
+    collect_cluster(scrape, node);
+    collect_security(scrape, node);
+    return true;
+}

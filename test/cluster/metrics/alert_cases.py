@@ -1,0 +1,73 @@
+"""For each alert: its input series, with healthy and with failing values in promtool's notation, one a minute."""
+CASES = {
+    "DohleNodeDown": [
+        ('up{instance="a"}', "1x60", "1 0x59"),
+        ('dohle_ready{instance="a"}', "1x60", "1 stale"),
+    ],
+    "DohleNodeNotReady": [
+        ('dohle_ready{instance="a"}', "1x60", "0x60"),
+    ],
+    "DohleNoQuorumLeader": [
+        ('dohle_quorum_has_leader{instance="a"}', "1x60", "0x60"),
+    ],
+    "DohleSeveralActiveControllers": [
+        ('dohle_controller_active{instance="a"}', "1x60", "1x60"),
+        ('dohle_controller_active{instance="b"}', "0x60", "1x60"),
+    ],
+    "DohleMetadataLag": [
+        ('dohle_quorum_high_watermark{instance="b"}', "9+9x60", "9+9x60"),
+        ('dohle_quorum_applied_offset{instance="a"}', "0+9x60", "9x60"),
+    ],
+    "DohleOfflinePartitions": [
+        ('dohle_cluster_offline_partitions{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleFencedBrokers": [
+        ('dohle_cluster_fenced_brokers{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleUnderMinIsr": [
+        ('dohle_under_min_isr_partitions{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleUnderReplicated": [
+        ('dohle_under_replicated_partitions{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleIsrFlapping": [
+        ('dohle_isr_shrinks_total{instance="a"}', "5x60", "0+60x60"),
+    ],
+    "DohleStorageFailure": [
+        ('dohle_offline_replicas{instance="a"}', "0x60", "1x60"),
+        ('dohle_log_directories_offline{instance="a"}', "0x60", "0x60"),
+    ],
+    "DohleDiskFull": [
+        ('dohle_log_directories_full{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleMetadataRejected": [
+        ('dohle_metadata_refused_total{instance="a"}', "5x60", "0+60x60"),
+    ],
+    "DohleSlowDisk": [
+        ('dohle_log_sync_duration_seconds_bucket{instance="a",le="0.5"}', "0+9x60", "0x60"),
+        ('dohle_log_sync_duration_seconds_bucket{instance="a",le="1"}', "0+9x60", "0+9x60"),
+        ('dohle_log_sync_duration_seconds_bucket{instance="a",le="+Inf"}', "0+9x60", "0+9x60"),
+    ],
+    "DohleSlowRequests": [
+        ('dohle_requests_slow_total{instance="a"}', "5x60", "0+60x60"),
+    ],
+    "DohleOverloaded": [
+        ('dohle_horizon_lag_ms{instance="a"}', "0x60", "2000x60"),
+    ],
+    "DohleConsumerLagGrowing": [
+        ('dohle_group_lag{instance="a"}', "90000-100x60", "20000+100x60"),
+    ],
+    "DohleConsumerLagUnknown": [
+        ('dohle_group_lag_unknown{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleLongTransaction": [
+        ('dohle_transaction_oldest_age_seconds{instance="a"}', "60x60", "0+60x60"),
+    ],
+    "DohleFailedLogins": [
+        ('dohle_sasl_authentications_failed_total{instance="a"}', "5x60", "0+60x60"),
+        ('dohle_tls_handshakes_failed_total{instance="a"}', "0x60", "0x60"),
+    ],
+    "DohleCertificateExpiring": [
+        ('dohle_tls_certificate_expiry_timestamp_seconds{instance="a"}', "9000000x60", "900000x60"),
+    ],
+}
