@@ -136,12 +136,29 @@ static bool is_whole_frames(struct view bytes)
     return at == bytes.size;
 }
 
-enum notation { DUMP_HEX, DUMP_OCTAL, DUMP_DECIMAL, HEX, LITERAL, LIST_DECIMAL, LIST_HEX, BASE64 };
+enum notation {
+    CHARS_OCTAL,
+    CHARS_HEX,
+    CHARS_DECIMAL,
+    CHARS_PLAIN,
+    DUMP_HEX,
+    DUMP_OCTAL,
+    DUMP_DECIMAL,
+    HEX,
+    LITERAL,
+    LIST_DECIMAL,
+    LIST_HEX,
+    BASE64
+};
 
 static bool read_as(enum notation notation, const char *text, struct out *out)
 {
     out_reset(out);
     switch (notation) {
+    case CHARS_OCTAL: return wire_paste_characters(text, 8, out);
+    case CHARS_HEX: return wire_paste_characters(text, 16, out);
+    case CHARS_DECIMAL: return wire_paste_characters(text, 10, out);
+    case CHARS_PLAIN: return wire_paste_characters(text, 0, out);
     case DUMP_HEX: return wire_paste_dump(text, 16, out);
     case DUMP_OCTAL: return wire_paste_dump(text, 8, out);
     case DUMP_DECIMAL: return wire_paste_dump(text, 10, out);
@@ -153,6 +170,12 @@ static bool read_as(enum notation notation, const char *text, struct out *out)
     }
 }
 
+/* Without an escape, a character dump could be a dump of small numbers. */
+static enum notation first_notation(const char *text)
+{
+    return strstr(text, "  \\0") != NULL ? CHARS_OCTAL : DUMP_HEX;
+}
+
 const char *wire_paste(const char *text, struct out *out)
 {
     bool rows = wire_paste_has_rows(text);
@@ -162,7 +185,8 @@ const char *wire_paste(const char *text, struct out *out)
     if (text[strspn(text, " \t\r\n")] == '\0') return NULL;
     /* The second pass accepts records and truncated frames. */
     for (int pass = 0; pass < 2; pass++) {
-        for (enum notation n = DUMP_HEX; n <= (pass == 0 ? BASE64 : last_fallback); n++) {
+        for (enum notation n = first_notation(text); n <= (pass == 0 ? BASE64 : last_fallback);
+             n++) {
             bool valid = read_as(n, text, out) && out->size_bytes > 0;
             if (out->failed) return "out of memory";
             if (valid && (pass == 1 || is_whole_frames(out_so_far(out)))) return NULL;

@@ -14,5 +14,8 @@ MUST_USE const char *wire_paste(const char *text, struct out *out);
 /* The same for dumps with an offset column in this radix only. False: not such a dump. */
 MUST_USE bool wire_paste_dump(const char *text, int radix, struct out *out);
 
+/* The same for `od -c` and `hexdump -c`. Radix 0: there is no offset column. */
+MUST_USE bool wire_paste_characters(const char *text, int radix, struct out *out);
+
 /* Does any line look like a row of a dump with an offset column? */
 bool wire_paste_has_rows(const char *text);
