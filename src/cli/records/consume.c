@@ -242,6 +242,20 @@ static enum cli_exit read_options(struct consume *consume,
     return CLI_USAGE;
 }
 
+static enum cli_exit open_consumer(struct consume *consume,
+                                   struct cli *cli,
+                                   const char *const *settings)
+{
+    enum cli_exit code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
+    if (code != CLI_OK || consume->printer.format != CONSUME_JSON ||
+        consume_check_library(&consume->client))
+        return code;
+    client_close(&consume->client);
+    return (enum cli_exit)cli_fail(
+        cli, CLI_FAILED,
+        "this version of librdkafka truncates header names at a NUL byte; use librdkafka 2.0 or a format other than JSON");
+}
+
 /* --group: what else may be given with it, and the run. */
 static enum cli_exit run_in_group(struct consume *consume,
                                   struct cli *cli,
@@ -272,7 +286,7 @@ static enum cli_exit run_in_group(struct consume *consume,
                                     at_end ? "latest" : "earliest",
                                     NULL};
     consume->client.defaults = defaults;
-    enum cli_exit code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
+    enum cli_exit code = open_consumer(consume, cli, settings);
     if (code != CLI_OK) return code;
     struct consume_grouped grouped = {
         .client = &consume->client,
@@ -312,7 +326,7 @@ static int run(struct cli *cli)
     enum cli_exit code = read_options(&consume, cli, &from);
     if (code == CLI_OK && cli_has(cli, "group"))
         return (int)run_in_group(&consume, cli, from.where);
-    if (code == CLI_OK) code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume.client);
+    if (code == CLI_OK) code = open_consumer(&consume, cli, settings);
     if (code != CLI_OK) return (int)code;
     code = find_parts(&consume);
     if (code == CLI_OK)

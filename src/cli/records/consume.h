@@ -46,6 +46,9 @@ struct consume_printer {
     char topic[256];
 };
 
+/* Whether the loaded librdkafka yields header names with NUL bytes in full. */
+MUST_USE bool consume_check_library(const struct client *client);
+
 /* Is the template sound? False: it was said. */
 MUST_USE bool consume_template_check(struct cli *cli, const char *pattern);
 

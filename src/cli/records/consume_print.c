@@ -20,6 +20,35 @@ static struct view key_of(const rd_kafka_message_t *message)
     return bytes_of(message->key, message->key_len);
 }
 
+/* librdkafka's API returns a header name as a C string, although it may contain NUL bytes. Its size
+ * is in the private struct that ends with the name. That struct is trusted only if its other fields
+ * match the API's results; consume_check_library() detects a library where they do not. */
+static struct view header_name(const char *name, const void *value, size_t value_size)
+{
+    struct {
+        size_t value_size, name_size;
+        const void *value;
+    } fields;
+    memcpy(&fields, name - sizeof(fields), sizeof(fields));
+    if (fields.value != value || fields.value_size != value_size) return view_of_string(name);
+    return view_of(name, (uint32_t)fields.name_size);
+}
+
+bool consume_check_library(const struct client *client)
+{
+    const struct client_library *rd = &client->rd;
+    rd_kafka_headers_t *headers = rd->headers_new(1);
+    const char *name;
+    const void *value;
+    size_t size;
+    (void)rd->header_add(headers, "a\0b", 3, "value", 5);
+    bool whole =
+        rd->header_get_all(headers, 0, &name, &value, &size) == RD_KAFKA_RESP_ERR_NO_ERROR &&
+        header_name(name, value, size).size == 3;
+    rd->headers_destroy(headers);
+    return whole;
+}
+
 /* One header of the record; false: no more. */
 static bool header_at(const struct consume_printer *printer,
                       const rd_kafka_message_t *message,
@@ -35,7 +64,7 @@ static bool header_at(const struct consume_printer *printer,
     if (rd->message_headers(message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return false;
     if (rd->header_get_all(headers, index, &text, &data, &size) != RD_KAFKA_RESP_ERR_NO_ERROR)
         return false;
-    *name = view_of_string(text);
+    *name = header_name(text, data, size);
     *value = bytes_of(data, size);
     return true;
 }

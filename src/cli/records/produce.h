@@ -27,7 +27,7 @@ struct produce {
     rd_kafka_headers_t *headers;
     int32_t partition;
     bool null_empty, raw;
-    bool warned_separator, warned_windows, warned_zero, warned_early;
+    bool warned_separator, warned_windows, warned_early;
     uint64_t line_number;
     uint64_t input_bytes; /* 0: not known. */
     uint64_t delivered, failed;

@@ -131,10 +131,10 @@ static bool take_timestamp(struct json_record *r, const struct json_scan_value *
     bool valid = value->string ? timestamp_parse(value->text, clock_wall_ms(), ms) && *ms >= 0
                                : parse_integer(value, INT64_MAX, ms);
     if (!valid) return fail_field(r, "timestamp", "must be epoch milliseconds or an ISO 8601 time");
-    if (*ms == 0 && !produce->warned_zero) {
-        cli_warn(produce->client.cli, "librdkafka replaces timestamp 0 with the current time");
-        produce->warned_zero = true;
-    }
+    if (*ms == 0)
+        return fail_field(
+            r, "timestamp",
+            "is 0, which librdkafka would replace with the current time; use 1, or -1 for none, or remove the field");
     if (!produce->warned_early)
         produce->warned_early = timestamp_warn_if_early(produce->client.cli, *ms);
     return true;
