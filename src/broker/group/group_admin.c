@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_share.h"
+#include "broker/group/streams_topics.h"
 #include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/names.h"
@@ -20,6 +21,8 @@
 #include "gen/list_groups_response.h"
 #include "gen/share_group_describe_request.h"
 #include "gen/share_group_describe_response.h"
+#include "gen/streams_group_describe_request.h"
+#include "gen/streams_group_describe_response.h"
 
 /* An answer of several partitions. */
 struct gather {
@@ -338,6 +341,37 @@ void handle_share_group_describe(struct shard *shard, struct request *request)
     gather_run(gather, typed_fill);
 }
 
+#define TOPOLOGY_DESCRIPTION_NOT_STORED 1
+
+static enum kafka_error streams_describe(struct request *request,
+                                         const struct groups *groups,
+                                         void *entry)
+{
+    const struct streams_group_describe_request *in = request->message;
+    struct streams_group_describe_response_described_group *out = entry;
+    if (!streams_group_describe(groups, &request->arena, out))
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (out->error_code != KAFKA_NONE) return KAFKA_NONE;
+    if (request->version >= 1) out->assignor_name = VIEW("sticky");
+    if (in->include_topology_description)
+        out->topology_description_status = TOPOLOGY_DESCRIPTION_NOT_STORED;
+    return streams_topics_visible(request, out) ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+void handle_streams_group_describe(struct shard *shard, struct request *request)
+{
+    static const struct describer describer = DESCRIBER(streams);
+    const struct streams_group_describe_request *in = request->message;
+    struct gather *gather =
+        typed_begin(request, &describer, in->group_ids.items, in->group_ids.count);
+    if (gather == NULL) return;
+    struct streams_group_describe_response *out = gather->response;
+    out->groups.items = gather->items;
+    out->groups.count = (int32_t)gather->count;
+    gather->include_operations = in->include_authorized_operations;
+    gather_run(gather, typed_fill);
+}
+
 /* ---- ListGroups ------------------------------------------------------------------------------ */
 
 /* All cursors are opened when the request arrives, so the groups counted then are the most that
@@ -370,7 +404,9 @@ static bool same_word(struct view a, struct view b)
 static bool filter_passes(const struct view *items, int32_t count, struct view word)
 {
     for (int32_t i = 0; i < count; i++)
-        if (same_word(items[i], word)) return true;
+        if (same_word(items[i], word) ||
+            (view_is(word, "NotReady") && same_word(items[i], VIEW("not_ready"))))
+            return true;
     return count <= 0;
 }
 

@@ -7,6 +7,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_events.h"
 #include "broker/group/group_regex.h"
+#include "broker/group/streams_topics.h"
 #include "core/config.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/group/offsets.h"
@@ -14,6 +15,7 @@
 /* One for each shard. */
 struct group_shared {
     struct group_regexes regexes;
+    struct streams_failures streams_failures;
     bool consumer_protocol; /* By the settings, as of config_changes. */
     uint32_t config_changes;
 };
@@ -338,4 +340,16 @@ bool group_consumer_protocol_enabled(const struct node *node)
         shared->config_changes = node->config_changes;
     }
     return shared->consumer_protocol;
+}
+
+bool group_streams_protocol_enabled(const struct node *node)
+{
+    return config_list_has(broker_setting(node, VIEW("group.coordinator.rebalance.protocols")),
+                           VIEW("streams"));
+}
+
+struct streams_failures *group_coordinator_streams_failures(const struct node *node)
+{
+    struct group_shared *shared = coordinator_shared(group_coordinator(node));
+    return &shared->streams_failures;
 }

@@ -26,8 +26,12 @@ struct groups *group_coordinator_groups(struct coordinator_part *part);
 /* The shard's queue of regular expression jobs (group_regex.h). */
 struct group_regexes *group_coordinator_regexes(const struct node *node);
 
-/* Is "consumer" in group.coordinator.rebalance.protocols? A gate of the API table. */
+/* The shard's failures to create internal topics (streams_topics.h). */
+struct streams_failures *group_coordinator_streams_failures(const struct node *node);
+
+/* Is the protocol in group.coordinator.rebalance.protocols? Gates of the API table. */
 bool group_consumer_protocol_enabled(const struct node *node);
+bool group_streams_protocol_enabled(const struct node *node);
 
 /* The client's address as groups record it ("/127.0.0.1"), in the request's arena. */
 struct view group_client_host(struct request *request);

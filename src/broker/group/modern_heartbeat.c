@@ -1,12 +1,15 @@
-/* modern_heartbeat.c - ShareGroupHeartbeat and StreamsGroupHeartbeat. */
+/* modern_heartbeat.c - ShareGroupHeartbeat and the requests of streams group members. */
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_share.h"
+#include "broker/group/streams_topics.h"
 #include "broker/security/auth.h"
-#include "core/join.h"
 #include "core/share_group/share_group.h"
 #include "gen/share_group_heartbeat_request.h"
 #include "gen/share_group_heartbeat_response.h"
+#include "gen/streams_group_heartbeat_request.h"
+#include "gen/streams_group_heartbeat_response.h"
+#include "gen/streams_group_topology_description_update_response.h"
 
 #define SHARE_MEMBER_ID_MAX 36
 
@@ -97,4 +100,33 @@ void handle_share_group_heartbeat(struct shard *shard, struct request *request)
     if (part == NULL) return;
     if (h->error == KAFKA_NONE) group_share_initialize(part, in->group_id, &request->arena);
     coordinator_hold(part, &call->hold);
+}
+
+void handle_streams_group_heartbeat(struct shard *shard, struct request *request)
+{
+    const struct streams_group_heartbeat_request *in = request->message;
+    struct heartbeat_call *call = call_new(request, &streams_group_type);
+    if (call == NULL) return;
+    struct streams_group_heartbeat_response *out = call->heartbeat.response;
+    call->error_code = &out->error_code;
+    call->error_message = &out->error_message;
+    streams_topics_check(request, &call->heartbeat);
+    struct coordinator_part *part = run(call, in->group_id);
+    if (part == NULL) return;
+    if (call->heartbeat.error == KAFKA_NONE) streams_topics_create(request, &call->heartbeat);
+    coordinator_hold(part, &call->hold);
+}
+
+/* Kafka passes the description to a Java plugin, and responds like this if it has none. */
+void handle_streams_group_topology_description_update(struct shard *shard, struct request *request)
+{
+    struct streams_group_topology_description_update_response *out = request_response(request);
+    if (out == NULL) {
+        request_close(request, "out of memory for the response");
+        return;
+    }
+    out->error_code = KAFKA_UNSUPPORTED_VERSION;
+    out->error_message = VIEW("This broker has no plugin to store topology descriptions.");
+    request_error(request, out->error_code);
+    request_reply(request, out);
 }

@@ -16,6 +16,8 @@ struct creation {
     struct list link;     /* In process->creating. */
     struct letter letter; /* To the first shard. */
     struct node *node;    /* The first shard. */
+    struct node *origin;  /* The shard that asked. */
+    metadata_creation_failed *failed;
     struct arena arena;
     struct create_topics_request in;
     struct create_topics_response out;
@@ -47,21 +49,37 @@ static void creation_free(struct creation *creation)
     mem_put(creation->node->mem, creation, sizeof(*creation));
 }
 
+static void creation_report(void *shard, struct letter *letter)
+{
+    struct creation *creation = container_of(letter, struct creation, letter);
+    const struct create_topics_response_creatable_topic_result *result = creation->out.topics.items;
+    creation->failed(node_of(shard), creation->topic.name,
+                     result->error_message.size > 0
+                         ? result->error_message
+                         : view_of_string(kafka_error_name(result->error_code)));
+    creation_free(creation);
+}
+
 static void creation_done(struct controller_call *call, int16_t error)
 {
     struct creation *creation = container_of(call, struct creation, call);
     struct node *node = creation->node;
+    bool rejected = false;
     if (error == KAFKA_NONE && creation->out.topics.count == 1) {
         int16_t code = creation->out.topics.items[0].error_code;
         if (code == KAFKA_NONE && call->on_behalf_of != NULL && !call->route.remote)
             quotas_mutated(node, creation->principal.name, call->client_id,
                            (uint32_t)creation->out.topics.items[0].num_partitions);
         bool told = code == KAFKA_KAFKA_STORAGE_ERROR || code == KAFKA_REQUEST_TIMED_OUT;
-        if (code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS && !told)
-            creation_log_error(creation);
+        rejected = code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS;
+        if (rejected && !told) creation_log_error(creation);
     }
     list_remove(&creation->link);
-    creation_free(creation);
+    creation->letter = (struct letter){.open = creation_report};
+    if (rejected && creation->failed != NULL)
+        shard_post(creation->origin->shard, &creation->letter);
+    else
+        creation_free(creation);
 }
 
 static bool creation_under_way(const struct node *node, struct view topic, uint32_t *count)
@@ -161,13 +179,16 @@ static void creation_copy(struct creation *creation,
     creation->call.client_id = arena_copy(arena, client->client_id);
 }
 
-void metadata_auto_create_topic(struct node *node,
-                                const struct create_topics_request_creatable_topic *topic,
-                                const struct request *client)
+void metadata_auto_create_reporting(struct node *node,
+                                    const struct create_topics_request_creatable_topic *topic,
+                                    const struct request *client,
+                                    metadata_creation_failed *failed)
 {
     struct creation *creation = mem_get(node->mem, sizeof(*creation));
     if (creation == NULL) return; /* The client asks again. */
     creation->node = node->process->peers[0];
+    creation->origin = node;
+    creation->failed = failed;
     creation->letter.open = creation_start;
     arena_init(&creation->arena, node->mem, 0);
     wire_defaults(&wire_create_topics_request, &creation->in);
@@ -191,6 +212,13 @@ void metadata_auto_create_topic(struct node *node,
         creation_start(node->shard, &creation->letter);
     else
         shard_post(creation->node->shard, &creation->letter);
+}
+
+void metadata_auto_create_topic(struct node *node,
+                                const struct create_topics_request_creatable_topic *topic,
+                                const struct request *client)
+{
+    metadata_auto_create_reporting(node, topic, client, NULL);
 }
 
 void metadata_auto_create(struct node *node, struct view topic, const struct request *client)

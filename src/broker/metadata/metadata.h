@@ -23,3 +23,10 @@ struct create_topics_request_creatable_topic;
 void metadata_auto_create_topic(struct node *node,
                                 const struct create_topics_request_creatable_topic *topic,
                                 const struct request *client);
+
+/* The same. If the controller rejects the topic, `failed` is called later on the calling shard. */
+typedef void metadata_creation_failed(struct node *node, struct view topic, struct view message);
+void metadata_auto_create_reporting(struct node *node,
+                                    const struct create_topics_request_creatable_topic *topic,
+                                    const struct request *client,
+                                    metadata_creation_failed *failed);

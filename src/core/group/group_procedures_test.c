@@ -654,7 +654,7 @@ static void groups_of_other_kinds(void **state)
         struct groups_place place = {(int64_t)i, -1};
         assert_int_equal(groups_load(t->groups, &t->arena, rig_hex(&t->arena, keys[i]),
                                      rig_hex(&t->arena, value), place),
-                         GROUPS_SKIPPED);
+                         GROUPS_OK);
         struct group_beat beat = {
             .group_id = VIEW("g"), .member_id = VIEW("member"), .instance_id = VIEW_NULL};
         assert_int_equal(group_heartbeat(t->groups, &beat), KAFKA_UNKNOWN_MEMBER_ID);

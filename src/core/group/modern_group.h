@@ -35,7 +35,7 @@ struct modern_heartbeat {
     struct view group_id, member_id;
     int32_t member_epoch;
     uint32_t stage;
-    bool assignment_changed;
+    bool first_member, endpoint_changed, assignment_changed;
 };
 
 /* STEP_MORE: append, apply, and call it again with a new step in the same arena, before any other

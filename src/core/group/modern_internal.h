@@ -94,6 +94,7 @@ struct modern_type {
                         int32_t epoch);
     /* The stages of a heartbeat. `update` also validates the request and handles leaving. */
     void (*update)(struct modern_heartbeat *h);
+    void (*updated)(struct modern_heartbeat *h); /* Sets state that is not logged; may be NULL. */
     void (*assign)(struct modern_heartbeat *h);
     void (*reconcile)(struct modern_heartbeat *h);
     void (*respond)(struct modern_heartbeat *h);
@@ -158,13 +159,14 @@ enum step_result modern_group_tombstones(const struct group *group, struct step 
 /* The latest value of a key, or the type's initial one. */
 const void *modern_record_of_group(const struct modern_group *group, enum modern_key key);
 const void *modern_record_of_member(const struct modern_member *member, enum modern_key key);
-/* Version 0 of a message, without the version; null and NULL on failure. */
+/* Version 0 of a message, without the version; null on failure. */
 struct view modern_record_encode(struct arena *arena,
                                  const struct wire_message *message,
                                  const void *value);
-void *modern_record_decode(struct arena *arena,
-                           const struct wire_message *message,
-                           struct view body);
+/* A deep copy. NULL on failure, or if `value` is NULL. */
+void *modern_record_copy(struct arena *arena,
+                         const struct wire_message *message,
+                         const void *value);
 /* Replace `record` by a copy of `body`. On failure it is unchanged. */
 MUST_USE enum groups_result modern_record_store(struct modern_record *record,
                                                 struct mem *mem,

@@ -4,9 +4,10 @@
  * its member, and a member exists for as long as it has a record. */
 #include "core/group/modern_internal.h"
 #include "core/share_group/share_group.h"
+#include "core/streams_group/streams_group.h"
 #include "gen/share_group_member_metadata_key.h"
 
-static const struct modern_type *const types[] = {&share_group_type};
+static const struct modern_type *const types[] = {&share_group_type, &streams_group_type};
 
 /* Every key has this layout, or only its first field. */
 typedef struct share_group_member_metadata_key record_key;
@@ -34,14 +35,18 @@ struct view modern_record_encode(struct arena *arena,
     return view_of(bytes.data + 2, bytes.size - 2);
 }
 
-void *modern_record_decode(struct arena *arena,
-                           const struct wire_message *message,
-                           struct view body)
+static void *decode(struct arena *arena, const struct wire_message *message, struct view body)
 {
     void *value = body.null ? NULL : arena_get(arena, message->size_bytes);
     if (value == NULL) return NULL;
     struct reader in = reader_of(body);
     return wire_decode(&in, wire_form(message, 0), arena, value) ? value : NULL;
+}
+
+void *modern_record_copy(struct arena *arena, const struct wire_message *message, const void *value)
+{
+    return value == NULL ? NULL
+                         : decode(arena, message, modern_record_encode(arena, message, value));
 }
 
 void modern_record_free(struct modern_record *record, struct mem *mem)
@@ -58,7 +63,7 @@ enum groups_result modern_record_store(struct modern_record *record,
 {
     /* The first decoding measures the block for the second. */
     size_t before_bytes = scratch->used_bytes;
-    if (modern_record_decode(scratch, message, body) == NULL)
+    if (decode(scratch, message, body) == NULL)
         return scratch->failed ? GROUPS_E_MEMORY : GROUPS_E_FAULT;
     size_t decoded_bytes = scratch->used_bytes - before_bytes;
     uint8_t *block = mem_take(mem, decoded_bytes + body.size);
@@ -68,7 +73,7 @@ enum groups_result modern_record_store(struct modern_record *record,
     modern_record_free(record, mem);
     record->size_bytes = decoded_bytes + body.size;
     record->body = view_of(exact.end, body.size);
-    record->value = modern_record_decode(&exact, message, record->body);
+    record->value = decode(&exact, message, record->body);
     assert(record->value == block);
     assert(exact.first == NULL);
     return GROUPS_OK;

@@ -91,6 +91,7 @@ static void run_stage(struct modern_heartbeat *h)
         if (h->member_epoch < 0) h->stage = STAGE_DONE;
         break;
     case STAGE_ASSIGN:
+        if (h->type->updated != NULL) h->type->updated(h);
         if (assignment_due(h->group, h->step)) h->type->assign(h);
         break;
     case STAGE_RECONCILE: h->type->reconcile(h); break;

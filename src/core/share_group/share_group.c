@@ -460,9 +460,8 @@ static void describe_member(const struct modern_member *member,
 {
     const struct image *image = member->group->groups->image;
     const struct wire_message *message = &wire_share_group_member_metadata_value;
-    const member_value *copy = modern_record_decode(
-        arena, message,
-        modern_record_encode(arena, message, modern_record_of_member(member, MODERN_MEMBER)));
+    const member_value *copy =
+        modern_record_copy(arena, message, modern_record_of_member(member, MODERN_MEMBER));
     int32_t count;
     const topic_partitions *topics =
         write_partitions(arena, assigned_partitions(arena, member), &count);

@@ -1,0 +1,127 @@
+/* streams_describe.c - StreamsGroupDescribe. The response is built from copies of the records,
+ * because it is sent after later steps. */
+#include "base/sort.h"
+#include "base/view_sort.h"
+#include "core/streams_group/streams_internal.h"
+#include "gen/streams_group_describe_response.h"
+
+typedef struct streams_group_describe_response_topic_info described_topic;
+
+/* Copy an array to one whose items have the same fields under another type name. */
+#define COPY_ARRAY(arena, to, from)                                                                \
+    do {                                                                                           \
+        _Static_assert(sizeof(*(to).items) == sizeof(*(from).items), "same layout");               \
+        (to).items =                                                                               \
+            copy_items(arena, (from).items, (from).count, sizeof(*(to).items), &(to).count);       \
+    } while (0)
+
+static void *copy_items(struct arena *arena,
+                        const void *items,
+                        int32_t count,
+                        size_t item_bytes,
+                        int32_t *copied)
+{
+    void *copy = modern_array(arena, count, item_bytes);
+    if (copy == NULL || count <= 0) return NULL;
+    *copied = count;
+    return memcpy(copy, items, (size_t)count * item_bytes);
+}
+
+static void finish_topics(const struct streams_topology *topology,
+                          described_topic *topics,
+                          int32_t count)
+{
+    sort_items(topics, (size_t)count, sizeof(*topics), streams_group_compare_keys);
+    for (int32_t i = 0; topology->ready && i < count; i++)
+        topics[i].partitions = streams_topology_topic(topology, topics[i].name)->wanted;
+}
+
+static void describe_topology(const struct streams_topology *topology,
+                              struct streams_group_describe_response_topology *out)
+{
+    struct arena *arena = topology->arena;
+    int32_t count = topology->value->subtopologies.count;
+    if (!MODERN_RESERVE(arena, out->subtopologies, count)) return;
+    out->epoch = topology->value->epoch;
+    out->subtopologies.count = count;
+    for (int32_t s = 0; s < count; s++) {
+        const streams_subtopology *from = &topology->value->subtopologies.items[s];
+        struct streams_group_describe_response_subtopology *to = &out->subtopologies.items[s];
+        to->subtopology_id = from->subtopology_id;
+        COPY_ARRAY(arena, to->source_topics, from->source_topics);
+        COPY_ARRAY(arena, to->repartition_sink_topics, from->repartition_sink_topics);
+        COPY_ARRAY(arena, to->repartition_source_topics, from->repartition_source_topics);
+        COPY_ARRAY(arena, to->state_changelog_topics, from->state_changelog_topics);
+        view_sort(to->source_topics.items, (uint32_t)to->source_topics.count);
+        view_sort(to->repartition_sink_topics.items, (uint32_t)to->repartition_sink_topics.count);
+        finish_topics(topology, to->repartition_source_topics.items,
+                      to->repartition_source_topics.count);
+        finish_topics(topology, to->state_changelog_topics.items, to->state_changelog_topics.count);
+    }
+    sort_items(out->subtopologies.items, (size_t)count, sizeof(*out->subtopologies.items),
+               streams_group_compare_keys);
+}
+
+static void describe_member(const struct modern_member *member,
+                            struct arena *arena,
+                            struct streams_group_describe_response_member *out)
+{
+    const streams_member *from =
+        modern_record_copy(arena, &wire_streams_group_member_metadata_value,
+                           modern_record_of_member(member, MODERN_MEMBER));
+    const streams_request *offsets = modern_record_copy(
+        arena, &wire_streams_group_heartbeat_request, member->task_offsets.value);
+    const streams_target *target = modern_record_of_member(member, MODERN_TARGET);
+    struct streams_tasks tasks = {.arena = arena};
+    if (from == NULL) return;
+    out->member_id = arena_copy(arena, member->id);
+    out->member_epoch = member->epoch;
+    out->instance_id = from->instance_id;
+    out->rack_id = from->rack_id;
+    out->client_id = from->client_id;
+    out->client_host = from->client_host;
+    out->topology_epoch = from->topology_epoch;
+    out->process_id = from->process_id;
+    COPY_ARRAY(arena, out->client_tags, from->client_tags);
+    if (offsets != NULL) {
+        COPY_ARRAY(arena, out->task_offsets, offsets->task_offsets);
+        COPY_ARRAY(arena, out->task_end_offsets, offsets->task_end_offsets);
+    }
+    streams_tasks_read_current(&tasks, member);
+    TASKS_READ(&tasks, TASK_TARGET, target);
+    streams_tasks_sort(&tasks);
+    TASKS_WRITE(&tasks, TASK_ASSIGNED, &out->assignment);
+    TASKS_WRITE(&tasks, TASK_TARGET, &out->target_assignment);
+    if (from->user_endpoint == NULL) return;
+    out->user_endpoint = arena_get(arena, sizeof(*out->user_endpoint));
+    if (out->user_endpoint == NULL) return;
+    out->user_endpoint->host = from->user_endpoint->host;
+    out->user_endpoint->port = from->user_endpoint->port;
+}
+
+bool streams_group_describe(const struct groups *groups,
+                            struct arena *arena,
+                            struct streams_group_describe_response_described_group *out)
+{
+    const struct modern_group *group =
+        modern_group_find(groups, &streams_group_type, out->group_id);
+    if (group == NULL) {
+        out->error_code = KAFKA_GROUP_ID_NOT_FOUND;
+        out->error_message = group_missing_text(
+            arena, out->group_id, groups_find(groups, out->group_id), VIEW("streams"));
+        return !arena->failed;
+    }
+    out->group_state = group_state_view(group->base);
+    out->group_epoch = group->epoch;
+    out->assignment_epoch = group->assignment_epoch;
+    const void *value = modern_record_copy(arena, &wire_streams_group_topology_value,
+                                           modern_record_of_group(group, MODERN_TOPICS));
+    const struct streams_topology *topology =
+        value == NULL ? NULL : streams_topology_configure(groups, arena, value);
+    out->topology = topology == NULL ? NULL : arena_get(arena, sizeof(*out->topology));
+    if (out->topology != NULL) describe_topology(topology, out->topology);
+    if (!MODERN_RESERVE(arena, out->members, group->members.count)) return false;
+    list_foreach (link, &group->member_list)
+        describe_member(modern_member_at(link), arena, &out->members.items[out->members.count++]);
+    return !arena->failed;
+}

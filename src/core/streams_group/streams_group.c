@@ -1,0 +1,198 @@
+/* streams_group.c - the operations of the streams group type; see streams_group.h. */
+#include "core/group/offsets.h"
+#include "core/streams_group/streams_internal.h"
+#include "gen/offset_commit_request.h"
+#include "gen/streams_group_current_member_assignment_key.h"
+#include "gen/streams_group_member_metadata_key.h"
+#include "gen/streams_group_metadata_key.h"
+#include "gen/streams_group_target_assignment_member_key.h"
+#include "gen/streams_group_target_assignment_metadata_key.h"
+#include "gen/streams_group_target_assignment_metadata_value.h"
+#include "gen/streams_group_topology_key.h"
+
+typedef struct streams_group_target_assignment_metadata_value assignment_value;
+
+const struct modern_setting streams_group_standby_replicas = {
+    .name = "streams.num.standby.replicas",
+    .broker = "group.streams.num.standby.replicas",
+    .max = "group.streams.max.standby.replicas",
+};
+const struct modern_setting streams_group_required_tags = {
+    .name = "streams.rack.aware.assignment.tags",
+    .broker = "group.streams.rack.aware.assignment.tags",
+};
+
+int streams_group_compare_keys(const void *a, const void *b)
+{
+    return view_compare(*(const struct view *)a, *(const struct view *)b);
+}
+
+bool streams_group_configure(struct modern_heartbeat *h)
+{
+    const void *stored = modern_record_of_group(h->group, MODERN_TOPICS);
+    if (h->topology == NULL && stored == NULL)
+        return modern_stages_fail(h, KAFKA_FENCED_MEMBER_EPOCH,
+                                  VIEW("The group has no topology. The member must rejoin."));
+    if (h->topology == NULL)
+        h->topology = streams_topology_configure(h->groups, h->step->arena, stored);
+    if (h->topology == NULL) return false;
+    h->groups->work += h->topology->topic_names.size / 4;
+    return !h->topology->invalid ||
+           modern_stages_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY, h->topology->problem);
+}
+
+static void read_group(struct modern_group *group)
+{
+    const assignment_value *assignment = modern_record_of_group(group, MODERN_ASSIGNMENT);
+    group->epoch = ((const streams_metadata *)modern_record_of_group(group, MODERN_GROUP))->epoch;
+    group->assignment_epoch = assignment->assignment_epoch;
+    group->assigned_wall_ms = assignment->assignment_timestamp;
+}
+
+static void read_member(struct modern_member *member)
+{
+    const streams_member *metadata = modern_record_of_member(member, MODERN_MEMBER);
+    const streams_current *current = modern_record_of_member(member, MODERN_CURRENT);
+    member->instance = metadata->instance_id;
+    member->client_id = metadata->client_id;
+    member->client_host = metadata->client_host;
+    member->rebalance_ms = metadata->rebalance_timeout_ms;
+    member->epoch = current->member_epoch;
+    member->previous_epoch = current->previous_member_epoch;
+    member->revoking = current->state == STREAMS_UNREVOKED && current->member_epoch > 0;
+}
+
+static void put_next_epoch(const struct modern_member *leaving, struct step *step)
+{
+    streams_metadata value =
+        *(const streams_metadata *)modern_record_of_group(leaving->group, MODERN_GROUP);
+    value.epoch++;
+    modern_record_put(leaving->group, step, MODERN_GROUP, VIEW_NULL, &value);
+}
+
+static void put_assignment_epoch(const struct modern_group *group,
+                                 struct step *step,
+                                 int32_t epoch,
+                                 int64_t wall_ms)
+{
+    assignment_value value = {.assignment_epoch = epoch, .assignment_timestamp = wall_ms};
+    modern_record_put(group, step, MODERN_ASSIGNMENT, VIEW_NULL, &value);
+}
+
+static struct view state(const struct group *base)
+{
+    const struct modern_group *group = base->modern;
+    const streams_metadata *metadata = modern_record_of_group(group, MODERN_GROUP);
+    const struct streams_group_topology_value *topology =
+        modern_record_of_group(group, MODERN_TOPICS);
+    if (group->members.count == 0) return VIEW("Empty");
+    if (topology == NULL || topology->epoch != metadata->validated_topology_epoch)
+        return VIEW("NotReady");
+    if (group->epoch > group->assignment_epoch) return VIEW("Assigning");
+    list_foreach (link, &group->member_list) {
+        const streams_current *current =
+            modern_record_of_member(modern_member_at(link), MODERN_CURRENT);
+        if (current->state != STREAMS_STABLE || current->member_epoch != group->assignment_epoch)
+            return VIEW("Reconciling");
+    }
+    return VIEW("Stable");
+}
+
+static bool subscribed(const struct group *group, struct view topic)
+{
+    return group->modern->members.count > 0 &&
+           streams_topology_reader(modern_record_of_group(group->modern, MODERN_TOPICS), topic) !=
+               NULL;
+}
+
+/* Does the list have the task, assigned at task->epoch or before? */
+static bool listed_since(const struct streams_group_current_member_assignment_value_task_ids *items,
+                         int32_t count,
+                         const struct streams_task *task)
+{
+    for (int32_t i = 0; i < count; i++) {
+        if (!view_equal(items[i].subtopology_id, task->subtopology) ||
+            items[i].assignment_epochs.count != items[i].partitions.count)
+            continue;
+        for (int32_t p = 0; p < items[i].partitions.count; p++)
+            if (items[i].partitions.items[p] == task->partition)
+                return items[i].assignment_epochs.items[p] <= task->epoch;
+    }
+    return false;
+}
+
+static bool owned_since(const struct modern_member *member,
+                        const struct offsets_put *put,
+                        int32_t epoch)
+{
+    const streams_current *current = modern_record_of_member(member, MODERN_CURRENT);
+    const streams_subtopology *reader =
+        streams_topology_reader(modern_record_of_group(member->group, MODERN_TOPICS), put->topic);
+    if (reader == NULL) return false;
+    struct streams_task task = {.subtopology = reader->subtopology_id,
+                                .partition = put->in->partition_index,
+                                .epoch = epoch};
+    return listed_since(current->active_tasks.items, current->active_tasks.count, &task) ||
+           listed_since(current->active_tasks_pending_revocation.items,
+                        current->active_tasks_pending_revocation.count, &task);
+}
+
+static const streams_metadata initial_group = {
+    .epoch = CONSUMER_EPOCH_FIRST,
+    .validated_topology_epoch = -1,
+    .stored_description_topology_epoch = -1,
+    .failed_description_topology_epoch = -1,
+};
+static const assignment_value initial_assignment = {.assignment_epoch = CONSUMER_EPOCH_FIRST};
+static const streams_member initial_member = {.instance_id.null = true,
+                                              .rack_id.null = true,
+                                              .rebalance_timeout_ms = -1,
+                                              .topology_epoch = -1};
+static const streams_target initial_target;
+static const streams_current initial_current = {.previous_member_epoch = -1,
+                                                .state = STREAMS_STABLE};
+
+#define RECORD(name, initial)                                                                      \
+    {                                                                                              \
+        &wire_streams_group_##name##_key, &wire_streams_group_##name##_value, initial              \
+    }
+
+const struct modern_type streams_group_type = {
+    .base.name = VIEW("streams"),
+    .base.member_count = modern_group_member_count,
+    .base.epoch = modern_group_epoch,
+    .base.state = state,
+    .base.subscribed = subscribed,
+    .base.loaded = modern_group_loaded,
+    .base.tombstones = modern_group_tombstones,
+    .records[MODERN_GROUP] = RECORD(metadata, &initial_group),
+    .records[MODERN_ASSIGNMENT] = RECORD(target_assignment_metadata, &initial_assignment),
+    .records[MODERN_TOPICS] = RECORD(topology, NULL),
+    .records[MODERN_MEMBER] = RECORD(member_metadata, &initial_member),
+    .records[MODERN_TARGET] = RECORD(target_assignment_member, &initial_target),
+    .records[MODERN_CURRENT] = RECORD(current_member_assignment, &initial_current),
+    .session.name = "streams.session.timeout.ms",
+    .session.broker = "group.streams.session.timeout.ms",
+    .session.min = "group.streams.min.session.timeout.ms",
+    .session.max = "group.streams.max.session.timeout.ms",
+    .heartbeat.name = "streams.heartbeat.interval.ms",
+    .heartbeat.broker = "group.streams.heartbeat.interval.ms",
+    .heartbeat.min = "group.streams.min.heartbeat.interval.ms",
+    .heartbeat.max = "group.streams.max.heartbeat.interval.ms",
+    .assignment_interval.name = "streams.assignment.interval.ms",
+    .assignment_interval.broker = "group.streams.assignment.interval.ms",
+    .assignment_interval.min = "group.streams.min.assignment.interval.ms",
+    .assignment_interval.max = "group.streams.max.assignment.interval.ms",
+    .max_size_setting = "group.streams.max.size",
+    .replaces_classic = true,
+    .owned_since = owned_since,
+    .read_group = read_group,
+    .read_member = read_member,
+    .put_next_epoch = put_next_epoch,
+    .put_assignment_epoch = put_assignment_epoch,
+    .update = streams_update,
+    .updated = streams_update_applied,
+    .assign = streams_assign,
+    .reconcile = streams_reconcile,
+    .respond = streams_respond,
+};

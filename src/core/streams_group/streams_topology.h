@@ -1,0 +1,58 @@
+/* streams_topology.h - checks a topology against the topics that exist, and decides the partition
+ * counts of its internal topics. Pure. */
+#pragma once
+
+#include "core/names.h"
+#include "core/streams_group/streams_group.h"
+#include "gen/streams_group_topology_value.h"
+
+typedef struct streams_group_topology_value_subtopology streams_subtopology;
+
+struct streams_topic {
+    struct view name;
+    const struct streams_group_topology_value_topic_info *internal; /* NULL: only a source. */
+    int32_t existing; /* Its partitions; 0: it does not exist. */
+    int32_t wanted;   /* The partitions that an internal topic needs; 0: undecided. */
+    bool source, fixed;
+};
+
+/* In an arena; it points into `value`. */
+struct streams_topology {
+    const struct streams_group_topology_value *value;
+    bool ready;                 /* Tasks can be assigned. */
+    bool invalid;               /* No change of topics would make it ready. */
+    enum streams_status status; /* If it is neither. */
+    struct view problem;        /* Unless it is ready. */
+    int64_t hash;               /* Kafka's metadata hash. */
+    struct streams_topic *topics;
+    struct names topic_names; /* Gives the index into `topics`, and their count. */
+    struct names subtopology_ids;
+    uint32_t
+        *first_task; /* If ready: tasks are numbered by subtopology. The last entry is the total. */
+    struct arena *arena;
+};
+
+/* NULL: no memory. */
+const struct streams_topology *streams_topology_configure(
+    const struct groups *groups,
+    struct arena *arena,
+    const struct streams_group_topology_value *value);
+
+/* A source, repartition source or changelog topic, or NULL. */
+struct streams_topic *streams_topology_topic(const struct streams_topology *topology,
+                                             struct view name);
+
+/* The number of a task of a ready topology; -1: there is no such task. */
+int32_t streams_topology_task(const struct streams_topology *topology,
+                              struct view subtopology,
+                              int32_t partition);
+
+/* The source topics and then the repartition source topics; null past the last. */
+struct view streams_topology_input(const streams_subtopology *subtopology, int32_t index);
+
+/* The subtopology that reads a topic, or NULL. O(topics). */
+const streams_subtopology *streams_topology_reader(const struct streams_group_topology_value *value,
+                                                   struct view topic);
+
+/* "a, b, c and 2 additional topics". Sorts `names`. */
+struct view streams_topology_summary(struct arena *arena, struct view *names, uint32_t count);
