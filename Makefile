@@ -161,7 +161,9 @@ $(B)/libcli.a: $(filter-out $(B)/src/cli/main.o,$(CLI:%.c=$(B)/%.o))
 
 LINK_ALL = -Wl,--start-group $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group
 
-$(B)/dohle: $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a
+# The second is linked as the packages are, without compiling again.
+$(B)/dohle-shared-openssl: SHARED_OPENSSL = 1
+$(B)/dohle $(B)/dohle-shared-openssl: $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a
 	$(CC) $(LDFLAGS) $(CLI:%.c=$(B)/%.o) $(LINK_ALL) $(LIBS) -o $@
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
