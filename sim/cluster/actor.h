@@ -83,5 +83,6 @@ void actor_voters_add(struct world *world);
 void actor_producer_add(struct world *world, bool idempotent);
 void actor_reader_add(struct world *world, bool read_committed);
 void actor_committer_add(struct world *world);
+void actor_sharer_add(struct world *world); /* Two members of a share group. */
 /* Clients with the same `owner` share a transactional id and fence each other. */
 void actor_transactor_add(struct world *world, uint32_t owner);

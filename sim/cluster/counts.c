@@ -16,6 +16,8 @@ const char *counts_name(enum count count)
         [COUNT_TXN_REPLAYS] = "stale requests replayed",
         [COUNT_TXN_OFFSETS] = "transactional offset commits",
         [COUNT_ABORTED_SKIPPED] = "aborted batches skipped",
+        [COUNT_SHARE_DELIVERIES] = "share deliveries",
+        [COUNT_SHARE_CONFIRMED] = "share acknowledgements",
         [COUNT_REASSIGNMENTS] = "reassignments",
         [COUNT_THROTTLES] = "throttles set",
         [COUNT_ELECTIONS] = "preferred elections",

@@ -43,6 +43,16 @@ static const struct setting {
     {"socket.connection.setup.timeout.ms",                          {500, 500}     },
     {"transaction.abort.timed.out.transaction.cleanup.interval.ms", {300, 300}     },
     {"transaction.state.log.num.partitions",                        {1, 1}         },
+ /* No record reaches this delivery limit, so one that is never accepted is lost. */
+    {"group.share.delivery.count.limit",                            {1000, 1000}   },
+    {"group.share.assignment.interval.ms",                          {0, 0}         },
+    {"group.share.partition.max.record.locks",                      {20, 2000}     },
+    {"group.share.record.lock.duration.ms",                         {1000, 1000}   },
+    {"share.coordinator.cold.partition.snapshot.interval.ms",       {700, 300000}  },
+    {"share.coordinator.snapshot.update.records.per.snapshot",      {3, 500}       },
+    {"share.coordinator.state.topic.num.partitions",                {1, 1}         },
+    {"share.coordinator.state.topic.prune.interval.ms",             {500, 500}     },
+    {"share.coordinator.write.timeout.ms",                          {600, 600}     },
 };
 
 static void choose_roles(struct world *world, struct chance *chance, uint32_t voters)
@@ -131,6 +141,8 @@ static void configure(const struct world *world, struct cluster *base, uint64_t 
                                            : "controller.quorum.voters",
                      list);
     cluster_set_text(base, "controller.listener.names", "CONTROLLER");
+    cluster_set(base, "share.coordinator.state.topic.replication.factor",
+                (uint32_t)world->replication_factor);
     cluster_set(base, "offsets.topic.replication.factor", (uint32_t)world->replication_factor);
     cluster_set(base, "transaction.state.log.replication.factor",
                 (uint32_t)world->replication_factor);
@@ -190,4 +202,5 @@ void shape_world(struct world *world, const struct run_options *options)
         configure(world, &world->servers[i].base, choices);
     add_clients(world, &chance);
     choose_faults(world, &chance);
+    if (chance_percent(&chance, 30)) actor_sharer_add(world);
 }
