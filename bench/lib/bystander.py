@@ -253,15 +253,16 @@ def metrics(node: Node) -> Steps:
         template = frame("OffsetCommit", 7, {"GroupId": "group-###", "Topics": [commit_request("", name, 10)["Topics"][0] for name in chunk]})
         commits += [template.replace(b"###", b"%03d" % index) for index in range(first, first + 10)]
     exchange(node, commits, depth=100)
-    durations = []
+    durations: list[float] = []
 
-    def scrape() -> None:
+    def scrape() -> float:
         started = time.monotonic()
         with urllib.request.urlopen(f"http://{address}/metrics", timeout=probe.TIMEOUT_S) as response:
             text = response.read()
-        durations.append((time.monotonic() - started) * 1e3)
+        duration_ms = (time.monotonic() - started) * 1e3
         require(text.count(b"\ndohle_group_members{") == 1000 and b"\ndohle_group_lag_max 10\n" in text, "the scrape is incomplete")
-    yield "/metrics, 10,000 partitions, 1,000 groups, 100,000 offsets", watch(node, lambda: [scrape() for _ in range(5)])
+        return duration_ms
+    yield "/metrics, 10,000 partitions, 1,000 groups, 100,000 offsets", watch(node, lambda: durations.extend(scrape() for _ in range(5)))
     print(f"  longest of {len(durations)} scrapes: {max(durations):.0f} ms", flush=True)
     require(max(durations) < SCRAPE_TARGET_MS, f"a scrape took more than {SCRAPE_TARGET_MS} ms")
 

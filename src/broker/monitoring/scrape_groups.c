@@ -3,6 +3,7 @@
 
 #include "broker/group/group_coordinator.h"
 #include "broker/monitoring/scrape_inside.h"
+#include "broker/share/share.h"
 #include "core/group/group_scan.h"
 #include "core/group/group_story.h"
 
@@ -119,6 +120,23 @@ bool scrape_groups(struct scrape *scrape)
     while (list_groups(scrape) || read_offsets(scrape))
         if (++scrape->items >= SCRAPE_STEP_ITEMS) return false;
     scrape->part = 0;
+    return true;
+}
+
+static void visit_share(void *context, struct view id, struct uuid topic_id, int64_t records)
+{
+    struct scrape *scrape = context;
+    const struct image_topic *known = image_topic_by_id(scrape->node->image, topic_id);
+    struct scrape_topic *topic = known == NULL ? NULL : scrape_topic(scrape, known->name);
+    struct scrape_group *group = scrape_entry(scrape, &scrape->groups, id, sizeof(*group));
+    if (topic == NULL || group == NULL) return;
+    struct scrape_lag *lag = lag_of(scrape, &scrape->share_lags, group, topic);
+    if (lag != NULL) lag_add(lag, records);
+}
+
+bool scrape_shares(struct scrape *scrape)
+{
+    share_each_lag(scrape->node, visit_share, scrape);
     return true;
 }
 

@@ -127,6 +127,7 @@ bool scrape_totals(struct scrape *scrape);
 bool scrape_traffic(struct scrape *scrape);
 bool scrape_replicas(struct scrape *scrape);
 bool scrape_groups(struct scrape *scrape);
+bool scrape_shares(struct scrape *scrape); /* One step, O(loaded share partitions). */
 
 /* The last phase, on the first shard: get the missing high watermarks from their leaders. */
 enum scrape_status scrape_leaders(struct scrape *scrape);

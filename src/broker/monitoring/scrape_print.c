@@ -230,6 +230,7 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_topics(scrape, restricted ? NULL : &scrape->topics, out);
     put_members(scrape, restricted ? NULL : &scrape->groups, out);
     put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);
+    put_lags(scrape, restricted ? NULL : &scrape->share_lags, COLLECTED_SHARE_GROUP_LAG, out);
     put_node(scrape, out); /* Last, because it reports what the others dropped. */
     return !scrape->arena.failed && !out->failed;
 }

@@ -5,6 +5,7 @@
 #include "broker/raft/raft.h"
 #include "broker/security/authorizer.h"
 #include "broker/security/sasl_node.h"
+#include "broker/share/share.h"
 #include "broker/transaction/transaction_coordinator.h"
 #include "log/commit.h"
 
@@ -78,6 +79,19 @@ static void collect_transactions(struct scrape *scrape, const struct node *node)
     scrape_max(scrape, COLLECTED_TRANSACTION_OLDEST_AGE_SECONDS, (double)stats.oldest_age_ms / 1e3);
 }
 
+static void collect_shares(struct scrape *scrape, const struct node *node)
+{
+    struct share_stats stats = share_stats(node);
+    scrape_add(scrape, COLLECTED_SHARE_SESSIONS, stats.sessions);
+    scrape_add(scrape, COLLECTED_SHARE_PARTITIONS, stats.partitions);
+    scrape_add(scrape, COLLECTED_SHARE_ACQUIRED_RECORDS, stats.acquired);
+    scrape_add(scrape, COLLECTED_SHARE_LOCK_TIMEOUTS, stats.lock_timeouts);
+    scrape_add(scrape, COLLECTED_SHARE_DELIVERY_LIMIT_REACHED, stats.delivery_limit_reached);
+    scrape_add(scrape, COLLECTED_SHARE_DEAD_LETTERS, stats.dead_letters);
+    scrape_add(scrape, COLLECTED_SHARE_DEAD_LETTERS_FAILED, stats.dead_letters_failed);
+    scrape_add(scrape, COLLECTED_SHARE_STATE_WRITES_FAILED, stats.write_failures);
+}
+
 static void collect_logs(struct scrape *scrape, const struct logs *logs)
 {
     uint32_t offline = 0;
@@ -105,6 +119,7 @@ bool scrape_totals(struct scrape *scrape)
     collect_logs(scrape, node->logs);
     collect_replication(scrape, node);
     collect_transactions(scrape, node);
+    collect_shares(scrape, node);
     if (node->index > 0) return true;
     collect_quorum(scrape, node->process->raft);
     collect_cluster(scrape, node);

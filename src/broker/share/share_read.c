@@ -214,6 +214,8 @@ void share_read_acquire(struct share_item *item)
         pass.range.at_bytes = pass.from_bytes;
         pass.range.size_bytes = (uint32_t)(pass.to_bytes - pass.from_bytes);
         work->bytes += pass.range.size_bytes;
+        traffic_count(&p->share->node->replicas->traffic, p->key.topic_id,
+                      (struct traffic_counts){.consumed_bytes = pass.range.size_bytes});
         work->records += pass.acquisition.records;
         p->share->totals.acquired += (uint64_t)pass.acquisition.records;
         item->out.records = fetch_records(request, &pass.range);
