@@ -173,7 +173,8 @@ static void text_member(struct out *out, const struct explained *e)
         explain_put_time(out, of->contact_wall_ms);
     out_format(out, "; session timeout %d ms, expires ", of->session_ms);
     explain_put_time(out, of->deadline_wall_ms);
-    out_format(out, "; rebalance timeout %d ms\n", of->rebalance_ms);
+    if (!view_is(of->type, "share")) out_format(out, "; rebalance timeout %d ms", of->rebalance_ms);
+    out_char(out, '\n');
 }
 
 static void text_not_member(struct out *out, const struct explained *e)
@@ -238,7 +239,7 @@ int explain_member_text(struct shard *shard, struct view rest, struct out *out)
     out_text(out, ", ");
     out_view(out, e.of.state);
     out_format(out, ", %s %d, members: %u\n",
-               view_is(e.of.type, "consumer") ? "epoch" : "generation", e.of.generation,
+               view_is(e.of.type, "classic") ? "generation" : "epoch", e.of.generation,
                e.of.member_count);
     text_open(out, &e);
     if (e.of.standing == GROUP_MEMBER)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "cli/admin/group_share_offsets.h"
 #include "cli/clock.h"
 #include "cli/timestamp.h"
 #include "gen/metadata_response.h"
@@ -42,13 +43,16 @@ static enum cli_exit where_to(struct cli *cli, struct where *out)
 static bool choose(struct talk *talk,
                    struct dial *coordinator,
                    const char *group,
+                   bool share,
                    struct group_offsets *out)
 {
     const struct metadata_response *metadata = talk->metadata;
     const char *name;
     int at = 0;
     uint32_t room = 0;
-    if (!cli_has(talk->cli, "topic")) return talk_offsets_fetch(talk, coordinator, group, out);
+    if (!cli_has(talk->cli, "topic"))
+        return share ? group_share_offsets_fetch(talk, coordinator, group, out, NULL)
+                     : talk_offsets_fetch(talk, coordinator, group, out);
     for (int32_t i = 0; i < metadata->topics.count; i++)
         room += (uint32_t)MAX(metadata->topics.items[i].partitions.count, 0);
     *out = (struct group_offsets){.items = talk_get(talk, room * sizeof(*out->items))};
@@ -134,18 +138,21 @@ static void tell(struct cli *cli, const struct group_offset *offset)
 static int reset_to(struct talk *talk,
                     struct dial *coordinator,
                     const char *group,
+                    bool share,
                     struct group_offsets *offsets)
 {
     int code = CLI_OK;
     bool dry = cli_has(talk->cli, "dry-run");
     const struct offset_commit_response *answer =
-        dry ? NULL : commit(talk, coordinator, group, offsets);
-    if (!dry && answer == NULL) return CLI_FAILED;
+        dry || share ? NULL : commit(talk, coordinator, group, offsets);
+    if (!dry &&
+        (share ? !group_share_offsets_alter(talk, coordinator, group, offsets) : answer == NULL))
+        return CLI_FAILED;
     for (uint32_t i = 0; i < offsets->count; i++) {
         const struct group_offset *offset = &offsets->items[i];
         char what[300];
-        int16_t error = KAFKA_NONE;
-        if (!dry && (int32_t)i < answer->topics.count &&
+        int16_t error = offset->error;
+        if (answer != NULL && (int32_t)i < answer->topics.count &&
             answer->topics.items[i].partitions.count == 1)
             error = answer->topics.items[i].partitions.items[0].error_code;
         (void)snprintf(what, sizeof(what), "%.*s-%d", (int)offset->topic.size,
@@ -185,7 +192,8 @@ static int reset(struct talk *talk, const char *group, const struct where *where
     struct group_offsets offsets;
     int32_t id;
     struct dial *coordinator = talk_coordinator(talk, group, &id);
-    if (coordinator == NULL || !choose(talk, coordinator, group, &offsets)) return CLI_FAILED;
+    int share = coordinator == NULL ? -1 : group_share_offsets_used(talk, coordinator, group);
+    if (share < 0 || !choose(talk, coordinator, group, share, &offsets)) return CLI_FAILED;
     if (offsets.count == 0)
         return cli_fail(talk->cli, CLI_FAILED,
                         "group \"%s\" has no committed offsets; specify topics with --topic",
@@ -202,7 +210,7 @@ static int reset(struct talk *talk, const char *group, const struct where *where
         if (where->offset >= 0)
             clamp(talk->cli, &offsets.items[i], where->offset, ends.items[i].found);
     }
-    return reset_to(talk, coordinator, group, &offsets);
+    return reset_to(talk, coordinator, group, share, &offsets);
 }
 
 static int run(struct cli *cli)

@@ -1,0 +1,135 @@
+/* group_share_offsets.c - see group_share_offsets.h. */
+#include "cli/admin/group_share_offsets.h"
+
+#include "gen/alter_share_group_offsets_request.h"
+#include "gen/alter_share_group_offsets_response.h"
+#include "gen/describe_share_group_offsets_request.h"
+#include "gen/describe_share_group_offsets_response.h"
+#include "gen/share_group_describe_request.h"
+#include "gen/share_group_describe_response.h"
+
+typedef struct describe_share_group_offsets_request_describe_share_group_offsets_request_group
+    wanted_group;
+typedef struct describe_share_group_offsets_response_describe_share_group_offsets_response_topic
+    described_topic;
+
+static int16_t describe_error(const void *response)
+{
+    const struct share_group_describe_response *out = response;
+    return (int16_t)(out->groups.count == 1 ? out->groups.items[0].error_code
+                                            : KAFKA_UNKNOWN_SERVER_ERROR);
+}
+
+int group_share_offsets_used(struct talk *talk, struct dial *coordinator, const char *group)
+{
+    const struct wire_message *message = &wire_share_group_describe_request;
+    struct view id = view_of_string(group);
+    struct share_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
+    if (coordinator->apis[message->api_key].max < message->version_min) return 0;
+    const void *out =
+        talk_ask(talk, coordinator, &(struct talk_question){message, &in, 1, describe_error});
+    return out == NULL ? -1 : describe_error(out) == KAFKA_NONE;
+}
+
+/* NULL: failed. */
+static const void *request(struct talk *talk,
+                           struct dial *dial,
+                           const struct talk_question *question)
+{
+    const void *out = talk_ask(talk, dial, question);
+    if (out == NULL || question->error(out) == KAFKA_NONE) return out;
+    (void)talk_fail(talk, wire_api(question->request->api_key)->name, question->error(out));
+    return NULL;
+}
+
+static int16_t fetch_error(const void *response)
+{
+    const struct describe_share_group_offsets_response *out = response;
+    return (int16_t)(out->groups.count == 1 ? out->groups.items[0].error_code
+                                            : KAFKA_UNKNOWN_SERVER_ERROR);
+}
+
+bool group_share_offsets_fetch(struct talk *talk,
+                               struct dial *coordinator,
+                               const char *group,
+                               struct group_offsets *out,
+                               int64_t **lags)
+{
+    wanted_group wanted = {.group_id = view_of_string(group), .topics.count = -1};
+    struct describe_share_group_offsets_request in = {.groups.items = &wanted, .groups.count = 1};
+    const struct describe_share_group_offsets_response *response = request(
+        talk, coordinator,
+        &(struct talk_question){&wire_describe_share_group_offsets_request, &in, 1, fetch_error});
+    if (response == NULL) return false;
+    const described_topic *topics = response->groups.items[0].topics.items;
+    int32_t count = response->groups.items[0].topics.count;
+    size_t total = 1;
+    for (int32_t t = 0; t < count; t++)
+        total += (size_t)topics[t].partitions.count;
+    *out = (struct group_offsets){.items = talk_get(talk, total * sizeof(*out->items))};
+    int64_t *lag = talk_get(talk, total * sizeof(*lag));
+    if (out->items == NULL || lag == NULL) return false;
+    if (lags != NULL) *lags = lag;
+    for (int32_t t = 0; t < count; t++)
+        for (int32_t p = 0; p < topics[t].partitions.count; p++) {
+            lag[out->count] = topics[t].partitions.items[p].lag;
+            out->items[out->count++] = (struct group_offset){
+                .topic = topics[t].topic_name,
+                .partition = topics[t].partitions.items[p].partition_index,
+                .committed = topics[t].partitions.items[p].start_offset,
+                .found = -1,
+            };
+        }
+    return true;
+}
+
+static int16_t alter_error(const void *response)
+{
+    return ((const struct alter_share_group_offsets_response *)response)->error_code;
+}
+
+/* The offsets are of one topic. */
+static bool alter_topic(struct talk *talk,
+                        struct dial *coordinator,
+                        const char *group,
+                        struct group_offsets offsets)
+{
+    struct alter_share_group_offsets_request_alter_share_group_offsets_request_topic topic = {
+        .topic_name = offsets.items[0].topic, .partitions.count = (int32_t)offsets.count};
+    struct alter_share_group_offsets_request in = {
+        .group_id = view_of_string(group), .topics.items = &topic, .topics.count = 1};
+    topic.partitions.items = talk_get(talk, offsets.count * sizeof(*topic.partitions.items));
+    if (topic.partitions.items == NULL) return false;
+    for (uint32_t i = 0; i < offsets.count; i++) {
+        topic.partitions.items[i].partition_index = offsets.items[i].partition;
+        topic.partitions.items[i].start_offset = offsets.items[i].found;
+        offsets.items[i].error = KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+    const struct alter_share_group_offsets_response *out = request(
+        talk, coordinator,
+        &(struct talk_question){&wire_alter_share_group_offsets_request, &in, 0, alter_error});
+    if (out == NULL) return false;
+    for (int32_t p = 0; out->responses.count == 1 && p < out->responses.items[0].partitions.count;
+         p++)
+        for (uint32_t i = 0; i < offsets.count; i++)
+            if (out->responses.items[0].partitions.items[p].partition_index ==
+                offsets.items[i].partition)
+                offsets.items[i].error = out->responses.items[0].partitions.items[p].error_code;
+    return true;
+}
+
+bool group_share_offsets_alter(struct talk *talk,
+                               struct dial *coordinator,
+                               const char *group,
+                               struct group_offsets *offsets)
+{
+    for (uint32_t first = 0, end = 0; first < offsets->count; first = end) {
+        while (end < offsets->count &&
+               view_equal(offsets->items[end].topic, offsets->items[first].topic))
+            end++;
+        if (!alter_topic(talk, coordinator, group,
+                         (struct group_offsets){offsets->items + first, end - first}))
+            return false;
+    }
+    return true;
+}
