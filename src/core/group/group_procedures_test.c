@@ -643,7 +643,7 @@ static void static_members_stay_away(void **state)
                     " 36000 Empty, generation 3, members 0\n");
 }
 
-/* T33: share and streams groups that others wrote are none of ours: nobody is a member of them. */
+/* T33: share and streams groups have no classic members. */
 static void groups_of_other_kinds(void **state)
 {
     /* The keys of ShareGroupMetadata and StreamsGroupMetadata; their values look alike. */

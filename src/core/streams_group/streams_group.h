@@ -9,6 +9,8 @@
 /* Limits that bound the work of one heartbeat. */
 #define STREAMS_TOPOLOGY_ITEMS_MAX 20000 /* Subtopologies and their references to topics. */
 #define STREAMS_TASKS_MAX          100000
+#define STREAMS_TASK_INPUTS_MAX    1000000 /* Pairs of a task and one of its input topics. */
+#define STREAMS_ID_BYTES_MAX       255     /* Of a subtopology. */
 
 struct streams_group_describe_response_described_group;
 

@@ -92,6 +92,9 @@ static int64_t item_count(const struct streams_group_topology_value *value)
         const streams_subtopology *sub = &value->subtopologies.items[s];
         count += (int64_t)sub->source_topics.count + sub->repartition_source_topics.count +
                  sub->repartition_sink_topics.count + sub->state_changelog_topics.count;
+        for (int32_t i = 0; i < sub->copartition_groups.count; i++)
+            count += (int64_t)sub->copartition_groups.items[i].source_topics.count +
+                     sub->copartition_groups.items[i].repartition_source_topics.count;
     }
     return count;
 }
@@ -129,6 +132,7 @@ static bool indexes_valid(const int16_t *indexes, int32_t count, int32_t end)
 static bool index_subtopology(struct streams_topology *t, const streams_subtopology *sub)
 {
     struct view problem = VIEW_NULL;
+    if (sub->subtopology_id.size > STREAMS_ID_BYTES_MAX) problem = VIEW(" has too long an id.");
     if (names_see(&t->subtopology_ids, sub->subtopology_id) > 1)
         problem = VIEW(" is listed twice.");
     if (streams_topology_input(sub, 0).null) problem = VIEW(" has no source topic.");
@@ -303,6 +307,10 @@ static bool decide_tasks(struct streams_topology *t, const streams_subtopology *
             streams_topology_topic(t, sub->state_changelog_topics.items[i].name);
         topic->wanted = MAX(topic->wanted, count);
     }
+    t->task_inputs +=
+        (int64_t)count * (sub->source_topics.count + sub->repartition_source_topics.count);
+    if (t->task_inputs > STREAMS_TASK_INPUTS_MAX)
+        return invalid(t, VIEW("The tasks of the topology have too many input partitions."));
     first[1] = first[0] + (uint32_t)count;
     return first[1] <= STREAMS_TASKS_MAX ||
            invalid(t, JOIN(t->arena, VIEW("The topology has more than "),

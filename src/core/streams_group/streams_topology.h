@@ -29,6 +29,7 @@ struct streams_topology {
     struct names subtopology_ids;
     uint32_t
         *first_task; /* If ready: tasks are numbered by subtopology. The last entry is the total. */
+    int64_t task_inputs;
     struct arena *arena;
 };
 

@@ -44,12 +44,14 @@ static bool validate_join(struct modern_heartbeat *h)
     return true;
 }
 
+/* Tasks with an overlong id count several times, because they cost more to sort. */
 static int64_t count_tasks(const struct streams_group_heartbeat_request_task_ids *items,
                            int32_t count)
 {
     int64_t total = 0;
     for (int32_t i = 0; i < count; i++)
-        total += items[i].partitions.count;
+        total += (int64_t)items[i].partitions.count *
+                 (1 + items[i].subtopology_id.size / (STREAMS_ID_BYTES_MAX + 1));
     return total;
 }
 
