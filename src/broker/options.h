@@ -39,6 +39,9 @@ struct node_options {
     int32_t node_id;
     const char *const *log_dirs; /* Absolute paths. */
     uint32_t log_dir_count;
+    /* The index of metadata.log.dir in `log_dirs`. If it is not one of log.dirs, it follows them.
+     */
+    uint32_t metadata_dir;
     const char *cluster_id;           /* To format with; NULL: a random one. */
     int16_t metadata_version;         /* To format with; 0: the newest. */
     enum node_quorum quorum;          /* To format with. All but STANDALONE require `cluster_id`. */
@@ -58,3 +61,9 @@ struct node_options {
     struct view (*setting)(void *context, struct view name);
     void *setting_context;
 };
+
+/* The entries of `log_dirs`, including a separate metadata.log.dir. */
+static inline uint32_t node_dir_count(const struct node_options *options)
+{
+    return MAX(options->log_dir_count, options->metadata_dir + 1);
+}

@@ -122,7 +122,7 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
         error = log_checkpoint_write(directory, (enum checkpoint_kind)kind);
     if (error == 0) error = io_disk_sync_dir(logs->io, directory->path);
     if (error == 0 && !closing.broken && directory->error == 0 &&
-        directory->others_clean == parts_others(logs))
+        directory->others_clean == parts_others(logs) && directory->index < logs_dir_count(logs))
         error = log_mark_write(logs->io, directory->path, broker_epoch);
     if (error < 0)
         logs_say(

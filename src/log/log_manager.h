@@ -51,6 +51,7 @@ struct logs_part {
 struct logs_options {
     const char *const *paths; /* log.dirs, absolute. Borrowed for the call; paths are copied. */
     uint32_t path_count;      /* 1 .. LOG_DIRS_MAX. */
+    bool last_is_metadata; /* The last path is a separate metadata.log.dir: it has no replicas. */
     int32_t node_id;
     enum log_ack ack;
     uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */
@@ -135,6 +136,7 @@ struct log_dir_info {
     uint64_t commit_files;    /* Files in them. */
 };
 
+/* Without a separate metadata directory, whose index is this number. */
 uint32_t logs_dir_count(const struct logs *logs);
 void logs_dir_info(const struct logs *logs, uint32_t index, struct log_dir_info *out);
 void logs_dir_cordon(struct logs *logs, uint32_t index, bool cordoned);
@@ -173,6 +175,7 @@ struct logs_replica {
     struct uuid assigned; /* The directory that the metadata has it in; zero: none of ours. */
     bool is_new;          /* The controller has just placed it here: not having files is right. */
     bool on_disk; /* Its folder is there though the scan passes over it: the metadata log's. */
+    bool recover; /* With `on_disk`: recover it even after a clean shutdown. */
 };
 
 /* The replica's log: the one on disk, or a new one whose files appear with its first append. A

@@ -350,12 +350,12 @@ static int open_all(struct logs *logs)
     int result = parts_first(logs) ? open_identity(logs) : LOGS_OK;
     uint32_t online = 0;
     if (!parts_first(logs)) parts_inherit(logs);
-    for (uint32_t i = 0; i < logs->directory_count && result == LOGS_OK; i++)
+    for (uint32_t i = 0; i < logs_dir_count(logs) && result == LOGS_OK; i++)
         if (logs->directories[i].error == 0) result = open_contents(&logs->directories[i]);
     for (uint32_t i = 0; i < logs->directory_count && result == LOGS_OK; i++) {
         struct log_directory *directory = &logs->directories[i];
         if (directory->error == 0) result = open_offsets(directory);
-        online += directory->error == 0;
+        online += directory->error == 0 && i < logs_dir_count(logs);
     }
     if (result != LOGS_OK) return result;
     if (!parts_first(logs) && !parts_give(logs)) return LOGS_E_MEMORY;
@@ -575,7 +575,7 @@ bool logs_idle(const struct logs *logs)
 
 uint32_t logs_dir_count(const struct logs *logs)
 {
-    return logs->directory_count;
+    return logs->directory_count - logs->options.last_is_metadata;
 }
 
 void logs_dir_info(const struct logs *logs, uint32_t index, struct log_dir_info *out)
@@ -621,7 +621,7 @@ bool logs_dir_busy(const struct logs *logs, uint32_t index)
 int64_t logs_previous_broker_epoch(const struct logs *logs)
 {
     int64_t epoch = logs->directories[0].previous_epoch;
-    for (uint32_t i = 0; i < logs->directory_count; i++) {
+    for (uint32_t i = 0; i < logs_dir_count(logs); i++) {
         const struct log_directory *directory = &logs->directories[i];
         if (directory->error != 0 || !directory->clean || directory->previous_epoch != epoch)
             return -1;

@@ -133,7 +133,7 @@ void logs_each(struct logs *logs, bool (*each)(void *context, struct log *log), 
 static struct log_directory *replica_place(struct logs *logs, int *error)
 {
     struct log_directory *best = NULL;
-    for (uint32_t i = 0; i < logs->directory_count; i++) {
+    for (uint32_t i = 0; i < logs_dir_count(logs); i++) {
         struct log_directory *directory = &logs->directories[i];
         if (directory->error != 0) {
             *error = directory->error;
@@ -150,7 +150,7 @@ static struct log_directory *replica_place(struct logs *logs, int *error)
 /* The online directory with this id, or NULL. */
 static struct log_directory *replica_assigned(struct logs *logs, struct uuid id)
 {
-    for (uint32_t i = 0; i < logs->directory_count && !uuid_is_zero(id); i++)
+    for (uint32_t i = 0; i < logs_dir_count(logs) && !uuid_is_zero(id); i++)
         if (logs->directories[i].error == 0 && uuid_equal(logs->directories[i].id, id))
             return &logs->directories[i];
     return NULL;
@@ -208,7 +208,7 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     struct log *log = log_new(directory, in->topic, in->partition);
     if (log == NULL) return LOG_E_MEMORY;
     log->has_folder = log->unlisted = in->on_disk;
-    if (in->on_disk && !directory->clean) log_recover_later(log);
+    if (in->on_disk && (in->recover || !directory->clean)) log_recover_later(log);
     if (in->on_disk) directory->unasked = false;
     *out = log;
     return LOG_OK;

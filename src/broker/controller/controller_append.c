@@ -78,7 +78,7 @@ static bool result_passes(int result)
 static const char *log_dir_path(const struct controller *c)
 {
     struct log_dir_info info;
-    logs_dir_info(c->node->logs, 0, &info);
+    logs_dir_info(c->node->logs, c->node->options.metadata_dir, &info);
     return info.path;
 }
 
@@ -114,7 +114,7 @@ void controller_refused_turn(struct controller *c)
 {
     struct log_dir_info info;
     if (c->refused == 0) return;
-    logs_dir_info(c->node->logs, 0, &info);
+    logs_dir_info(c->node->logs, c->node->options.metadata_dir, &info);
     if (c->refused_for == LOG_E_FULL && info.error == 0 && !info.full) refused_end(c);
 }
 

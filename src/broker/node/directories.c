@@ -12,6 +12,12 @@ struct directories_path {
     char text[4096];
 };
 
+/* The metadata log directory comes first, so that an interrupted format can be completed. */
+static uint32_t directories_index(const struct node_options *options, uint32_t step)
+{
+    return (options->metadata_dir + step) % node_dir_count(options);
+}
+
 /* Where the name of this directory lies. */
 static struct directories_path directories_parent(const char *path)
 {
@@ -53,12 +59,13 @@ static int directories_make_directory(struct node *node, const char *path)
 static struct uuid directories_new_id(struct node *node, uint32_t index)
 {
     const struct node_format *format = node->options.format;
-    for (uint32_t i = 0; index == 0 && format != NULL && i < format->voter_count; i++)
+    for (uint32_t i = 0;
+         index == node->options.metadata_dir && format != NULL && i < format->voter_count; i++)
         if (format->voters[i].id == node->options.node_id) return format->voters[i].directory;
     return io_random_uuid(node->io);
 }
 
-/* The control part's first directory also gets the bootstrap checkpoint; meta.properties comes
+/* A controller's metadata log directory also gets the bootstrap checkpoint; meta.properties comes
  * last: it is what makes the directory a formatted one. All that it promises is synced with its
  * bytes: a format is two waits for the disk. */
 static int directories_format(struct node *node, uint32_t index)
@@ -75,7 +82,7 @@ static int directories_format(struct node *node, uint32_t index)
     struct io_file *checkpoint = NULL;
     struct io_sync parts[4] = {{.folder = parent.text}};
     struct disk_needed needed = {.parts = parts, .count = 1};
-    if (index == 0 && !node->options.broker_only) {
+    if (index == node->options.metadata_dir && !node->options.broker_only) {
         if (snprintf(dir.text, sizeof(dir.text), "%s/__cluster_metadata-0", path) >=
             (int)sizeof(dir.text))
             return -ENAMETOOLONG;
@@ -116,7 +123,7 @@ static int directories_cluster(struct node *node)
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "\"%s\" is not formatted, and the controller quorum has other nodes; give the "
             "cluster's id with --cluster-id, or run `dohle format`",
-            node->options.log_dirs[0]);
+            node->options.log_dirs[node->options.metadata_dir]);
         return -EINVAL;
     } else if (id[0] == '\0') {
         char text[23];
@@ -132,20 +139,19 @@ static int directories_cluster(struct node *node)
     return 0;
 }
 
+static bool directories_has(struct node *node, const char *path, const char *name)
+{
+    struct directories_path file;
+    struct io_stat stat;
+    return snprintf(file.text, sizeof(file.text), "%s/%s", path, name) < (int)sizeof(file.text) &&
+           io_disk_stat(node->io, file.text, &stat) == 0;
+}
+
 /* Has a node run on this directory? An interrupted format leaves neither of these files. */
 static bool directories_was_used(struct node *node, const char *path)
 {
-    static const char *const names[] = {"recovery-point-offset-checkpoint",
-                                        QUORUM_TOPIC "-0/quorum-state"};
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        struct directories_path file;
-        struct io_stat stat;
-        if (snprintf(file.text, sizeof(file.text), "%s/%s", path, names[i]) <
-                (int)sizeof(file.text) &&
-            io_disk_stat(node->io, file.text, &stat) == 0)
-            return true;
-    }
-    return false;
+    return directories_has(node, path, "recovery-point-offset-checkpoint") ||
+           directories_has(node, path, QUORUM_TOPIC "-0/quorum-state");
 }
 
 /* `optional`: the node can start without this directory, which logs_open() then takes offline. */
@@ -176,11 +182,21 @@ static int directories_read(struct node *node, const char *path, bool optional, 
  * that fetches the metadata from others can do without its copy. */
 static int directories_check_metadata(struct node *node, bool missing)
 {
+    const struct node_options *options = &node->options;
+    for (uint32_t i = 0; options->metadata_dir > 0 && i < options->log_dir_count; i++) {
+        if (i == options->metadata_dir ||
+            !directories_has(node, options->log_dirs[i], QUORUM_TOPIC "-0"))
+            continue;
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "the metadata log is in \"%s\", but metadata.log.dir is \"%s\"; correct the setting",
+            options->log_dirs[i], options->log_dirs[options->metadata_dir]);
+        return -EINVAL;
+    }
     if (!missing || node->process->cluster_id[0] == '\0') return 0;
     if (node->options.broker_only || node->options.quorum == NODE_QUORUM_JOIN) return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
-        "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, or add new directories at the end of log.dirs",
-        node->options.log_dirs[0]);
+        "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, check metadata.log.dir, or add new directories at the end of log.dirs",
+        node->options.log_dirs[node->options.metadata_dir]);
     return -ENOENT;
 }
 
@@ -203,12 +219,13 @@ static int directories_check(struct node *node, const char *path)
 int directories_format_all(const struct node_options *options, bool ignore_formatted, bool *missing)
 {
     struct process process = {0};
+    uint32_t metadata = options->metadata_dir;
     struct node node = {.process = &process,
                         .options = *options,
                         .io = options->io,
                         .mem = io_mem(options->io),
                         .say = options->say};
-    for (uint32_t i = 0; i < options->log_dir_count; i++) {
+    for (uint32_t i = 0; i < node_dir_count(options); i++) {
         int result = directories_read(&node, options->log_dirs[i], false, &missing[i]);
         if (result == 0 && !missing[i]) result = directories_check(&node, options->log_dirs[i]);
         if (result != 0) return result;
@@ -218,9 +235,10 @@ int directories_format_all(const struct node_options *options, bool ignore_forma
             options->log_dirs[i]);
         return -EEXIST;
     }
-    int result = directories_check_metadata(&node, missing[0]);
+    int result = directories_check_metadata(&node, missing[metadata]);
     if (result == 0) result = directories_cluster(&node);
-    for (uint32_t i = 0; i < options->log_dir_count && result == 0; i++) {
+    for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {
+        uint32_t i = directories_index(options, step);
         if (missing[i]) result = directories_format(&node, i);
         if (result != 0)
             say(node.say, SAY_ERROR, SAY_IN_NODE, "could not format \"%s\": %s",
@@ -267,7 +285,7 @@ static bool directories_remove_entry(void *context, const char *name)
 
 void directories_undo_format(struct node *node, uint32_t were_empty)
 {
-    for (uint32_t i = 0; i < node->options.log_dir_count; i++) {
+    for (uint32_t i = 0; i < node_dir_count(&node->options); i++) {
         struct directories_removal removal = {node->io, node->options.log_dirs[i]};
         struct directories_path meta;
         if ((were_empty & 1u << i) == 0) continue;
@@ -293,7 +311,7 @@ static int directories_format_at_start(struct node *node, uint32_t i, bool optio
             "could not format data directory \"%s\": %s; choose another with --data DIR or "
             "log.dirs",
             node->options.log_dirs[i], say_errno(result));
-    if (result == 0 && i == 0 && !node->options.broker_only &&
+    if (result == 0 && i == node->options.metadata_dir && !node->options.broker_only &&
         node->options.quorum == NODE_QUORUM_JOIN)
         say(node->say, SAY_INFO, SAY_IN_NODE,
             "formatted as an observer of an existing quorum; the controllers of a new cluster need "
@@ -301,20 +319,42 @@ static int directories_format_at_start(struct node *node, uint32_t i, bool optio
     return result;
 }
 
+/* Beside a separate metadata.log.dir, a disk that is not mounted would empty every partition. */
+static int directories_check_data(struct node *node, const bool *missing)
+{
+    const struct node_options *options = &node->options;
+    const char *metadata = options->log_dirs[options->metadata_dir];
+    for (uint32_t i = 0; i < options->log_dir_count; i++)
+        if (!missing[i]) return 0;
+    if (options->controller_only || missing[options->metadata_dir] ||
+        !directories_was_used(node, metadata))
+        return 0;
+    say(node->say, SAY_ERROR, SAY_IN_NODE,
+        "no directory of log.dirs is formatted, but metadata.log.dir \"%s\" has been used; mount the data disk, or run `dohle format --ignore-formatted` if it is lost",
+        metadata);
+    return -ENOENT;
+}
+
 int directories_open(struct node *node, uint32_t *were_empty)
 {
+    const struct node_options *options = &node->options;
+    uint32_t metadata = options->metadata_dir;
     bool missing[LOG_DIRS_MAX] = {false};
     int result = 0;
-    for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++)
-        result =
-            directories_read(node, node->options.log_dirs[i], i > 0 && !missing[0], &missing[i]);
-    if (result == 0) result = directories_check_metadata(node, missing[0]);
+    for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {
+        uint32_t i = directories_index(options, step);
+        result = directories_read(node, options->log_dirs[i], step > 0 && !missing[metadata],
+                                  &missing[i]);
+    }
+    if (result == 0) result = directories_check_metadata(node, missing[metadata]);
+    if (result == 0) result = directories_check_data(node, missing);
     if (result == 0) result = directories_cluster(node);
-    for (uint32_t i = 0; i < node->options.log_dir_count && result == 0; i++) {
+    for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {
+        uint32_t i = directories_index(options, step);
         if (!missing[i]) continue;
-        if (node->options.broker_only && directories_is_empty(node, node->options.log_dirs[i]))
+        if (options->broker_only && directories_is_empty(node, options->log_dirs[i]))
             *were_empty |= 1u << i;
-        result = directories_format_at_start(node, i, !missing[0]);
+        result = directories_format_at_start(node, i, !missing[metadata]);
     }
     return result;
 }

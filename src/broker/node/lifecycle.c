@@ -322,8 +322,12 @@ int64_t lifecycle_turn(struct node *node)
 
 static void on_directory_offline(struct logs_watch *watch, uint32_t directory)
 {
-    (void)directory;
-    process_wake_metadata(container_of(watch, struct lifecycle, logs_watch)->node->process);
+    struct lifecycle *life = container_of(watch, struct lifecycle, logs_watch);
+    struct node *node = life->node;
+    /* The metadata log reports the failure of its own directory. */
+    if (directory != node->options.metadata_dir && directory_sets(node).online == 0)
+        life->failed = "all log directories are offline";
+    process_wake_metadata(node->process);
 }
 
 bool lifecycle_start(struct node *node)

@@ -56,7 +56,8 @@ static int node_logs(struct node *node)
     };
     struct logs_options options = {
         .paths = node->options.log_dirs,
-        .path_count = node->options.log_dir_count,
+        .path_count = node_dir_count(&node->options),
+        .last_is_metadata = node->options.metadata_dir == node->options.log_dir_count,
         .node_id = node->options.node_id,
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,
@@ -153,7 +154,7 @@ static bool node_logs_turn(struct node *node, int64_t *next_ms)
 static uint32_t node_logs_full(const struct node *node)
 {
     uint32_t full = 0;
-    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++)
+    for (uint32_t i = 0; i < node_dir_count(&node->options); i++)
         full += logs_dir_full(node->logs, i);
     return full;
 }

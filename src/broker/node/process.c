@@ -50,7 +50,7 @@ static bool all_shards(const struct process *process, bool (*holds)(const struct
 static uint32_t offline_directories(const struct process *process)
 {
     uint32_t count = 0;
-    for (uint32_t index = 0; index < process->peers[0]->options.log_dir_count; index++) {
+    for (uint32_t index = 0; index < node_dir_count(&process->peers[0]->options); index++) {
         struct log_dir_info dir = {0};
         for (uint32_t i = 0; i < process->shard_count && dir.error == 0; i++)
             logs_dir_info(process->peers[i]->logs, index, &dir);
@@ -398,8 +398,7 @@ void process_fail(struct node *node, const char *reason)
     node_stop(node->process);
 }
 
-/* Without its metadata a node cannot serve, and only a restart reads it again. The metadata log is
- * in a log directory, so this also covers the failure of the last one. */
+/* Without its metadata a node cannot serve, and only a restart reads it again. */
 static void exit_if_failed(struct node *node)
 {
     struct process *process = node->process;

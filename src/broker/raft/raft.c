@@ -270,8 +270,10 @@ static int attach_log(struct raft *raft)
         .topic = VIEW(QUORUM_TOPIC),
         .topic_id = quorum_topic_id,
         .config = &config,
-        .directory = 0,
+        .directory = raft->node->options.metadata_dir,
         .on_disk = true,
+        /* A Kafka controller leaves the clean shutdown marker in place, even if it crashes. */
+        .recover = raft->node->options.controller_only,
     };
     int result = logs_replica(raft->node->logs, &want, &raft->log);
     if (result == LOG_OK) log_watch_add(raft->log, &raft->watch);
@@ -282,7 +284,7 @@ static int attach_log(struct raft *raft)
 static int create_directory(struct raft *raft)
 {
     int result = io_disk_mkdir(raft->node->io, raft->dir);
-    if (result == 0) result = io_disk_sync_dir(raft->node->io, raft->node->options.log_dirs[0]);
+    if (result == 0) result = io_disk_sync_dir(raft->node->io, raft->log_dir);
     return result == -EEXIST ? 0 : result;
 }
 
@@ -292,6 +294,7 @@ struct raft *raft_new(struct node *node, struct raft_listener *listener)
     if (raft == NULL) return NULL;
     raft->node = node;
     raft->listener = listener;
+    raft->log_dir = node->options.log_dirs[node->options.metadata_dir];
     raft->persist.due_ms = INT64_MAX;
     raft->catch_up_offset = raft->logged_leader = -1;
     raft->watch.moved = on_log_event;
@@ -306,8 +309,7 @@ struct raft *raft_new(struct node *node, struct raft_listener *listener)
     arena_init(&raft->arena, node->mem, 0);
     arena_init(&raft->bootstrap_arena, node->mem, 0);
     sink_init(&raft->sink, node->mem, METADATA_BATCH_BYTES_MAX);
-    (void)snprintf(raft->dir, sizeof(raft->dir), "%s/%s-0", node->options.log_dirs[0],
-                   QUORUM_TOPIC);
+    (void)snprintf(raft->dir, sizeof(raft->dir), "%s/%s-0", raft->log_dir, QUORUM_TOPIC);
     int result = listener == NULL || node->options.quorum != NODE_QUORUM_STANDALONE
                      ? create_directory(raft)
                      : 0;

@@ -63,6 +63,7 @@ struct raft {
     struct raft_listener *listener;
     enum raft_state state;
     const char *failed;
+    const char *log_dir; /* metadata.log.dir, which contains `dir`. */
     char dir[METADATA_PATH_BYTES];
     struct quorum *quorum;
     struct quorum_config config;

@@ -15,7 +15,7 @@
     "its segments do not continue its newest snapshot; restore the missing .log or .checkpoint files"
 
 #define NO_METADATA                                                                                \
-    "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs"
+    "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs, or metadata.log.dir"
 
 struct loading {
     struct raft *raft;
@@ -53,7 +53,7 @@ static void describe_self(const struct node *node, struct own_entry *out)
     struct log_dir_info dir;
     struct view names = broker_setting(node, VIEW("controller.listener.names"));
     *out = (struct own_entry){0};
-    logs_dir_info(node->logs, 0, &dir);
+    logs_dir_info(node->logs, node->options.metadata_dir, &dir);
     raft_self_voter(node, dir.directory_id, out->endpoints, &out->voter);
     for (uint32_t i = 0; i < MIN(names.size, NODE_NAME_BYTES - 1) && names.data[i] != ','; i++)
         out->listener[i] = (char)toupper(names.data[i]);
@@ -172,8 +172,7 @@ static int load_snapshots(struct raft *raft)
     /* Before Kafka 4.4 the bootstrap records had a file of their own. */
     if ((result == 0 || result == -ENOENT) && raft->bootstrap_count == 0 &&
         raft->listener != NULL && raft->newest.end == 0)
-        result = metadata_file_read(io, raft->node->options.log_dirs[0], "bootstrap.checkpoint",
-                                    &reader);
+        result = metadata_file_read(io, raft->log_dir, "bootstrap.checkpoint", &reader);
     if (raft->bootstrap_arena.failed) return -ENOMEM;
     if (result != 0 && result != -ENOENT) return result; /* A later snapshot replaces it. */
     if (raft->newest.end == 0) return 0;

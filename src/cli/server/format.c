@@ -237,7 +237,7 @@ static int format_directories(struct cli *cli, struct io *io)
     if (code == CLI_OK &&
         directories_format_all(node, cli_has(cli, "ignore-formatted"), formatted) != 0)
         code = CLI_FAILED;
-    for (uint32_t i = 0; code == CLI_OK && i < node->log_dir_count; i++)
+    for (uint32_t i = 0; code == CLI_OK && i < node_dir_count(node); i++)
         out_format(&cli->out, "%s: %sformatted for node %d of cluster %s\n", node->log_dirs[i],
                    formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
     arena_free(&format.arena);

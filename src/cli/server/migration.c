@@ -112,9 +112,8 @@ static bool read_segment(void *context, const char *name)
 static bool load_metadata(struct migration *m)
 {
     struct metadata_checkpoint oldest, newest = {0};
-    struct view separate = settings_given(&m->settings, VIEW("metadata.log.dir"));
     (void)snprintf(m->log, sizeof(m->log), "%s/" QUORUM_TOPIC "-0",
-                   separate.size > 0 ? (const char *)separate.data : m->settings.log_dirs[0]);
+                   m->settings.log_dirs[m->settings.metadata_dir]);
     int result = metadata_checkpoint_range(m->node.io, m->log, &oldest, &newest);
     if (result == 0) {
         result = metadata_checkpoint_read(m->node.io, m->log, newest,
@@ -207,7 +206,7 @@ static int check(struct migration *m, const char *file)
     if (loaded != CLI_OK && settings->log_dir_count == 0) return CLI_FAILED;
     m->node.options.node_id = settings->node_id;
     m->node.options.controller_only = settings->controller_only;
-    for (uint32_t i = 0; i < settings->log_dir_count; i++)
+    for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++)
         check_directory(m, settings->log_dirs[i]);
     m->node.options.setting = settings_given;
     m->node.options.setting_context = settings;

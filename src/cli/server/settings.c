@@ -243,15 +243,25 @@ static void read_log_dirs(struct settings *settings, const struct settings_sourc
         settings_fault(settings, name, "must contain at least one directory");
 }
 
-static void check_metadata_dir(struct settings *settings)
+static void read_metadata_dir(struct settings *settings, const struct settings_source *source)
 {
-    struct view folder = settings_given(settings, VIEW("metadata.log.dir"));
-    if (folder.size > 0 && settings->log_dir_count > 0 &&
-        !same_path(absolute(settings, folder), settings->log_dirs[0]))
-        settings_fault(
-            settings, "metadata.log.dir",
-            "a separate metadata directory is not supported; it must be the first log directory, %s",
-            settings->log_dirs[0]);
+    static const char name[] = "metadata.log.dir";
+    struct view given = settings_given(settings, view_of_string(name));
+    if (given.size == 0 || settings->log_dir_count == 0) return;
+    const char *path = absolute(settings, given);
+    uint32_t index = 0;
+    while (index < settings->log_dir_count && !same_path(path, settings->log_dirs[index]))
+        index++;
+    bool separate = index == settings->log_dir_count;
+    if (separate && source->data != NULL) { /* The metadata describes the file's log.dirs. */
+        settings_fault(settings, name,
+                       "a separate directory requires log.dirs, not --data or --test");
+    } else if (index == LOG_DIRS_MAX) {
+        settings_fault(settings, name, "more than %u directories with log.dirs", LOG_DIRS_MAX);
+    } else {
+        settings->metadata_dir = index;
+        if (separate) settings->log_dirs[index] = path;
+    }
 }
 
 /* ---- loading --------------------------------------------------------------------------------- */
@@ -311,7 +321,7 @@ bool settings_load(struct settings *settings,
     check_limits(settings);
     read_log_dirs(settings, source);
     settings_listeners(settings);
-    check_metadata_dir(settings);
+    read_metadata_dir(settings, source);
     settings_check_quorum(settings);
     settings_check_authorizer(settings);
     settings_check_unsupported(settings);

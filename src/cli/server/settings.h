@@ -37,6 +37,7 @@ struct settings {
     bool loopback;                      /* `listeners` is not given. */
     const char *log_dirs[LOG_DIRS_MAX]; /* Absolute. */
     uint32_t log_dir_count;
+    uint32_t metadata_dir; /* As in struct node_options. */
 };
 
 /* Read and check. False: an error was said (or there was no memory, which is said too). */

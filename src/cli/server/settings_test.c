@@ -203,7 +203,6 @@ static void refused(void **state)
         {"max.connections.per.ip=0",                                                         "max.connections.per.ip.overrides"                                },
         {"queued.max.request.bytes=1000",                                                    "must not be less than socket.request.max.bytes"                  },
         {"authorizer.class.name=org.example.Own",                                            "no ACL would be enforced"                                        },
-        {"log.dirs=/a,/b\nmetadata.log.dir=/b",                                              "must be the first log directory, /a"                             },
         {"log.dirs=/a,/a",                                                                   "duplicate directory /a"                                          },
         {"listeners=",                                                                       "must not be empty"                                               },
         {"listeners=PLAINTEXT:9092",                                                         "entry 1 is not NAME://HOST:PORT"                                 },
