@@ -153,6 +153,8 @@ enum io_compute_lane {
     IO_COMPUTE_MESSAGE,
     IO_COMPUTE_AUTH,
     IO_COMPUTE_NETWORK,
+    IO_COMPUTE_METADATA,
+    IO_COMPUTE_COMMIT,
     IO_COMPUTE_LANES
 };
 
@@ -160,7 +162,9 @@ enum io_compute_lane {
  * has the shard's priority and is for jobs that limit their own cost; LONG runs at background
  * priority. MESSAGE has the shard's priority and decodes, encodes and frees large messages. AUTH
  * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
- * another server, with a timeout. The simulator treats all as io_job. */
+ * another server, with a timeout. METADATA and COMMIT are for disk work that the quorum waits for:
+ * the jobs of the metadata log, and the directory syncs of commits. The simulator treats all as
+ * io_job. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,

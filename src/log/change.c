@@ -279,7 +279,7 @@ static bool change_checkpointed(struct log *log)
         log->recovery_cap = floor == UINT32_MAX ? 0 : log->segments[floor]->base;
         log->change_barrier = log_checkpoint_barrier(log->directory);
     }
-    return log_checkpoint_passed(log->directory, log->change_barrier);
+    return log->unlisted || log_checkpoint_passed(log->directory, log->change_barrier);
 }
 
 static void change_start(struct log *log)

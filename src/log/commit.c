@@ -297,7 +297,10 @@ static void commit_start(struct log_directory *directory)
         commit->waiting++;
         logs->in_flight++;
         commit->names.done = commit_names_done;
-        io_job(logs->io, &commit->names, commit_names_run, commit);
+        if (logs->options.has_peers)
+            io_compute(logs->io, &commit->names, IO_COMPUTE_COMMIT, commit_names_run, commit);
+        else
+            io_job(logs->io, &commit->names, commit_names_run, commit);
     }
     if (commit->waiting > 0) return;
     /* A postponed commit has synced every file, and the logs with new names are gone. */

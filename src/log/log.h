@@ -126,6 +126,12 @@ int64_t log_last_stable(const struct log *log); /* Upper end for read_committed.
  * the metadata log, whose own answers wait for the durable end also with LOG_ACK_REPLICATED. */
 void log_commit_eagerly(struct log *log);
 
+/* As io_job(), on the thread that runs this log's jobs. See logs_options.has_peers. */
+void log_job(struct log *log,
+             struct io_op *op,
+             int64_t (*run)(struct io *io, void *argument),
+             void *argument);
+
 /* Tell the high watermark: clamped to [start, assigned]. It may only fall by truncation or where
  * the caller's rules allow. Written to replication-offset-checkpoint by the manager. */
 void log_set_high_watermark(struct log *log, int64_t offset);

@@ -52,6 +52,7 @@ struct logs_options {
     const char *const *paths; /* log.dirs, absolute. Borrowed for the call; paths are copied. */
     uint32_t path_count;      /* 1 .. LOG_DIRS_MAX. */
     bool last_is_metadata; /* The last path is a separate metadata.log.dir: it has no replicas. */
+    bool has_peers; /* Other nodes may wait: commits and the metadata log get their own threads. */
     int32_t node_id;
     enum log_ack ack;
     uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */

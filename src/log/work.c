@@ -51,13 +51,24 @@ static void work_done(struct io_op *op)
     work_end(work, op->result);
 }
 
+void log_job(struct log *log,
+             struct io_op *op,
+             int64_t (*run)(struct io *io, void *argument),
+             void *argument)
+{
+    if (log->unlisted && log->logs->options.has_peers)
+        io_compute(log->logs->io, op, IO_COMPUTE_METADATA, run, argument);
+    else
+        io_job(log->logs->io, op, run, argument);
+}
+
 static void work_submit(struct log_work *work)
 {
     struct logs *logs = work->log->logs;
     if (work->snapshot != NULL && producers_snapshot_step(work->snapshot))
         list_prepend(&logs->deferred, &work->deferred);
     else
-        io_job(logs->io, &work->op, work->run, work);
+        log_job(work->log, &work->op, work->run, work);
 }
 
 static void work_start(struct log_work *work)

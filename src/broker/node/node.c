@@ -58,6 +58,7 @@ static int node_logs(struct node *node)
         .paths = node->options.log_dirs,
         .path_count = node_dir_count(&node->options),
         .last_is_metadata = node->options.metadata_dir == node->options.log_dir_count,
+        .has_peers = broker_setting(node, VIEW("controller.listener.names")).size > 0,
         .node_id = node->options.node_id,
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,

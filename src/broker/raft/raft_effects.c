@@ -44,7 +44,7 @@ static void persist_start(struct raft *raft)
     memcpy(persist->text->data, text.data, text.size);
     persist->due_ms = INT64_MAX;
     persist->op.done = persist_done;
-    io_job(raft->node->io, &persist->op, persist_run, raft);
+    log_job(raft->log, &persist->op, persist_run, raft);
 }
 
 /* ---- control records ------------------------------------------------------------------------- */

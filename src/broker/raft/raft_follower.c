@@ -231,7 +231,7 @@ int64_t raft_rewrite_turn(struct raft *raft)
     if (rewrite->state == REWRITE_DOWNLOADED && raft->snapshot == NULL) {
         rewrite->state = REWRITE_RUNNING;
         rewrite->op.done = store_done;
-        io_job(raft->node->io, &rewrite->op, store_run, raft);
+        log_job(raft->log, &rewrite->op, store_run, raft);
     } else if (rewrite->state == REWRITE_STORED) {
         raft->oldest = raft->newest;
         rewrite->state = REWRITE_RUNNING;

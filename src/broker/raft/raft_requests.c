@@ -245,7 +245,7 @@ void raft_handle_fetch_snapshot(struct shard *shard, struct request *request)
     };
     read->op.done = raft_snapshot_done;
     raft->reads++;
-    io_job(shard->io, &read->op, raft_snapshot_read, read);
+    log_job(raft->log, &read->op, raft_snapshot_read, read);
 }
 
 /* ---- Vote, BeginQuorumEpoch, EndQuorumEpoch -------------------------------------------------- */

@@ -39,7 +39,7 @@ void look_begin(struct look_job *job,
     log->looking = true;
     log->holds++;
     log->logs->in_flight++;
-    io_job(log->logs->io, &job->op, run, job);
+    log_job(log, &job->op, run, job);
 }
 
 struct segment *look_ended(struct look_job *job)
