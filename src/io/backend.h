@@ -39,6 +39,11 @@ struct io_backend {
     int (*sync_dir)(struct io *io, const char *path);
     /* Optional: else one after the other. */
     int (*sync_all)(struct io *io, const struct io_sync *parts, uint32_t count);
+    /* NULL: one after the other. */
+    int (*parallel)(struct io *io,
+                    int (*run)(const void *items, uint32_t index),
+                    const void *items,
+                    uint32_t count);
     int (*rename)(struct io *io, const char *from, const char *to);
     int (*unlink)(struct io *io, const char *path);
     int (*mkdir)(struct io *io, const char *path);

@@ -284,6 +284,18 @@ int io_disk_sync_all(struct io *io, const struct io_sync *parts, uint32_t count)
                                                      : sync_in_turn(io, parts, count));
 }
 
+int io_disk_parallel(struct io *io,
+                     int (*run)(const void *items, uint32_t index),
+                     const void *items,
+                     uint32_t count)
+{
+    if (io->backend->parallel != NULL) return io->backend->parallel(io, run, items, count);
+    int result = 0;
+    for (uint32_t i = 0; i < count; i++)
+        result = io_sync_result(result, run(items, i));
+    return result;
+}
+
 int io_disk_rename(struct io *io, const char *from, const char *to)
 {
     return (int)counted(io, io->backend->rename(io, from, to));

@@ -230,6 +230,12 @@ struct io_sync {
  * In no order: who needs one asks twice. 0, or -errno of one that failed: then nothing may be
  * believed about any. */
 int io_disk_sync_all(struct io *io, const struct io_sync *parts, uint32_t count);
+/* Call `run` for each index below `count`, on several threads at once, so that their syncs overlap.
+ * `run` may do what a job may. Returns when all have ended: 0, or the -errno of one that failed. */
+int io_disk_parallel(struct io *io,
+                     int (*run)(const void *items, uint32_t index),
+                     const void *items,
+                     uint32_t count);
 int io_disk_rename(struct io *io, const char *from, const char *to);
 int io_disk_unlink(struct io *io, const char *path);
 int io_disk_mkdir(struct io *io, const char *path); /* -EEXIST if there. */

@@ -11,12 +11,21 @@
 #include "record/sink.h"
 #include "sys/say.h"
 
+/* Logs are closed in parallel batches, limited in count and in the size of their snapshots. */
+#define CLOSE_BATCH_LOGS  64u
+#define CLOSE_BATCH_BYTES (256u * 1024u)
+
+struct close_job {
+    struct log *log;
+    struct producers_snapshot snapshot;
+    struct sink epochs;
+    int error;
+};
+
 static int close_segment(struct log *log, struct segment *segment)
 {
     struct io *io = log->logs->io;
     if (!segment->offsets.loaded || segment->sealed) return 0;
-    if (!index_reserve(log->logs->mem, &segment->times, 1)) return -ENOMEM;
-    segment_finish_times(segment);
     struct index *const indexes[] = {&segment->offsets, &segment->times, &segment->txns};
     static const char *const suffixes[] = {".index", ".timeindex", ".txnindex"};
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
@@ -30,43 +39,44 @@ static int close_segment(struct log *log, struct segment *segment)
     return disk_write_synced(io, log_path(log, name.text).text, VIEW_EMPTY);
 }
 
-static int close_snapshot(struct log *log)
+/* All that needs the shard's memory. False: there is none. */
+static bool close_prepare(struct close_job *job, struct log *log)
 {
-    if (log->producers.snapshot_end == log->end) return 0;
-    struct producers_snapshot snapshot;
-    producers_snapshot_begin(&log->producers, &snapshot);
-    struct view bytes = producers_snapshot_bytes(&snapshot);
-    struct disk_path path = log_path(log, segment_file_name(log->end, ".snapshot").text);
-    int error = bytes.size == 0 ? -ENOMEM : disk_write_synced(log->logs->io, path.text, bytes);
-    producers_snapshot_free(&snapshot);
-    return error;
+    *job = (struct close_job){.log = log};
+    sink_init(&job->epochs, log->logs->mem, UINT32_MAX);
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        struct segment *segment = log->segments[i];
+        if (!segment->offsets.loaded || segment->sealed) continue;
+        if (!index_reserve(log->logs->mem, &segment->times, 1)) return false;
+        segment_finish_times(segment);
+    }
+    if (log->producers.snapshot_end != log->end) {
+        producers_snapshot_begin(&log->producers, &job->snapshot);
+        if (producers_snapshot_bytes(&job->snapshot).size == 0) return false;
+    }
+    if (log->epochs.dirty) epochs_write(&log->epochs, log->end, &job->epochs);
+    return job->epochs.fault == SINK_OK;
 }
 
-static int close_epochs(struct log *log)
+/* On any thread. */
+static int close_run(const void *jobs, uint32_t index)
 {
-    if (!log->epochs.dirty) return 0;
-    struct sink out;
-    sink_init(&out, log->logs->mem, UINT32_MAX);
-    epochs_write(&log->epochs, log->end, &out);
-    int error = out.fault == SINK_OK ? 0 : -ENOMEM;
-    if (error == 0)
-        error =
-            disk_replace(log->logs->io, log_folder(log).text, CHECKPOINT_EPOCHS, sink_view(&out));
-    if (error == 0) log->epochs.dirty = false;
-    sink_free(&out);
-    return error;
-}
-
-int log_close_files(struct log *log)
-{
-    assert(log->state == LOG_READY);
-    int error = 0;
+    struct close_job *job = ((struct close_job *const *)jobs)[index];
+    struct log *log = job->log;
+    struct io *io = log->logs->io;
+    int error = job->error;
     for (uint32_t i = 0; i < log->segment_count && error == 0; i++)
         error = close_segment(log, log->segments[i]);
-    if (error == 0) error = close_snapshot(log);
-    if (error == 0) error = log_resume_drop(log->logs->io, log, log->end, 0);
-    if (error == 0) error = close_epochs(log);
-    if (error == 0) error = io_disk_sync_dir(log->logs->io, log_folder(log).text);
+    if (error == 0 && log->producers.snapshot_end != log->end)
+        error =
+            disk_write_synced(io, log_path(log, segment_file_name(log->end, ".snapshot").text).text,
+                              sink_view(&job->snapshot.bytes));
+    if (error == 0) error = log_resume_drop(io, log, log->end, 0);
+    if (error == 0 && log->epochs.dirty) /* Also syncs the directory. */
+        error = disk_replace(io, log_folder(log).text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
+    else if (error == 0)
+        error = io_disk_sync_dir(io, log_folder(log).text);
+    job->error = error;
     return error;
 }
 
@@ -81,7 +91,31 @@ struct closing {
     struct log_directory *directory;
     int error;
     bool broken; /* A log could not be opened: no mark. */
+    struct close_job jobs[CLOSE_BATCH_LOGS];
+    uint32_t job_count;
+    uint64_t snapshot_bytes;
 };
+
+static void close_batch(struct closing *closing)
+{
+    struct close_job *jobs[CLOSE_BATCH_LOGS] = {NULL};
+    for (uint32_t i = 0; i < closing->job_count; i++)
+        jobs[i] = &closing->jobs[i];
+    if (io_disk_parallel(closing->directory->logs->io, close_run, jobs, closing->job_count) != 0)
+        closing->broken = true;
+    for (uint32_t i = 0; i < closing->job_count; i++) {
+        struct close_job *job = &closing->jobs[i];
+        producers_snapshot_free(&job->snapshot);
+        sink_free(&job->epochs);
+        if (job->error == 0) job->log->epochs.dirty = false;
+        if (job->error == 0 || closing->error != 0) continue;
+        log_report(job->log, "will be recovered at the next start: could not write to \"%s\": %s",
+                   log_folder(job->log).text, say_errno(job->error));
+        if (!disk_is_bad_path(job->error)) closing->error = job->error;
+    }
+    closing->job_count = 0;
+    closing->snapshot_bytes = 0;
+}
 
 static bool close_log(void *context, struct log *log)
 {
@@ -93,12 +127,12 @@ static bool close_log(void *context, struct log *log)
         closing->broken = true;
         return true;
     }
-    int error = log_close_files(log);
-    if (error == 0) return true;
-    log_report(log, "will be recovered at the next start: could not write to \"%s\": %s",
-               log_folder(log).text, say_errno(error));
-    closing->broken = true;
-    if (!disk_is_bad_path(error)) closing->error = error;
+    struct close_job *job = &closing->jobs[closing->job_count++];
+    if (!close_prepare(job, log)) job->error = -ENOMEM;
+    closing->snapshot_bytes += job->snapshot.bytes.size_bytes;
+    if (closing->job_count >= MIN(CLOSE_BATCH_LOGS, log->logs->files_max) ||
+        closing->snapshot_bytes >= CLOSE_BATCH_BYTES)
+        close_batch(closing);
     return closing->error == 0;
 }
 
@@ -110,6 +144,7 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     log_files_shed(logs);
     struct closing closing = {.directory = directory, .broken = log_missing_unrecovered(directory)};
     logs_each(logs, close_log, &closing);
+    close_batch(&closing);
     int error = closing.error;
     if (!parts_first(logs)) {
         if (error == 0 && !closing.broken) directory->closed = true;

@@ -701,9 +701,6 @@ void move_paths_free(struct log_move *move);
 void move_prepare(struct log_move *move);
 void move_swap(struct log_move *move);
 
-/* close.c */
-MUST_USE int log_close_files(struct log *log);
-
 /* write.c */
 MUST_USE struct log_write *log_write_room(struct log *log, struct segment *segment);
 void log_write_put(struct log_write *write,

@@ -442,6 +442,7 @@ const struct io_backend posix_backend = {
     .sync = posix_sync,
     .sync_dir = posix_sync_dir,
     .sync_all = posix_sync_all,
+    .parallel = posix_parallel,
     .rename = posix_rename,
     .unlink = posix_unlink,
     .mkdir = posix_mkdir,

@@ -166,6 +166,10 @@ void posix_cache_closing(struct io *io, const struct io_file *file);
 int posix_sync(struct io *io, struct io_file *file);
 int posix_sync_dir(struct io *io, const char *path);
 int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count);
+int posix_parallel(struct io *io,
+                   int (*run)(const void *items, uint32_t index),
+                   const void *items,
+                   uint32_t count);
 int64_t posix_durable(struct io_file **files, uint32_t count);
 
 /* posix_filesystem.c */

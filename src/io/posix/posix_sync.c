@@ -47,6 +47,9 @@ int posix_sync_dir(struct io *io, const char *path)
 
 /* ---- many syncs in parallel ------------------------------------------------------------------ */
 
+#define THREADS_MAX 16u
+_Static_assert(POSIX_SYNC_THREADS <= THREADS_MAX, "sync_each() has room for them");
+
 /* One thread's work: every `step`-th item from `first` on. */
 struct share {
     int (*sync)(const void *items, uint32_t index);
@@ -67,12 +70,12 @@ static void *share_run(void *argument)
 static int sync_each(int (*sync)(const void *items, uint32_t index),
                      const void *items,
                      uint32_t count,
-                     bool parallel)
+                     uint32_t thread_count)
 {
-    struct share shares[POSIX_SYNC_THREADS];
-    pthread_t threads[POSIX_SYNC_THREADS];
-    bool started[POSIX_SYNC_THREADS] = {false};
-    uint32_t used = parallel ? MIN(count, POSIX_SYNC_THREADS) : 1;
+    struct share shares[THREADS_MAX];
+    pthread_t threads[THREADS_MAX];
+    bool started[THREADS_MAX] = {false};
+    uint32_t used = MIN(count, thread_count);
     for (uint32_t i = used; i-- > 0;) {
         shares[i] = (struct share){sync, items, i, used, count, 0};
         started[i] = i > 0 && posix_thread(&threads[i], share_run, &shares[i]);
@@ -95,7 +98,15 @@ static int sync_part_at(const void *parts, uint32_t index)
 
 int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count)
 {
-    return syncs_are_off(io) ? 0 : sync_each(sync_part_at, parts, count, true);
+    return syncs_are_off(io) ? 0 : sync_each(sync_part_at, parts, count, POSIX_SYNC_THREADS);
+}
+
+int posix_parallel(struct io *io,
+                   int (*run)(const void *items, uint32_t index),
+                   const void *items,
+                   uint32_t count)
+{
+    return sync_each(run, items, count, syncs_are_off(io) ? 1 : THREADS_MAX);
 }
 
 /* ---- commits --------------------------------------------------------------------------------- */
@@ -131,9 +142,9 @@ int64_t posix_durable(struct io_file **files, uint32_t count)
     bool many = count > POSIX_SYNCFS_FILES;
     enum posix_sync_method method = many ? posix_sync_method(files[0]) : POSIX_SYNC_EACH_FILE;
     if (method == POSIX_SYNC_FILESYSTEM) return sync_filesystem(files, count);
-    if (method == POSIX_SYNC_IN_MEMORY) return sync_each(sync_file_at, files, count, false);
+    if (method == POSIX_SYNC_IN_MEMORY) return sync_each(sync_file_at, files, count, 1);
     /* Only a hint that starts all write-back together; it consumes no error. */
     for (uint32_t i = 0; i < count; i++)
         (void)sync_file_range(files[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-    return sync_each(sync_file_at, files, count, many);
+    return sync_each(sync_file_at, files, count, many ? POSIX_SYNC_THREADS : 1);
 }
