@@ -296,8 +296,9 @@ static int append_admit(struct log *log, const struct log_append *in)
     if (last != LOG_OK) return last;
     int room = logs_space_admit(log->logs, in);
     if (room != LOG_OK) return room;
-    if (directory->unsynced_bytes > 0 &&
-        directory->unsynced_bytes + in->size_bytes > directory->unsynced_max) {
+    /* Producers can keep the backlog full, which must not starve the metadata log. */
+    uint64_t limit = (uint64_t)directory->unsynced_max * (log->unlisted ? 2 : 1);
+    if (directory->unsynced_bytes > 0 && directory->unsynced_bytes + in->size_bytes > limit) {
         directory->commit_wanted = true; /* Its end is what the append waits for. */
         return LOG_E_BUSY;
     }
