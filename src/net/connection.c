@@ -211,6 +211,8 @@ static void drop_in(struct connection *connection)
 {
     if (connection->shard->state->favoured == connection)
         connection->shard->state->favoured = NULL; /* The next one may end its frame. */
+    if (connection->shard->state->favoured_peer == connection)
+        connection->shard->state->favoured_peer = NULL;
     release_in(connection);
 }
 
@@ -359,24 +361,43 @@ void connection_resumed(struct connection *connection)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* May it be read now? The budget stops new frames; of those begun, one goes on, so that there is
- * always one that ends. Beside that frame, a quarter more is for who has nothing here yet: large
- * frames of slow clients do not shut out the small ones of others. */
-static bool may_read(struct connection *connection)
+/* Produce requests hold the budget until they are replicated, so followers and the quorum are read
+ * beyond it: enough to see what a frame is, and one of their larger frames at a time. Returns how
+ * many bytes. */
+static uint32_t peer_allowance(struct connection *connection)
+{
+    struct shard_state *state = connection->shard->state;
+    if (connection->pausable) return 0;
+    if (connection->in == NULL) return CONNECTION_BUF_MIN;
+    struct window in = staged(connection);
+    if (in.end - in.at < 4 ||
+        !is_cluster_traffic(connection, view_of(in.buf->data + in.at + 4, in.end - in.at - 4)))
+        return 0;
+    if (state->favoured_peer == NULL) state->favoured_peer = connection;
+    state->peer_waits |= state->favoured_peer != connection;
+    return state->favoured_peer == connection ? UINT32_MAX : 0;
+}
+
+/* How many bytes may be read now? The budget stops new frames; of those begun, one goes on, so that
+ * there is always one that ends. Beside that frame, a quarter more is for who has nothing here yet:
+ * large frames of slow clients do not shut out the small ones of others. */
+static uint32_t read_allowance(struct connection *connection)
 {
     struct shard_state *state = connection->shard->state;
     if (state->held_all && connection->pausable) {
         connection->holds |= CONNECTION_SHARD_HELD;
-        return false;
+        return 0;
     }
     uint64_t limit = state->settings.receive_budget_bytes;
     if (connection->in == NULL && limit > 0) limit += limit / 4 + state->settings.request_max_bytes;
-    if (limit == 0 || state->budget_used_bytes < limit) return true;
+    if (limit == 0 || state->budget_used_bytes < limit) return UINT32_MAX;
     if (state->favoured == NULL && connection->in != NULL) state->favoured = connection;
-    if (state->favoured == connection) return true;
+    if (state->favoured == connection) return UINT32_MAX;
+    uint32_t allowed = peer_allowance(connection);
+    if (allowed > 0) return allowed;
     connection->holds |= CONNECTION_NO_BUDGET;
     metric_add(&connection->shard->metrics, METRIC_HELD_BUDGET, 1);
-    return false;
+    return 0;
 }
 
 /* Where to receive to: the shard's buffer, or behind what is there. False: there is no room now. */
@@ -428,13 +449,14 @@ static bool receive(struct connection *connection)
     if (connection->doomed != NULL || connection_has_frame(connection)) return false;
     if (connection->input_ended || connection->growing) return false;
     learn_after(connection);
-    if (!may_read(connection)) {
+    uint32_t allowed = read_allowance(connection);
+    if (allowed == 0) {
         hold(connection, true, io_now_ms(shard->io));
         connection_watch(connection);
         return false;
     }
     if (!receive_room(connection, &in)) return false;
-    uint32_t room = in.buf->size_bytes - in.end;
+    uint32_t room = MIN(in.buf->size_bytes - in.end, allowed);
     int64_t got = transport_recv(shard->io, &connection->transport, in.buf->data + in.end, room);
     if (got == -EAGAIN) {
         connection->unread_ms = 0;

@@ -179,7 +179,9 @@ struct shard_state {
     struct buf *receive; /* What all connections receive into first. NULL until one does. */
     struct latency latency;
     uint64_t budget_used_bytes;
-    struct connection *favoured; /* Its frame is received though the budget is used up. */
+    struct connection *favoured_peer; /* As `favoured`, for cluster traffic. */
+    bool peer_waits;                  /* Another connection waits to become that. */
+    struct connection *favoured;      /* Its frame is received though the budget is used up. */
 
     enum shard_charging charging;
     struct request *working; /* Its handler is being called. */

@@ -333,7 +333,9 @@ void shard_budget_release(struct shard *shard, uint64_t bytes)
     uint64_t limit = state->settings.receive_budget_bytes;
     bool was_full = limit > 0 && state->budget_used_bytes >= limit;
     state->budget_used_bytes -= bytes;
-    if (was_full && (state->budget_used_bytes < limit || state->favoured == NULL))
+    bool peer_due = state->peer_waits && state->favoured_peer == NULL;
+    if (peer_due) state->peer_waits = false;
+    if (was_full && (state->budget_used_bytes < limit || peer_due || state->favoured == NULL))
         resume_held(shard, CONNECTION_NO_BUDGET);
 }
 
