@@ -37,7 +37,17 @@ static bool needs_operator(int16_t error)
 {
     return error == KAFKA_INCONSISTENT_CLUSTER_ID || error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ||
            error == KAFKA_INCONSISTENT_VOTER_SET || error == KAFKA_INVALID_VOTER_KEY ||
-           error == KAFKA_INVALID_REQUEST || error == KAFKA_UNKNOWN_SERVER_ERROR;
+           error == KAFKA_INVALID_REQUEST || error == KAFKA_UNKNOWN_SERVER_ERROR ||
+           error == KAFKA_UNKNOWN_TOPIC_ID;
+}
+
+static const char *likely_cause(const struct raft_peer *peer, int16_t error)
+{
+    if (error == KAFKA_UNKNOWN_TOPIC_ID)
+        return "; this address is a broker listener, not a controller listener";
+    if (error == KAFKA_UNKNOWN_SERVER_ERROR && peer->channel == QUORUM_CHANNEL_FETCH)
+        return "; check that its node.id differs from this node's";
+    return "";
 }
 
 static void note_outcome(struct raft_peer *peer, const struct net_response *response, int16_t error)
@@ -48,8 +58,8 @@ static void note_outcome(struct raft_peer *peer, const struct net_response *resp
     if (error == KAFKA_UNKNOWN_LEADER_EPOCH && peer->channel == QUORUM_CHANNEL_FETCH)
         failure = "its epoch is lower than this node's (UNKNOWN_LEADER_EPOCH)";
     peer->done_ms = io_now_ms(node->io);
-    (void)snprintf(peer->error, sizeof(peer->error), "%s",
-                   rejected ? kafka_error_name(error) : failure);
+    (void)snprintf(peer->error, sizeof(peer->error), "%s%s",
+                   rejected ? kafka_error_name(error) : failure, likely_cause(peer, error));
     if (!rejected || !raft_may_warn(peer->raft)) return;
     struct net_endpoint to = net_client_status(peer->client).endpoint;
     say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "the controller at %.*s:%u rejected %s: %s",
