@@ -1,0 +1,31 @@
+/* stalled_sync.c - preloaded; stalls the syncs of chosen files.
+ *
+ * While the symbolic link $STALLED_SYNC exists, fdatasync waits for every path that matches its
+ * target, a glob. Each such call is reported on standard error. */
+#define _GNU_SOURCE
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static bool is_stalled(const char *path)
+{
+    char pattern[PATH_MAX] = "";
+    const char *link = getenv("STALLED_SYNC");
+    return link != NULL && readlink(link, pattern, sizeof(pattern) - 1) > 0 &&
+           fnmatch(pattern, path, 0) == 0;
+}
+
+int fdatasync(int fd)
+{
+    char link[32], path[PATH_MAX] = "";
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    if (readlink(link, path, sizeof(path) - 1) > 0 && is_stalled(path))
+        (void)fprintf(stderr, "stalled sync: %s\n", path);
+    while (is_stalled(path))
+        usleep(20000);
+    return (int)syscall(SYS_fdatasync, fd);
+}
