@@ -363,6 +363,9 @@ static void replica_update(struct replica *replica, const struct image_partition
         replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log)) {
         isr_note_recovered(replica); /* There is nothing to recover. */
+    } else if (replica->log != NULL && !replica->replicated &&
+               state->recovery == IMAGE_RECOVERING && log_is_ready(replica->log)) {
+        (void)!replica_open(replica); /* Recovery ended before the replica watched its log. */
     }
 }
 
