@@ -608,6 +608,7 @@ static void connection_left(struct connection *connection)
     struct shard_state *state = listener->shard->state;
     listener->connections--;
     state->admitted--;
+    state->admitted_controller -= listener->kind == WIRE_CONTROLLER;
     state->dealt[connection->shard->index]--;
     listener_peer_drop(listener->shard, connection->peer);
     connection->peer = NULL;
@@ -659,6 +660,7 @@ int connection_open(struct listener *listener,
     listener->connections++;
     *out = connection;
     shard->state->admitted++;
+    shard->state->admitted_controller += listener->kind == WIRE_CONTROLLER;
     shard->state->dealt[owner->index]++;
     shard_accepted(shard, owner);
     if (owner == shard) {

@@ -171,6 +171,7 @@ struct shard_state {
     uint32_t connection_count;
     uint32_t job_count;             /* Jobs of warm.c and offload.c. */
     uint32_t admitted;              /* Connections of this shard's listeners, on any shard. */
+    uint32_t admitted_controller;   /* Of these, on controller listeners. */
     uint32_t dealt[NET_SHARDS_MAX]; /* Of these, by the shard that has them. */
     bool disconnected;              /* shard_disconnect: what still comes in is closed. */
     uint32_t turned_away_count;     /* Of these. */

@@ -48,7 +48,8 @@ static bool make_place(struct shard *shard)
     struct connection *idlest = NULL;
     list_foreach (node, &shard->state->connections) {
         struct connection *connection = container_of(node, struct connection, link);
-        if (connection->listener->inter_broker) continue;
+        if (connection->listener->inter_broker || connection->listener->kind == WIRE_CONTROLLER)
+            continue;
         if (idlest == NULL || connection->active_ms < idlest->active_ms) idlest = connection;
     }
     if (idlest == NULL) return false;
@@ -70,8 +71,11 @@ static const char *refusal(struct listener *listener, const char *host)
     const struct shard_limits *limits = &shard->state->settings.limits;
     if (listener->connections >= listener->connections_max)
         return "the listener's max.connections is reached";
-    if (shard->state->admitted >= limits->connections_max &&
-        !(listener->inter_broker && make_place(shard)))
+    /* As in Kafka, a combined node counts each role by itself: clients cannot shut out the quorum.
+     */
+    uint32_t admitted = shard->state->admitted_controller;
+    if (listener->kind != WIRE_CONTROLLER) admitted = shard->state->admitted - admitted;
+    if (admitted >= limits->connections_max && !(listener->inter_broker && make_place(shard)))
         return "max.connections is reached";
     struct map_node *node = map_find(&shard->state->peers, view_of_string(host));
     uint32_t count = node == NULL ? 0 : container_of(node, struct net_peer, node)->count;

@@ -20,10 +20,15 @@ struct gate {
     struct quota_rate *rate;
 };
 
+/* As in Kafka, each role of a combined node has its own rate. */
+struct role {
+    int64_t next_ms; /* When the next one may come in; in the past: at once. */
+    struct gate gate;
+};
+
 struct admission {
     struct quota_window window;
-    int64_t next_ms; /* When the next one may come in; in the past: at once. */
-    struct gate node;
+    struct role broker, controller;
     struct gate listeners[NODE_LISTENERS_MAX];
 };
 
@@ -49,7 +54,8 @@ int admission_open(struct node *node)
         .count = (uint32_t)MIN(count, (int64_t)QUOTA_SAMPLES_MAX),
         .sample_ms = broker_setting_number(node, "quota.window.size.seconds") * 1000,
     };
-    bool opened = gate_open(node, &admission->node);
+    bool opened =
+        gate_open(node, &admission->broker.gate) && gate_open(node, &admission->controller.gate);
     for (uint32_t i = 0; i < NODE_LISTENERS_MAX; i++)
         opened = gate_open(node, &admission->listeners[i]) && opened;
     return opened ? 0 : -ENOMEM;
@@ -59,7 +65,8 @@ void admission_close(struct node *node)
 {
     struct admission *admission = node->process->admission;
     if (admission == NULL) return;
-    mem_put(node->mem, admission->node.rate, rate_size(admission));
+    mem_put(node->mem, admission->broker.gate.rate, rate_size(admission));
+    mem_put(node->mem, admission->controller.gate.rate, rate_size(admission));
     for (uint32_t i = 0; i < NODE_LISTENERS_MAX; i++)
         mem_put(node->mem, admission->listeners[i].rate, rate_size(admission));
     node->process->admission = mem_put(node->mem, admission, sizeof(*admission));
@@ -69,7 +76,8 @@ void admission_configure(struct node *node)
 {
     static const char name[] = "max.connection.creation.rate";
     struct admission *admission = node->process->admission;
-    admission->node.limit = broker_setting_number(node, name);
+    admission->broker.gate.limit = admission->controller.gate.limit =
+        broker_setting_number(node, name);
     for (uint32_t i = 0; i < node->options.listener_count; i++) {
         struct gate *gate = &admission->listeners[i];
         gate->limit = UNLIMITED;
@@ -105,14 +113,16 @@ struct shard_admission admission_admit(struct shard *shard,
     int64_t now_ms = io_now_ms(node->io);
     int64_t peer_ms = quotas_admit(node, peer);
     if (peer_ms > 0) return (struct shard_admission){peer_ms, true};
-    int64_t at_ms = MAX(admission->next_ms, now_ms);
+    struct role *role =
+        listener->kind == WIRE_CONTROLLER ? &admission->controller : &admission->broker;
+    int64_t at_ms = MAX(role->next_ms, now_ms);
     if (at_ms - now_ms > LINE_MAX_MS) return (struct shard_admission){1, true};
     struct gate *own = gate_of(node, listener);
     int64_t wait_ms = own == NULL ? 0 : gate_pass(admission, own, at_ms);
     /* Brokers come in whatever clients do, if they have a listener of their own. */
     bool exempt = listener->inter_broker && node->options.listener_count > 1;
-    if (!exempt) wait_ms = MAX(wait_ms, gate_pass(admission, &admission->node, at_ms));
+    if (!exempt) wait_ms = MAX(wait_ms, gate_pass(admission, &role->gate, at_ms));
     if (wait_ms == 0 && at_ms == now_ms) return (struct shard_admission){0, false};
-    admission->next_ms = at_ms + wait_ms;
-    return (struct shard_admission){admission->next_ms - now_ms, false};
+    role->next_ms = at_ms + wait_ms;
+    return (struct shard_admission){role->next_ms - now_ms, false};
 }

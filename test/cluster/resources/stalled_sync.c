@@ -19,13 +19,13 @@ static bool is_stalled(const char *path)
            fnmatch(pattern, path, 0) == 0;
 }
 
-int fdatasync(int fd)
+int fdatasync(int fildes)
 {
     char link[32], path[PATH_MAX] = "";
-    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fildes);
     if (readlink(link, path, sizeof(path) - 1) > 0 && is_stalled(path))
         (void)fprintf(stderr, "stalled sync: %s\n", path);
     while (is_stalled(path))
         usleep(20000);
-    return (int)syscall(SYS_fdatasync, fd);
+    return (int)syscall(SYS_fdatasync, fildes);
 }
