@@ -24,6 +24,8 @@ struct deliveries {
     int64_t metadata_offset;    /* At the latest confirmation. */
     bool finished[OFFSETS_MAX]; /* A member has sent ACCEPT or REJECT. */
     int64_t confirmed_us[OFFSETS_MAX];
+    /* Of batches that arrived before the ledger had their predecessors; checked in the audit. */
+    uint32_t early_crcs[OFFSETS_MAX];
 };
 
 struct sharer {
@@ -143,7 +145,11 @@ static void deliver(struct sharer *s, int64_t offset, struct view records)
                           found ? "after its acknowledgement was confirmed" : "without its record");
         return;
     }
-    ledger_batch(inspect_ledger(world, 0), s->actor.name, &header, batch);
+    struct ledger *ledger = inspect_ledger(world, 0);
+    if (header.base_offset <= ledger->end || !batch_crc_valid(&header, batch))
+        ledger_batch(ledger, s->actor.name, &header, batch);
+    else
+        s->all->early_crcs[header.base_offset] = header.crc;
     for (int m = 0; m < MEMBERS; m++) {
         struct sharer *other = s->all->members[m];
         for (int32_t i = 0; i < other->held_count; i++)
@@ -198,7 +204,19 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
 
 static void audit(struct actor *actor)
 {
-    container_of(actor, struct sharer, actor)->auditing = true;
+    struct sharer *s = container_of(actor, struct sharer, actor);
+    s->auditing = true;
+    for (int offset = 0; offset < OFFSETS_MAX; offset++) {
+        if (s->all->early_crcs[offset] == 0) continue;
+        const struct ledger *ledger = inspect_ledger(actor->world, 0);
+        bool found = false;
+        for (uint32_t i = 0; i < ledger->count; i++)
+            found |= ledger->entries[i].base_offset == offset &&
+                     ledger->entries[i].crc == s->all->early_crcs[offset];
+        if (!found)
+            history_violation(&actor->world->history,
+                              "I4: a share consumer got an uncommitted batch at offset %d", offset);
+    }
 }
 
 void actor_sharer_add(struct world *world)
