@@ -96,9 +96,9 @@ static void inspect_replica(struct world *world,
     if (log == NULL || log->state != LOG_READY) return;
     verify_log(world, server, partition, log, partition->may_lose ? 0 : log->watermark);
     int64_t kept = world->unsynced ? log->written : log->durable;
-    if (partition->isr & 1U << server->id && kept < ledger->end)
+    if ((partition->isr | partition->elr) & 1U << server->id && kept < ledger->end)
         history_violation(&world->history,
-                          "I8: %s: %s is in the ISR with offset %lld, but %lld is committed",
+                          "I8: %s: %s is in the ISR or ELR with offset %lld, but %lld is committed",
                           ledger->name, server->name, (long long)kept, (long long)ledger->end);
     if (ledger->log >= 0) history_log_start(&world->history, (uint32_t)ledger->log, log->start, 0);
 }

@@ -3,7 +3,7 @@
  *
  * - What a replica holds below its high watermark equals the ledger; so does the metadata log below
  *   what a node has published.
- * - Every ISR member has synced all committed records, and the newest Raft leader has them all.
+ * - Every ISR or ELR member has synced all committed records; the newest Raft leader has them all.
  * - An epoch has one leader. Images at the same offset are equal.
  * - No log starts after the offset that DeleteRecords asked for. */
 #pragma once

@@ -180,7 +180,7 @@ static void choose_faults(struct world *world, struct chance *chance)
     for (uint32_t fault = COUNT_FIRST_FAULT; fault < COUNTS; fault++)
         world->enabled[fault] = chance_percent(chance, 50);
     if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false; /* It destroys written data. */
-    world->fault_interval_ms = 200 + chance_below(chance, 700);
+    world->fault_interval_ms = 150 + chance_below(chance, 500);
 }
 
 void shape_world(struct world *world, const struct run_options *options)

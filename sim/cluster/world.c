@@ -10,7 +10,7 @@
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
 
-#define STORM_US       4000000
+#define STORM_US       2000000 /* Twice as long in a quarter of the seeds. */
 #define RECOVERY_US    30000000
 #define TICK_US        5000
 #define TICK_TURNS_MAX 100000U
@@ -116,6 +116,7 @@ static void run_phases(struct world *world)
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
     int64_t end_us = sim_now_us(world->sim) + STORM_US;
+    if (chance_percent(&world->faults, 25)) end_us += STORM_US;
     while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us)
         world_tick(world);
     if (history_violated(&world->history)) return;
