@@ -63,7 +63,8 @@ static void verify_log(struct world *world,
 {
     struct world_replica *replica = &partition->replicas[server->id - 1];
     /* A failed sync may have dropped written bytes before the log learns of it. */
-    int64_t end = MIN(committed, server->impaired ? log->durable : log->written);
+    int64_t end =
+        MIN(committed, server->impaired && !world->unsynced ? log->durable : log->written);
     if (world->trace && (log->end != replica->end || end > replica->verified))
         world_trace(world, "%s %s: start %lld, committed %lld, synced %lld, end %lld", server->name,
                     partition->ledger.name, (long long)log->start, (long long)committed,
