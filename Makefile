@@ -136,6 +136,7 @@ $(B)/%.o: %.cc | $(GEN_STAMP)
 
 # It holds these files as they are.
 $(B)/src/text/page_assets.o: web/wire.css web/wire.js
+$(B)/src/cli/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
 
 $(B)/libdohle.a: $(SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o)
 	@rm -f $@

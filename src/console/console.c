@@ -99,6 +99,31 @@ static int listen_tcp(struct console *console)
     return soft ? 0 : fd;
 }
 
+/* Loads the library at once, so that an unusable key fails the start. */
+static int serve_tls(struct console *console)
+{
+    const struct console_options *options = &console->options;
+    struct sockaddr_storage address;
+    socklen_t size;
+    int fd = parse_address(options->tls_address, &address, &size);
+    if (fd == 0) fd = listen_on((const struct sockaddr *)&address, size);
+    if (fd >= 0) {
+        console->fds[CONSOLE_TLS] = fd;
+        console->http = http_start(console);
+    }
+    if (console->http != NULL) {
+        say(options->say, SAY_INFO, SAY_IN_CONSOLE, "web console on https://%s",
+            options->tls_address);
+        return 0;
+    }
+    say(options->say, SAY_ERROR, SAY_IN_CONSOLE,
+        "could not serve dohle.console.https.listener = %s: %s", options->tls_address,
+        fd < 0
+            ? strerror(-fd)
+            : "it needs libmicrohttpd with TLS, and an unencrypted key with its certificate in dohle.console.https.pem.location");
+    return fd < 0 ? fd : -EINVAL;
+}
+
 /* The directory's lock is ours, so a socket that lies there is a dead server's. */
 static void listen_unix(struct console *console)
 {
@@ -164,7 +189,7 @@ static void *wait_main(void *argument)
         {console->fds[1],  POLLIN, 0},
         {console->stop_fd, POLLIN, 0}
     };
-    bool tried = false;
+    bool tried = console->http != NULL;
     for (;;) {
         if (poll(fds, ARRAY_SIZE(fds), -1) < 0) continue;
         if (fds[2].revents != 0) return NULL;
@@ -206,7 +231,8 @@ static int start_thread(struct console *console)
 
 static void close_all(struct console *console)
 {
-    for (int i = 0; i < 2; i++)
+    http_stop(console->http);
+    for (int i = 0; i < CONSOLE_SOCKETS; i++)
         if (console->fds[i] >= 0) close(console->fds[i]);
     if (console->socket_path[0] != '\0') unlink(console->socket_path);
     pthread_mutex_destroy(&console->lock);
@@ -218,11 +244,12 @@ int console_start(const struct console_options *options, struct console **out)
     struct console *console = calloc(1, sizeof(*console));
     if (console == NULL) return -ENOMEM;
     console->options = *options;
-    console->fds[0] = console->fds[1] = -1;
+    console->fds[0] = console->fds[1] = console->fds[CONSOLE_TLS] = -1;
     pthread_mutex_init(&console->lock, NULL);
     int result = listen_tcp(console);
     if (result == 0) listen_unix(console);
     console->options.socket_path = console->socket_path;
+    if (result == 0 && options->tls_address != NULL) result = serve_tls(console);
     if (result == 0) result = start_thread(console);
     if (result != 0) {
         close_all(console);
@@ -259,7 +286,6 @@ struct console *console_stop(struct console *console)
     (void)written; /* The counter is never full. */
     pthread_join(console->thread, NULL);
     close(console->stop_fd);
-    http_stop(console->http);
     close_all(console);
     return NULL;
 }

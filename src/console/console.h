@@ -3,6 +3,7 @@
  *   /healthz   200 as long as the first shard turns
  *   /readyz    200 when the node serves; else 503 and what is missing
  *   /metrics   Prometheus text
+ *   /          the web console, with /console/ (app.h)
  *   other      pages given in the options
  *
  * Listens on a TCP address (dohle.http.listener) and on a Unix socket in the data directory. One
@@ -13,6 +14,7 @@
  * Memory: malloc's own; nothing of the node's. Thread: any may call; start and stop once. */
 #pragma once
 
+#include "console/app.h"
 #include "net/shard.h"
 #include "sys/say.h"
 #include "text/out.h"
@@ -41,6 +43,9 @@ struct console_options {
     const char *socket_path;          /* NULL: none. */
     const struct console_page *pages; /* Borrowed for the console's life. */
     uint32_t page_count;
+    struct console_app app;  /* Zeroed: no web console. */
+    const char *tls_address; /* Serves only `app`, to any peer. NULL: none. */
+    const char *tls_pem;     /* Its key and certificates. Borrowed. */
 };
 
 /* Listen and wait. 0; or -errno, said, when the address given cannot be listened on. */

@@ -3,34 +3,15 @@
  * It and what it needs take several MiB and milliseconds to map; most nodes of a test suite are
  * never asked (decision 6). One daemon per listening descriptor, each a thread with epoll. */
 #include <dlfcn.h>
-#include <microhttpd.h>
 #include <stdlib.h>
 
-#include "console/inside.h"
+#include "console/http.h"
 #include "sys/memory.h"
 
 #include "sys/descriptors.h"
 
 #define HTTP_IDLE_S   30
 #define HTTP_BODY_MAX (16ull * 1024 * 1024)
-
-struct endpoint {
-    struct console_http *http;
-    bool restricted;
-};
-
-struct console_http {
-    struct console *console;
-    void *library;
-    struct MHD_Daemon *daemons[2];
-    struct endpoint endpoints[2];
-    __typeof__(&MHD_start_daemon) start;
-    __typeof__(&MHD_stop_daemon) stop;
-    __typeof__(&MHD_create_response_from_buffer) response_new;
-    __typeof__(&MHD_add_response_header) header;
-    __typeof__(&MHD_queue_response) queue;
-    __typeof__(&MHD_destroy_response) response_free;
-};
 
 static enum MHD_Result answer(struct console_http *http,
                               struct MHD_Connection *connection,
@@ -51,6 +32,22 @@ static size_t keep_escapes(void *context, struct MHD_Connection *connection, cha
     return strlen(text);
 }
 
+static bool is_for_app(const struct console_endpoint *endpoint, const char *path)
+{
+    if (endpoint->kind != CONSOLE_TCP) return endpoint->kind == CONSOLE_TLS;
+    return endpoint->http->console->options.app.get != NULL &&
+           (strcmp(path, "/") == 0 || strncmp(path, "/console/", 9) == 0);
+}
+
+static void completed(void *http,
+                      struct MHD_Connection *connection,
+                      void **request,
+                      enum MHD_RequestTerminationCode code)
+{
+    if (*request != NULL && *request != http) app_end(*request);
+    *request = NULL;
+}
+
 static enum MHD_Result asked(void *context,
                              struct MHD_Connection *connection,
                              const char *url,
@@ -60,15 +57,17 @@ static enum MHD_Result asked(void *context,
                              size_t *upload_size,
                              void **request)
 {
-    const struct endpoint *endpoint = context;
+    const struct console_endpoint *endpoint = context;
     struct console_http *http = endpoint->http;
-    struct console_reply reply = {.restricted = endpoint->restricted};
+    struct console_reply reply = {.restricted = endpoint->kind == CONSOLE_TCP &&
+                                                http->console->options.address_restricted};
     (void)version;
-    (void)upload;
     if (*request == NULL) { /* The first call has the head only. */
         *request = http;
-        return MHD_YES;
+        if (is_for_app(endpoint, url)) *request = app_begin(endpoint, connection, method, url);
+        return *request != NULL ? MHD_YES : MHD_NO;
     }
+    if (*request != http) return app_continue(*request, upload, upload_size);
     if (*upload_size > 0) { /* Bytes that nobody wants; answered when they are all there. */
         *upload_size = 0;
         return MHD_YES;
@@ -107,6 +106,10 @@ static bool load(struct console_http *http)
         {"MHD_add_response_header",         &http->header       },
         {"MHD_queue_response",              &http->queue        },
         {"MHD_destroy_response",            &http->response_free},
+        {"MHD_lookup_connection_value",     &http->lookup       },
+        {"MHD_get_connection_info",         &http->info         },
+        {"MHD_suspend_connection",          &http->suspend      },
+        {"MHD_resume_connection",           &http->resume       },
     };
     for (size_t i = 0; i < ARRAY_SIZE(symbols); i++) {
         void *found = dlsym(http->library, symbols[i].name);
@@ -117,13 +120,22 @@ static bool load(struct console_http *http)
     return true;
 }
 
-static struct MHD_Daemon *daemon_start(struct console_http *http, struct endpoint *endpoint, int fd)
+static struct MHD_Daemon *daemon_start(struct console_http *http,
+                                       struct console_endpoint *endpoint,
+                                       int fd)
 {
-    return http->start(MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC, 0, NULL, NULL, asked, endpoint,
-                       MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
-                       descriptors_http_connections(descriptors_limit()),
-                       MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)HTTP_IDLE_S,
-                       MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL, MHD_OPTION_END);
+    const char *pem = http->console->options.tls_pem;
+    bool tls = endpoint->kind == CONSOLE_TLS;
+    unsigned flags =
+        MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0);
+    /* Without TLS, the list of options ends before the key. */
+    return http->start(
+        flags, 0, NULL, NULL, asked, endpoint, MHD_OPTION_LISTEN_SOCKET, fd,
+        MHD_OPTION_CONNECTION_LIMIT, descriptors_http_connections(descriptors_limit()),
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)HTTP_IDLE_S, MHD_OPTION_UNESCAPE_CALLBACK,
+        keep_escapes, NULL, MHD_OPTION_NOTIFY_COMPLETED, completed, http,
+        tls ? MHD_OPTION_HTTPS_MEM_KEY : MHD_OPTION_END, pem, MHD_OPTION_HTTPS_MEM_CERT, pem,
+        MHD_OPTION_HTTPS_PRIORITIES, "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1", MHD_OPTION_END);
 }
 
 struct console_http *http_start(struct console *console)
@@ -131,12 +143,14 @@ struct console_http *http_start(struct console *console)
     struct console_http *http = calloc(1, sizeof(*http));
     if (http == NULL) return NULL;
     http->console = console;
+    http->call_ended = (pthread_cond_t)PTHREAD_COND_INITIALIZER;
     bool fine = load(http);
     for (size_t i = 0; i < ARRAY_SIZE(console->fds) && fine; i++) {
         if (console->fds[i] < 0) continue;
-        http->endpoints[i] = (struct endpoint){http, i == 0 && console->options.address_restricted};
+        http->endpoints[i] = (struct console_endpoint){http, (enum console_socket)i};
         http->daemons[i] = daemon_start(http, &http->endpoints[i], console->fds[i]);
         fine = http->daemons[i] != NULL;
+        if (!fine && i == CONSOLE_TLS) console->fds[i] = -1; /* The library may have closed it. */
     }
     if (fine) return http;
     http_stop(http);
@@ -146,6 +160,7 @@ struct console_http *http_start(struct console *console)
 void http_stop(struct console_http *http)
 {
     if (http == NULL) return;
+    app_stop(http);
     for (size_t i = 0; i < ARRAY_SIZE(http->daemons); i++)
         if (http->daemons[i] != NULL) {
             http->stop(http->daemons[i]); /* Closes the listening descriptor. */

@@ -7,11 +7,13 @@
 
 struct console_http; /* http.c: the daemons. */
 
+enum console_socket { CONSOLE_TCP, CONSOLE_UNIX, CONSOLE_TLS, CONSOLE_SOCKETS };
+
 struct console {
     struct console_options options;
     char address[80]; /* As bound. */
     char socket_path[108];
-    int fds[2]; /* TCP, Unix; -1: none. */
+    int fds[CONSOLE_SOCKETS]; /* -1: none. */
     int stop_fd;
     pthread_t thread;
     struct console_http *http; /* NULL until the first connection. */
@@ -36,8 +38,8 @@ void page_make(struct console *console,
 /* ask.c: have `fill` run on the thread of this shard of the node (0: the first) and wait for it.
  *   ASK_DONE     it has run.
  *   ASK_NONE     there is no such shard (yet, or any more).
- *   ASK_SILENT   it did not come round within CONSOLE_ASK_MS; `fill` may still run later:
- * `argument` belongs to the question then, and `drop` frees it. */
+ *   ASK_SILENT   it did not come round within CONSOLE_ASK_MS; `fill` will not run, and the shard
+ *                calls `drop` on `argument` later. */
 enum ask_result { ASK_DONE, ASK_NONE, ASK_SILENT };
 enum ask_result ask_shard(struct console *console,
                           uint32_t index,

@@ -1,15 +1,10 @@
 /* page_assets.c - the files of web/ as bytes of the program, so that a site needs nothing else. The
  * path is from the root of the tree, where the Makefile compiles. */
+#include "text/embed.h"
 #include "text/page_html.h"
 
-#define ASSET(label, path)                                                                         \
-    __asm__(".pushsection .rodata\n" #label "_start:\n.incbin \"" path "\"\n" #label               \
-            "_end:\n.byte 0\n.popsection\n");                                                      \
-    extern const uint8_t label##_start[] __attribute__((visibility("hidden")));                    \
-    extern const uint8_t label##_end[] __attribute__((visibility("hidden")))
-
-ASSET(page_css, "web/wire.css");
-ASSET(page_js, "web/wire.js");
+EMBED(page_css, "web/wire.css");
+EMBED(page_js, "web/wire.js");
 
 void page_assets(struct page_asset assets[PAGE_ASSETS])
 {

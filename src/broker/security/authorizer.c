@@ -116,11 +116,13 @@ static void image_changed(struct image_watch *watch, const struct image_change *
     authorizer->generation++;
     if (change->before != NULL) {
         acl_decode(change->before, &acl);
+        authorizer->host_acl_count -= !view_is(acl.host, "*");
         if (authorizer->index != NULL) acl_index_remove(authorizer->index, &acl);
         if (logged) audit_change(node->say, "removed", &acl);
     }
     if (change->now != NULL) {
         acl_decode(change->now, &acl);
+        authorizer->host_acl_count += !view_is(acl.host, "*");
         index_add(authorizer, &acl);
         if (logged) audit_change(node->say, "added", &acl);
     }
@@ -138,6 +140,11 @@ bool authorizer_ready(struct node *node)
     if (authorizer->index == NULL && io_now_ms(node->io) >= authorizer->rebuild_ms)
         index_rebuild(authorizer);
     return authorizer->caught_up && authorizer->index != NULL;
+}
+
+bool authorizer_has_host_acls(const struct node *node)
+{
+    return node->authorizer != NULL && node->authorizer->host_acl_count > 0;
 }
 
 bool authorizer_serves_early(const struct node *node, const struct listener *listener)

@@ -21,6 +21,9 @@ bool authorizer_serves_early(const struct node *node, const struct listener *lis
 /* Requires an authorizer. */
 bool authorizer_is_super_user(const struct node *node, struct view type, struct view name);
 
+/* Can a decision depend on the client's address? False without an authorizer. */
+bool authorizer_has_host_acls(const struct node *node);
+
 enum authorizer_rule {
     AUTHORIZER_DISABLED,
     AUTHORIZER_SUPER_USER,

@@ -24,6 +24,7 @@ struct authorizer {
     struct acl_index *index; /* NULL after an allocation failed, until it is rebuilt. */
     int64_t rebuild_ms;      /* The earliest time for that. */
     uint64_t generation;     /* Counts ACL changes. */
+    uint32_t host_acl_count; /* ACLs whose host is not `*`. */
     bool caught_up;          /* With the metadata log, once. */
     bool allow_if_none_found;
     struct audit audit;

@@ -23,6 +23,7 @@
 #include "broker/raft/raft.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_secure.h"
+#include "cli/web/web.h"
 #include "console/console.h"
 #include "io/posix/posix.h"
 #include "sys/memory.h"
@@ -69,6 +70,7 @@ struct start {
     uint32_t shard_count;
     struct process *node;
     struct console *console;
+    struct web *web;
     struct start_tap tap;
     struct start_secure *secure; /* NULL without --secure. */
 };
@@ -166,10 +168,13 @@ static enum cli_exit open_console(struct start *start)
         .pages = pages,
         .page_count = ARRAY_SIZE(pages),
     };
+    bool configured = web_configure(settings, &options);
+    start->web = options.app.context;
+    if (!configured) return CLI_FAILED;
     if (console_start(&options, &start->console) != 0) return CLI_FAILED; /* It has said why. */
     if (console_address(start->console)[0] != '\0')
-        say(&start->say, SAY_INFO, SAY_IN_START, "health and metrics on http://%s",
-            console_address(start->console));
+        say(&start->say, SAY_INFO, SAY_IN_START, "%shealth and metrics on http://%s",
+            start->web != NULL ? "web console, " : "", console_address(start->console));
     console_attach(start->console, stats_shard(start->node));
     return CLI_OK;
 }
@@ -371,6 +376,7 @@ static enum cli_exit run_node(struct start *start)
     if (code == CLI_OK && start->node->state == PROCESS_SERVING) code = serve(start);
     stopping.node = NULL;
     start->console = console_stop(start->console);
+    web_free(start->web);
     start_test_unwatch();
     if (start->node != NULL && node_finish(start->node) != 0) code = CLI_FAILED;
     if (code == CLI_OK) say(&start->say, SAY_INFO, SAY_IN_START, "shutdown complete");

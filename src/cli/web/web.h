@@ -1,0 +1,13 @@
+/* web.h - the server side of the web console: a Kafka client that acts for a browser. */
+#pragma once
+
+#include "cli/server/settings.h"
+#include "console/console.h"
+
+/* Fills the web console's part of `options`, unless it is disabled. Borrows `settings`. False: an
+ * error was logged. Call web_free() on `options->app.context` in either case. */
+MUST_USE bool web_configure(struct settings *settings, struct console_options *options);
+
+/* After console_stop(). Accepts NULL. */
+struct web;
+void web_free(struct web *web);

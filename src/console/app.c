@@ -1,0 +1,259 @@
+/* app.c - web console requests: access checks, and a thread for each API call.
+ *
+ * A connection is suspended while its thread runs, so the listener keeps serving health checks. */
+#include <netdb.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "console/http.h"
+#include "sys/descriptors.h"
+#include "sys/memory.h"
+
+#define APP_BODY_BYTES   (2u * 1024 * 1024)
+#define APP_MEMORY_BYTES (128u * 1024 * 1024)
+#define APP_STACK_BYTES  (1024u * 1024)
+
+/* The hash is of the theme script in page_html_head(). Only the reference has style attributes. */
+#define POLICY                                                                                     \
+    "default-src 'none'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "  \
+    "form-action 'none'; frame-ancestors 'none'; script-src 'self'"
+#define POLICY_APP POLICY "; require-trusted-types-for 'script'"
+#define POLICY_REFERENCE                                                                           \
+    POLICY " 'sha256-58Uit+A69pBg1GXlBkRUbn9VLFCWCOx0RICTXRkkjSc='; style-src-attr 'unsafe-inline'"
+
+struct console_call {
+    struct console_request request;
+    struct console_http *http;
+    struct MHD_Connection *connection;
+    pthread_t thread;
+    bool started;
+    uint32_t slot; /* In http->calls, while the thread runs. */
+    int fd;        /* See console_watch(). Under the console's lock. */
+};
+
+bool console_fail(struct console_request *request, int status, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    request->status = status;
+    request->type = "text/plain; charset=utf-8";
+    out_free(&request->response);
+    out_init(&request->response, &request->mem);
+    out_format(&request->response, "%s\n", text);
+    return false;
+}
+
+void console_watch(struct console_request *request, int fd)
+{
+    struct console_call *call = container_of(request, struct console_call, request);
+    pthread_mutex_lock(&request->console->lock);
+    call->fd = fd;
+    if (call->http->stopping && fd >= 0) shutdown(fd, SHUT_RDWR);
+    pthread_mutex_unlock(&request->console->lock);
+}
+
+static void keep_argument(void *argument)
+{
+}
+
+bool console_on_shard(struct console_request *request,
+                      uint32_t index,
+                      void (*fill)(struct shard *shard, void *argument),
+                      void *argument)
+{
+    return ask_shard(request->console, index, fill, argument, keep_argument) == ASK_DONE;
+}
+
+/* ---- access ---------------------------------------------------------------------------------- */
+
+static const char *header(const struct console_call *call, const char *name)
+{
+    const char *value = call->http->lookup(call->connection, MHD_HEADER_KIND, name);
+    return value == NULL ? "" : value;
+}
+
+static bool is_loopback(const char *text)
+{
+    struct in_addr four;
+    if (strncmp(text, "::ffff:", 7) == 0) text += 7;
+    return strcmp(text, "::1") == 0 ||
+           (inet_pton(AF_INET, text, &four) == 1 && ntohl(four.s_addr) >> 24 == 127);
+}
+
+/* Any other name could be a foreign site that resolves to this machine (DNS rebinding). */
+static bool is_local_host(const char *host)
+{
+    char name[64];
+    bool six = host[0] == '[';
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(host + six, six ? "]" : ":"),
+                   host + six);
+    return strcasecmp(name, "localhost") == 0 || is_loopback(name);
+}
+
+static void identify_peer(struct console_call *call)
+{
+    struct console_request *request = &call->request;
+    const union MHD_ConnectionInfo *info =
+        call->http->info(call->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    const struct sockaddr *address = info == NULL ? NULL : info->client_addr;
+    if (address != NULL)
+        (void)getnameinfo(address,
+                          address->sa_family == AF_INET ? sizeof(struct sockaddr_in)
+                                                        : sizeof(struct sockaddr_in6),
+                          request->peer, sizeof(request->peer), NULL, 0, NI_NUMERICHOST);
+    request->remote = !is_loopback(request->peer) || header(call, "Forwarded")[0] != '\0' ||
+                      header(call, "X-Forwarded-For")[0] != '\0';
+}
+
+static bool is_api(const struct console_request *request)
+{
+    return strncmp(request->path, CONSOLE_API, strlen(CONSOLE_API)) == 0;
+}
+
+static bool validate(struct console_call *call, const char *method, bool tls)
+{
+    struct console_request *request = &call->request;
+    const char *host = header(call, "Host"), *origin = header(call, "Origin");
+    const char *scheme = tls ? "https://" : "http://";
+    if (!tls && (request->remote || !is_local_host(host)))
+        return console_fail(
+            request, 403,
+            "this listener serves the console only to localhost; use an SSH tunnel, or set dohle.console.https.listener");
+    if (!is_api(request))
+        return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
+               console_fail(request, 405, "method not allowed; use GET or HEAD");
+    if (strcmp(method, "POST") != 0)
+        return console_fail(request, 405, "method not allowed; use POST");
+    if (strncmp(origin, scheme, strlen(scheme)) != 0 || strcmp(origin + strlen(scheme), host) != 0)
+        return console_fail(request, 403, "the Origin header must be the console's own address");
+    return true;
+}
+
+/* ---- a request ------------------------------------------------------------------------------- */
+
+struct console_call *app_begin(const struct console_endpoint *endpoint,
+                               struct MHD_Connection *connection,
+                               const char *method,
+                               const char *path)
+{
+    struct console_call *call = calloc(1, sizeof(*call));
+    if (call == NULL) return NULL;
+    struct console_request *request = &call->request;
+    *call = (struct console_call){.http = endpoint->http, .connection = connection, .fd = -1};
+    *request = (struct console_request){.console = call->http->console,
+                                        .path = path,
+                                        .authorization = header(call, "Authorization"),
+                                        .status = 200,
+                                        .type = "application/json"};
+    memory_init(&request->mem, APP_MEMORY_BYTES);
+    out_init(&request->body, &request->mem);
+    out_init(&request->response, &request->mem);
+    identify_peer(call);
+    (void)validate(call, method, endpoint->kind == CONSOLE_TLS);
+    return call;
+}
+
+static void *call_main(void *argument)
+{
+    struct console_call *call = argument;
+    struct console_http *http = call->http;
+    const struct console_app *app = &http->console->options.app;
+    app->post(app->context, &call->request);
+    pthread_mutex_lock(&http->console->lock);
+    http->calls[call->slot] = NULL;
+    http->resume(call->connection);
+    pthread_cond_broadcast(&http->call_ended);
+    pthread_mutex_unlock(&http->console->lock);
+    return NULL;
+}
+
+/* Half of the listener's connections stay available for health checks. */
+static bool start_call(struct console_call *call)
+{
+    struct console_http *http = call->http;
+    uint32_t limit = MIN(descriptors_http_connections(descriptors_limit()) / 2, CONSOLE_CALLS_MAX);
+    pthread_attr_t attributes;
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, APP_STACK_BYTES);
+    pthread_mutex_lock(&http->console->lock);
+    while (call->slot < limit && http->calls[call->slot] != NULL)
+        call->slot++;
+    call->started = !http->stopping && call->slot < limit &&
+                    pthread_create(&call->thread, &attributes, call_main, call) == 0;
+    if (call->started) { /* The lock keeps the thread from resuming first. */
+        http->calls[call->slot] = call;
+        http->suspend(call->connection);
+    }
+    pthread_mutex_unlock(&http->console->lock);
+    pthread_attr_destroy(&attributes);
+    return call->started || console_fail(&call->request, 429, "the console is busy; try again");
+}
+
+static enum MHD_Result respond(struct console_call *call)
+{
+    struct console_request *request = &call->request;
+    if (request->response.failed) console_fail(request, 500, "the response is too large");
+    bool reference = strncmp(request->path, "/console/protocol/", 18) == 0;
+    const char *const headers[][2] = {
+        {"Content-Type",                 request->type                            },
+        {"Content-Security-Policy",      reference ? POLICY_REFERENCE : POLICY_APP},
+        {"X-Content-Type-Options",       "nosniff"                                },
+        {"Cross-Origin-Resource-Policy", "same-origin"                            },
+        {"Cache-Control",                "no-store"                               },
+        {"Connection",                   "close"                                  },
+    };
+    struct MHD_Response *response = call->http->response_new(
+        request->response.size_bytes, request->response.text, MHD_RESPMEM_MUST_COPY);
+    out_free(&request->response);
+    if (response == NULL) return MHD_NO;
+    enum MHD_Result result = MHD_YES;
+    for (size_t i = 0; i < ARRAY_SIZE(headers) && result == MHD_YES; i++)
+        result = call->http->header(response, headers[i][0], headers[i][1]);
+    if (result == MHD_YES)
+        result = call->http->queue(call->connection, (unsigned)request->status, response);
+    call->http->response_free(response);
+    return result;
+}
+
+enum MHD_Result app_continue(struct console_call *call, const char *upload, size_t *size_bytes)
+{
+    struct console_request *request = &call->request;
+    if (*size_bytes > 0) {
+        if (request->status == 200) out_bytes(&request->body, upload, *size_bytes);
+        if (request->body.failed || request->body.size_bytes > APP_BODY_BYTES)
+            console_fail(request, 413, "the request is larger than 2 MiB");
+        *size_bytes = 0;
+        return MHD_YES;
+    }
+    if (call->started || request->status != 200) return respond(call);
+    if (is_api(request)) return start_call(call) ? MHD_YES : respond(call);
+    request->console->options.app.get(request);
+    return respond(call);
+}
+
+void app_end(struct console_call *call)
+{
+    struct out *body = &call->request.body;
+    if (call->started) pthread_join(call->thread, NULL);
+    if (body->size_bytes > 0) explicit_bzero(body->text, body->size_bytes);
+    out_free(body);
+    out_free(&call->request.response);
+    free(call);
+}
+
+void app_stop(struct console_http *http)
+{
+    pthread_mutex_lock(&http->console->lock);
+    http->stopping = true;
+    for (uint32_t i = 0; i < CONSOLE_CALLS_MAX; i++)
+        if (http->calls[i] != NULL && http->calls[i]->fd >= 0)
+            shutdown(http->calls[i]->fd, SHUT_RDWR);
+    for (uint32_t i = 0; i < CONSOLE_CALLS_MAX; i++)
+        while (http->calls[i] != NULL)
+            pthread_cond_wait(&http->call_ended, &http->console->lock);
+    pthread_mutex_unlock(&http->console->lock);
+}

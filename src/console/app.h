@@ -1,0 +1,45 @@
+/* app.h - the interface between the HTTP listener and the web console (cli/web). */
+#pragma once
+
+#include "net/shard.h"
+#include "text/out.h"
+
+#define CONSOLE_API "/console/api/"
+
+/* Has passed the peer, Host and Origin checks. Everything is borrowed until the handler returns. */
+struct console_request {
+    struct console *console;
+    const char *path;          /* Not decoded. */
+    const char *authorization; /* The header, or "". */
+    char peer[48];             /* Numeric. */
+    bool remote;               /* The peer is not a loopback address. */
+    struct mem mem;            /* Bounds this request's memory. */
+    struct out body;
+
+    int status; /* The response; 200 unless the handler changes it. */
+    const char *type;
+    struct out response;
+};
+
+struct console_app {
+    /* GET of / or below /console/, on the listener's thread. Must not block. */
+    void (*get)(struct console_request *request);
+    /* POST below CONSOLE_API, on a thread of its own. May block. */
+    void (*post)(void *context, struct console_request *request);
+    void *context;
+};
+
+/* Replaces the response with a plain text error. Returns false. */
+bool console_fail(struct console_request *request, int status, const char *format, ...)
+    PRINTF(3, 4);
+
+/* Names the socket that `post` waits on, so that a shutdown can interrupt it. Pass -1 before
+ * closing the socket. */
+void console_watch(struct console_request *request, int fd);
+
+/* Runs `fill` on a shard's thread and waits for it. False: there is no such shard or it did not
+ * respond, and `fill` will never run. */
+MUST_USE bool console_on_shard(struct console_request *request,
+                               uint32_t index,
+                               void (*fill)(struct shard *shard, void *argument),
+                               void *argument);

@@ -1,0 +1,118 @@
+// Kafka requests through the node. Messages have the JSON form that `dohle wire` prints.
+
+/** @typedef {Record<string, any>} Message */
+/** @typedef {{topic: string, partitionIndex: number, leaderId: number, replicaNodes: number[], isrNodes: number[]}} Partition */
+/** @typedef {{name: string, errorCode: number, isInternal: boolean, partitions: Partition[]}} Topic */
+/** @typedef {{clusterId: string, brokers: Message[], topics: Topic[]}} Metadata */
+
+export const LATEST = -1;
+export const EARLIEST = -2;
+export const TIMEOUT_MS = 10000;
+const ANY_BROKER = -1;
+const VERSIONS = {
+  Metadata: 12, DescribeCluster: 1, DescribeQuorum: 1, DescribeLogDirs: 4, DescribeConfigs: 4, IncrementalAlterConfigs: 1,
+  CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5, DescribeGroups: 5,
+  ConsumerGroupDescribe: 0, ShareGroupDescribe: 1, StreamsGroupDescribe: 0, OffsetFetch: 8, DescribeShareGroupOffsets: 1,
+  DeleteGroups: 2, ListTransactions: 0, DescribeTransactions: 0, DescribeAcls: 3, CreateAcls: 3, DeleteAcls: 3,
+};
+/** @typedef {keyof typeof VERSIONS} Api */
+
+/** @type {Record<number, string>} */
+const errorNames = await (await fetch("/console/protocol/errors.json")).json();
+
+/** @param {number} ms */
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** @param {string} name @param {Message} input @returns {Promise<Message>} */
+export async function call(name, input = {}) {
+  const authorization = localStorage.getItem("authorization") ?? "";
+  for (let attempt = 1; ; attempt++) {
+    const response = await fetch(`/console/api/${name}`, { method: "POST", headers: { authorization }, body: JSON.stringify(input) })
+      .catch(() => Promise.reject(new Error("The node is not reachable.")));
+    if (response.ok) return response.json();
+    if (response.status === 401 && name !== "login") {
+      localStorage.removeItem("authorization");
+      dispatchEvent(new Event("refresh"));
+    }
+    // After 429 the call has not run, so a write can be repeated too.
+    if (response.status !== 429 || attempt === 20) throw new Error((await response.text()).trim());
+    await sleep(25 * attempt);
+  }
+}
+
+/** Throws if the entry has an error code. @template {Message} T @param {T} entry @returns {T} */
+export function check(entry) {
+  if (!entry.errorCode) return entry;
+  const name = errorNames[entry.errorCode];
+  const denied = /^(.*)_AUTHORIZATION_FAILED$/.exec(name);
+  if (denied) throw new Error(`Not authorized: you lack a permission on the ${denied[1].toLowerCase()} (${name}).`);
+  throw new Error(entry.errorMessage ? `${entry.errorMessage} (${name})` : `The broker returned ${name}.`);
+}
+
+/** @param {Api} api @param {Message} request @returns {Promise<Message>} */
+export async function kafka(api, request = {}, broker = ANY_BROKER, version = VERSIONS[api]) {
+  return check((await call("kafka", { api, version, broker, request: JSON.stringify(request) })).body);
+}
+
+/** @template T, K @param {T[]} items @param {(item: T) => K} keyOf @returns {[K, T[]][]} */
+export function groupBy(items, keyOf) {
+  const groups = new Map();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key).push(item);
+  }
+  return [...groups];
+}
+
+/** An unknown figure is NaN, and so is any sum that includes one. @param {number[]} numbers */
+export const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+
+/** Joins the lists of several brokers. A failure becomes a warning on the page. @template T @param {Promise<T[]>[]} lists */
+export async function gather(lists) {
+  return (await Promise.allSettled(lists)).flatMap((result) => {
+    if (result.status === "fulfilled") return result.value;
+    dispatchEvent(new ErrorEvent("incomplete", { message: result.reason.message }));
+    return [];
+  });
+}
+
+/** @param {string[]} [names] All topics if omitted. */
+export async function metadata(names) {
+  const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false };
+  const cluster = /** @type {Metadata} */ (await kafka("Metadata", request));
+  for (const topic of cluster.topics) {
+    topic.partitions.sort((a, b) => a.partitionIndex - b.partitionIndex);
+    for (const partition of topic.partitions) partition.topic = topic.name;
+  }
+  return cluster;
+}
+
+/** @returns {Promise<number[]>} */
+export const brokerIds = async () => (await metadata([])).brokers.map((broker) => broker.nodeId);
+
+/** Omits partitions without a leader. @param {Partition[]} partitions */
+export const byLeader = (partitions) => groupBy(partitions.filter((p) => p.leaderId >= 0), (p) => p.leaderId);
+
+/** The partitions of a response's topics, each with its `topic`. @param {Message[]} topics @returns {Message[]} */
+export const flatten = (topics) => topics.flatMap((topic) =>
+  topic.partitions.map((/** @type {Message} */ p) => Object.assign(p, { topic: topic.name ?? topic.topicName })));
+
+/** @param {Partition[]} partitions @param {number} timestamp @returns {Promise<(partition: Message) => number>} NaN if unknown. */
+export async function offsets(partitions, timestamp, isolationLevel = 0) {
+  const found = await gather(byLeader(partitions).map(async ([leader, led]) => {
+    const topics = groupBy(led, (p) => p.topic).map(([name, list]) =>
+      ({ name, partitions: list.map(({ partitionIndex }) => ({ partitionIndex, timestamp })) }));
+    return flatten((await kafka("ListOffsets", { replicaId: -1, isolationLevel, topics }, leader)).topics);
+  }));
+  const index = new Map(found.filter((p) => !p.errorCode).map((p) => [`${p.topic}/${p.partitionIndex}`, p.offset]));
+  return (p) => index.get(`${p.topic}/${p.partitionIndex}`) ?? NaN;
+}
+
+/** @param {string} base64 */
+export const bytesOf = (base64) => Uint8Array.from(atob(base64), (c) => c.charCodeAt(0));
+
+/** Brokers learn of a change shortly after the controller confirms it. Waits up to 2 s for that. @param {() => Promise<boolean>} visible */
+export async function propagated(visible) {
+  for (let attempt = 0; attempt < 20 && !(await visible().catch(() => true)); attempt++) await sleep(100);
+}

@@ -1,0 +1,136 @@
+// The overview, the brokers and the quorum.
+import { configs } from "./admin.js";
+import { LATEST, call, check, flatten, kafka, metadata, offsets, sum } from "./api.js";
+import { ratePlot, timeline } from "./charts.js";
+import { healthOf, partitionColumns } from "./topics.js";
+import { Table, card, count, h, heading, link, pill, poll, section, size, table, tiles, time } from "./ui.js";
+/** @import {Message, Partition} from "./api.js" */
+/** @import {Page} from "./ui.js" */
+/** @import {Mark} from "./charts.js" */
+
+/** @type {Record<string, string>} */
+const REASONS = {
+  "nothing was heard of it for a session": "no heartbeat within the session timeout",
+  "it asked for it": "requested by the broker",
+  "its shutdown was granted": "controlled shutdown",
+  "for a reason of before this start": "before this controller became active",
+};
+
+async function loadCluster() {
+  // Brokers before Kafka 4.0 cannot list fenced brokers.
+  const [cluster, described] = await Promise.all([metadata(),
+    kafka("DescribeCluster", { includeFencedBrokers: true }, undefined, 2).catch(() => kafka("DescribeCluster"))]);
+  const partitions = cluster.topics.flatMap((topic) => topic.partitions);
+  /** @type {Message[]} */
+  const nodes = described.brokers.map((/** @type {Message} */ node) => ({
+    ...node,
+    leaders: partitions.filter((p) => p.leaderId === node.brokerId).length,
+    replicas: partitions.filter((p) => p.replicaNodes.includes(node.brokerId)).length,
+  }));
+  return { ...cluster, partitions, nodes };
+}
+
+/** @returns {Table<Message>} */
+const brokerTable = () => new Table([
+  ["Broker", (b) => b.brokerId, (b) => link("broker", b.brokerId)],
+  ["State", (b) => String(b.isFenced), (b) => (b.isFenced ? pill("Fenced", "bad") : pill("Active", "good"))],
+  ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas],
+], "No broker is registered.");
+
+/** @param {Page} page */
+export async function overview(page) {
+  const [state, summary, plots, nodes] = [h("span", "toolbar"), h("div"), h("div", "columns"), brokerTable()];
+  /** @type {Table<Partition>} */
+  const problems = new Table([["Topic", (p) => p.topic, (p) => link("topic", p.topic)], ...partitionColumns], "");
+  const attention = card("Partitions that need attention", problems.element);
+  /** @type {Partition[]} */
+  let watched = [];
+  heading(page, "Overview", state);
+  attention.hidden = true;
+  page.root.append(h("div", "", summary), plots, card("Brokers", nodes.element), attention);
+  await poll(summary.parentElement ?? page.root, 5000, async () => {
+    const cluster = await loadCluster().finally(() => state.replaceChildren());
+    const unhealthy = cluster.partitions.filter((p) => healthOf([p]) !== "In sync");
+    const offline = unhealthy.filter((p) => p.leaderId < 0).length;
+    const active = cluster.nodes.filter((b) => !b.isFenced).length;
+    const degraded = unhealthy.length > 0 || active < cluster.nodes.length;
+    state.append(h("span", "muted", `Cluster ${cluster.clusterId}`), degraded ? pill("Degraded", offline ? "bad" : "warn") : pill("Healthy", "good"));
+    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length,
+      Partitions: cluster.partitions.length, "Under-replicated": unhealthy.length - offline, Offline: offline }));
+    nodes.show(cluster.nodes);
+    problems.show(unhealthy);
+    attention.hidden = !unhealthy.length;
+    watched = cluster.topics.filter((topic) => !topic.isInternal).flatMap((topic) => topic.partitions);
+  });
+  const intervalMs = watched.length > 1000 ? 5000 : 1000;
+  let before = await offsets([], LATEST);
+  let produced = 0;
+  await Promise.all([
+    ratePlot(plots, { title: "Records in the cluster", labels: ["Produced"], format: count, intervalMs }, async () => {
+      const end = await offsets(watched, LATEST);
+      produced += sum(watched.map((p) => Math.max(0, end(p) - before(p)) || 0));
+      before = end;
+      return [produced];
+    }),
+    ratePlot(plots, { title: `Listener traffic of node ${page.node}`, labels: ["Received", "Sent"], format: size, intervalMs }, async () => {
+      const traffic = await call("traffic");
+      return [traffic.received, traffic.sent];
+    }),
+  ]);
+}
+
+/** @returns {Promise<Message>} */
+async function loadQuorum() {
+  const response = await kafka("DescribeQuorum", { topics: [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }] });
+  return check(response.topics[0].partitions[0]);
+}
+
+async function quorumTable() {
+  const quorum = await loadQuorum();
+  /** @param {Message} replica */
+  const role = (replica) => {
+    if (quorum.observers.includes(replica)) return "Observer";
+    return replica.replicaId === quorum.leaderId ? `Leader in epoch ${quorum.leaderEpoch}` : "Follower";
+  };
+  return table([...quorum.currentVoters, ...quorum.observers], [
+    ["Node", (r) => String(r.replicaId)], ["Role", role], ["Log end offset", (r) => r.logEndOffset],
+    ["Lag", (r) => Math.max(0, quorum.highWatermark - r.logEndOffset)], ["Last fetch", (r) => r.lastFetchTimestamp, (r) => time(r.lastFetchTimestamp)],
+  ], "The quorum has no members.");
+}
+
+/** @param {Message} session @returns {Mark[]} */
+function brokerMarks(session) {
+  const lane = `Broker ${session.broker}`;
+  const marks = session.heartbeats.map((/** @type {Message} */ beat) => ({ lane, time: Date.parse(beat.time), kind: "beat", what: "heartbeat" }));
+  const what = `${session.state}: ${REASONS[session.reason] ?? session.reason}`;
+  return [...marks, { lane, time: session.since ? Date.parse(session.since) : -1, kind: session.state === "fenced" ? "removal" : "change", what }];
+}
+
+/** @param {Page} page */
+export async function brokers(page) {
+  heading(page, "Brokers");
+  const { nodes } = await loadCluster();
+  page.root.append(card("", brokerTable().show(nodes)));
+  await Promise.all([section(page, "Metadata quorum", quorumTable), timeline(page.root, "Broker", async () => {
+    const reading = await call("broker-timeline", { ids: nodes.map((b) => String(b.brokerId)) });
+    if (reading.brokers.length) return { now: reading.now, marks: reading.brokers.flatMap(brokerMarks) };
+    return `The active controller receives the heartbeats. Open this page on node ${(await loadQuorum()).leaderId}.`;
+  })]);
+}
+
+/** @param {Page} page */
+export async function broker(page) {
+  const id = page.query.get("id") ?? "";
+  if (!/^\d+$/.test(id)) throw new Error("A broker id is a number.");
+  heading(page, `Broker ${id}`);
+  await Promise.all([section(page, "Log directories", async () => {
+    /** @type {Message[]} */
+    const directories = (await kafka("DescribeLogDirs", { topics: null }, Number(id))).results;
+    /** @param {Message} directory */
+    const used = (directory) => sum(flatten(directory.topics).map((p) => p.partitionSize));
+    return table(directories, [
+      ["Path", (d) => d.logDir], ["State", (d) => String(d.errorCode), (d) => (d.errorCode ? pill("Offline", "bad") : pill("Online", "good"))],
+      ["Logs", used, (d) => size(used(d))], ["Free", (d) => d.usableBytes, (d) => size(d.usableBytes)],
+    ], "The broker reports no directories.");
+  }), configs(page, "Broker", id)]);
+}

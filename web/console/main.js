@@ -1,0 +1,79 @@
+// Routing, login and the theme.
+import { acls, transactions } from "./admin.js";
+import { call } from "./api.js";
+import { broker, brokers, overview } from "./cluster.js";
+import { group, groups } from "./groups.js";
+import { protocol } from "./protocol.js";
+import { topic, topics } from "./topics.js";
+import { button, card, choice, field, form, h, heading, notice, refresh } from "./ui.js";
+/** @import {Page} from "./ui.js" */
+
+const routes = new Map(Object.entries({ "": overview, brokers, broker, topics, topic, groups, group, transactions, acls, protocol }));
+const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
+const html = document.documentElement;
+
+/** @param {Page} page @param {string} enabled The listener's mechanisms, if this node knows them. */
+function login(page, enabled) {
+  const offered = enabled ? enabled.split(",").map((name) => name.trim()).filter((name) => MECHANISMS.includes(name)) : MECHANISMS;
+  heading(page, "Log in");
+  if (!offered.length) throw new Error(`The console logs in with SCRAM or PLAIN, but the listener offers only ${enabled}.`);
+  page.root.append(h("div", "login", card("Use your Kafka credentials", form([
+    field("User", "user", { required: true, autocomplete: "username" }),
+    field("Password", "password", { required: true, type: "password", autocomplete: "current-password" }),
+    choice("Mechanism", "mechanism", offered),
+    field("These are a delegation token's id and HMAC", "token", { type: "checkbox" }),
+  ], "Log in", async (values) => {
+    localStorage.setItem("authorization", (await call("login", values)).authorization);
+    refresh();
+  }))));
+  page.root.querySelector("input")?.focus();
+}
+
+function logout() {
+  return call("logout").finally(() => {
+    localStorage.removeItem("authorization");
+    refresh();
+  });
+}
+
+function switchTheme() {
+  html.dataset.theme = getComputedStyle(html).colorScheme === "dark" ? "light" : "dark";
+  localStorage.setItem("theme", html.dataset.theme);
+}
+
+async function render() {
+  const [path, ...query] = location.hash.slice(2).split("?");
+  const root = h("main", { ariaBusy: "true", tabIndex: -1 });
+  document.querySelector("main")?.replaceWith(root);
+  root.focus({ preventScroll: true });
+  for (const item of document.querySelectorAll("aside nav a")) {
+    item.ariaCurrent = [`#/${path}`, `#/${path}s`].includes(item.getAttribute("href") ?? "") ? "page" : null;
+  }
+  try {
+    const status = await call("status");
+    const page = { root, query: new URLSearchParams(query.join("?")), node: status.node };
+    document.querySelector("#account")?.replaceChildren(status.user ? `${status.user} on node ${status.node}` : `Node ${status.node}`,
+      button("Refresh", refresh), button("Light or dark", switchTheme), status.user && button("Log out", logout));
+    const route = routes.get(path);
+    if (!route) throw new Error("There is no such page.");
+    await (status.login && !status.user ? login(page, status.mechanisms) : route(page));
+  } catch (error) {
+    root.append(notice(error), button("Try again", refresh));
+  }
+  root.ariaBusy = "false";
+}
+
+addEventListener("hashchange", render);
+addEventListener("refresh", render);
+addEventListener("incomplete", (event) => {
+  document.querySelector("main > .warn")?.remove();
+  document.querySelector("main > header")?.after(notice(`Some figures may be missing: ${/** @type {ErrorEvent} */ (event).message}`, "warn"));
+});
+addEventListener("keydown", (event) => {
+  const filter = document.querySelector("input[type=search], input[name=contains]");
+  if (event.key !== "/" || document.activeElement?.matches("input, textarea") || !(filter instanceof HTMLElement)) return;
+  event.preventDefault();
+  filter.focus();
+});
+html.dataset.theme = localStorage.getItem("theme") ?? "";
+await render();

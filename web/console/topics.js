@@ -1,0 +1,76 @@
+// The list of topics, and one topic.
+import { configs } from "./admin.js";
+import { EARLIEST, LATEST, TIMEOUT_MS, check, kafka, metadata, offsets, propagated, sum } from "./api.js";
+import { produceDialog, records } from "./records.js";
+import { area, button, card, deleteButton, dialog, field, form, go, h, heading, link, pairs, pill, table, url } from "./ui.js";
+/** @import {Partition} from "./api.js" */
+/** @import {Column, Page} from "./ui.js" */
+
+const TONES = { Offline: "bad", "Under-replicated": "warn", "In sync": "good" };
+
+/** @param {Partition[]} partitions */
+export function healthOf(partitions) {
+  if (partitions.some((p) => p.leaderId < 0)) return "Offline";
+  return partitions.some((p) => p.isrNodes.length < p.replicaNodes.length) ? "Under-replicated" : "In sync";
+}
+
+/** @param {Partition[]} partitions */
+const healthPill = (partitions) => pill(healthOf(partitions), TONES[healthOf(partitions)]);
+/** @param {Partition[]} partitions */
+const bounds = (partitions) => Promise.all([offsets(partitions, EARLIEST), offsets(partitions, LATEST)]);
+/** @param {string} name */
+const exists = async (name) => !(await metadata([name])).topics[0].errorCode;
+
+/** @type {Column<Partition>[]} */
+export const partitionColumns = [
+  ["Partition", (p) => p.partitionIndex], ["State", (p) => healthOf([p]), (p) => healthPill([p])],
+  ["Leader", (p) => String(p.leaderId), (p) => (p.leaderId < 0 ? "–" : link("broker", p.leaderId))],
+  ["Replicas", (p) => p.replicaNodes.join(", ")], ["ISR", (p) => p.isrNodes.join(", ")],
+];
+
+function createDialog() {
+  const optional = { type: "number", min: "1", placeholder: "Cluster default" };
+  dialog("Create topic", form([
+    field("Name", "topic", { required: true }), field("Partitions", "partitions", optional),
+    field("Replication factor", "factor", optional), area("Settings, one NAME=VALUE per line", "settings"),
+  ], "Create", async (values) => {
+    const entry = { name: values.topic.trim(), numPartitions: Number(values.partitions || -1), replicationFactor: Number(values.factor || -1),
+      configs: pairs(values.settings).map(({ key, value }) => ({ name: key, value })) };
+    check((await kafka("CreateTopics", { topics: [entry], timeoutMs: TIMEOUT_MS })).topics[0]);
+    await propagated(() => exists(entry.name));
+    go(url("topic", { id: entry.name }));
+  }));
+}
+
+/** @param {Page} page */
+export async function topics(page) {
+  heading(page, "Topics", button("Create topic", createDialog, "primary"));
+  const cluster = await metadata();
+  const [start, end] = await bounds(cluster.topics.flatMap((t) => t.partitions));
+  page.root.append(card("", table(cluster.topics, [
+    ["Topic", (t) => t.name, (t) => h("span", "", link("topic", t.name), " ", t.isInternal ? pill("internal") : "")],
+    ["State", (t) => healthOf(t.partitions), (t) => healthPill(t.partitions)], ["Partitions", (t) => t.partitions.length],
+    ["Replication factor", (t) => t.partitions[0]?.replicaNodes.length ?? NaN], ["Records (at most)", (t) => sum(t.partitions.map((p) => end(p) - start(p)))],
+  ], "There are no topics that you may describe. Create one to get started.", page)));
+}
+
+/** @param {Page} page */
+export async function topic(page) {
+  const id = page.query.get("id") ?? "";
+  const tab = page.query.get("tab") ?? "Records";
+  const actions = h("div", "toolbar");
+  heading(page, id, actions);
+  const { partitions } = check((await metadata([id])).topics[0]);
+  actions.append(button("Produce a record", () => produceDialog(id), "primary"),
+    deleteButton("topic", `All records of ${id} will be deleted. This cannot be undone.`, id, async () => {
+      check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
+      await propagated(async () => !(await exists(id)));
+      go("#/topics");
+    }));
+  page.root.append(h("nav", "tabs", ...["Records", "Partitions", "Settings"].map((name) =>
+    h("a", { href: url("topic", { id, tab: name }), ariaCurrent: name === tab ? "page" : null }, name))));
+  if (tab === "Settings") return configs(page, "Topic", id);
+  if (tab !== "Partitions") return records(page, id, partitions);
+  const [start, end] = await bounds(partitions);
+  return page.root.append(card("", table(partitions, [...partitionColumns, ["Start offset", start], ["End offset", end]], "No partitions.", page)));
+}

@@ -1,0 +1,212 @@
+// Building blocks of the pages. Strings always become text nodes; nothing is parsed as HTML.
+import { sleep } from "./api.js";
+
+/** @typedef {Node | string} Child */
+/** @typedef {{root: HTMLElement, query: URLSearchParams, node: number}} Page `root` is detached when the user leaves. */
+/** @typedef {(values: Record<string, string>) => unknown} Submit */
+/**
+ * A title, the value to sort and filter by, and optionally how to show it.
+ * @template T @typedef {[string, (row: T) => string | number, ((row: T) => Child)?]} Column
+ */
+
+const PAGE_ROWS = 50;
+const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const collator = new Intl.Collator("en", { numeric: true });
+
+/**
+ * @template {keyof HTMLElementTagNameMap} K
+ * @param {K} tag @param {string | Partial<HTMLElementTagNameMap[K]>} properties A string is the class. @param {Child[]} children
+ */
+export function h(tag, properties = {}, ...children) {
+  const element = document.createElement(tag);
+  Object.assign(element, typeof properties === "string" ? { className: properties } : properties);
+  element.append(...children);
+  return element;
+}
+
+/** @param {number} value */
+export const count = (value) => (Number.isFinite(value) ? numbers.format(value) : "–");
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log10(Math.max(bytes, 1)) / 3));
+  return bytes >= 0 ? `${count(bytes / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB"][power]}` : "–";
+}
+
+/** Local time; the tooltip has UTC. @param {number} ms */
+export const time = (ms) => (ms < 0 ? "–" : h("time", { title: new Date(ms).toJSON() ?? String(ms) }, new Date(ms).toLocaleString("sv")));
+/** @param {number} byte */
+export const hex = (byte) => byte.toString(16).padStart(2, "0");
+/** @param {string} path @param {Record<string, string>} query */
+export const url = (path, query) => `#/${path}?${new URLSearchParams(query)}`;
+/** @param {string} path @param {string | number} id */
+export const link = (path, id) => h("a", { href: url(path, { id: String(id) }) }, String(id) || "(empty)");
+/** @param {string} text */
+export const pill = (text, tone = "") => h("span", `pill ${tone}`, text);
+/** @param {string} text */
+export const empty = (text) => h("p", "nothing", text);
+/** @param {unknown} error */
+export const notice = (error, tone = "bad") =>
+  h("p", { className: `notice ${tone}`, role: "alert" }, error instanceof Error ? error.message : String(error));
+/** @param {string} title @param {Child[]} children */
+export const card = (title, ...children) => h("section", "card", title && h("h2", "", title), ...children);
+/** @param {string} text @param {() => unknown} onclick */
+export const button = (text, onclick, className = "") => h("button", { type: "button", onclick, className }, text);
+/** @param {Record<string, string | number>} figures */
+export const tiles = (figures) => h("dl", "tiles", ...Object.entries(figures).map(([name, value]) =>
+  h("div", "", h("dt", "", name), h("dd", "", typeof value === "number" ? count(value) : value))));
+export const refresh = () => dispatchEvent(new Event("refresh"));
+
+/** @param {string} hash */
+export function go(hash) {
+  if (location.hash !== hash) history.pushState(null, "", hash);
+  refresh();
+}
+
+/** @param {Page} page @param {string} title @param {Child[]} actions */
+export function heading(page, title, ...actions) {
+  if (page.root.isConnected) document.title = `${title} · Dohle`;
+  page.root.prepend(h("header", "", h("h1", "", title), ...actions));
+}
+
+/** A card whose failure leaves the rest of the page usable. @param {Page} page @param {string} title @param {() => Promise<Child>} load */
+export async function section(page, title, load) {
+  page.root.appendChild(card(title)).append(await load().catch((error) => notice(error, "warn")));
+}
+
+/**
+ * Runs `update` now, and then repeatedly while `element` is shown. Errors appear in the element.
+ * @param {HTMLElement} element @param {number} ms @param {() => Promise<unknown>} update
+ */
+export async function poll(element, ms, update) {
+  const status = element.appendChild(h("div"));
+  let denied = false; // Each further attempt would add a line to the audit log.
+  const once = () => update().then(() => status.replaceChildren(), (error) => {
+    denied = error.message.startsWith("Not authorized");
+    status.replaceChildren(notice(error, "warn"));
+  });
+  await once();
+  void (async () => {
+    for (await sleep(ms); element.isConnected && !denied; await sleep(ms)) if (!document.hidden) await once();
+  })();
+}
+
+/** A sortable table that renders one page of rows at a time. @template T */
+export class Table {
+  /** @type {T[]} */
+  rows = [];
+  start = 0;
+  filter = "";
+  body = h("tbody");
+  range = h("span", "muted");
+  previous = button("Previous", () => this.render(this.start - PAGE_ROWS));
+  next = button("Next", () => this.render(this.start + PAGE_ROWS));
+  pager = h("div", "toolbar", this.previous, this.next, this.range);
+
+  /** @param {Column<T>[]} columns @param {string} emptyText */
+  constructor(columns, emptyText, direction = 1) {
+    this.columns = columns;
+    this.emptyText = emptyText;
+    this.order = { column: 0, direction };
+    this.heads = columns.map(([title], column) => h("th", { scope: "col" }, title && button(title, () => {
+      this.order = { column, direction: this.order.column === column ? -this.order.direction : 1 };
+      this.render(0);
+    })));
+    this.element = h("div", "", h("div", "overflow", h("table", "rows", h("thead", "", h("tr", "", ...this.heads)), this.body)), this.pager);
+  }
+
+  /** @param {T[]} rows */
+  show(rows) {
+    this.rows = rows;
+    this.render(this.start < rows.length ? this.start : 0);
+    return this.element;
+  }
+
+  /** @param {number} start */
+  render(start) {
+    const { column, direction } = this.order;
+    const rows = this.rows
+      .filter((row) => !this.filter || this.columns.some(([, value]) => String(value(row)).toLowerCase().includes(this.filter)))
+      .map((row) => ({ row, key: this.columns[column][1](row) }))
+      .sort((a, b) => (typeof a.key === "string" ? collator.compare(a.key, String(b.key)) : (a.key || 0) - Number(b.key || 0)));
+    if (direction < 0) rows.reverse();
+    this.start = start;
+    this.heads.forEach((head, i) => { head.ariaSort = i === column ? ["descending", "ascending"][Number(direction > 0)] : null; });
+    this.body.replaceChildren(...rows.slice(start, start + PAGE_ROWS).map(({ row }) => h("tr", "", ...this.columns.map(([, valueOf, show], i) => {
+      const value = valueOf(row);
+      this.heads[i].className = i > 0 && typeof value === "number" ? "number" : "";
+      return h("td", this.heads[i].className, show?.(row) ?? (typeof value === "number" ? count(value) : value));
+    }))));
+    if (!rows.length) this.body.append(h("tr", "", h("td", { colSpan: this.columns.length }, empty(this.filter ? "Nothing matches the filter." : this.emptyText))));
+    this.pager.hidden = rows.length <= PAGE_ROWS;
+    this.previous.disabled = start === 0;
+    this.next.disabled = start + PAGE_ROWS >= rows.length;
+    this.range.textContent = `${count(start + 1)}–${count(Math.min(rows.length, start + PAGE_ROWS))} of ${count(rows.length)}`;
+  }
+}
+
+/** @template T @param {T[]} rows @param {Column<T>[]} columns @param {string} emptyText @param {Page} [page] Adds a filter that is kept in its URL. */
+export function table(rows, columns, emptyText, page) {
+  const view = new Table(columns, emptyText);
+  if (page && rows.length) {
+    const input = h("input", { type: "search", placeholder: "Filter (press /)", ariaLabel: "Filter", value: page.query.get("q") ?? "" });
+    input.oninput = () => {
+      page.query.set("q", input.value);
+      history.replaceState(null, "", `${location.hash.split("?")[0]}?${page.query}`);
+      view.filter = input.value.toLowerCase();
+      view.render(0);
+    };
+    view.filter = input.value.toLowerCase();
+    view.element.prepend(input);
+  }
+  return view.show(rows);
+}
+
+/** @param {string} label @param {string} name @param {Partial<HTMLInputElement>} properties */
+export const field = (label, name, properties = {}) => h("label", "", label, h("input", { name, spellcheck: false, ...properties }));
+/** @param {string} label @param {string} name */
+export const area = (label, name, value = "") => h("label", "", label, h("textarea", { name, value, rows: 4, spellcheck: false }));
+/** @param {string} label @param {string} name @param {string[]} options */
+export const choice = (label, name, options, selected = "") =>
+  h("label", "", label, h("select", { name }, ...options.map((value) => h("option", { value, selected: value === selected }, value))));
+
+/** @param {Child[]} fields @param {string} action @param {Submit} submit */
+export function form(fields, action, submit) {
+  const status = h("div");
+  const send = h("button", "primary", action);
+  const element = h("form", "", ...fields, h("div", "", send), status);
+  element.onsubmit = async (event) => {
+    event.preventDefault();
+    send.disabled = true;
+    status.replaceChildren();
+    try {
+      await submit(Object.fromEntries([...new FormData(element)].map(([name, value]) => [name, String(value)])));
+    } catch (error) {
+      status.append(notice(error));
+    }
+    send.disabled = false;
+  };
+  return element;
+}
+
+/** @param {string} title @param {Child[]} children */
+export function dialog(title, ...children) {
+  const element = h("dialog", { ariaLabel: title }, h("h2", "", title), ...children);
+  element.append(button("Close", () => element.close()));
+  element.onclose = () => element.remove();
+  document.querySelector("main")?.appendChild(element).showModal();
+}
+
+/** Deletes after the user has typed `word`. @param {string} kind @param {string} consequence @param {string} word @param {() => Promise<unknown>} remove */
+export const deleteButton = (kind, consequence, word, remove) => button(`Delete ${kind}`, () =>
+  dialog(`Delete ${kind}`, h("p", "", consequence), form([field(`Type ${word} to confirm`, "word", { autocomplete: "off" })], "Delete", (values) => {
+    if (values.word !== word) throw new Error("The text does not match. Nothing was deleted.");
+    return remove();
+  })), "danger");
+
+/** Parses lines of NAME=VALUE. @param {string} text */
+export const pairs = (text) => text.split(/\r?\n/).filter((line) => line.trim()).map((line) => {
+  const at = line.indexOf("=");
+  if (at < 1) throw new Error(`Expected NAME=VALUE, not "${line}".`);
+  return { key: line.slice(0, at).trim(), value: line.slice(at + 1) };
+});
