@@ -9,6 +9,7 @@ export const LATEST = -1;
 export const EARLIEST = -2;
 export const TIMEOUT_MS = 10000;
 const ANY_BROKER = -1;
+const CHUNK = 2500;
 const VERSIONS = {
   Metadata: 12, DescribeCluster: 1, DescribeQuorum: 1, DescribeLogDirs: 4, DescribeConfigs: 4, IncrementalAlterConfigs: 1,
   CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5, DescribeGroups: 5,
@@ -91,8 +92,12 @@ export async function metadata(names) {
 /** @returns {Promise<number[]>} */
 export const brokerIds = async () => (await metadata([])).brokers.map((broker) => broker.nodeId);
 
+/** Splits each group to keep requests small. @template K, T @param {[K, T[]][]} groups @returns {[K, T[]][]} */
+export const chunked = (groups) => groups.flatMap(([key, items]) => Array.from({ length: Math.ceil(items.length / CHUNK) },
+  (_, i) => /** @type {[K, T[]]} */ ([key, items.slice(i * CHUNK, (i + 1) * CHUNK)])));
+
 /** Omits partitions without a leader. @param {Partition[]} partitions */
-export const byLeader = (partitions) => groupBy(partitions.filter((p) => p.leaderId >= 0), (p) => p.leaderId);
+export const byLeader = (partitions) => chunked(groupBy(partitions.filter((p) => p.leaderId >= 0), (p) => p.leaderId));
 
 /** The partitions of a response's topics, each with its `topic`. @param {Message[]} topics @returns {Message[]} */
 export const flatten = (topics) => topics.flatMap((topic) =>

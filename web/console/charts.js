@@ -18,15 +18,17 @@ const themed = (name) => () => getComputedStyle(document.body).getPropertyValue(
 export function ratePlot(parent, { title, labels, format, intervalMs }, read) {
   const holder = h("div", { role: "img", ariaLabel: title, hidden: true });
   const axis = { stroke: themed("--soft"), grid: { stroke: themed("--line"), width: 1 }, ticks: { show: false } };
+  /** @type {(number | null)[][]} */
+  const rates = labels.map(() => []);
   /** @type {[number[], ...(number | null)[][]]} */
-  const data = [[], ...labels.map(() => [])];
+  const data = [[], ...rates];
   const plot = new uPlot({
     width: 300, height: 170, cursor: { y: false, drag: { x: false } },
     scales: { x: { range: (_, min, max) => [Math.min(min, max - 20), max] }, y: { range: (_, min, max) => [0, Math.max(max * 1.15, 4)] } },
     axes: [{ ...axis, space: 80, size: 28, values: "{HH}:{mm}:{ss}" }, { ...axis, size: 62, values: (_, ticks) => ticks.map(format) }],
     series: [{ class: "hide" }, ...labels.map((label, i) => ({
       label, stroke: COLOURS[i], fill: `${COLOURS[i]}22`, width: 2, points: { show: false },
-      value: (/** @type {unknown} */ _, /** @type {number | null} */ rate) => `${format(rate ?? data[i + 1].at(-1) ?? NaN)}/s`,
+      value: (/** @type {unknown} */ _, /** @type {number | null} */ rate) => `${format(rate ?? rates[i].at(-1) ?? NaN)}/s`,
     }))],
   }, data, holder);
   new ResizeObserver(() => holder.clientWidth && plot.setSize({ width: holder.clientWidth, height: 170 })).observe(holder);
@@ -37,7 +39,7 @@ export function ratePlot(parent, { title, labels, format, intervalMs }, read) {
     const now = Date.now() / 1000;
     const seconds = now - (data[0].at(-1) ?? NaN);
     data[0].push(now);
-    counters.forEach((value, i) => data[i + 1].push(value >= previous[i] ? (value - previous[i]) / seconds : null));
+    counters.forEach((value, i) => rates[i].push(value >= previous[i] ? (value - previous[i]) / seconds : null));
     previous = counters;
     while (data[0][0] < now - WINDOW_MS / 1000) data.forEach((series) => series.shift());
     holder.hidden = false;

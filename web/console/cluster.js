@@ -109,10 +109,10 @@ function brokerMarks(session) {
 /** @param {Page} page */
 export async function brokers(page) {
   heading(page, "Brokers");
-  const { nodes } = await loadCluster();
-  page.root.append(card("", brokerTable().show(nodes)));
+  const nodes = brokerTable();
+  await poll(page.root.appendChild(card("", nodes.element)), 5000, async () => nodes.show((await loadCluster()).nodes));
   await Promise.all([section(page, "Metadata quorum", quorumTable), timeline(page.root, "Broker", async () => {
-    const reading = await call("broker-timeline", { ids: nodes.map((b) => String(b.brokerId)) });
+    const reading = await call("broker-timeline", { ids: nodes.rows.map((b) => String(b.brokerId)) });
     if (reading.brokers.length) return { now: reading.now, marks: reading.brokers.flatMap(brokerMarks) };
     return `The active controller receives the heartbeats. Open this page on node ${(await loadQuorum()).leaderId}.`;
   })]);

@@ -1,5 +1,5 @@
 // Classic, consumer, share and streams groups.
-import { LATEST, brokerIds, bytesOf, call, check, flatten, gather, groupBy, kafka, metadata, offsets, sum } from "./api.js";
+import { LATEST, brokerIds, bytesOf, call, check, chunked, flatten, gather, groupBy, kafka, metadata, offsets, sum } from "./api.js";
 import { timeline } from "./charts.js";
 import { Table, card, deleteButton, go, h, heading, link, pill, poll, table, tiles } from "./ui.js";
 /** @import {Api, Message} from "./api.js" */
@@ -18,7 +18,7 @@ const listGroups = async (coordinator) => (await kafka("ListGroups", {}, coordin
 
 /** Sets the `partitions` of each group, with offset, end and lag. @param {Group[]} list */
 async function loadLag(list) {
-  const results = await gather(groupBy(list, (g) => `${g.coordinator} ${g.type === "share"}`).map(async ([, batch]) => {
+  const results = await gather(chunked(groupBy(list, (g) => `${g.coordinator} ${g.type === "share"}`)).map(async ([, batch]) => {
     const api = batch[0].type === "share" ? "DescribeShareGroupOffsets" : "OffsetFetch";
     const request = { groups: batch.map(({ groupId }) => ({ groupId, topics: null })) };
     return /** @type {Message[]} */ ((await kafka(api, request, batch[0].coordinator)).groups);

@@ -5,6 +5,7 @@
 #include "sys/file.h"
 
 #define ANONYMOUS_BODY_BYTES 8192u
+#define PARSED_BYTES         (32u * 1024u * 1024u)
 #define PEM_BYTES            (1024u * 1024u)
 
 static const struct handler {
@@ -37,6 +38,17 @@ int32_t web_number(struct json_object *object, const char *name)
     return json_object_is_type(value, json_type_int) ? json_object_get_int(value) : -1;
 }
 
+bool web_json_fits(struct web_call *call, struct view text)
+{
+    uint64_t estimate_bytes = 0;
+    for (uint32_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '{' || text.data[i] == '[') estimate_bytes += 800;
+        if (text.data[i] == ',') estimate_bytes += 100;
+    }
+    return estimate_bytes <= PARSED_BYTES ||
+           console_fail(call->http, 413, "the request has too many elements");
+}
+
 static bool dispatch(struct web_call *call)
 {
     struct console_request *http = call->http;
@@ -48,6 +60,7 @@ static bool dispatch(struct web_call *call)
         return console_fail(http, 413, "the request is larger than 8 KiB");
     if (!web_route(call, WEB_ANY_BROKER)) return false;
     if (!handler->anonymous && call->route.sasl && !web_session_resume(call)) return false;
+    if (!web_json_fits(call, out_so_far(&http->body))) return false;
     out_char(&http->body, '\0');
     call->input = http->body.failed ? NULL : json_tokener_parse(http->body.text);
     if (!json_object_is_type(call->input, json_type_object))

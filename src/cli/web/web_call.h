@@ -16,6 +16,7 @@
 
 struct web {
     struct settings *settings;
+    _Atomic int login_count;      /* In progress. */
     pthread_mutex_t lock;         /* For the rest, which is created on first use. */
     struct web_session *sessions; /* WEB_SESSIONS_MAX of them. */
     struct tls_context *tls;
@@ -47,6 +48,9 @@ struct web_call {
 /* Members of a JSON object: the null view or -1 if missing or of another type. NUL follows text. */
 struct view web_text(struct json_object *object, const char *name);
 int32_t web_number(struct json_object *object, const char *name);
+
+/* json-c allocates outside the request's limit, so its input is bounded before parsing. */
+MUST_USE bool web_json_fits(struct web_call *call, struct view text);
 
 /* A static setting as it applies to the route's listener, or null. */
 struct view web_setting(const struct web_call *call, const char *name);

@@ -105,6 +105,7 @@ void *web_exchange(struct web_call *call,
 void *web_read_request(struct web_call *call, const struct wire_message *message, int16_t version)
 {
     struct view text = web_text(call->input, "request");
+    if (!web_json_fits(call, text)) return NULL;
     struct json_fault fault = {.path = "request", .text = "must be a string of JSON"};
     void *request = text.null ? NULL : json_read(text, message, version, &call->arena, &fault);
     if (request == NULL) console_fail(call->http, 400, "%s %s", fault.path, fault.text);

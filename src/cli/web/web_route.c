@@ -59,9 +59,10 @@ static void use_bound_address(const struct node *node, struct web_route *route)
             strcmp(node->options.listeners[i].name, route->listener) != 0)
             continue;
         const struct io_address *bound = &node->listeners[i]->bound[0];
+        const char *loopback = strchr(node->options.listeners[i].host, ':') ? "::1" : "127.0.0.1";
         bool any = bound->host[strspn(bound->host, "0.:")] == '\0';
         (void)snprintf(route->address.name, sizeof(route->address.name), "%s",
-                       any ? "localhost" : bound->host);
+                       any ? loopback : bound->host);
         route->address.port = bound->port;
     }
 }
@@ -110,6 +111,11 @@ bool web_route(struct web_call *call, int32_t broker_id)
     if (!console_on_shard(call->http, 0, fill, &lookup))
         lookup.error = "the node is not responding";
     if (lookup.error != NULL) return console_fail(call->http, 503, "%s", lookup.error);
+    if (call->http->remote && !call->route.sasl &&
+        settings_value(call->web->settings, "dohle.console.listener.name").size == 0)
+        return console_fail(
+            call->http, 403,
+            "no listener has SASL; to let remote users in without a login, name a listener in dohle.console.listener.name");
     if (lookup.host_acls && call->http->remote)
         return console_fail(
             call->http, 403,

@@ -5,9 +5,11 @@
 
 #include "cli/clock.h"
 #include "cli/web/web_call.h"
+#include "security/sasl/text.h"
 
 #define SESSION_MS        (8 * 3600 * 1000)
 #define SESSIONS_PER_USER 16
+#define LOGINS_MAX        2 /* At once. Slows guessing, and leaves threads for other users. */
 #define TOKEN_BYTES       32
 
 struct web_session {
@@ -43,8 +45,8 @@ static bool load_login(struct web_call *call)
     if (session != NULL)
         call->login = (struct sasl_login){
             .mechanism = session->mechanism,
-            .username = arena_copy(&call->arena, view_of_string(session->user)),
-            .password = arena_copy(&call->arena, view_of_string(session->password)),
+            .username = sasl_copy(&call->arena, view_of_string(session->user)),
+            .password = sasl_copy(&call->arena, view_of_string(session->password)),
             .delegation_token = session->delegation_token};
     pthread_mutex_unlock(&call->web->lock);
     return session != NULL && !call->arena.failed;
@@ -123,12 +125,13 @@ bool web_login(struct web_call *call)
         !copy_text(login->password, session.password, sizeof(session.password)))
         return console_fail(call->http, 400,
                             "the user name must have 1 to 255 bytes, and the password 1 to 1023");
-    bool accepted = web_connect(call);
-    if (accepted || call->http->status == 401)
-        say(call->web->settings->say, SAY_INFO, SAY_IN_CONSOLE,
-            "console login from %s %s for user %s", call->http->peer,
-            accepted ? "succeeded" : "failed", say_bytes(login->username, name, sizeof(name)));
-    if (!accepted) return false;
+    bool accepted = ++call->web->login_count <= LOGINS_MAX
+                        ? web_connect(call)
+                        : console_fail(call->http, 429, "too many logins at once; try again");
+    call->web->login_count--;
+    if (!accepted) return false; /* The broker logs and counts the failure. */
+    say(call->web->settings->say, SAY_INFO, SAY_IN_CONSOLE, "console login from %s as %s",
+        call->http->peer, say_bytes(login->username, name, sizeof(name)));
     if (!store(call->web, &session))
         return console_fail(call->http, 500, "could not create a session");
     out_format(call->out, "{\"authorization\":\"%s\"}", session.header);

@@ -1,0 +1,200 @@
+// Uses every page of the console. run-interop prepares the cluster.
+import assert from "node:assert/strict";
+import { browser, options, page } from "./browser.js";
+
+const { markup } = options;
+const problems = [];
+page.on("pageerror", (error) => problems.push(error.stack));
+page.on("dialog", (dialog) => { problems.push("markup was executed"); return dialog.dismiss(); });
+page.on("console", (message) => /Content.Security.Policy|Trusted/.test(message.text()) && problems.push(message.text()));
+
+const loaded = () => page.locator("main[aria-busy=false]:not([data-left])").waitFor();
+const see = (text, selector = "main") => page.locator(selector).filter({ hasText: text }).first().waitFor();
+const click = (name) => page.getByRole("button", { name, exact: true }).first().click();
+const column = (index) => page.locator(`tbody td:nth-child(${index})`).allTextContents();
+
+async function open(path, query = {}, address = options.controller) {
+  const url = `http://${address}/#/${path}?${new URLSearchParams(query)}`;
+  await page.locator("main").evaluateAll((all) => all.forEach((main) => { main.dataset.left = ""; }));
+  await (page.url() === url ? page.reload() : page.goto(url));
+  await loaded();
+}
+
+async function submit(values, action) {
+  for (const [name, value] of Object.entries(values)) await page.locator(`[name=${name}]`).last().fill(value);
+  await click(action);
+}
+
+async function shot(name) {
+  assert.equal(await page.locator("main img").count(), 0);
+  await page.screenshot({ path: `${options.screenshots}/${name}.png`, fullPage: name === "group", caret: "initial" });
+}
+
+async function login(user, address) {
+  await open("", {}, address);
+  await submit({ user, password: options.password }, "Log in");
+  await see("3 of 3");
+}
+
+async function cluster() {
+  await open("");
+  await submit({ user: "admin", password: "wrong" }, "Log in");
+  await see("rejected the SASL login");
+  await shot("login");
+  await login("admin");
+  await see("Healthy");
+  await see(/Produced[1-9]/, ".u-legend");
+  await see(/Received[1-9]/, ".u-legend");
+  await page.waitForTimeout(1000 * Number(process.env.DOHLE_PLOT_SECONDS ?? 0));
+  await shot("overview");
+  await open("broker", { id: 2, q: "jaas" });
+  await see("Online");
+  await see("(hidden)");
+  await shot("broker");
+}
+
+async function records() {
+  await open("topic", { id: "orders" });
+  assert.deepEqual((await column(4)).slice(0, 2), [markup, "null"]);
+  assert.deepEqual((await column(5)).slice(0, 2), [markup, "00 ff 01"]);
+  await shot("records");
+  await click("Open");
+  await see(`Header ${markup}`);
+  await open("topic", { id: "orders", from: "Offset", at: 17 });
+  assert.equal((await column(3))[0], "17");
+  await open("topic", { id: "orders", from: "Time", at: "2023-11-14 22:15" });
+  assert.equal((await column(3))[0], "100");
+  await open("topic", { id: "orders", from: "Oldest", contains: "ORDER-251" });
+  assert.deepEqual(await column(3), ["251"]);
+  await click("Open");
+  await see('"customer": 12345678901234567890', "pre");
+  await click("Hex");
+  await see("6f 72 64 65 72", "pre");
+  await shot("record");
+  await open("topic", { id: "payments", from: "Oldest" });
+  assert.deepEqual(await column(5), ["aborted", "committed", markup]);
+  await open("topic", { id: "payments", isolation: "read_committed" });
+  assert.deepEqual(await column(5), ["committed"]);
+  await open("topic", { id: "clicks", from: "Offset", at: 1e9 });
+  await see("No records here");
+  await click("Live tail");
+  await see("clickclick");
+}
+
+async function topics() {
+  await open("topics");
+  await shot("topics");
+  await page.keyboard.type("/ord");
+  assert.deepEqual(await column(5), ["300"]);
+  assert.match(page.url(), /q=ord$/);
+  await click("Create topic");
+  await submit({ topic: "scratch", partitions: "4" }, "Create");
+  await click("Produce a record");
+  await submit({ key: "abc", value: `grüße ${markup}`, headers: "a=b" }, "Produce");
+  await see(`grüße ${markup}`, "td");
+  assert.deepEqual(await column(2), ["3"]); // murmur2("abc") is 0x1c94221b.
+  await open("topic", { id: "scratch", tab: "Partitions" });
+  assert.deepEqual(await column(7), ["0", "0", "0", "1"]);
+  await open("topic", { id: "scratch", tab: "Settings", q: "cleanup.policy" });
+  await click("Edit");
+  await submit({ value: "compact" }, "Save");
+  await see("compact", "td");
+  await click("Delete topic");
+  await submit({ word: "other" }, "Delete");
+  await see("Nothing was deleted");
+  await submit({ word: "scratch" }, "Delete");
+  await see("orders", "td");
+  await open("topic", { id: "scratch" });
+  await see("UNKNOWN_TOPIC_OR_PARTITION");
+}
+
+async function groups() {
+  for (const id of ["Consumer", "Share"]) {
+    await open("group", { id });
+    await see(`Type${id.toLowerCase()}`, ".tiles");
+    await see("member-1", "td");
+  }
+  await open("group", { id: "unused" });
+  await click("Delete group");
+  await submit({ word: "delete" }, "Delete");
+  await see(markup, "td");
+  assert.ok(!(await column(1)).includes("unused"));
+  await shot("groups");
+  if (options.coordinator !== options.controller) await login("admin", options.coordinator);
+  await open("groups", {}, options.coordinator);
+  await page.getByRole("link", { name: markup }).click();
+  await see("Lag42", ".tiles");
+  await see("orders: 0, 1");
+  await see(/removed.*4000 ms/, "td");
+  await page.locator(".track .beat").nth(4).waitFor();
+  await shot("group");
+}
+
+async function transactionsAndAcls() {
+  await open("transactions", { q: "ongoing" });
+  assert.deepEqual([await column(1), await column(5)], [[markup], ["payments: 0"]]);
+  await shot("transactions");
+  await open("acls");
+  await click("Add ACL");
+  await submit({ principal: `User:${markup}`, resource: "orders" }, "Add");
+  await see(markup, "td");
+  await shot("acls");
+  await click("Delete ACL");
+  await submit({ word: "delete" }, "Delete");
+  await see("no ACLs yet");
+}
+
+async function protocol() {
+  await open("protocol");
+  assert.deepEqual(await page.locator(".notice").allTextContents(), []);
+  await page.locator("tr", { hasText: "GenerationId" }).focus();
+  assert.deepEqual(await page.locator(".octets .selected").allTextContents(), ["00", "00", "00", "05"]);
+  await shot("protocol");
+  await submit({ text: "00000006 00000007 001b", api: "Heartbeat", version: "0" }, "Decode");
+  await see("27", "td");
+  await page.getByRole("link", { name: "Reference" }).click();
+  await page.locator('a[href="Heartbeat-v4.html"]').first().click();
+  await see("GroupInstanceId");
+}
+
+async function withoutPermissions() {
+  await open("topics");
+  await click("Log out");
+  await see("Log in");
+  await login("guest");
+  for (const path of ["topics", "groups", "transactions"]) {
+    await open(path);
+    await see("that you may describe");
+  }
+  for (const [path, id] of [["topic", "orders"], ["group", markup], ["broker", 1], ["acls", ""], ["brokers", ""], ["", ""]]) {
+    await open(path, { id });
+    await see("Not authorized");
+    assert.equal(await page.locator(".track, td code").count(), 0);
+  }
+  await shot("guest");
+  await click("Log out");
+  await see("Log in");
+  await login("admin");
+}
+
+async function brokerFailure() {
+  await open("brokers");
+  await click("Light or dark");
+  await see("Leader in epoch");
+  process.kill(options.follower, "SIGKILL");
+  await see("fenced: no heartbeat within the session timeout");
+  await see("Fenced", ".pill");
+  await shot("brokers");
+  await page.setViewportSize({ width: 390, height: 900 });
+  await open("");
+  await see("Degraded");
+  await see("Under-replicated", ".pill");
+  await shot("narrow");
+}
+
+for (const step of [cluster, records, topics, groups, transactionsAndAcls, protocol, withoutPermissions, brokerFailure]) {
+  await step().catch(async (error) => problems.push(`${step.name}: ${error.stack}\n${(await page.locator("main").innerText()).slice(0, 600)}`));
+}
+await browser.close();
+for (const problem of problems) console.error(problem);
+process.exitCode = Number(problems.length > 0);
