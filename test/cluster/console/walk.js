@@ -109,8 +109,9 @@ async function topics() {
 }
 
 async function groups() {
-  for (const id of ["Consumer", "Share"]) {
+  for (const id of ["Consumer", "Share", "Streams"]) {
     await open("group", { id });
+    assert.deepEqual(await page.locator(".notice").allTextContents(), []);
     await see(`Type${id.toLowerCase()}`, ".tiles");
     await see("member-1", "td");
   }
@@ -193,7 +194,10 @@ async function brokerFailure() {
 }
 
 for (const step of [cluster, records, topics, groups, transactionsAndAcls, protocol, withoutPermissions, brokerFailure]) {
-  await step().catch(async (error) => problems.push(`${step.name}: ${error.stack}\n${(await page.locator("main").innerText()).slice(0, 600)}`));
+  await step().catch(async (error) => {
+    console.error(error.stack, (await page.locator("main").innerText()).slice(0, 600));
+    problems.push(`${step.name} failed`);
+  });
 }
 await browser.close();
 for (const problem of problems) console.error(problem);
