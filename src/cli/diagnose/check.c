@@ -93,7 +93,7 @@ const struct cli_command command_check_liveness = {
     .about =
         "Runs conformance cases against any Kafka-compatible server: Heartbeat in every "
         "version and group state, session and rebalance timeouts, JoinGroup, SyncGroup, "
-        "LeaveGroup, static membership, and consumer groups (KIP-848) with and without classic "
+        "LeaveGroup, static membership, and share, streams and consumer groups (KIP-848) with and without classic "
         "members.\n\n"
         "The expected results are those of Apache Kafka 4.4 with default configs; cases for "
         "group size limits, ACLs and multiple brokers need a server configured for them. Cases "
