@@ -45,9 +45,9 @@ def resource(kind, name, **more):
     return {"Resources": [{"ResourceType": kind, "ResourceName": name}], **more}
 
 
-def streams_join(group):
+def streams_join(group, **subtopology):
     return {"GroupId": group, "MemberId": "m", "RebalanceTimeoutMs": 300000, "ProcessId": "p", "ActiveTasks": [], "StandbyTasks": [],
-            "WarmupTasks": [], "Topology": {"Subtopologies": [{"SubtopologyId": "0", "SourceTopics": ["t"]}]}}
+            "WarmupTasks": [], "Topology": {"Subtopologies": [{"SubtopologyId": "0", "SourceTopics": ["t"], **subtopology}]}}
 
 
 READ_T, WRITE_T, DESCRIBE_T = ({f"{operation} Topic t": TOPIC} for operation in ("Read", "Write", "Describe"))
@@ -176,6 +176,10 @@ CASES = [
     *(Case(api, 0, {"GroupId": "", "Topics": t("TopicId", Partition=0)}, ACTION) for api in (
         "InitializeShareGroupState", "ReadShareGroupState", "WriteShareGroupState", "DeleteShareGroupState", "ReadShareGroupStateSummary")),
     Case("StreamsGroupHeartbeat", 0, streams_join("stg"), {"Read Group stg": GROUP} | DESCRIBE_T),
+    # Without Create, the denial is appended to this status.
+    *(Case("StreamsGroupHeartbeat", 0, streams_join(name, StateChangelogTopics=[{"Name": name, "ReplicationFactor": 9}]),
+           {f"Read Group {name}": GROUP, f"Describe Topic {name}": TOPIC, create: f"Internal topics are missing: {name}"} | DESCRIBE_T)
+      for name, create in (("store1", "Create Topic store1"), ("store2", "Create Cluster"))),
     Case("DescribeShareGroupOffsets", 0, {"Groups": [{"GroupId": "sg", "Topics": t("TopicName")}]}, {"Describe Group sg": GROUP} | DESCRIBE_T),
     Case("AlterShareGroupOffsets", 0, {"GroupId": "idle", "Topics": t("TopicName", PartitionIndex=0)}, {"Read Group idle": GROUP} | READ_T),
     Case("DeleteShareGroupOffsets", 0, {"GroupId": "idle", "Topics": [{"TopicName": "t"}]}, {"Delete Group idle": GROUP} | READ_T),
