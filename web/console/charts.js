@@ -5,6 +5,7 @@ import { Table, card, empty, h, poll, time } from "./ui.js";
 /** @typedef {{lane: string, time: number, kind: "beat" | "change" | "removal", what: string}} Mark */
 
 const WINDOW_MS = 5 * 60 * 1000;
+const PAUSE_MS = 5000; // A hidden tab takes no readings.
 const COLOURS = ["#3b82d6", "#d9822b"];
 
 /** @param {string} name */
@@ -24,7 +25,7 @@ export function ratePlot(parent, { title, labels, format, intervalMs }, read) {
   const data = [[], ...rates];
   const plot = new uPlot({
     width: 300, height: 170, cursor: { y: false, drag: { x: false } },
-    scales: { x: { range: (_, min, max) => [Math.min(min, max - 20), max] }, y: { range: (_, min, max) => [0, Math.max(max * 1.15, 4)] } },
+    scales: { x: { range: (_, min) => [Math.min(min, Date.now() / 1000 - 20), Date.now() / 1000] }, y: { range: (_, min, max) => [0, Math.max(max * 1.15, 4)] } },
     axes: [{ ...axis, space: 80, size: 28, values: "{HH}:{mm}:{ss}" }, { ...axis, size: 62, values: (_, ticks) => ticks.map(format) }],
     series: [{ class: "hide" }, ...labels.map((label, i) => ({
       label, stroke: COLOURS[i], fill: `${COLOURS[i]}22`, width: 2, points: { show: false },
@@ -47,18 +48,21 @@ export function ratePlot(parent, { title, labels, format, intervalMs }, read) {
   });
 }
 
-/** @param {Mark[]} marks @param {number} now */
-function drawLanes(marks, now) {
+/** Time before `sampledSince` is hatched: a gap there is not a missed heartbeat. @param {Mark[]} marks @param {number} now @param {number} sampledSince */
+function drawLanes(marks, now, sampledSince) {
   const recent = marks.filter((mark) => mark.time >= now - WINDOW_MS);
   const start = recent.reduce((min, mark) => Math.min(min, mark.time), now - 20000);
+  /** @param {number} ms */
+  const position = (ms) => `${Math.max(0, 1 + (98 * (ms - start)) / (now - start))}%`;
   const lanes = groupBy(recent, (mark) => mark.lane).sort(([a], [b]) => a.localeCompare(b)).map(([name, own]) =>
     h("div", "lane", h("span", { title: name }, name), h("div", "track", ...own.map((mark) => {
       const element = h("i", { className: mark.kind, title: `${new Date(mark.time).toJSON()} ${mark.what}` });
-      element.style.left = `${1 + (98 * (mark.time - start)) / (now - start)}%`;
+      element.style.left = position(mark.time);
       return element;
     }))));
+  for (const lane of lanes) lane.style.setProperty("--unsampled", position(sampledSince));
   if (!lanes.length) return [empty("No heartbeats in the last five minutes.")];
-  return [...lanes, h("div", "lane muted", h("span"), h("div", "axis", time(start), "| heartbeat\u2003● change\u2003◆ removed or fenced", time(now)))];
+  return [...lanes, h("div", "lane muted", h("span"), h("div", "axis", time(start), "| heartbeat\u2003● change\u2003◆ removed or fenced\u2003▨ not sampled", time(now)))];
 }
 
 /**
@@ -71,18 +75,21 @@ export function timeline(parent, subject, read) {
   const events = new Table([["Time", (m) => m.time, (m) => time(m.time)], [subject, (m) => m.lane], ["Event", (m) => m.what]], "No events are recorded.", -1);
   /** @type {Map<string, Mark>} */
   const seen = new Map();
+  let [sampledSince, sampledAt] = [0, 0];
   events.element.hidden = true;
   return poll(parent.appendChild(card("Heartbeat timeline", lanes, events.element)), 1000, async () => {
     const reading = await read();
     events.element.hidden = typeof reading === "string";
     if (typeof reading === "string") return lanes.replaceChildren(empty(reading));
+    if (reading.now - sampledAt > PAUSE_MS) sampledSince = reading.now;
+    sampledAt = reading.now;
     for (const [key, mark] of seen) if (mark.time < reading.now - WINDOW_MS) seen.delete(key);
     for (const mark of reading.marks) {
       // Times are converted from a monotonic clock, so two readings may differ by a few milliseconds.
       const keys = [0, -1, 1].map((step) => JSON.stringify([mark.lane, mark.what, Math.round(mark.time / 50) + step]));
       if (!keys.some((key) => seen.has(key))) seen.set(keys[0], mark);
     }
-    lanes.replaceChildren(...drawLanes([...seen.values()], reading.now));
+    lanes.replaceChildren(...drawLanes([...seen.values()], reading.now, sampledSince));
     return events.show([...seen.values()].filter((mark) => mark.kind !== "beat"));
   });
 }

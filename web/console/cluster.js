@@ -85,17 +85,20 @@ async function loadQuorum() {
   return check(response.topics[0].partitions[0]);
 }
 
-async function quorumTable() {
-  const quorum = await loadQuorum();
-  /** @param {Message} replica */
-  const role = (replica) => {
-    if (quorum.observers.includes(replica)) return "Observer";
-    return replica.replicaId === quorum.leaderId ? `Leader in epoch ${quorum.leaderEpoch}` : "Follower";
-  };
-  return table([...quorum.currentVoters, ...quorum.observers], [
-    ["Node", (r) => String(r.replicaId)], ["Role", role], ["Log end offset", (r) => r.logEndOffset],
-    ["Lag", (r) => Math.max(0, quorum.highWatermark - r.logEndOffset)], ["Last fetch", (r) => r.lastFetchTimestamp, (r) => time(r.lastFetchTimestamp)],
-  ], "The quorum has no members.");
+/** @param {Page} page */
+function quorumCard(page) {
+  /** @type {Table<Message>} */
+  const replicas = new Table([["Node", (r) => String(r.replicaId)], ["Role", (r) => r.role], ["Log end offset", (r) => r.logEndOffset],
+    ["Lag", (r) => r.lag], ["Last fetch", (r) => r.lastFetchTimestamp, (r) => time(r.lastFetchTimestamp)]], "The quorum has no members.");
+  return poll(page.root.appendChild(card("Metadata quorum", replicas.element)), 5000, async () => {
+    const quorum = await loadQuorum();
+    /** @param {Message} replica */
+    const role = (replica) => {
+      if (quorum.observers.includes(replica)) return "Observer";
+      return replica.replicaId === quorum.leaderId ? `Leader in epoch ${quorum.leaderEpoch}` : "Follower";
+    };
+    replicas.show([...quorum.currentVoters, ...quorum.observers].map((r) => ({ ...r, role: role(r), lag: Math.max(0, quorum.highWatermark - r.logEndOffset) })));
+  });
 }
 
 /** @param {Message} session @returns {Mark[]} */
@@ -111,7 +114,7 @@ export async function brokers(page) {
   heading(page, "Brokers");
   const nodes = brokerTable();
   await poll(page.root.appendChild(card("", nodes.element)), 5000, async () => nodes.show((await loadCluster()).nodes));
-  await Promise.all([section(page, "Metadata quorum", quorumTable), timeline(page.root, "Broker", async () => {
+  await Promise.all([quorumCard(page), timeline(page.root, "Broker", async () => {
     const reading = await call("broker-timeline", { ids: nodes.rows.map((b) => String(b.brokerId)) });
     if (reading.brokers.length) return { now: reading.now, marks: reading.brokers.flatMap(brokerMarks) };
     return `The active controller receives the heartbeats. Open this page on node ${(await loadQuorum()).leaderId}.`;

@@ -7,6 +7,7 @@ import { Table, card, deleteButton, go, h, heading, link, pill, poll, table, til
 /** @import {Mark} from "./charts.js" */
 /** @typedef {{groupId: string, groupState: string, type: string, coordinator: number, partitions: Message[]}} Group */
 
+const EVENT_ID_BYTES = 94; // GROUP_EVENT_ID_BYTES of the server.
 /** @type {Record<string, Api>} */
 const DESCRIBE = { consumer: "ConsumerGroupDescribe", share: "ShareGroupDescribe", streams: "StreamsGroupDescribe" };
 /** @type {Record<string, string>} */
@@ -85,7 +86,8 @@ function memberMarks(reading, ids) {
   /** @param {string} lane @param {number} time @returns {Mark[]} */
   const beat = (lane, time) => (time >= 0 ? [{ lane, time, kind: "beat", what: "heartbeat" }] : []);
   return [...ids.flatMap((id, i) => beat(id, reading.contacts[i])), ...reading.events.flatMap((/** @type {Message} */ event) => {
-    const lane = event.member || "(group)";
+    const truncated = event.member.length >= EVENT_ID_BYTES;
+    const lane = (truncated && ids.find((id) => id.startsWith(event.member))) || event.member || "(group)";
     return [...beat(lane, event.contact), { lane, time: event.time, kind: event.removal ? "removal" : "change", what: event.what }];
   })];
 }

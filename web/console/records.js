@@ -166,7 +166,11 @@ export async function records(page, id, partitions) {
   ], contains ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
   const [progress, failure] = [h("span", "muted"), h("div")];
   const more = button("Read more", () => load(100));
-  const tail = button("Live tail", () => { tail.ariaPressed = String(tail.ariaPressed !== "true"); });
+  const tail = button("Live tail", () => {
+    tail.ariaPressed = String(tail.ariaPressed !== "true");
+    list.order = { column: 0, direction: -1 };
+    list.render(0);
+  });
   /** @param {number} wanted */
   async function load(wanted) {
     await reader.read(wanted).then(() => failure.replaceChildren(), (error) => failure.replaceChildren(notice(error)));

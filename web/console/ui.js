@@ -112,6 +112,7 @@ export class Table {
       this.order = { column, direction: this.order.column === column ? -this.order.direction : 1 };
       this.render(0);
     })));
+    this.pager.hidden = true;
     this.element = h("div", "", h("div", "overflow", h("table", "rows", h("thead", "", h("tr", "", ...this.heads)), this.body)), this.pager);
   }
 
@@ -132,12 +133,13 @@ export class Table {
     if (direction < 0) rows.reverse();
     this.start = start;
     this.heads.forEach((head, i) => { head.ariaSort = i === column ? ["descending", "ascending"][Number(direction > 0)] : null; });
-    this.body.replaceChildren(...rows.slice(start, start + PAGE_ROWS).map(({ row }) => h("tr", "", ...this.columns.map(([, valueOf, show], i) => {
+    const body = h("tbody", "", ...rows.slice(start, start + PAGE_ROWS).map(({ row }) => h("tr", "", ...this.columns.map(([, valueOf, show], i) => {
       const value = valueOf(row);
       this.heads[i].className = i > 0 && typeof value === "number" ? "number" : "";
       return h("td", this.heads[i].className, show?.(row) ?? (typeof value === "number" ? count(value) : value));
     }))));
-    if (!rows.length) this.body.append(h("tr", "", h("td", { colSpan: this.columns.length }, empty(this.filter ? "Nothing matches the filter." : this.emptyText))));
+    if (!rows.length) body.append(h("tr", "", h("td", { colSpan: this.columns.length }, empty(this.filter ? "Nothing matches the filter." : this.emptyText))));
+    if (!body.isEqualNode(this.body)) this.body.replaceChildren(...body.children); // A poll must not take the focus away.
     this.pager.hidden = rows.length <= PAGE_ROWS;
     this.previous.disabled = start === 0;
     this.next.disabled = start + PAGE_ROWS >= rows.length;

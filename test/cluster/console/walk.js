@@ -57,6 +57,7 @@ async function records() {
   await open("topic", { id: "orders" });
   assert.deepEqual((await column(4)).slice(0, 2), [markup, "null"]);
   assert.deepEqual((await column(5)).slice(0, 2), [markup, "00 ff 01"]);
+  assert.ok(await page.locator(".overflow").evaluate((box) => box.scrollWidth <= box.clientWidth), "the Open buttons are out of view");
   await shot("records");
   await click("Open");
   await see(`Header ${markup}`);
