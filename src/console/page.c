@@ -293,7 +293,7 @@ void page_make(struct console *console,
         if (reply->restricted)
             text_reply(
                 reply, 403,
-                "ACLs are enabled and this listener has no authentication; use --data DIR on the node, or set dohle.http.trusted");
+                "the node requires a login or ACLs, and this listener has no authentication; use --data DIR on the node, or set dohle.http.trusted");
         else
             other_page(console, page, path, reply);
         return;

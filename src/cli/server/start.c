@@ -162,8 +162,8 @@ static enum cli_exit open_console(struct start *start)
         .say = &start->say,
         .address = (const char *)settings_value(settings, setting).data,
         .address_is_default = settings_given(settings, VIEW("dohle.http.listener")).null,
-        .address_restricted = settings_value(settings, "authorizer.class.name").size > 0 &&
-                              !settings_switch(settings, "dohle.http.trusted"),
+        .address_restricted =
+            web_node_is_secured(settings) && !settings_switch(settings, "dohle.http.trusted"),
         .socket_path = path,
         .pages = pages,
         .page_count = ARRAY_SIZE(pages),

@@ -1,7 +1,10 @@
 /* web.c - configuration and dispatch. See web.h. */
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "cli/web/web_call.h"
+#include "core/config.h"
+#include "net/listener.h"
 #include "sys/file.h"
 
 #define ANONYMOUS_BODY_BYTES 8192u
@@ -79,6 +82,31 @@ static void post(void *context, struct console_request *request)
     tls_context_release(call.security.tls);
     json_object_put(call.input);
     arena_free(&call.arena);
+}
+
+struct view web_setting(struct settings *settings, const char *listener, const char *name)
+{
+    char prefixed[NODE_NAME_BYTES + 96];
+    (void)snprintf(prefixed, sizeof(prefixed), "listener.name.%s.%s", listener, name);
+    for (char *c = prefixed; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    struct view value = settings_given(settings, view_of_string(prefixed));
+    if (value.null) value = settings_given(settings, view_of_string(name));
+    return value.null ? value : config_trim(value);
+}
+
+bool web_node_is_secured(struct settings *settings)
+{
+    for (uint32_t i = 0; i < settings->listener_count; i++) {
+        const struct node_listener *listener = &settings->listeners[i];
+        if (listener->protocol == LISTENER_PLAINTEXT) continue;
+        if (listener->protocol != LISTENER_SSL) return true;
+        struct view mode = web_setting(settings, listener->name, "ssl.client.auth");
+        if (mode.size == strlen("required") &&
+            strncasecmp((const char *)mode.data, "required", mode.size) == 0)
+            return true;
+    }
+    return settings_value(settings, "authorizer.class.name").size > 0;
 }
 
 static bool configure_https(struct settings *settings, struct console_options *options)

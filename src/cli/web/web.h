@@ -8,6 +8,9 @@
  * error was logged. Call web_free() on `options->app.context` in either case. */
 MUST_USE bool web_configure(struct settings *settings, struct console_options *options);
 
+/* Does the configuration enable ACLs, or a listener that requires SASL or a client certificate? */
+bool web_node_is_secured(struct settings *settings);
+
 /* After console_stop(). Accepts NULL. */
 struct web;
 void web_free(struct web *web);

@@ -52,8 +52,8 @@ int32_t web_number(struct json_object *object, const char *name);
 /* json-c allocates outside the request's limit, so its input is bounded before parsing. */
 MUST_USE bool web_json_fits(struct web_call *call, struct view text);
 
-/* A static setting as it applies to the route's listener, or null. */
-struct view web_setting(const struct web_call *call, const char *name);
+/* A static setting as it applies to a listener, or null. */
+struct view web_setting(struct settings *settings, const char *listener, const char *name);
 
 /* Sets `route`. */
 MUST_USE bool web_route(struct web_call *call, int32_t broker_id);

@@ -1,5 +1,4 @@
 /* web_kafka.c - sends a browser's request to a broker, on a new connection of that user. */
-#include <ctype.h>
 #include <netdb.h>
 
 #include "cli/web/web_call.h"
@@ -18,17 +17,6 @@ static const char allowed[] =
     "OffsetFetch,DescribeShareGroupOffsets,DeleteGroups,ListTransactions,DescribeTransactions,"
     "DescribeAcls,CreateAcls,DeleteAcls";
 
-struct view web_setting(const struct web_call *call, const char *name)
-{
-    char prefixed[NODE_NAME_BYTES + 96];
-    (void)snprintf(prefixed, sizeof(prefixed), "listener.name.%s.%s", call->route.listener, name);
-    for (char *c = prefixed; *c != '\0'; c++)
-        *c = (char)tolower((unsigned char)*c);
-    struct view value = settings_given(call->web->settings, view_of_string(prefixed));
-    if (value.null) value = settings_given(call->web->settings, view_of_string(name));
-    return value.null ? value : config_trim(value);
-}
-
 /* Without the keystore: the node's certificate would give the user the node's principal. */
 static bool open_tls(struct web_call *call)
 {
@@ -41,7 +29,8 @@ static bool open_tls(struct web_call *call)
     for (int i = 0; i < TLS_SETTING_COUNT; i++)
         settings.values[i] = VIEW_NULL;
     for (size_t i = 0; i < ARRAY_SIZE(used); i++)
-        settings.values[used[i]] = web_setting(call, tls_setting_name(used[i]));
+        settings.values[used[i]] =
+            web_setting(web->settings, call->route.listener, tls_setting_name(used[i]));
     pthread_mutex_lock(&web->lock);
     if (web->tls == NULL || !tls_context_is_current(web->tls, &settings)) {
         tls_context_release(web->tls);

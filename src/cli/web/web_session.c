@@ -59,7 +59,8 @@ bool web_session_resume(struct web_call *call)
 
 bool web_status(struct web_call *call)
 {
-    struct view mechanisms = web_setting(call, "sasl.enabled.mechanisms");
+    struct view mechanisms =
+        web_setting(call->web->settings, call->route.listener, "sasl.enabled.mechanisms");
     out_format(call->out, "{\"node\":%d,\"login\":%s,\"user\":", call->route.node_id,
                call->route.sasl ? "true" : "false");
     out_quoted(call->out, load_login(call) ? call->login.username : VIEW(""));
