@@ -70,7 +70,7 @@ int64_t sim_draw_delay(struct sim_node *node, enum sim_site site, const struct s
 
 static uint64_t fold_number(uint64_t hash, uint64_t number)
 {
-    return ((hash << 23 | hash >> 41) ^ number) * 0x9fb21c651e98df25u;
+    return mixed(hash, number);
 }
 
 static uint64_t fold_text(uint64_t hash, const char *text)
@@ -78,7 +78,7 @@ static uint64_t fold_text(uint64_t hash, const char *text)
     uint64_t folded = 0xcbf29ce484222325u;
     for (; *text != '\0'; text++)
         folded = (folded ^ (uint8_t)*text) * HASH_MULTIPLIER;
-    return fold_number(hash, folded);
+    return mixed(hash, folded);
 }
 
 void sim_note(struct sim_node *node, const struct sim_trace *trace)
