@@ -416,5 +416,5 @@ int main(int count, char **arguments)
     if (count != 5 || strcmp(arguments[1], "check") != 0)
         drive_fail("usage: live write DIR VOIDS | live check DIR PROMISES VOIDS", 0);
     run_check(arguments);
-    return 0;
+    _exit(0); /* A compaction may still be running, and exit() would free OpenSSL under it. */
 }
