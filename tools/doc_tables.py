@@ -47,11 +47,13 @@ def apis() -> str:
         if name == "ApiVersions":  # Has no row: src/net serves it on every listener.
             served[name] = {"versions": in_kafka, "listeners": request["listeners"]}
         if name in served:
-            rows.append([str(request["apiKey"]), name, versions(served[name]["versions"]),
-                         versions(in_kafka, request.get("latestVersionUnstable", False)), ", ".join(served[name]["listeners"])])
+            unstable, ours = request.get("latestVersionUnstable", False), served[name]["versions"]
+            rows.append([str(request["apiKey"]), name, versions(ours, unstable and ours == in_kafka),
+                         versions(in_kafka, unstable), ", ".join(served[name]["listeners"])])
         elif in_kafka != "none":
             missing.append(name)
-    return table(["Key", "API", "Dohle", "Kafka 4.4", "Listeners"], rows) + f"\n\nNot implemented and not advertised:\n{name_list(missing)}."
+    footer = f"\n\nNot implemented and not advertised:\n{name_list(missing)}." if missing else ""
+    return table(["Key", "API", "Dohle", "Kafka 4.4", "Listeners"], rows) + footer
 
 
 def by_scope(configs: list[Entry]) -> str:
