@@ -3,6 +3,7 @@
 #include "broker/group/group_share.h"
 #include "broker/security/auth.h"
 #include "broker/share/share.h"
+#include "core/names.h"
 #include "gen/describe_share_group_offsets_request.h"
 #include "gen/describe_share_group_offsets_response.h"
 
@@ -22,6 +23,7 @@ struct description {
     struct describe_share_group_offsets_response response;
     struct share_bulk bulk; /* Of the last group in the response. */
     struct arena arena;     /* Of the bulk. */
+    struct names listed;    /* Groups for which all topics were requested. */
 };
 
 static void add_topic(struct description *d, const wanted_topic *in, described_topic *out)
@@ -82,6 +84,11 @@ static enum kafka_error add_group(struct description *d,
     out->error_message = VIEW_NULL;
     if (!auth_allows(d->request, AUTH_DESCRIBE, AUTH_GROUP, in->group_id))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
+    /* Repeats would let a small request cause unbounded work and memory use. */
+    if (in->topics.count < 0 && names_see(&d->listed, in->group_id) > 1) {
+        out->error_message = VIEW("All topics of this group are requested more than once.");
+        return KAFKA_INVALID_REQUEST;
+    }
     if (in->topics.count < 0) return add_initialized(d, out);
     out->topics.items = broker_array(d->request, (size_t)in->topics.count, sizeof(described_topic));
     for (int32_t t = 0; out->topics.items != NULL && t < in->topics.count; t++)
@@ -136,6 +143,9 @@ void handle_describe_share_group_offsets(struct shard *shard, struct request *re
     if (d == NULL) return;
     request->gone = NULL;
     d->request = request;
+    if (!names_init(&d->listed, &request->arena, (uint32_t)in->groups.count,
+                    io_random(shard->io, IO_RANDOM_HASH)))
+        request->arena.failed = true;
     d->response.groups.items =
         broker_array(request, (size_t)in->groups.count, sizeof(described_group));
     describe_next(request);

@@ -20,10 +20,17 @@ struct share_dead_letters {
     struct share_partition *partition;
     struct share_dead_letter letters[LETTERS_MAX];
     int32_t count;
-    bool busy; /* Reading or producing. */
+    bool busy; /* Reading, building or producing. */
     int64_t until_ms;
     struct shard_timer retry;
     char name[TOPIC_NAME_MAX + 1];
+
+    /* For build(), which may run on a worker. */
+    char source_topic[TOPIC_NAME_MAX + 1];
+    int64_t wall_ms, bytes_max;
+    struct io_op op;
+    struct buf *source, *built; /* Owned while `op` runs. */
+
     struct rpc_call rpc;
     struct produce_request request;
     struct produce_request_topic_produce_data topic;
@@ -73,10 +80,8 @@ static void retry_due(struct shard *shard, struct shard_timer *timer)
 
 struct builder {
     const struct share_dead_letters *job;
-    struct view source_topic;
+    struct compress_work work;
     struct batch_build batch;
-    int64_t wall_ms;
-    int64_t bytes_max;
     int32_t count;
     bool full;
 };
@@ -93,15 +98,15 @@ static void add_letter(struct builder *b, const struct record *source)
     struct view cause = letter->rejected ? VIEW("Offset rejected by client.")
                                          : VIEW("Offset delivery count exceeded the threshold.");
     const struct record_header headers[] = {
-        {VIEW("__dlq.errors.topic"),          b->source_topic           },
-        {VIEW("__dlq.errors.partition"),      view_of_string(partition) },
-        {VIEW("__dlq.errors.offset"),         view_of_string(offset)    },
-        {VIEW("__dlq.errors.group"),          p->cache->by_id.key       },
-        {VIEW("__dlq.errors.delivery.count"), view_of_string(deliveries)},
-        {VIEW("__dlq.errors.message"),        cause                     },
+        {VIEW("__dlq.errors.topic"),          view_of_string(b->job->source_topic)},
+        {VIEW("__dlq.errors.partition"),      view_of_string(partition)           },
+        {VIEW("__dlq.errors.offset"),         view_of_string(offset)              },
+        {VIEW("__dlq.errors.group"),          p->cache->by_id.key                 },
+        {VIEW("__dlq.errors.delivery.count"), view_of_string(deliveries)          },
+        {VIEW("__dlq.errors.message"),        cause                               },
     };
     struct record_input record = {
-        .timestamp_ms = b->wall_ms,
+        .timestamp_ms = b->job->wall_ms,
         .key = source != NULL ? source->key : VIEW_NULL,
         .value = source != NULL ? source->value : VIEW_NULL,
         .headers = headers,
@@ -109,9 +114,9 @@ static void add_letter(struct builder *b, const struct record *source)
     };
     int64_t bytes =
         (int64_t)batch_build_size(&b->batch) + batch_build_record_size(&record, b->count, 0);
-    b->full = b->count > 0 && bytes > MIN(b->bytes_max, BATCH_BYTES);
+    b->full = b->count > 0 && bytes > MIN(b->job->bytes_max, BATCH_BYTES);
     if (b->full) return;
-    if (bytes > b->bytes_max) record.key = record.value = VIEW_NULL;
+    if (bytes > b->job->bytes_max) record.key = record.value = VIEW_NULL;
     batch_build_add(&b->batch, &record);
     b->full = ++b->count == b->job->count;
 }
@@ -121,32 +126,24 @@ static bool wants(const struct builder *b, int64_t offset_max)
     return !b->full && b->job->letters[b->count].offset <= offset_max;
 }
 
-/* False: no memory. Records that cannot be read get letters without key and value. */
+/* False: no memory or budget. Unreadable records get letters without key and value. */
 static bool copy_batch(struct builder *b, const struct batch_header *header, struct view bytes)
 {
-    struct compress_work work;
     struct record_iter iter;
     struct record record;
     if (header->magic < 2 || !batch_crc_valid(header, bytes)) return true;
-    compress_work_init(&work, b->job->partition->node->mem);
-    record_iter_begin(&iter, &work, header, bytes);
+    record_iter_begin(&iter, &b->work, header, bytes);
     while (wants(b, batch_last_offset(header)) && record_next(&iter, &record))
         while (wants(b, record.offset))
             add_letter(b, b->job->letters[b->count].offset == record.offset ? &record : NULL);
-    enum record_fault fault = record_iter_end(&iter);
-    compress_work_free(&work);
-    return fault != RECORD_MEMORY;
+    return record_iter_end(&iter) != RECORD_MEMORY && !b->work.over_budget;
 }
 
-/* A batch for the first letters, whose number becomes job->count. NULL: no memory. */
-static struct buf *build(struct share_dead_letters *job, const struct log *log, struct view source)
+/* A batch for the first letters, whose number becomes job->count. NULL: no memory or budget. */
+static struct buf *build(struct share_dead_letters *job, struct view source, uint64_t budget)
 {
     struct node *node = job->partition->node;
-    struct builder b = {.job = job,
-                        .source_topic = log_topic(log),
-                        .wall_ms = io_wall_ms(node->io),
-                        .bytes_max =
-                            topic_setting_number(node, job->topic.name, "max.message.bytes")};
+    struct builder b = {.job = job};
     struct batch_scan scan = batch_scan_of(source);
     struct batch_header header;
     struct view bytes;
@@ -154,6 +151,8 @@ static struct buf *build(struct share_dead_letters *job, const struct log *log, 
     struct buf *buf = NULL;
     int64_t covered = INT64_MAX;
     bool copied = true;
+    compress_work_init(&b.work, node->mem);
+    compress_work_budget(&b.work, budget);
     sink_init(&sink, node->mem, INT32_MAX);
     batch_build_begin(&b.batch, NULL, &sink, &batch_build_plain);
     while (copied && batch_next(&scan, &header, &bytes)) {
@@ -166,7 +165,8 @@ static struct buf *build(struct share_dead_letters *job, const struct log *log, 
         buf = buf_new(node->mem, bytes.size);
     if (buf != NULL) memcpy(buf->data, bytes.data, bytes.size);
     sink_free(&sink);
-    job->count = b.count;
+    compress_work_free(&b.work);
+    if (buf != NULL) job->count = b.count;
     return buf;
 }
 
@@ -192,19 +192,19 @@ static void produced(struct rpc_call *rpc, enum kafka_error error, const void *r
     share_partition_unref(p);
 }
 
-static void produce(struct share_partition *p, struct view source)
+/* Takes over `buf`, which may be NULL. */
+static void send_batch(struct share_partition *p, struct buf *buf)
 {
     static const struct rpc_type type = {
         .api_key = API_PRODUCE, .version_min = 9, .version_max = 11};
     struct share_dead_letters *job = p->dead_letters;
-    const struct log *log = share_partition_log(p);
     struct rpc_target target;
-    if (log == NULL ||
+    if (share_partition_log(p) == NULL ||
         rpc_find_leader(p->node, job->topic.name, job->data.index, &target) != KAFKA_NONE) {
+        buf_release(buf);
         retry_later(job, "the dead-letter partition has no leader");
         return;
     }
-    struct buf *buf = build(job, log, source);
     if (buf != NULL) job->data.records = view_of(buf->data, buf->size_bytes);
     job->topic.partition_data.items = &job->data;
     job->topic.partition_data.count = 1;
@@ -222,6 +222,45 @@ static void produce(struct share_partition *p, struct view source)
     }
     buf_release(buf);
     retry_later(job, "the request could not be sent");
+}
+
+static int64_t build_run(struct io *io, void *argument)
+{
+    struct share_dead_letters *job = argument;
+    job->built =
+        build(job, view_of(job->source->data, job->source->size_bytes), COMPRESS_BUDGET_NONE);
+    return 0;
+}
+
+static void build_done(struct io_op *op)
+{
+    struct share_dead_letters *job = container_of(op, struct share_dead_letters, op);
+    struct share_partition *p = job->partition;
+    buf_release(job->source);
+    if (p->state == SHARE_PARTITION_DROPPED)
+        buf_release(job->built);
+    else
+        send_batch(p, job->built);
+    share_partition_unref(p);
+}
+
+/* A source that is expensive to decompress goes to a worker. */
+static void produce(struct share_partition *p, struct view source)
+{
+    struct share_dead_letters *job = p->dead_letters;
+    job->wall_ms = io_wall_ms(p->node->io);
+    job->bytes_max = topic_setting_number(p->node, job->topic.name, "max.message.bytes");
+    struct buf *buf = build(job, source, COMPRESS_BUDGET_INLINE);
+    job->source = buf == NULL && source.size > 0 ? buf_new(p->node->mem, source.size) : NULL;
+    if (job->source == NULL) {
+        send_batch(p, buf);
+        return;
+    }
+    assert(job->busy);
+    memcpy(job->source->data, source.data, source.size);
+    job->op = (struct io_op){.done = build_done};
+    p->references++;
+    io_compute(p->node->io, &job->op, IO_COMPUTE_LONG, build_run, job);
 }
 
 static void read_source(struct share_partition *p)
@@ -285,6 +324,9 @@ static struct share_dead_letters *job_new(struct share_partition *p)
         shard_session_set(p->node->shard, &p->lock_timer, io_now_ms(p->node->io) + BACKOFF_MS);
         return NULL;
     }
+    struct view topic = log_topic(p->wait.replica->log);
+    (void)snprintf(job->source_topic, sizeof(job->source_topic), "%.*s", (int)topic.size,
+                   topic.data);
     job->partition = p;
     job->count = share_window_dead_letters(&p->window, job->letters, LETTERS_MAX);
     job->until_ms = io_now_ms(p->node->io) + RETRY_FOR_MS;
