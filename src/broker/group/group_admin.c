@@ -48,6 +48,9 @@ struct gather_part {
     void *out;
 };
 
+/* A small request can name a large group many times. */
+#define DESCRIBE_MEMORY_MAX_BYTES (1024u * 1024u * 1024u)
+
 static void gather_less(struct gather *gather)
 {
     if (--gather->pending == 0) request_reply_owned(gather->request, gather->response);
@@ -56,8 +59,13 @@ static void gather_less(struct gather *gather)
 static void gather_some(struct request *request)
 {
     struct gather *gather = request->parked;
+    bool describes = gather->describer != NULL || request->api->key == API_DESCRIBE_GROUPS;
     while (gather->next < gather->count) {
         if (request_yield_if_due(request, gather_some)) return;
+        if (describes && request->arena.used_bytes > DESCRIBE_MEMORY_MAX_BYTES) {
+            request->arena.failed = true; /* Closes the connection. */
+            break;
+        }
         size_t bytes_before = request->arena.used_bytes;
         if (gather->fill(gather, gather->next)) gather->next++;
         slice_spend(request->shard, 1 + (request->arena.used_bytes - bytes_before) / 256);

@@ -453,6 +453,9 @@ static enum kafka_error fetched_begin(struct fetching *fetching, struct fetching
     return KAFKA_NONE;
 }
 
+/* A small request can ask for all offsets of a group many times. */
+#define FETCH_MEMORY_MAX_BYTES (1024u * 1024u * 1024u)
+
 static void fetching_some(struct request *request)
 {
     struct fetching *fetching = request->parked;
@@ -469,7 +472,12 @@ static void fetching_some(struct request *request)
             fetched_partitions(group);
         else
             fetched_next_topic(group);
-        if (request->arena.failed) error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        request->arena.failed |= request->arena.used_bytes > FETCH_MEMORY_MAX_BYTES;
+        if (request->arena.failed) {
+            fetched_done(&group->hold, KAFKA_COORDINATOR_NOT_AVAILABLE);
+            fetching->pending -= (uint32_t)(fetching->count - fetching->next - 1);
+            break; /* The connection is closed. */
+        }
         fetching->in_group = error == KAFKA_NONE && (fetching->topic_next < fetching->topic_count ||
                                                      fetching->topic.partition_indexes.count > 0);
         if (fetching->in_group) continue;

@@ -33,11 +33,14 @@ static struct view missing_tags(const struct modern_heartbeat *h, const streams_
 {
     struct view rest = config_list(modern_group_text(h->group, &streams_group_required_tags));
     struct view tag, missing = VIEW_EMPTY;
+    struct names keys;
+    if (rest.size == 0 ||
+        !names_init(&keys, h->step->arena, (uint32_t)member->client_tags.count, h->groups->seed))
+        return missing;
+    for (int32_t i = 0; i < member->client_tags.count; i++)
+        (void)names_see(&keys, member->client_tags.items[i].key);
     while (missing.size < STATUS_NAME_MAX && config_list_next(&rest, &tag)) {
-        bool found = false;
-        for (int32_t i = 0; i < member->client_tags.count; i++)
-            found |= view_equal(member->client_tags.items[i].key, tag);
-        if (!found)
+        if (names_seen(&keys, tag) == 0)
             missing =
                 JOIN(h->step->arena, missing, missing.size > 0 ? VIEW(", ") : VIEW_EMPTY, tag);
     }

@@ -93,7 +93,7 @@ static int64_t item_count(const struct streams_group_topology_value *value)
         count += (int64_t)sub->source_topics.count + sub->repartition_source_topics.count +
                  sub->repartition_sink_topics.count + sub->state_changelog_topics.count;
         for (int32_t i = 0; i < sub->copartition_groups.count; i++)
-            count += (int64_t)sub->copartition_groups.items[i].source_topics.count +
+            count += 1 + (int64_t)sub->copartition_groups.items[i].source_topics.count +
                      sub->copartition_groups.items[i].repartition_source_topics.count;
     }
     return count;
@@ -106,7 +106,7 @@ static bool allocate(struct streams_topology *t, uint64_t seed)
     if (items > STREAMS_TOPOLOGY_ITEMS_MAX)
         return invalid(t, JOIN(t->arena, VIEW("The topology has more than "),
                                join_number(t->arena, STREAMS_TOPOLOGY_ITEMS_MAX),
-                               VIEW(" subtopologies and topics.")));
+                               VIEW(" subtopologies, topics and copartition groups.")));
     t->topics = modern_array(t->arena, items, sizeof(*t->topics));
     t->first_task = modern_array(t->arena, subtopologies + 1, sizeof(*t->first_task));
     return t->topics != NULL && t->first_task != NULL &&

@@ -301,9 +301,13 @@ static int32_t assignment_configs(const struct modern_heartbeat *h, assignment_c
     out[0].value =
         join_number(h->step->arena, modern_group_number(h->group, &streams_group_standby_replicas));
     out[1].key = VIEW("rack.aware.assignment.tags");
-    while (config_list_next(&rest, &tag))
-        out[1].value =
-            out[1].value.size == 0 ? tag : JOIN(h->step->arena, out[1].value, VIEW(","), tag);
+    uint8_t *text = rest.size == 0 ? NULL : arena_take(h->step->arena, rest.size);
+    for (uint32_t size = 0; text != NULL && config_list_next(&rest, &tag);) {
+        if (size > 0) text[size++] = ',';
+        if (tag.size > 0) memcpy(text + size, tag.data, tag.size);
+        size += tag.size;
+        out[1].value = view_of(text, size);
+    }
     return out[1].value.size > 0 ? 2 : 1;
 }
 
