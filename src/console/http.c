@@ -11,7 +11,7 @@
 #include "sys/descriptors.h"
 
 #define HTTP_IDLE_S   30
-#define HTTP_BODY_MAX (16ull * 1024 * 1024)
+#define HTTP_BODY_MAX (256ull * 1024 * 1024) /* Holds /metrics at all its cardinality limits. */
 
 static enum MHD_Result answer(struct console_http *http,
                               struct MHD_Connection *connection,
