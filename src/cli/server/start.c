@@ -445,6 +445,9 @@ static int run(struct cli *cli)
     arena_init(&start.config, cli->mem, 0);
     enum cli_exit code = begin_test(&start);
     if (code == CLI_OK) code = collect_set(&start);
+    if (code == CLI_OK && start.test.on && cli_has(cli, "data"))
+        say(&start.say, SAY_WARN, SAY_IN_START,
+            "--data is ignored: --test uses a temporary directory and removes it at exit; omit --test to keep the data");
     if (code == CLI_OK) code = load_settings(&start);
     if (code == CLI_OK)
         code = start.cluster.count > 0 ? start_cluster_run(&start.cluster) : run_node(&start);

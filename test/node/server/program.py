@@ -331,6 +331,13 @@ def test_suite_ends_with_its_input():
     assert gone(told)
 
 
+def test_suite_warns_that_it_ignores_data():
+    with tempfile.TemporaryDirectory() as data:
+        process, _ = suite("--data", data)
+        assert b"--data is ignored" in process.communicate(timeout=20)[1]
+        assert (process.returncode, os.listdir(data)) == (0, [])
+
+
 def test_suite_ends_with_its_parent():
     code = ("import subprocess,sys,time\n"
             f"p=subprocess.Popen([{DOHLE!r},'start','--test'],stdin=subprocess.DEVNULL,stdout=subprocess.PIPE)\n"
