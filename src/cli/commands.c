@@ -124,7 +124,7 @@ const int cli_command_count = ARRAY_SIZE(cli_commands);
 const struct cli_family cli_families[] = {
     {"config", CLI_RUN, "broker configs: list, explain"},
     {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
-    {"group", CLI_TALK, "consumer groups: list, describe, reset-offsets, delete"},
+    {"group", CLI_TALK, "groups: list, describe, reset-offsets, delete"},
     {"txn", CLI_TALK, "transactions: list, describe, abort"},
     {"user", CLI_TALK, "SCRAM users: set, list, delete"},
     {"acl", CLI_TALK, "access control: add, list, remove"},

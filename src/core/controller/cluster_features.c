@@ -132,7 +132,8 @@ static struct view update_fault(const struct update *update,
     struct view fault = update_support_fault(update, in->feature, level);
     if (!fault.null) return fault;
     if (level < current && type == UPDATE_UPGRADE)
-        return VIEW("the level is lower than the finalized level; request a downgrade");
+        return VIEW(
+            "the level is lower than the finalized level; request a downgrade (kafka-features.sh downgrade)");
     if (level > current && type != UPDATE_UPGRADE)
         return VIEW("the level is higher than the finalized level; request an upgrade");
     if (view_is(in->feature, FEATURE_KRAFT)) return update_kraft(update, level, true);
