@@ -223,7 +223,7 @@ install: build $(B)/include/dohle-wire.h
 LINK_FUZZ = -Wl,--start-group $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group
 $(B)/fuzz/%: test/fuzz/%.c $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
 	@mkdir -p $(@D)
-	$(CC) $(CPPFLAGS) $(CFLAGS) -fsanitize=fuzzer $(LDFLAGS) $< $(LINK_FUZZ) $(LIBS) -o $@
+	$(CC) $(CPPFLAGS) $(CFLAGS) -fsanitize=fuzzer -fsanitize-link-c++-runtime $(LDFLAGS) $< $(LINK_FUZZ) $(LIBS) -o $@
 
 # The same targets without libFuzzer, for ./dev test.
 $(B)/replay/%: test/fuzz/%.c test/fuzz/replay/replay.c $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
