@@ -37,9 +37,9 @@ def cpu_s(cluster: Cluster) -> float:
 
 def new_cluster(server: str, nodes: int, settings: Settings | None = None) -> Cluster:
     """Combined nodes, not yet started."""
-    own = {"default": {}, "replicated": {"dohle.ack.durability": "replicated"}, "kafka": servers.KAFKA_SETTINGS}[server]
+    own: dict[str, Settings] = {"default": {}, "replicated": {"dohle.ack.durability": "replicated"}, "kafka": {**servers.KAFKA_SETTINGS}}
     kind = "kafka" if server == "kafka" else "dohle"
-    cluster = Cluster(combined=[kind] * nodes, settings={**servers.SETTINGS, **own, "min.insync.replicas": min(2, nodes), **(settings or {})})
+    cluster = Cluster(combined=[kind] * nodes, settings={**servers.SETTINGS, **own[server], "min.insync.replicas": min(2, nodes), **(settings or {})})
     cluster.jvm = servers.JVM_OPTIONS
     return cluster
 

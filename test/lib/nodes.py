@@ -16,6 +16,7 @@ import signal
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import kafka
@@ -167,9 +168,9 @@ class Member:
 class Cluster:
     """`dynamic` selects kraft.version 1 with bootstrap servers instead of controller.quorum.voters."""
 
-    jvm = JVM
+    jvm: tuple[str, ...] = JVM
     protocol = "PLAINTEXT"  # The name of the broker listener.
-    authenticate = None  # Called with each new kmsg.Connection and its host.
+    authenticate: Callable[..., object] | None = None  # Called with each new kmsg.Connection and its host.
 
     def __init__(self, controllers=(), brokers=(), combined=(), settings=None, dynamic=False, network=None):
         self.id = kafka.new_uuid()

@@ -1,6 +1,4 @@
 /* share_config.c - the effective settings of a share group. */
-#include <stdio.h>
-
 #include "broker/share/share_inside.h"
 #include "core/config.h"
 
@@ -12,21 +10,30 @@ struct view share_config(const struct node *node, struct view group, const char 
                       : config_normalize(config_find(CONFIG_GROUP, view_of_string(name)), value);
 }
 
-/* The broker's group.share.[min.|max.]X for the group's share.X. */
-static int32_t broker_value(const struct node *node, const char *bound, const char *name)
-{
-    char full[64];
-    (void)snprintf(full, sizeof(full), "group.share.%s%s", bound, name + strlen("share."));
-    return (int32_t)broker_setting_number(node, full);
-}
+/* A group config, and the broker settings for its default and bounds. */
+struct bounded {
+    const char *name, *fallback, *min, *max;
+};
+
+static const struct bounded lock_duration = {
+    "share.record.lock.duration.ms", "group.share.record.lock.duration.ms",
+    "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"};
+static const struct bounded record_locks = {
+    "share.partition.max.record.locks", "group.share.partition.max.record.locks",
+    "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"};
+static const struct bounded deliveries = {
+    "share.delivery.count.limit", "group.share.delivery.count.limit",
+    "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"};
 
 /* The broker's bounds may have changed since the override was validated. */
-static int32_t effective(const struct node *node, struct view group, const char *name)
+static int32_t effective(const struct node *node, struct view group, const struct bounded *config)
 {
-    struct view text = share_config(node, group, name);
+    struct view text = share_config(node, group, config->name);
     int64_t value;
-    if (text.null || !config_parse_int64(text, &value)) return broker_value(node, "", name);
-    int32_t low = broker_value(node, "min.", name), high = broker_value(node, "max.", name);
+    if (text.null || !config_parse_int64(text, &value))
+        return (int32_t)broker_setting_number(node, config->fallback);
+    int64_t low = broker_setting_number(node, config->min);
+    int64_t high = broker_setting_number(node, config->max);
     return (int32_t)MIN(MAX(value, low), high);
 }
 
@@ -39,9 +46,9 @@ struct share_limits share_config_limits(struct node *node, struct view group)
     share->limits_of = overrides;
     share->limits_seen = node->config_changes;
     share->limits = (struct share_limits){
-        .lock_ms = effective(node, group, "share.record.lock.duration.ms"),
-        .locks_max = effective(node, group, "share.partition.max.record.locks"),
-        .deliveries_max = effective(node, group, "share.delivery.count.limit"),
+        .lock_ms = effective(node, group, &lock_duration),
+        .locks_max = effective(node, group, &record_locks),
+        .deliveries_max = effective(node, group, &deliveries),
         .renewable = !view_is(share_config(node, group, "share.renew.acknowledge.enable"), "false"),
         .dead_letters = share_config(node, group, "errors.deadletterqueue.topic.name").size > 0,
     };

@@ -45,7 +45,10 @@ static int32_t config_factor(struct view topic_name, struct view broker_name)
  */
 static bool config_unresolved(struct view name, struct view value)
 {
-    if (value.size == 0 || memchr(value.data, '$', value.size) == NULL) return false;
+    uint32_t at = 0;
+    while (at < value.size && value.data[at] != '$')
+        at++;
+    if (at == value.size) return false;
     const struct config_def *def = config_find(CONFIG_BROKER, name);
     return def != NULL && config_check(def, value) != CONFIG_OK;
 }
