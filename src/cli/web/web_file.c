@@ -4,15 +4,25 @@
 #include "text/embed.h"
 #include "text/page_html.h"
 
-#define FILES(X)                                                                                   \
-    X(index, "index.html")                                                                         \
-    X(style, "console.css")                                                                        \
-    X(icon, "icon.svg")                                                                            \
-    X(main, "main.js") X(api, "api.js") X(ui, "ui.js") X(cluster, "cluster.js")                    \
-        X(topics, "topics.js") X(records, "records.js") X(groups, "groups.js")                     \
-            X(admin, "admin.js") X(charts, "charts.js") X(protocol, "protocol.js")                 \
-                X(plot, "vendor/uPlot.iife.min.js") X(plot_style, "vendor/uPlot.min.css")          \
-                    X(plot_license, "vendor/LICENSE")
+/* clang-format off */
+#define FILES(X) \
+    X(index, "index.html") \
+    X(style, "console.css") \
+    X(icon, "icon.svg") \
+    X(main, "main.js") \
+    X(api, "api.js") \
+    X(ui, "ui.js") \
+    X(cluster, "cluster.js") \
+    X(topics, "topics.js") \
+    X(records, "records.js") \
+    X(groups, "groups.js") \
+    X(admin, "admin.js") \
+    X(charts, "charts.js") \
+    X(protocol, "protocol.js") \
+    X(plot, "vendor/uPlot.iife.min.js") \
+    X(plot_style, "vendor/uPlot.min.css") \
+    X(plot_license, "vendor/LICENSE")
+/* clang-format on */
 
 #define DEFINE(label, name) EMBED(web_##label, "web/console/" name);
 FILES(DEFINE)
