@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
+#include "broker/security/sasl_node.h"
 #include "gen/config_table.h"
 #include "security/providers.h"
 
@@ -32,7 +33,7 @@ static void report_config(struct ignored_configs *state,
         reason = dynamic_host_limits_warning(config->value);
         effect = reason == NULL ? CONFIG_EFFECT_NORMAL : CONFIG_EFFECT_UNSAFE;
     }
-    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && def->needs == CONFIG_NEEDS_SASL) {
+    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && sasl_node_owns_setting(def->name)) {
         verdict = "";
         reason = "a change takes effect only when its listener next opens";
         effect = CONFIG_EFFECT_UNSAFE;
