@@ -1,5 +1,4 @@
 /* group_share_offsets.c - AlterShareGroupOffsets and DeleteShareGroupOffsets. */
-#include "broker/api_error.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_share.h"
 #include "broker/security/auth.h"
@@ -7,6 +6,23 @@
 #include "gen/alter_share_group_offsets_response.h"
 #include "gen/delete_share_group_offsets_request.h"
 #include "gen/delete_share_group_offsets_response.h"
+
+/* Replaces the response in request->parked with an error and, as Kafka does, its description. */
+static void refuse(struct request *request, int16_t error)
+{
+    bool known = (uint32_t)(error + 1) < kafka_error_count; /* The table begins with -1. */
+    struct view message = known ? view_of_string(kafka_errors[error + 1].message) : VIEW_NULL;
+    if (request->api->key == API_ALTER_SHARE_GROUP_OFFSETS)
+        *(struct alter_share_group_offsets_response *)request->parked =
+            (struct alter_share_group_offsets_response){.error_code = error,
+                                                        .error_message = message};
+    else
+        *(struct delete_share_group_offsets_response *)request->parked =
+            (struct delete_share_group_offsets_response){.error_code = error,
+                                                         .error_message = message};
+    request_error(request, error);
+    request_reply(request, request->parked);
+}
 
 typedef struct alter_share_group_offsets_request_alter_share_group_offsets_request_topic
     alter_topic;
@@ -18,7 +34,7 @@ static void respond(struct group_share_change *change, enum kafka_error error)
 {
     struct request *request = change->context;
     if (error != KAFKA_NONE) {
-        api_error_reply(request, (int16_t)error);
+        refuse(request, (int16_t)error);
         return;
     }
     for (uint32_t i = 0; change->bulk.error != KAFKA_NONE && i < change->bulk.count; i++)
@@ -43,8 +59,8 @@ static struct group_share_change *begin(struct request *request,
     if (error == KAFKA_NONE)
         change = group_share_begin(part, group, operation, (uint32_t)topic_count);
     if (change == NULL) {
-        api_error_reply(
-            request, (int16_t)(error != KAFKA_NONE ? error : KAFKA_COORDINATOR_LOAD_IN_PROGRESS));
+        refuse(request,
+               (int16_t)(error != KAFKA_NONE ? error : KAFKA_COORDINATOR_LOAD_IN_PROGRESS));
         return NULL;
     }
     change->done = respond;

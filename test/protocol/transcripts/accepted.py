@@ -1,13 +1,13 @@
 """Differences from Apache Kafka 4.4 that are meant (docs/decisions.md, 15): (script, request, path of the field, why), three
 regular expressions and a reason. One that is not seen any more fails the run."""
-NOT_BUILT = "not built yet, and not advertised (README, Limits)"
 ACCIDENT = "Kafka's answer is UNKNOWN_SERVER_ERROR from an exception that it did not foresee; ours is the error of that case, or none"
 TWICE = "a partition named twice: Kafka's maps keep one of them, each API another; ours answers twice"
 EMPTY = "a topic without partitions: Kafka leaves it out of its answer, ours has it without partitions"
 
 ACCEPTED = [
-    (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+$", NOT_BUILT),
-    (r"topics.versions", r"^ApiVersions v", r"^\.FinalizedFeatures\.(share|streams)\.version$", NOT_BUILT),
+    (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.7[12]$", "the telemetry APIs need no plugin"),
+    (r"any.(empty|null)", r"^AddPartitionsToTxn v[45] \{\}", r"", "a request without transactions: Kafka never responds"),
+    (r"any\.", r"^Share(GroupHeartbeat|Fetch|Acknowledge) ", r"^\.ErrorMessage$", "an invalid group or member id: Dohle adds a message"),
     (r"topics.versions", r"^ApiVersions v", r"^\.ApiKeys\.\d+\.MinVersion$", "old clients are served (docs/compatibility.md)"),
     (r"records.produce_versions", r"^Produce v[012] ", r"", "old clients are served (docs/compatibility.md)"),
     (r"topics.metadata", r"\{\"Name\": null\}", r"", ACCIDENT),
@@ -32,6 +32,5 @@ ACCEPTED = [
     (r"configs.describe_broker", r"^broker", r"\.(controller\.quorum\.bootstrap\.servers\.|listeners\.|log\.initial\.task\.delay\.ms)", "what the two were started with"),
     (r"admin.quotas", r"\"a\"}.*\"b\"}", r"", "an entity of two users: refused, where Kafka's map keeps one"),
     (r"admin.quotas", r"^AlterClientQuotas v. .*ann.*ann", r"Entries$", "an entity that is named twice: refused twice, where Kafka's map keeps one"),
-    (r"admin.controller", r"^ApiVersions", r"^\.ApiKeys\.\d+$", NOT_BUILT),
     (r"admin.controller", r"node.id", r"", "a setting that cannot change at run time: our controller refuses it too, Kafka's trusts its brokers to"),
 ]
