@@ -5,6 +5,7 @@ import subprocess
 import time
 
 from dohle import DOHLE
+from nodes import wait_for
 
 BROKER = {"address": None}
 
@@ -26,19 +27,25 @@ def lines(text):
 
 def test_topics():
     dohle("topic", "create", "t-words", "t-lines", "--partitions", "3", "--config", "retention.ms=3600000")
-    listed = {t["topic"]: t for t in lines(dohle("topic", "list", "--json"))}
-    assert listed["t-words"] == {"topic": "t-words", "partitions": 3, "replicas": 1, "underReplicated": 0}, listed
+
+    def listed():
+        return {t["topic"]: t for t in lines(dohle("topic", "list", "--json"))}
+
+    def described():
+        [topic] = lines(dohle("topic", "describe", "t-words", "--json"))
+        return [p["partition"] for p in topic["partitions"]], topic["settings"]
+
+    # A Kafka broker responds before its own metadata has the change.
+    wait_for("the topics", lambda: {"t-words", "t-lines"} <= set(listed()), 30)
+    assert listed()["t-words"] == {"topic": "t-words", "partitions": 3, "replicas": 1, "underReplicated": 0}, listed()
     assert "t-lines " in dohle("topic", "list")
     dohle("topic", "alter", "t-words", "--partitions", "5", "--config", "cleanup.policy=compact")
-    [topic] = lines(dohle("topic", "describe", "t-words", "--json"))
-    assert [p["partition"] for p in topic["partitions"]] == list(range(5)), topic
-    assert topic["settings"] == {"retention.ms": "3600000", "cleanup.policy": "compact"}, topic
+    wait_for("the changes", lambda: described() == ([0, 1, 2, 3, 4], {"retention.ms": "3600000", "cleanup.policy": "compact"}), 30)
     dohle("topic", "alter", "t-words", "--unset", "retention.ms")
-    [topic] = lines(dohle("topic", "describe", "t-words", "--json"))
-    assert topic["settings"] == {"cleanup.policy": "compact"}, topic
+    wait_for("the removal", lambda: described()[1] == {"cleanup.policy": "compact"}, 30)
     assert "  cleanup.policy=compact\n" in dohle("topic", "describe", "t-words")
     dohle("topic", "delete", "t-words", "t-lines")
-    assert not {"t-words", "t-lines"} & {t["topic"] for t in lines(dohle("topic", "list", "--json"))}
+    wait_for("the deletion", lambda: not {"t-words", "t-lines"} & set(listed()), 30)
 
 
 def test_topic_errors():
