@@ -47,13 +47,25 @@ struct view config_without_listener(struct view name)
     return config_after_dot(name, prefix.size);
 }
 
+bool config_is_sasl(const struct config_def *def)
+{
+    const struct view prefixes[] = {VIEW("sasl."), VIEW("delegation.token."),
+                                    VIEW("connections.max.reauth."),
+                                    VIEW("connection.failed.authentication.")};
+    for (uint32_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (def->name_size > prefixes[i].size &&
+            memcmp(def->name, prefixes[i].data, prefixes[i].size) == 0)
+            return true;
+    return false;
+}
+
 const struct config_def *config_resolve(enum config_scope scope, struct view name)
 {
     struct view plain = scope == CONFIG_BROKER ? config_without_listener(name) : name;
     const struct config_def *def = config_find(scope, plain);
     if (def != NULL || plain.size == name.size) return def;
     def = config_find(scope, config_after_dot(plain, 0));
-    return def != NULL && def->needs == CONFIG_NEEDS_SASL ? def : NULL;
+    return def != NULL && config_is_sasl(def) ? def : NULL;
 }
 
 /* Edits (insert, delete, replace) between two short names. */

@@ -105,6 +105,9 @@ struct view config_without_listener(struct view name);
  * listener.name.NAME.MECHANISM. */
 const struct config_def *config_resolve(enum config_scope scope, struct view name);
 
+/* Whether a broker setting configures SASL. Only these can have a mechanism prefix. */
+bool config_is_sasl(const struct config_def *def);
+
 /* All settings of a scope, by name. */
 const struct config_def *config_all(enum config_scope scope, uint32_t *count);
 

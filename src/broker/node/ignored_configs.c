@@ -5,7 +5,6 @@
 
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
-#include "broker/security/sasl_node.h"
 #include "gen/config_table.h"
 #include "security/providers.h"
 
@@ -33,7 +32,7 @@ static void report_config(struct ignored_configs *state,
         reason = dynamic_host_limits_warning(config->value);
         effect = reason == NULL ? CONFIG_EFFECT_NORMAL : CONFIG_EFFECT_UNSAFE;
     }
-    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && sasl_node_owns_setting(def->name)) {
+    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && config_is_sasl(def)) {
         verdict = "";
         reason = "a change takes effect only when its listener next opens";
         effect = CONFIG_EFFECT_UNSAFE;

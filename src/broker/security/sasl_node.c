@@ -237,12 +237,3 @@ struct sasl_node_stats sasl_node_stats(const struct process *process)
     }
     return stats;
 }
-
-bool sasl_node_owns_setting(const char *name)
-{
-    static const char *const prefixes[] = {"sasl.", "delegation.token.", "connections.max.reauth.",
-                                           "connection.failed.authentication."};
-    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) return true;
-    return false;
-}

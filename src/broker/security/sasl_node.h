@@ -27,9 +27,6 @@ const char *sasl_node_check(const struct node *node,
 /* Why a dynamic broker config cannot have this value, or NULL. Any thread. */
 const char *sasl_node_validate(struct arena *arena, struct view name, struct view value);
 
-/* Whether the broker setting with this unprefixed name configures SASL. Any thread. */
-bool sasl_node_owns_setting(const char *name);
-
 /* Totals of inbound authentications over all listeners. Any thread. */
 struct sasl_node_stats {
     uint64_t successful, failed;

@@ -6,7 +6,6 @@
 #include "broker/fetch/fetches.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/listener_security.h"
-#include "broker/security/sasl_node.h"
 #include "cli/server/settings.h"
 #include "core/config.h"
 #include "net/listener.h"
@@ -61,7 +60,7 @@ static void check_implemented(struct settings *settings,
                               const struct config_def *def)
 {
     const char *warning = NULL;
-    if (sasl_node_owns_setting(def->name) && !has_sasl_listener(settings))
+    if (config_is_sasl(def) && !has_sasl_listener(settings))
         warning = "no listener of this node uses SASL";
     else if (view_is(property->name, "replica.selector.class") && property->value.size > 0 &&
              !view_is(config_normalize(def, property->value), FETCHES_RACK_SELECTOR))
