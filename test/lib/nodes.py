@@ -139,7 +139,9 @@ class Member:
         self.process.wait()
 
     def pause(self):
+        """Returns when every thread has stopped."""
         self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
