@@ -4,6 +4,7 @@
  *   replay first HOST:PORT                 wait for the server, make a topic, produce one record
  *   replay produce HOST:PORT [options]     one batch, again and again
  *   replay fetch HOST:PORT [options]       read the topic from its start, around and around
+ *   replay scan HOST:PORT [options]        read its first `--requests` batches once
  *   replay verify HOST:PORT [options]      check CRCs and offsets of the last `--requests` batches
  *
  * The frames are made once, before the load (drive.h). `--follow` (produce, one partition) adds a
@@ -31,7 +32,7 @@ struct replay {
     uint64_t base_offset; /* The offsets of the links are relative to it. */
     double seconds, rate;
     pid_t server; /* Whose CPU is read; 0: nobody's. */
-    bool follow;
+    bool follow, zstd;
     struct mem mem;
     struct sink frames;   /* The connections' frames, one after the other. */
     uint32_t *starts;     /* Where each begins, and the end. */
@@ -70,7 +71,7 @@ static bool fetch_answer(struct drive_link *link, struct view head, uint32_t siz
 static bool follow_answer(struct drive_link *link, struct view head)
 {
     struct replay *replay = link->context;
-    uint32_t at = 4 + 1 + 4 + 2 + 4 + 1 + 1 + (uint32_t)strlen(replay->topic) + 1 + 4 + 2;
+    uint32_t at = REQUESTS_HIGH_WATERMARK_AT + (uint32_t)strlen(replay->topic);
     if (!error_is_none(head) || head.size < at + 8) return false;
     uint64_t end = load_be64(head.data + at) - replay->base_offset;
     int64_t now_ns = drive_now_ns();
@@ -107,7 +108,8 @@ static void frame_of(struct replay *replay, uint32_t number, bool follower)
                                           .partition = (int32_t)(number % replay->partitions),
                                           .records = replay->records,
                                           .record_bytes = replay->record_bytes,
-                                          .acks = -1};
+                                          .acks = -1,
+                                          .zstd = replay->zstd};
     const struct fetch_shape fetch = {.topic = replay->topic,
                                       .partition = (int32_t)(number % replay->partitions),
                                       .bytes_max = (int32_t)replay->bytes_max,
@@ -181,6 +183,8 @@ static int load(struct replay *replay)
                                     .frame = first_frame,
                                     .context = replay};
     make_frames(replay);
+    if (strcmp(replay->mode, "scan") == 0)
+        options.requests = replay->requests / (replay->bytes_max / replay->batch_bytes);
     if (strcmp(replay->mode, "produce") == 0) {
         options.requests = replay->requests;
         options.answer = produce_or_follow;
@@ -312,6 +316,7 @@ static const struct option option_names[] = {
     {"rate",        1, NULL, 'R'},
     {"server-pid",  1, NULL, 'P'},
     {"follow",      0, NULL, 'f'},
+    {"zstd",        0, NULL, 'z'},
     {NULL,          0, NULL, 0  },
 };
 
@@ -332,6 +337,7 @@ static void option(struct replay *replay, int which)
     case 'R': replay->rate = number; break;
     case 'P': replay->server = (pid_t)number; break;
     case 'f': replay->follow = true; break;
+    case 'z': replay->zstd = true; break;
     default: client_die("usage: replay MODE HOST:PORT [--topic NAME] [--seconds N] ...");
     }
 }
@@ -353,7 +359,7 @@ int main(int argc, char **argv)
         option(&replay, which);
     if (optind + 2 != argc ||
         sscanf(argv[optind + 1], "%63[^:]:%hu", replay.host, &replay.port) != 2)
-        client_die("usage: replay create|produce|fetch|first|verify HOST:PORT [options]");
+        client_die("usage: replay create|produce|fetch|scan|first|verify HOST:PORT [options]");
     replay.mode = argv[optind];
     if (replay.partitions == 0 || replay.records == 0 || replay.connections == 0)
         client_die("a count that cannot be");

@@ -96,6 +96,10 @@ def rounds(name: str, server_name: str) -> Iterator[warmup.Round]:
         with JAVA_WORKLOADS[name].rounds(server_name) as run_round:
             yield run_round
         return
+    if server_name == "floor":
+        with servers.Floor(options=["sync"] * (name == "latency")) as node, WORKLOADS[name].rounds(servers.Server(node, tempfile.mkdtemp())) as run_round:
+            yield run_round
+        return
     with servers.prepared(server_name) as server:
         workloads.launch(server)
         with WORKLOADS[name].rounds(server) as run_round:

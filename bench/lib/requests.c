@@ -63,8 +63,10 @@ static struct view produce_batch(struct sink *sink, const struct produce_shape *
     uint8_t *value = malloc(shape->record_bytes);
     if (value == NULL) client_die("no memory for a record");
     compress_work_init(&work, sink->mem);
+    if (shape->zstd) options.codec = CODEC_ZSTD;
     batch_build_begin(&build, &work, sink, &options);
     for (uint32_t i = 0; i < shape->records; i++) {
+        if (shape->zstd) state = i % 4;
         fill(value, shape->record_bytes, &state);
         batch_build_add(&build,
                         &(struct record_input){.timestamp_ms = RECORD_TIME_MS,

@@ -9,6 +9,9 @@
 
 #define REQUESTS_CORRELATION_AT 8u /* Where in a frame the correlation id lies, big-endian. */
 
+/* In a Fetch response without its length, if the length of the topic name is added. */
+#define REQUESTS_HIGH_WATERMARK_AT (4u + 1 + 4 + 2 + 4 + 1 + 1 + 1 + 4 + 2)
+
 /* What a topic's partition is to get: `records` of `record_bytes` each, in one batch. */
 struct produce_shape {
     const char *topic;
@@ -16,6 +19,7 @@ struct produce_shape {
     uint32_t records;
     uint32_t record_bytes;
     int16_t acks;
+    bool zstd; /* With few distinct values, so that validation costs more than I/O. */
 };
 
 /* Where to read from, and how much at most. */

@@ -1,12 +1,13 @@
 """The servers that are compared: Dohle in its two durability modes, and Apache Kafka."""
 import contextlib
 import shutil
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import kafka
-from dohle import Node
+from dohle import ROOT, Node
 
 NAMES = ("default", "replicated", "kafka")
 RETENTION_BYTES = 512 << 20
@@ -30,6 +31,14 @@ def memory_mib(pid: int, field: str) -> float:
         if line.startswith(field + ":"):
             return int(line.split()[1]) / 1024
     raise RuntimeError("the server has exited")
+
+
+class Floor(Node):
+    """bench/floor.c."""
+
+    def launch(self) -> None:
+        command = [ROOT / "build/bench/floor", self.port, self.directory, SETTINGS["log.segment.bytes"], RETENTION_BYTES, *self.options]
+        self.process = subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE)
 
 
 class Server:

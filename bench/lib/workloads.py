@@ -15,7 +15,7 @@ from functools import partial
 
 from dohle import ROOT, Node
 from kafka import Kafka
-from servers import RETENTION_BYTES, Server
+from servers import RETENTION_BYTES, Floor, Server
 from warmup import Figures, Round
 
 PROGRAMS = ("build/bench/replay", "build/bench/groups")
@@ -105,6 +105,9 @@ def produce(server: Server, *, records: int, size: int, partitions: int = 1, fol
             "p50_ms": result[prefix + "p50_us"] / 1e3, "p99_ms": result[prefix + "p99_us"] / 1e3,
             "peak_rss_mib": server.memory_mib("VmHWM")}
 
+    if isinstance(server.node, Floor):
+        yield run_round
+        return
     replay("create", server.node, partitions=partitions)
     yield run_round
     retained_batches = RETENTION_BYTES // (BATCH_OVERHEAD_BYTES + records * (size + RECORD_OVERHEAD_BYTES))
@@ -114,18 +117,19 @@ def produce(server: Server, *, records: int, size: int, partitions: int = 1, fol
 
 
 @contextmanager
-def fetch(server: Server) -> Iterator[Round]:
-    shape = {"records": 150, "size": 100, "requests": 8000}
+def fetch(server: Server, max_bytes: int = 1 << 20) -> Iterator[Round]:
+    shape = {"records": 148, "size": 100, "requests": 8000, "max-bytes": max_bytes}
 
     def run_round(seconds: float) -> tuple[float, Figures]:
         result = replay("fetch", server.node, seconds=seconds, connections=4, **shape)
         return result["seconds"], {"mb_per_s": result["answer_bytes"] / 1e6 / result["seconds"],
                                    "cpu_s_per_gb": result["server_cpu_s"] * 1e9 / result["answer_bytes"]}
 
-    replay("create", server.node)
+    if not isinstance(server.node, Floor):
+        replay("create", server.node)
     replay("produce", server.node, seconds=TIMEOUT_S, connections=4, depth=5, **shape)
     yield run_round
-    if replay("verify", server.node, **shape)["records"] != shape["requests"] * shape["records"]:
+    if not isinstance(server.node, Floor) and replay("verify", server.node, **shape)["records"] != shape["requests"] * shape["records"]:
         raise RuntimeError("records are missing from the fetched topic")
 
 
@@ -163,4 +167,9 @@ WORKLOADS = {
     "fetch": Workload("Fetch from the page cache", fetch, BULK_ROWS),
     "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {
         "per_s": Row("throughput", "requests/s", higher_is_better=True), "cpu_us": Row("CPU per request", "µs")}),
+}
+TRIALS = {
+    "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), BULK_ROWS),
+    "fetch-1m": Workload("Fetch by 1 MiB", fetch, BULK_ROWS),
+    "produce-1m": Workload("Produce, 1 MB batches", partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5), BULK_ROWS),
 }
