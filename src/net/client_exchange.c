@@ -5,6 +5,7 @@
 
 #include "gen/request_header.h"
 #include "gen/response_header.h"
+#include "net/inside.h"
 
 /* A response up to this size takes one system call. */
 #define CLIENT_FIRST_READ_BYTES 4096u
@@ -145,10 +146,12 @@ static struct net_call *awaited_call(const struct net_client *client)
 }
 
 /* NULL, or what is wrong with the response. */
-static const char *decode_response(const struct net_call *call, struct net_response *response)
+static const char *decode_response(const struct net_call *call,
+                                   uint32_t size,
+                                   struct net_response *response)
 {
     const struct wire_api *api = wire_api(call->api_key);
-    struct reader in = reader_of(view_of(response->buf->data, response->buf->size_bytes));
+    struct reader in = reader_of(view_of(response->buf->data, size));
     struct response_header header;
     const struct wire_form *header_form =
         wire_form(&wire_response_header, wire_response_header_version(api, call->version));
@@ -176,7 +179,7 @@ static void note_success(struct net_client *client)
 static void body_received(struct net_client *client, uint32_t size)
 {
     client->in_at += size;
-    if (client->in_at < client->in->size_bytes) return;
+    if (client->in_at < client->in_size) return;
     struct net_call *call = awaited_call(client);
     assert(call != NULL);
     struct arena arena;
@@ -184,7 +187,7 @@ static void body_received(struct net_client *client, uint32_t size)
     struct buf *buf = client->in;
     struct net_response response = {.buf = buf, .arena = &arena, .error = ""};
     client->in = NULL;
-    const char *problem = decode_response(call, &response);
+    const char *problem = decode_response(call, client->in_size, &response);
     if (problem != NULL) {
         client_set_error(client, "the %s response %s", wire_api(call->api_key)->name, problem);
         client_abort(client, arena.failed ? NET_CALL_NO_MEMORY : NET_CALL_DISCONNECTED, NULL);
@@ -193,7 +196,7 @@ static void body_received(struct net_client *client, uint32_t size)
         client_complete(call, &response);
     }
     arena_free(&arena);
-    buf_release(buf);
+    buffer_pool_release(&client->shard->state->buffers, buf);
 }
 
 static void length_received(struct net_client *client)
@@ -208,7 +211,8 @@ static void length_received(struct net_client *client)
                          client->first != NULL ? "; check the listener's security protocol" : "");
         client_abort(client, NET_CALL_DISCONNECTED, NULL);
     } else {
-        client->in = buf_new(client->shard->mem, size);
+        client->in = buffer_pool_take(&client->shard->state->buffers, size);
+        client->in_size = size;
         if (client->in == NULL)
             client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for a response");
     }
@@ -223,7 +227,7 @@ static void consume(struct net_client *client, const uint8_t *bytes, uint32_t si
             if (client->length_at == sizeof(client->length)) length_received(client);
             continue;
         }
-        uint32_t part = MIN(size - at, client->in->size_bytes - client->in_at);
+        uint32_t part = MIN(size - at, client->in_size - client->in_at);
         memcpy(client->in->data + client->in_at, bytes + at, part);
         at += part;
         body_received(client, part);
@@ -236,7 +240,7 @@ void client_read(struct net_client *client)
     for (bool more = true; more && client->transport.stream != NULL;) {
         struct buf *in = client->in;
         uint8_t *into = in != NULL ? in->data + client->in_at : first;
-        size_t room = in != NULL ? in->size_bytes - client->in_at : sizeof(first);
+        size_t room = in != NULL ? client->in_size - client->in_at : sizeof(first);
         int64_t got = transport_recv(client->shard->io, &client->transport, into, room);
         if (got <= 0) {
             if (got != -EAGAIN) client_stream_ended(client, (int)got);

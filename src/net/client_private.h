@@ -60,7 +60,7 @@ struct net_client {
     uint8_t length[4]; /* Of the response being read. */
     uint32_t length_at;
     struct buf *in;
-    uint32_t in_at;
+    uint32_t in_at, in_size; /* Bytes of the response: received, and in all. */
 
     struct net_client_status status;
     int64_t next_log_ms;

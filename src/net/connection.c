@@ -194,7 +194,7 @@ static void release_in(struct connection *connection)
 {
     if (connection->in == NULL) return;
     uint32_t size_bytes = connection->in->size_bytes;
-    connection->in = buf_release(connection->in);
+    connection->in = buffer_pool_release(&connection->shard->state->buffers, connection->in);
     connection->in_at = connection->in_end = 0;
     shard_budget_release(connection->shard, size_bytes);
 }
@@ -237,7 +237,8 @@ static bool keep(struct connection *connection, const struct window *in)
 {
     uint32_t left = in->end - in->at;
     assert(left > 0);
-    struct buf *buf = buf_new(connection->shard->mem, room_for(connection, in));
+    struct buf *buf =
+        buffer_pool_take(&connection->shard->state->buffers, room_for(connection, in));
     if (buf == NULL) {
         connection_close(connection, "not enough memory for a receive buffer");
         return false;
@@ -415,8 +416,9 @@ static bool receive_room(struct connection *connection, struct window *in)
         return true;
     }
     if (state->receive != NULL && buf_shared(state->receive))
-        state->receive = buf_release(state->receive); /* A request keeps it. */
-    if (state->receive == NULL) state->receive = buf_new(shard->mem, NET_RECEIVE_BYTES);
+        state->receive = buffer_pool_release(&state->buffers, state->receive);
+    if (state->receive == NULL)
+        state->receive = buffer_pool_take(&state->buffers, NET_RECEIVE_BYTES);
     if (state->receive == NULL) {
         connection_close(connection, "not enough memory for a receive buffer");
         return false;
@@ -456,7 +458,9 @@ static bool receive(struct connection *connection)
         return false;
     }
     if (!receive_room(connection, &in)) return false;
-    uint32_t room = MIN(in.buf->size_bytes - in.end, allowed);
+    uint32_t room = MIN(in.buf->size_bytes - in.end, allowed), partial = in.end - in.at;
+    /* A reused buffer may be longer than its frame, but the allowance is for that frame alone. */
+    if (partial >= 4) room = MIN(room, load_be32(in.buf->data + in.at) - (partial - 4));
     int64_t got = transport_recv(shard->io, &connection->transport, in.buf->data + in.end, room);
     if (got == -EAGAIN) {
         connection->unread_ms = 0;

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/map.h"
 #include "net/authentication.h"
+#include "net/buffer_pool.h"
 #include "net/client.h"
 #include "net/connection.h"
 #include "net/latency.h"
@@ -178,6 +179,8 @@ struct shard_state {
     uint32_t request_count;
 
     struct buf *receive; /* What all connections receive into first. NULL until one does. */
+    struct buffer_pool buffers;
+    struct buf *copies; /* Short file ranges during a send; NULL until the first. */
     struct latency latency;
     uint64_t budget_used_bytes;
     struct connection *favoured_peer; /* As `favoured`, for cluster traffic. */

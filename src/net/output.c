@@ -10,6 +10,9 @@
 /* What one connection may send in one turn before the others have theirs. */
 #define OUTPUT_FLUSH_BYTES (4u * 1024u * 1024u)
 
+/* File bytes that are copied for one send. With their framing they fit one send over TLS. */
+#define OUTPUT_COPIES_BYTES (120u * 1024u)
+
 static struct output_piece *last_piece(struct connection *connection)
 {
     if (list_empty(&connection->output)) return NULL;
@@ -136,26 +139,33 @@ static void advance(struct connection *connection, uint64_t sent)
 struct gather {
     struct iovec iov[NET_SEND_PIECES];
     uint32_t count;
-    uint32_t copied; /* Of `bytes`: short ranges of files. */
-    uint8_t bytes[NET_COPY_BYTES];
+    uint32_t copied; /* Bytes used of the shard's `copies`. */
 };
 
-/* One piece more. False: it cannot join, also when it is a range that is not in the page cache. */
-static bool gather_piece(struct io *io, struct output_piece *piece, struct gather *gather)
+/* Reads a short file range from the page cache. NULL: it must be sent from the file. */
+static const uint8_t *copy_range(struct shard *shard,
+                                 const struct output_piece *piece,
+                                 struct gather *gather)
 {
-    const uint8_t *bytes = piece->bytes;
+    struct shard_state *state = shard->state;
+    if (piece->size_bytes > MIN(NET_COPY_BYTES, OUTPUT_COPIES_BYTES - gather->copied)) return NULL;
+    if (state->copies == NULL) state->copies = buf_new(shard->mem, OUTPUT_COPIES_BYTES);
+    if (state->copies == NULL) return NULL;
+    uint8_t *room = state->copies->data + gather->copied;
+    int64_t got =
+        io_disk_read_cached(shard->io, piece->file, room, piece->size_bytes, piece->offset);
+    if (got != (int64_t)piece->size_bytes) return NULL;
+    gather->copied += piece->size_bytes;
+    return room;
+}
+
+/* One piece more. False: it cannot join, also when it is a range that is not in the page cache. */
+static bool gather_piece(struct shard *shard, struct output_piece *piece, struct gather *gather)
+{
     if (gather->count == NET_SEND_PIECES) return false;
-    if (piece->file != NULL) {
-        uint8_t *room = gather->bytes + gather->copied;
-        if (piece->size_bytes > NET_COPY_BYTES - gather->copied) return false;
-        if (piece->size_bytes > 0 &&
-            io_disk_read_cached(io, piece->file, room, piece->size_bytes, piece->offset) !=
-                (int64_t)piece->size_bytes)
-            return false;
-        gather->copied += piece->size_bytes;
-        bytes = room;
-    }
     if (piece->size_bytes == 0) return true;
+    const uint8_t *bytes = piece->file != NULL ? copy_range(shard, piece, gather) : piece->bytes;
+    if (bytes == NULL) return false;
     memcpy(&gather->iov[gather->count].iov_base, &bytes, sizeof(void *)); /* iovec has no const. */
     gather->iov[gather->count++].iov_len = piece->size_bytes;
     return true;
@@ -171,7 +181,8 @@ static int64_t send_gathered(struct connection *connection, bool *any)
     gather.count = gather.copied = 0;
     *any = false;
     list_foreach (node, &connection->output) {
-        more = !gather_piece(io, container_of(node, struct output_piece, link), &gather);
+        more = !gather_piece(connection->shard, container_of(node, struct output_piece, link),
+                             &gather);
         if (more) break;
         *any = true;
     }

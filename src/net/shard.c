@@ -414,6 +414,7 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     list_init(&state->watermarks.unattributed);
     map_init(&state->watermarks.backlogs, shard->mem, 0); /* No client chooses the keys. */
     state->watermarks.node_ms = io_now_ms(shard->io);
+    buffer_pool_init(&state->buffers, shard);
     list_init(&state->spares);
     list_init(&state->spare_chunks);
     mailbox_init(&state->mailbox, wake, shard);
@@ -499,6 +500,8 @@ struct shard *shard_close(struct shard *shard)
     request_free_spares(shard);
     output_free_spares(shard);
     buf_release(state->receive);
+    buf_release(state->copies);
+    buffer_pool_free(&state->buffers);
     buf_release(state->transports.scratch);
     latency_free(&state->latency, mem);
     map_free(&state->peers);
