@@ -9,6 +9,9 @@
 #include "log/scan.h"
 #include "log/state.h"
 
+/* A walk needs only batch headers, normally within one index interval. */
+#define READ_WINDOW_BYTES 2048u
+
 void log_range_release(struct log_range *range)
 {
     if (range->hold != NULL) {
@@ -102,7 +105,7 @@ static int read_walk_cached(struct segment *segment,
 {
     struct log *log = segment->log;
     struct scan scan;
-    scan_begin(&scan, log->logs->io, log->logs->mem, SCAN_WINDOW_SMALL);
+    scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
     scan_seek(&scan, segment->file->file, from->at_bytes, segment->written_bytes);
     scan.cached = true;
     find->least = segment->base;

@@ -70,7 +70,7 @@ static bool scan_grow(struct scan *scan, uint32_t size)
     if (size <= scan->capacity) return true;
     uint64_t there = scan->end - MIN(scan->end, scan->at);
     size = MAX(size, (uint32_t)MIN((uint64_t)scan->window_max, there));
-    uint8_t *window = mem_get(scan->mem, size);
+    uint8_t *window = mem_take(scan->mem, size);
     if (window == NULL) {
         scan->error = -ENOMEM;
         return false;

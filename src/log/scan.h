@@ -13,7 +13,6 @@
 #include "log/log.h"
 #include "record/batch.h"
 
-#define SCAN_WINDOW_SMALL (16u * 1024u)
 #define SCAN_WINDOW_LARGE (256u * 1024u)
 
 enum scan_result {

@@ -166,8 +166,9 @@ void posix_lane_push(struct lane *lane, struct io_op *op)
 {
     pthread_mutex_lock(&lane->lock);
     list_append(&lane->queue, &op->link);
-    pthread_cond_signal(&lane->more);
     pthread_mutex_unlock(&lane->lock);
+    pthread_cond_signal(
+        &lane->more); /* After the unlock, or the thread would wake only to block. */
     if (lane->started) return;
 
     lane->started = posix_thread(&lane->thread, lane_main, lane);

@@ -9,7 +9,12 @@
 #include <errno.h>
 #include <limits.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
+
+#ifndef SYS_cachestat
+#define SYS_cachestat 451 /* The same on x86-64 and arm64. */
+#endif
 
 #define PROBE_PAGES      257u /* An unaligned IO_PROBE_BYTES in pages of 4 KiB. */
 #define MISSED_BYTES_MAX (64u * 1024u)
@@ -32,9 +37,31 @@ static size_t resident(int fd, uint64_t offset, size_t size)
     return MIN(there * page, span) - MIN(skip, there * page);
 }
 
+/* Whether cachestat(2) counts every page of the range; it costs a fraction of resident(). It counts
+ * none on a stacked file system, and is missing before Linux 6.5. */
+static bool all_counted(struct io_file *file, uint64_t offset, size_t size)
+{
+    struct {
+        uint64_t offset, size;
+    } range = {offset, size};
+    struct {
+        uint64_t cached, dirty, writeback, evicted, recently_evicted;
+    } pages = {0};
+    uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
+    if (file->lacks_cachestat) return false;
+    if (syscall(SYS_cachestat, file->fd, &range, &pages, 0) != 0) file->lacks_cachestat = true;
+    return pages.cached == (offset + size - 1) / page - offset / page + 1;
+}
+
 size_t posix_cached(struct io *io, struct io_file *file, uint64_t offset, size_t size)
 {
+    uint8_t last;
     (void)io;
+    size = MIN(size, (size_t)IO_PROBE_BYTES);
+    /* The count includes pages that readahead is still filling, which it does in file order. */
+    if (size > 0 && all_counted(file, offset, size) &&
+        posix_readv_cached(file, &(struct iovec){&last, 1}, 1, offset + size - 1) == 1)
+        return size;
     return resident(file->fd, offset, size);
 }
 
