@@ -99,12 +99,17 @@ static void parse_property(struct settings *settings, struct property *property)
         if (!providers_setting(property->name)) report_unknown(settings, property);
         return;
     }
+    bool allows_auto = view_is(property->name, "dohle.shards");
+    if (allows_auto && view_is(config_trim(property->value), "auto")) {
+        property->value = VIEW("auto");
+        return;
+    }
     enum config_fault fault = config_check(def, property->value);
     if (fault != CONFIG_OK) {
         struct view rule = config_requirement(def, fault, settings->config);
         if (rule.null) rule = VIEW("invalid value");
-        settings_report(settings, SAY_ERROR, property, "%.*s", (int)rule.size,
-                        (const char *)rule.data);
+        settings_report(settings, SAY_ERROR, property, "%.*s%s", (int)rule.size,
+                        (const char *)rule.data, allows_auto ? ", or auto" : "");
         return;
     }
     struct view value = config_format(def, property->value, settings->config);
@@ -319,6 +324,7 @@ bool settings_load(struct settings *settings,
     check_ids(settings);
     check_roles(settings);
     check_limits(settings);
+    settings_resolve_shards(settings);
     read_log_dirs(settings, source);
     settings_listeners(settings);
     read_metadata_dir(settings, source);

@@ -72,6 +72,9 @@ void settings_report(struct settings *settings,
  * listeners. */
 void settings_check_unsupported(struct settings *settings);
 
+/* Replace dohle.shards=auto with a number, and log it. Needs the roles. */
+void settings_resolve_shards(struct settings *settings);
+
 /* Validate authorizer.class.name, super.users and early.start.listeners, after the listeners. */
 void settings_check_authorizer(struct settings *settings);
 
