@@ -12,7 +12,7 @@ static inline void *compress_mem_get(void *mem, size_t size_bytes)
 {
     size_t whole = size_bytes + COMPRESS_MEM_HEAD_BYTES;
     if (whole < size_bytes) return NULL;
-    uint8_t *block = mem_get(mem, whole);
+    uint8_t *block = mem_take(mem, whole); /* Like malloc: a zstd window is megabytes. */
     if (block == NULL) return NULL;
     memcpy(block, &whole, sizeof(whole));
     return block + COMPRESS_MEM_HEAD_BYTES;

@@ -71,7 +71,7 @@ static bool grow_window(struct record_iter *iter)
 {
     uint32_t bytes = MAX(iter->window_bytes * 2, RECORD_WINDOW_BYTES);
     if (bytes > RECORD_BYTES_MAX) return fail(iter, RECORD_BOMB);
-    uint8_t *window = mem_get(iter->work->mem, bytes);
+    uint8_t *window = mem_take(iter->work->mem, bytes);
     if (window == NULL) return fail(iter, RECORD_MEMORY);
     if (iter->in.size > 0) memcpy(window, iter->in.data, iter->in.size);
     mem_put(iter->work->mem, iter->window, iter->window_bytes);
