@@ -6,6 +6,7 @@
 #include <stdarg.h>
 
 #include <cmocka.h>
+#include <zlib.h>
 
 #include "base/limits.h"
 #include "record/record_test.h"
@@ -284,6 +285,49 @@ static void gzip_members(void **state)
     test_end(&world);
 }
 
+static bool same_verdict_as_zlib(struct test_world *world, uint8_t *bytes, uint32_t size)
+{
+    uint8_t plain[16384];
+    z_stream z = {.avail_in = size, .next_out = plain, .avail_out = sizeof(plain)};
+    z.next_in = bytes;
+    assert_int_equal(inflateInit2(&z, 15 + 16), Z_OK);
+    bool valid = inflate(&z, Z_FINISH) == Z_STREAM_END;
+    assert_int_equal(inflateEnd(&z), Z_OK);
+    struct sink out;
+    sink_init(&out, &world->mem, MIB);
+    struct decompress_options how = {CODEC_GZIP, 2, MIB};
+    enum decompress_fault fault = unpack(&world->work, how, view_of(bytes, size), 23, &out);
+    sink_free(&out);
+    return valid == (fault == DECOMPRESS_OK);
+}
+
+/* Java consumers use zlib: a batch that it rejects would block them. */
+static void gzip_accepts_what_zlib_accepts(void **state)
+{
+    static const char *const members[] = {
+        "1f8b0800000000000000"
+        "cb4a4cce4e492c5728cacfcf56284a2c4bcd53c84aac0462528401739be70345000000",
+        "1f8b08020000000000001d26" /* With a header CRC. */
+        "cb4a4cce4e492c5728cacfcf56284a2c4bcd53c84aac0462528401739be70345000000",
+        "1f8b0800000000000000" /* Length symbol 286, which libdeflate accepts. */
+        "4b1c030056fac23403010000",
+    };
+    struct test_world world;
+    test_begin(&world);
+    for (uint32_t i = 0; i < ARRAY_SIZE(members); i++) {
+        uint8_t bytes[64];
+        uint32_t size = test_hex(members[i], bytes, sizeof(bytes)).size;
+        for (uint32_t cut = 0; cut <= size; cut++)
+            assert_true(same_verdict_as_zlib(&world, bytes, cut));
+        for (uint32_t bit = 0; bit < size * 8; bit++) {
+            bytes[bit / 8] ^= 1u << bit % 8;
+            assert_true(same_verdict_as_zlib(&world, bytes, size));
+            bytes[bit / 8] ^= 1u << bit % 8;
+        }
+    }
+    test_end(&world);
+}
+
 /* ---- allocations that fail ------------------------------------------------------------------ */
 
 struct torture {
@@ -400,6 +444,7 @@ int main(void)
         cmocka_unit_test(bombs),
         cmocka_unit_test(framings),
         cmocka_unit_test(gzip_members),
+        cmocka_unit_test(gzip_accepts_what_zlib_accepts),
         cmocka_unit_test(failed_allocations),
         cmocka_unit_test(names_and_levels),
         cmocka_unit_test(xxhash_vectors),

@@ -32,8 +32,13 @@ uint32_t crc_32c(const void *bytes, size_t size_bytes)
     return crc_32c_more(0, bytes, size_bytes);
 }
 
-uint32_t crc_32(const void *bytes, size_t size_bytes)
+uint32_t crc_32_more(uint32_t crc, const void *bytes, size_t size_bytes)
 {
     assert(bytes != NULL || size_bytes == 0);
-    return crc32_gzip_refl(0, bytes, size_bytes);
+    return crc32_gzip_refl(crc, bytes, size_bytes);
+}
+
+uint32_t crc_32(const void *bytes, size_t size_bytes)
+{
+    return crc_32_more(0, bytes, size_bytes);
 }

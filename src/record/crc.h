@@ -15,3 +15,6 @@ uint32_t crc_32c_more(uint32_t crc, const void *bytes, size_t size_bytes);
 
 /* CRC-32 (IEEE 802.3, that of zlib): messages of magic 0 and 1. "123456789" -> cbf43926. */
 uint32_t crc_32(const void *bytes, size_t size_bytes);
+
+/* The CRC-32 of A followed by B, when `crc` is that of A. */
+uint32_t crc_32_more(uint32_t crc, const void *bytes, size_t size_bytes);

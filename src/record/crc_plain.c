@@ -106,8 +106,13 @@ uint32_t crc_32c(const void *bytes, size_t size_bytes)
     return crc_32c_more(0, bytes, size_bytes);
 }
 
-uint32_t crc_32(const void *bytes, size_t size_bytes)
+uint32_t crc_32_more(uint32_t crc, const void *bytes, size_t size_bytes)
 {
     assert(bytes != NULL || size_bytes == 0);
-    return (uint32_t)crc32_z(0, bytes, size_bytes);
+    return (uint32_t)crc32_z(crc, bytes, size_bytes);
+}
+
+uint32_t crc_32(const void *bytes, size_t size_bytes)
+{
+    return crc_32_more(0, bytes, size_bytes);
 }

@@ -10,10 +10,12 @@
 #define crc_32c      plain_32c
 #define crc_32c_more plain_32c_more
 #define crc_32       plain_32
+#define crc_32_more  plain_32_more
 #include "record/crc_plain.c" // NOLINT(bugprone-suspicious-include)
 #undef crc_32c
 #undef crc_32c_more
 #undef crc_32
+#undef crc_32_more
 
 uint32_t crc_32c(const void *bytes, size_t size_bytes);
 uint32_t crc_32c_more(uint32_t crc, const void *bytes, size_t size_bytes);
@@ -24,6 +26,7 @@ static void test_known_values(void **state)
     (void)state;
     assert_int_equal(plain_32c("123456789", 9), 0xe3069283);
     assert_int_equal(plain_32("123456789", 9), 0xcbf43926);
+    assert_int_equal(plain_32_more(plain_32("1234", 4), "56789", 5), 0xcbf43926);
     assert_int_equal(plain_32c(NULL, 0), 0);
     assert_int_equal(~by_hand(~0u, (const uint8_t *)"123456789", 9), 0xe3069283);
 }

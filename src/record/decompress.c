@@ -16,10 +16,13 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "record/compress_mem.h"
+#include "record/crc.h"
 #include "record/xxhash.h"
 
 #define GZIP_WINDOW_BITS (15 + 16) /* The largest window, and gzip's header and trailer. */
 #define GZIP_HEAD_BYTES  10u       /* The fixed part of a member's header. */
+#define GZIP_FLAGS_AT    3u
+#define GZIP_HEADER_CRC  0x02u
 
 #define SNAPPY_HEADER_BYTES 16u
 #define SNAPPY_MAGIC_HEAD   0x82534e41u /* The magic's first four bytes, as a chunk length. */
@@ -54,6 +57,7 @@ static const struct {
 struct gzip_reader {
     z_stream stream;
     gz_header header; /* `done` tells a bad header from bad data. */
+    uint32_t crc;     /* Of the member's output so far. */
 };
 
 static void *mutable_pointer(const uint8_t *bytes)
@@ -106,6 +110,9 @@ static bool gzip_start(struct decompress *stream)
     }
     reader->header = (gz_header){0};
     (void)inflateGetHeader(&reader->stream, &reader->header);
+    /* zlib's CRC would take a sixth of the time. Only a header CRC, which is rare, needs it. */
+    (void)inflateValidate(&reader->stream, at_of(stream)[GZIP_FLAGS_AT] & GZIP_HEADER_CRC);
+    reader->crc = 0;
     return true;
 }
 
@@ -139,6 +146,19 @@ static void gzip_stop(struct decompress *stream, enum decompress_fault fault)
         stream->ended = true;
 }
 
+/* inflate(), with the checks of the trailer: the CRC and the size modulo 2^32. */
+static int gzip_inflate(struct gzip_reader *reader)
+{
+    z_stream *z = &reader->stream;
+    const uint8_t *out = z->next_out;
+    int result = inflate(z, Z_NO_FLUSH);
+    reader->crc = crc_32_more(reader->crc, out, (size_t)(z->next_out - out));
+    if (result != Z_STREAM_END) return result;
+    bool valid = load_le32(z->next_in - 8) == reader->crc &&
+                 load_le32(z->next_in - 4) == (uint32_t)z->total_out;
+    return valid ? Z_STREAM_END : Z_DATA_ERROR;
+}
+
 static uint32_t gzip_read(struct decompress *stream, uint8_t *out, uint32_t size)
 {
     if (!stream->mid_frame) {
@@ -154,7 +174,7 @@ static uint32_t gzip_read(struct decompress *stream, uint8_t *out, uint32_t size
     while (z->avail_out > 0 && !stream->ended) {
         z->next_in = mutable_pointer(at_of(stream));
         z->avail_in = left_of(stream);
-        int result = inflate(z, Z_NO_FLUSH);
+        int result = gzip_inflate(reader);
         stream->at = stream->in.size - z->avail_in;
         if (result == Z_STREAM_END) {
             stream->ended = !gzip_next_member(stream);
