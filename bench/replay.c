@@ -104,14 +104,16 @@ static void patch_follower(struct drive_link *link, uint8_t *at)
 
 static void frame_of(struct replay *replay, uint32_t number, bool follower)
 {
+    /* Shifted on each pass, so that it does not mirror how connections are spread over shards. */
+    int32_t partition = (int32_t)((number + number / replay->partitions) % replay->partitions);
     const struct produce_shape produce = {.topic = replay->topic,
-                                          .partition = (int32_t)(number % replay->partitions),
+                                          .partition = partition,
                                           .records = replay->records,
                                           .record_bytes = replay->record_bytes,
                                           .acks = -1,
                                           .zstd = replay->zstd};
     const struct fetch_shape fetch = {.topic = replay->topic,
-                                      .partition = (int32_t)(number % replay->partitions),
+                                      .partition = partition,
                                       .bytes_max = (int32_t)replay->bytes_max,
                                       .wait_ms = 500};
     if (follower || strcmp(replay->mode, "produce") != 0)

@@ -12,21 +12,32 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * Usage: Load PROPERTIES. Runs one round on the topic "load" for each line of input and prints its figures as JSON.
+ * Runs one command for each line of input, whose words are separated by tabs, and prints its figures as JSON.
  * Clients persist between rounds. Any client error ends the process.
  *
+ *   open PROPERTIES TOPIC       selects the cluster and the topic
+ *   close                       closes the clients
  *   stream SECONDS RATE         one producer, one consumer; latency is end to end; RATE 0 is unlimited
  *   share SECONDS RATE          the same with 100 share consumers
  *   transact SECONDS PRODUCERS  ten records to three partitions per transaction; latency is that of the commit
  */
 public class Load {
-    static final String TOPIC = "load";
     static final int RECORD_BYTES = 1024, SHARE_CONSUMERS = 100;
     static final Properties common = new Properties();
     static final Recorder latencies = new Recorder(3);
     static final AtomicLong unread = new AtomicLong();
     static final List<Producer<byte[], byte[]>> transactional = new ArrayList<>();
+    static final List<Thread> consumers = new ArrayList<>();
+    static final byte[] noise = new byte[64 * RECORD_BYTES];
     static Producer<byte[], byte[]> plain;
+    static String topic;
+    static volatile boolean closing;
+
+    /** Random bytes, because a virtual disk may skip zeros. */
+    static byte[] value(long number, int size) {
+        int from = (int) (number * 1031 % (noise.length - size));
+        return Arrays.copyOfRange(noise, from, from + size);
+    }
 
     static Properties config(Map<String, Object> own) {
         Properties all = new Properties();
@@ -55,30 +66,36 @@ public class Load {
         unread.addAndGet(-records.count());
     }
 
-    static void consume() {
-        var consumer = new KafkaConsumer<byte[], byte[]>(config(Map.of("auto.offset.reset", "earliest")));
-        consumer.assign(consumer.partitionsFor(TOPIC).stream().map(info -> new TopicPartition(TOPIC, info.partition())).toList());
-        while (true) received(consumer.poll(Duration.ofSeconds(1)));
+    /** Returns when the consumer is positioned at the end of the topic. */
+    static Thread startConsumer() {
+        var consumer = new KafkaConsumer<byte[], byte[]>(config(Map.of()));
+        consumer.assign(consumer.partitionsFor(topic).stream().map(info -> new TopicPartition(topic, info.partition())).toList());
+        consumer.assignment().forEach(consumer::position);
+        return start(() -> {
+            while (!closing) received(consumer.poll(Duration.ofSeconds(1)));
+            consumer.close();
+        });
     }
 
     static void consumeShared() {
-        var consumer = new KafkaShareConsumer<byte[], byte[]>(config(Map.of("group.id", TOPIC)));
-        consumer.subscribe(List.of(TOPIC));
-        while (true) received(consumer.poll(Duration.ofSeconds(1)));
+        var consumer = new KafkaShareConsumer<byte[], byte[]>(config(Map.of("group.id", topic)));
+        consumer.subscribe(List.of(topic));
+        while (!closing) received(consumer.poll(Duration.ofSeconds(1)));
+        consumer.close();
     }
 
     /** Latency counts from the scheduled send time. Returns when every record has been consumed. */
     static void stream(long durationNs, int rate, boolean shared) {
         if (plain == null) {
             plain = new KafkaProducer<>(config(Map.of()));
-            for (int i = 0; i < (shared ? SHARE_CONSUMERS : 1); i++) start(shared ? Load::consumeShared : Load::consume);
+            for (int i = 0; i < (shared ? SHARE_CONSUMERS : 1); i++) consumers.add(shared ? start(Load::consumeShared) : startConsumer());
         }
         long start = System.nanoTime();
         for (long n = 0; System.nanoTime() - start < durationNs; n++) {
             long due = rate == 0 ? System.nanoTime() : start + n * 1_000_000_000 / rate;
             while (System.nanoTime() < due || unread.get() > 20_000) LockSupport.parkNanos(1_000_000);
             unread.incrementAndGet();
-            plain.send(new ProducerRecord<>(TOPIC, ByteBuffer.allocate(RECORD_BYTES).putLong(due).array()), (result, error) -> exitOn(error));
+            plain.send(new ProducerRecord<>(topic, ByteBuffer.wrap(value(n, RECORD_BYTES)).putLong(due).array()), (result, error) -> exitOn(error));
         }
         plain.flush();
         while (unread.get() > 0) LockSupport.parkNanos(1_000_000);
@@ -96,7 +113,7 @@ public class Load {
             threads.add(start(() -> {
                 while (System.nanoTime() < end) {
                     producer.beginTransaction();
-                    for (int i = 0; i < 10; i++) producer.send(new ProducerRecord<>(TOPIC, i % 3, null, new byte[100]));
+                    for (int i = 0; i < 10; i++) producer.send(new ProducerRecord<>(topic, i % 3, null, value(i, 100)));
                     long start = System.nanoTime();
                     producer.commitTransaction();
                     latencies.recordValue(System.nanoTime() - start);
@@ -106,14 +123,38 @@ public class Load {
         for (Thread thread : threads) thread.join();
     }
 
+    static void close() throws InterruptedException {
+        closing = true;
+        for (Thread thread : consumers) thread.join();
+        if (plain != null) plain.close();
+        transactional.forEach(Producer::close);
+        consumers.clear();
+        transactional.clear();
+        common.clear();
+        unread.set(0);
+        plain = null;
+        closing = false;
+    }
+
+    static long nanoseconds(String seconds) {
+        return (long) (Double.parseDouble(seconds) * 1e9);
+    }
+
     public static void main(String[] arguments) throws Exception {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> exitOn(error));
-        common.load(new FileReader(arguments[0]));
-        for (Scanner input = new Scanner(System.in); input.hasNext(); ) {
-            String mode = input.next();
-            long durationNs = (long) (Double.parseDouble(input.next()) * 1e9), start = System.nanoTime();
-            if (mode.equals("transact")) transact(durationNs, input.nextInt());
-            else stream(durationNs, input.nextInt(), mode.equals("share"));
+        new Random(1).nextBytes(noise);
+        for (Scanner input = new Scanner(System.in); input.hasNextLine(); ) {
+            String[] words = input.nextLine().split("\t");
+            long start = System.nanoTime();
+            switch (words[0]) {
+                case "open" -> {
+                    common.load(new FileReader(words[1]));
+                    topic = words[2];
+                }
+                case "close" -> close();
+                case "transact" -> transact(nanoseconds(words[1]), Integer.parseInt(words[2]));
+                default -> stream(nanoseconds(words[1]), Integer.parseInt(words[2]), words[0].equals("share"));
+            }
             Histogram round = latencies.getIntervalHistogram();
             System.out.printf(Locale.ROOT, "{\"seconds\": %f, \"count\": %d, \"mean_ms\": %f, \"p99_ms\": %f, \"max_ms\": %f}%n",
                 (System.nanoTime() - start) / 1e9, round.getTotalCount(), round.getMean() / 1e6,

@@ -14,9 +14,9 @@ import kafka
 import kmsg
 import workloads
 from dohle import DOHLE, ROOT, Node
-from java_workloads import Load, enable_tls, new_cluster
+from java_workloads import CLIENT
 from nodes import Cluster, wait_for
-from servers import memory_mib
+from servers import enable_tls, memory_mib, new_cluster
 
 
 def produce(port: int, topic: str, indexes: list[int]) -> bool:
@@ -38,9 +38,9 @@ def restart() -> str:
     seconds = 15
     with new_cluster("default", 3) as cluster:
         cluster.start().create_topic("load", 100)
-        with Load(cluster) as load:
-            load.run("stream", 1000, 4)
-            load.begin("stream", seconds, 1000)
+        with CLIENT.connected(cluster, "load"):
+            CLIENT.run("stream", 4, 1000)
+            CLIENT.send("stream", seconds, 1000)
             deadline = time.monotonic() + seconds
             for node in cluster.nodes:
                 time.sleep(1)
@@ -48,7 +48,7 @@ def restart() -> str:
                 node.start()
                 cluster.restore_preferred_leaders()
             assert time.monotonic() < deadline, "the restarts outlasted the load"
-            return f"longest delay from producer to consumer in a rolling restart: {load.result()['max_ms']:.0f} ms"
+            return f"longest delay from producer to consumer in a rolling restart: {CLIENT.result()['max_ms']:.0f} ms"
 
 
 def failover_s(cluster: Cluster) -> float:

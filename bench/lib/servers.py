@@ -1,28 +1,35 @@
-"""The servers that are compared: Dohle in its two durability modes, and Apache Kafka."""
+"""The servers that are compared: Dohle in its two durability modes, Apache Kafka, and the floor."""
 import contextlib
-import shutil
 import subprocess
-import tempfile
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
-import kafka
+from certificates import Authority
 from dohle import ROOT, Node
+from nodes import Cluster, Member, wait_for
 
-NAMES = ("default", "replicated", "kafka")
-RETENTION_BYTES = 512 << 20
-SETTINGS = {
+Settings = dict[str, object]
+
+NAMES = ("default", "replicated", "kafka", "floor")
+SEGMENT_BYTES, RETENTION_BYTES = 128 << 20, 256 << 20
+SETTINGS: Settings = {
     # Retention by size bounds the disk use. The records have a fixed, old timestamp.
-    "log.retention.bytes": RETENTION_BYTES, "log.retention.ms": -1, "log.segment.bytes": 128 << 20,
-    "log.retention.check.interval.ms": 500, "log.segment.delete.delay.ms": 0,
+    "log.retention.bytes": RETENTION_BYTES, "log.retention.ms": -1, "log.segment.bytes": SEGMENT_BYTES,
+    # Kafka polls for deleted logs at the interval of the delete delay, so 0 would cost it CPU.
+    "log.retention.check.interval.ms": 500, "log.segment.delete.delay.ms": 100,
     # Groups form without delay.
     "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1,
 }
-# By default Kafka applies no retention in its first 30 s, and a burst of over 50 connections has to repeat SYNs.
-KAFKA_SETTINGS = {"log.initial.task.delay.ms": 0, "socket.listen.backlog.size": 1024}
-# The heap and collector options of kafka-server-start.sh.
+OWN_SETTINGS: dict[str, Settings] = {
+    "default": {}, "replicated": {"dohle.ack.durability": "replicated"},
+    # By default Kafka applies no retention in its first 30 s, and a burst of over 50 connections has to repeat SYNs.
+    "kafka": {"log.initial.task.delay.ms": 0, "socket.listen.backlog.size": 1024},
+}
+KEEP_COMPILER_THREADS = "-XX:-UseDynamicNumberOfCompilerThreads"  # The CPU time of a thread is only readable while it lives.
+# The heap, collector and inlining options of kafka-server-start.sh.
 JVM_OPTIONS = ("-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-               "-XX:+ExplicitGCInvokesConcurrent")
+               "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", KEEP_COMPILER_THREADS)
 
 
 def memory_mib(pid: int, field: str) -> float:
@@ -33,33 +40,69 @@ def memory_mib(pid: int, field: str) -> float:
     raise RuntimeError("the server has exited")
 
 
+def new_cluster(server: str, nodes: int, settings: Settings | None = None) -> Cluster:
+    """Combined nodes, not yet started."""
+    cluster = Cluster(combined=["kafka" if server == "kafka" else "dohle"] * nodes,
+                      settings={**SETTINGS, **OWN_SETTINGS[server], "min.insync.replicas": min(2, nodes), **(settings or {})})
+    cluster.jvm = JVM_OPTIONS
+    return cluster
+
+
+def enable_tls(cluster: Cluster) -> Settings:
+    """Uses TLS on all listeners and returns the settings of a client."""
+    ca = Authority(cluster.directory)
+    cluster.protocol, cluster.authenticate = "SSL", ca.wrap
+    cluster.settings.update({"listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "inter.broker.listener.name": "SSL",
+                             **ca.issue("/CN=broker").keystore(), **ca.truststore()})
+    return {"security.protocol": "SSL", **ca.truststore()}
+
+
 class Floor(Node):
     """bench/floor.c."""
 
     def launch(self) -> None:
-        command = [ROOT / "build/bench/floor", self.port, self.directory, SETTINGS["log.segment.bytes"], RETENTION_BYTES, *self.options]
-        self.process = subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE)
+        command = [ROOT / "build/bench/floor", self.port, self.directory, SEGMENT_BYTES, RETENTION_BYTES, *self.options]
+        self.process = subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE, stderr=self.log)
+
+
+@dataclass(frozen=True, order=True)
+class Setup:
+    nodes: int = 1  # 0: the workload starts its own.
+    tls: bool = False
 
 
 class Server:
-    """A server that is ready to be launched with `node.launch()`."""
+    """One of NAMES, with its running nodes if it has any. `small` asks workloads for the data sizes of a smoke run."""
 
-    def __init__(self, node: Node | kafka.Kafka, initial_data: str) -> None:
-        self.node, self.initial_data = node, initial_data
-        shutil.copytree(node.directory, initial_data, dirs_exist_ok=True)
+    cluster: Cluster
+
+    def __init__(self, name: str, settings: Settings | None = None, small: bool = False) -> None:
+        self.name, self.settings, self.small = name, settings or {}, small
+        self.nodes: list[Member | Floor] = []
+        self.client_settings: Settings = {}
+        self.cleanup = contextlib.ExitStack()
+        self.topics_created = 0
+
+    def start(self, setup: Setup, floor_syncs: bool = False) -> None:
+        if self.name == "floor":
+            self.nodes = [self.cleanup.enter_context(Floor(options=["sync"] * floor_syncs))]
+        elif setup.nodes:
+            self.cluster = self.cleanup.enter_context(new_cluster(self.name, setup.nodes, self.settings))
+            self.client_settings = enable_tls(self.cluster) if setup.tls else {}
+            self.nodes = self.cluster.start().nodes
+
+    def close(self) -> None:
+        """Removes the processes and their data. The server can be started again."""
+        self.nodes = []
+        self.cleanup.close()
 
     @property
-    def pid(self) -> int:
-        return self.node.process.pid
+    def node(self) -> Member | Floor:
+        return self.nodes[0]
 
-    def reset(self) -> None:
-        """Kill the process and restore the data directory to its state before the first launch."""
-        self.node.kill()
-        shutil.rmtree(self.node.directory)
-        shutil.copytree(self.initial_data, self.node.directory)
-
-    def memory_mib(self, field: str) -> float:
-        return memory_mib(self.pid, field)
+    @property
+    def pids(self) -> list[int]:
+        return [node.process.pid for node in self.nodes]
 
     def disk_bytes(self) -> int:
         total = 0
@@ -68,15 +111,16 @@ class Server:
                 total += path.stat().st_blocks * 512
         return total
 
-
-@contextlib.contextmanager
-def prepared(name: str) -> Iterator[Server]:
-    """A new server of one of NAMES. Its process and its data are removed on exit."""
-    node: Node | kafka.Kafka
-    with contextlib.ExitStack() as stack:
-        if name == "kafka":
-            node = stack.push(kafka.Kafka(settings={**SETTINGS, **KAFKA_SETTINGS}, options=JVM_OPTIONS))
-            node.format()
-        else:
-            node = stack.push(Node(SETTINGS if name == "default" else {**SETTINGS, "dohle.ack.durability": name}))
-        yield Server(node, stack.enter_context(tempfile.TemporaryDirectory()))
+    @contextlib.contextmanager
+    def topic(self, partitions: int = 1, configs: Settings | None = None) -> Iterator[str]:
+        """The name of a new, writable topic on a single node. It is deleted afterwards."""
+        self.topics_created += 1
+        name = f"bench{self.topics_created}"
+        if self.name == "floor":
+            yield name
+            return
+        self.cluster.create_topic(name, partitions, 1, configs)
+        request = {"ReplicaId": -1, "Topics": [{"Name": name, "Partitions": [{"PartitionIndex": i, "Timestamp": -1} for i in range(partitions)]}]}
+        wait_for("the leaders", lambda: not any(p["ErrorCode"] for p in self.cluster.request("ListOffsets", 7, request)["Topics"][0]["Partitions"]))
+        yield name
+        self.cluster.request("DeleteTopics", 5, {"TopicNames": [name], "TimeoutMs": 30000})

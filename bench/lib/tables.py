@@ -1,35 +1,33 @@
-"""The results file, and the blocks of docs/performance.md and README.md that are generated from it."""
+"""The results file, and what is generated from it: the table and the plot of docs/performance.md, and the README's figures."""
 import argparse
+import hashlib
 import json
 import math
 import re
+import statistics
+import subprocess
 import sys
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
 
-import servers
-from bystander import TARGET_MS
+from catalog import DOHLE, PUBLISHED, WORKLOADS, Target
 from dohle import ROOT
-from java_workloads import JAVA_WORKLOADS, JavaWorkload
-from workloads import WORKLOADS, Workload
+from measure import Json
 
-ALL_WORKLOADS: dict[str, Workload | JavaWorkload] = {**WORKLOADS, **JAVA_WORKLOADS}
 RESULTS = ROOT / "bench/results/latest.json"
-PAGE, README = ROOT / "docs/performance.md", ROOT / "README.md"
+PAGE, PLOT, README = ROOT / "docs/performance.md", ROOT / "docs/performance.svg", ROOT / "README.md"
+VENV, REQUIREMENTS = ROOT / "build/plot-venv", ROOT / "bench/requirements.txt"
 MAX_FOREIGN_CORES = 0.25
-SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka"}
+NOISY = 1.25  # The range is shown if the largest round exceeds the smallest by this factor.
+SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka", "floor": "Floor"}
+SHORT_TITLES = {"default": "default", "replicated": "`replicated`", "kafka": "Kafka", "floor": "floor"}
 NO_RESULTS = "No figures are recorded. `./dev bench` measures them."
-HEADLINE_COUNT = 5
-# In order of preference: a later row takes the place of one that is not published.
-HEADLINES = [("start", "start_ms"), ("single", "peak_rss_mib"), ("single", "cpu_us"), ("batches", "mb_per_s"), ("latency", "p50_ms"),
-             ("fetch", "mb_per_s"), ("single", "per_s"), ("idle", "private_mib"), ("heartbeat", "cpu_us")]
-
-Json = dict[str, Any]
+HEADLINES = [("replication-tls", "cpu_us"), ("replication-tls", "p99_ms"), ("replication-tls-max", "mb_per_s"),
+             ("replication-tls", "peak_rss_mib"), ("single", "cpu_us"), ("fetch-1m", "mb_per_s"), ("start", "start_ms")]
 
 
 def load() -> Json:
-    """The results by workload."""
+    """The environment of the run, and under "workloads" the results by workload and server."""
     return json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
 
 
@@ -51,80 +49,126 @@ def table(header: list[str], rows: Iterable[list[str]]) -> str:
     return "\n".join(f"| {' | '.join(cells)} |" for cells in [header, ["---"] + ["---:"] * (len(header) - 1), *rows])
 
 
-def loaded(result: Json) -> bool:
-    return result["foreign_cores"] > MAX_FOREIGN_CORES
+def problems(result: Json) -> list[str]:
+    """What a reader must know about one measurement."""
+    if "error" in result:
+        return [f"failed ({result['error'].partition(':')[0]})"]
+    found, medians = [], {key: statistics.median(values) for key, values in result["rounds"].items()}
+    if medians["foreign_cores"] > MAX_FOREIGN_CORES:
+        found.append(f"other processes or the hypervisor took {medians['foreign_cores']:.2f} cores")
+    if not result["warm"] and "jit_share" in medians:
+        found.append(f"not warm after {result['warmup_s']} s (compilers: {medians['jit_share']:.0%} of its CPU), so the ratios may overstate Dohle's lead")
+    return found
 
 
-def why_withheld(results: Json, name: str, key: str) -> str | None:
-    """None if the row may be published."""
-    if name not in results:
-        return "not measured"
-    result = results[name]
-    if loaded(result):
-        return "the machine was busy"
-    if result["failed"]:
-        return "failed on " + ", ".join(SERVER_TITLES[server] for server in result["failed"])
-    if any(key not in measured["figures"] for measured in result["servers"].values()):
-        return "not measured"
-    unsettled = [SERVER_TITLES[server] for server in servers.NAMES if key in result["servers"][server]["unsettled"]]
-    return "did not settle on " + ", ".join(unsettled) if unsettled else None
+def measurements(results: Json, name: str) -> Json:
+    return results["workloads"].get(name, {})
+
+
+def median(results: Json, name: str, key: str, server: str) -> float | None:
+    values = measurements(results, name).get(server, {}).get("rounds", {}).get(key)
+    return statistics.median(values) if values else None
+
+
+def quotient(results: Json, name: str, key: str, server: str, reference: str | None) -> float | None:
+    value, divisor = median(results, name, key, server), median(results, name, key, reference) if reference else 1
+    return value / divisor if value is not None and divisor else None
+
+
+def advantage(results: Json, name: str, key: str, server: str) -> float | None:
+    """Above 1 if the server beats Kafka. None for a figure that is itself a ratio."""
+    row = WORKLOADS[name].rows[key]
+    return quotient(results, name, key, *((server, "kafka") if row.higher_is_better else ("kafka", server))) if row.unit else None
 
 
 def title(name: str, key: str) -> str:
-    row = ALL_WORKLOADS[name].rows[key]
-    return f"{ALL_WORKLOADS[name].title}: {row.label}, {row.unit}"
+    row = WORKLOADS[name].rows[key]
+    return f"{WORKLOADS[name].title}: {row.label}" + (f", {row.unit}" if row.unit else "")
 
 
-def values(results: Json, name: str, key: str) -> list[float]:
-    return [results[name]["servers"][server]["figures"][key] for server in servers.NAMES]
+def cell(results: Json, name: str, key: str, server: str) -> str:
+    if server not in WORKLOADS[name].servers:
+        return ""
+    result = measurements(results, name).get(server, {})
+    if (value := median(results, name, key, server)) is None:
+        return "failed" if "error" in result else "not run"
+    low, high = min(result["rounds"][key]), max(result["rounds"][key])
+    return number(value) + (f" ({number(low)} to {number(high)})" if high > low * NOISY else "") + (" †" if problems(result) else "")
 
 
-def provenance(results: Json) -> str:
-    runs: dict[str, list[str]] = {}
-    for name, result in results.items():
-        runs.setdefault("{date}, revision {revision}; {kafka}; {machine}".format(**result), []).append(f"`{name}`")
-    return "\n".join(f"Measured {', '.join(names) + ' ' if len(runs) > 1 else ''}on {run}." for run, names in runs.items())
+def verdict(results: Json, name: str, key: str, target: Target) -> str:
+    higher = WORKLOADS[name].rows[key].higher_is_better
+    goal = f"{SHORT_TITLES[target.server]} {'≥' if higher else '≤'} {target.limit:.3g}"
+    if target.reference:
+        goal += f" x {SHORT_TITLES[target.reference]}"
+    if (value := quotient(results, name, key, target.server, target.reference)) is None:
+        return f"{goal}: unknown"
+    met = value >= target.limit if higher else value <= target.limit
+    return f"{goal}: {'met' if met else '**missed**'} ({number(value)})"
+
+
+def rows(results: Json) -> list[tuple[str, str]]:
+    return [(name, key) for name in PUBLISHED if measurements(results, name) for key in WORKLOADS[name].rows]
+
+
+def notes(results: Json) -> str:
+    lines = ["Measured on {date} at revision {revision}; {kafka}; {machine}.".format(**results)]
+    if shares := [share for name in PUBLISHED if (share := median(results, name, "jit_share", "kafka")) is not None]:
+        lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of its CPU while it was measured; that time is not counted.")
+    for label, names in (("Measured separately", results["repeated"]), ("Not run", [n for n in PUBLISHED if not measurements(results, n)])):
+        if names:
+            lines.append(f"{label}: {', '.join(f'`{name}`' for name in names)}.")
+    remarks = [f"- † `{name}`, {SERVER_TITLES[server]}: {problem}."
+               for name in PUBLISHED for server, result in measurements(results, name).items() for problem in problems(result)]
+    return "\n".join([*lines, "", *remarks]).rstrip()
 
 
 def comparison(results: Json) -> str:
     if not results:
         return NO_RESULTS
-    rows, withheld = [], []
-    for name, workload in ALL_WORKLOADS.items():
-        for key, row in workload.rows.items():
-            if reason := why_withheld(results, name, key):
-                withheld.append(f"- {title(name, key)} (`{name}`): {reason}.")
-                continue
-            *dohle, kafka = values(results, name, key)
-            ratios = [value / kafka if row.higher_is_better else kafka / value for value in dohle]
-            rows.append([title(name, key), *map(number, [*dohle, kafka]), *(number(ratio, 2) for ratio in ratios)])
-    parts = [table(["Figure", *SERVER_TITLES.values(), "Ratio, default", "Ratio, `replicated`"], rows), provenance(results)]
-    return "\n\n".join(parts + (["Not published:", "\n".join(withheld)] if withheld else []))
-
-
-def waits(results: Json) -> str:
-    result = results.get("bystander")
-    if result is None or loaded(result):
-        return NO_RESULTS
-    rows = [[step, f"{ms['longest_ms']:.1f}", f"{ms['cpu_ms']:.1f}", "yes" if ms["longest_ms"] <= TARGET_MS else "**no**"]
-            for step, ms in result["steps"].items()]
-    return "\n\n".join([table(["During", "Longest wait, ms", "Event-loop CPU in it, ms", f"Within {TARGET_MS} ms"], rows),
-                        *(f"The scenario `{failure.partition(':')[0]}` failed." for failure in result["failed"])])
+    lines = [[title(name, key), *(cell(results, name, key, server) for server in SERVER_TITLES),
+              *(number(ratio, 2) if (ratio := advantage(results, name, key, server)) else "" for server in DOHLE),
+              "<br>".join(verdict(results, name, key, target) for target in WORKLOADS[name].rows[key].targets)] for name, key in rows(results)]
+    return "\n\n".join([f"![The ratios of the table below]({PLOT.name})",
+                        table(["Figure", *SERVER_TITLES.values(), "Ratio, default", "Ratio, `replicated`", "Target"], lines), notes(results)])
 
 
 def headlines(results: Json) -> str:
-    chosen = [row for row in HEADLINES if not why_withheld(results, *row)][:HEADLINE_COUNT]
-    if not chosen:
-        return NO_RESULTS
-    first = results[chosen[0][0]]
-    return (table(["Figure", *SERVER_TITLES.values()], ([title(*row), *map(number, values(results, *row))] for row in chosen))
-            + f"\n\nOne node each; {first['kafka']} with a 1 GiB heap; {first['machine']}.\n"
-            "Only Dohle's default mode syncs to disk before it acknowledges. [Method and all figures](docs/performance.md).")
+    servers = (*DOHLE, "kafka")
+    text = table(["Figure", *(SERVER_TITLES[server] for server in servers)],
+                 ([title(*row), *(cell(results, *row, server) for server in servers)] for row in HEADLINES if row in rows(results)))
+    return (f"{text}\n\nMedians, with the range where rounds differ. {results['kafka']} with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
+            "Only Dohle's default mode syncs to disk before it acknowledges. [Method and all figures](docs/performance.md)"
+            + (", with the caveats marked †." if "†" in text else "."))
+
+
+def plot_input(results: Json) -> tuple[str, str]:
+    """The input of plot.py, and the digest by which an up-to-date plot is recognized."""
+    ratios = {f"{WORKLOADS[name].title}: {WORKLOADS[name].rows[key].label}" + " †" * any(map(problems, measurements(results, name).values())):
+              [advantage(results, name, key, server) for server in DOHLE] for name, key in rows(results)}
+    text = json.dumps({label: pair for label, pair in ratios.items() if any(pair)})
+    return text, hashlib.sha256(text.encode()).hexdigest()
+
+
+def plot_outdated(results: Json) -> bool:
+    return bool(results) and not (PLOT.exists() and plot_input(results)[1] in PLOT.read_text())
+
+
+def install_matplotlib() -> None:
+    if not (VENV / "bin/pip").exists():
+        subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
+    subprocess.run([VENV / "bin/pip", "install", "--quiet", "--disable-pip-version-check", "--requirement", REQUIREMENTS], check=True)
+
+
+def draw(results: Json, path: Path) -> None:
+    install_matplotlib()
+    text, digest = plot_input(results)
+    subprocess.run([VENV / "bin/python", Path(__file__).with_name("plot.py"), path, digest], input=text, text=True, check=True)
 
 
 def outdated(results: Json) -> dict[Path, str]:
     """The new text of each document whose generated blocks differ from the results."""
-    blocks = [(PAGE, "comparison", comparison(results)), (PAGE, "bystander", waits(results))]
+    blocks = [(PAGE, "comparison", comparison(results))]
     if results:
         blocks.append((README, "headline figures", headlines(results)))
     texts = {path: path.read_text() for path, _, _ in blocks}
@@ -142,6 +186,8 @@ def outdated(results: Json) -> dict[Path, str]:
 def write(results: Json) -> None:
     for path, text in outdated(results).items():
         path.write_text(text)
+    if plot_outdated(results):
+        draw(results, PLOT)
 
 
 def main(words: list[str]) -> int:
@@ -152,8 +198,8 @@ def main(words: list[str]) -> int:
     if options.write:
         write(results)
     elif not options.check:
-        print(comparison(results) + "\n\n" + waits(results))
-    elif paths := outdated(results):
+        print(comparison(results))
+    elif paths := [*outdated(results), *[PLOT] * plot_outdated(results)]:
         print(f"out of date: {', '.join(path.name for path in paths)}; run ./dev bench tables --write")
         return 1
     return 0

@@ -1,26 +1,58 @@
-"""Runs one workload briefly and prints all its figures. DOHLE=PATH selects the binary."""
+"""Runs workloads briefly and prints all their figures. Builds and publishes nothing. DOHLE=PATH selects the binary."""
 import argparse
+from pathlib import Path
 
-import compare
 import guard
+import kafka
+import measure
+import servers
 import tables
-from workloads import TRIALS, WORKLOADS
+from catalog import WORKLOADS
+from dohle import DOHLE, ROOT
+from warmup import Plan
+from workloads import PROGRAMS
+
+
+def report(name: str, server: str, result: measure.Json, verbose: bool) -> None:
+    if "error" in result:
+        print(f"{name} {server} FAILED: {result['error']}", flush=True)
+        return
+    for key, values in result["warmup"].items() if verbose else ():
+        print(f"{name} {server} warm-up {key}:", *map(tables.number, values))
+    for values in zip(*result["rounds"].values(), strict=True):
+        print(f"{name} {server:10}", *(f"{key}={tables.number(value)}" for key, value in zip(result["rounds"], values, strict=True)), flush=True)
 
 
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench try", description=__doc__)
-    parser.add_argument("workload", choices=[*tables.ALL_WORKLOADS, *TRIALS])
-    parser.add_argument("servers", nargs="+", choices=("default", "replicated", "kafka", "floor"))
-    parser.add_argument("--seconds", type=float, default=2, help="length of a round")
+    parser.add_argument("names", nargs="+", choices=[*WORKLOADS, *servers.NAMES], metavar="NAME",
+                        help=f"workloads ({' '.join(WORKLOADS)}) and servers ({' '.join(servers.NAMES)}; default: all but kafka)")
+    parser.add_argument("--seconds", type=float, default=2, help="length of a round (default: 2)")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--warmup", type=float, default=0.5, metavar="SECONDS")
+    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a broker setting")
+    parser.add_argument("--small", action="store_true", help="little data and few partitions, for a smoke run")
+    parser.add_argument("--verbose", action="store_true", help="also print the warm-up rounds")
     options = parser.parse_intermixed_args(words)
-    WORKLOADS.update(TRIALS)
+    names = [name for name in WORKLOADS if name in options.names]
+    named_servers = [name for name in servers.NAMES if name in options.names]
+    if not names or options.rounds < 1 or options.seconds <= 0 or not all("=" in setting for setting in options.set):
+        parser.error("expected a workload, positive --rounds and --seconds, and settings as KEY=VALUE")
+    if unused := [server for server in named_servers if not measure.jobs(names, [server])]:
+        parser.error(f"none of these workloads runs on {unused[0]}")
+    if not Path(DOHLE).exists() or not all((ROOT / program).exists() for program in PROGRAMS):
+        parser.error(f"build first: make build/dohle {' '.join(PROGRAMS)}")
+    if ("kafka" in named_servers or any(WORKLOADS[name].java for name in names)) and (reason := kafka.available()):
+        parser.error(f"Apache Kafka is not available ({reason})")
+
+    def plan(name: str, _: servers.Server) -> Plan:
+        warmup_s = options.warmup if WORKLOADS[name].warmup_s else 0
+        return Plan(warmup_s, warmup_s, options.seconds, options.rounds)
+
+    settings, failed = dict(setting.split("=", 1) for setting in options.set), False
+    chosen = {name: servers.Server(name, settings, options.small) for name in named_servers or ("default", "replicated", "floor")}
     with guard.Guard():
-        for server in options.servers:
-            with compare.rounds(options.workload, server) as run_round:
-                if options.warmup:
-                    run_round(options.warmup)
-                for _ in range(options.rounds):
-                    print(f"{server:11}", *(f"{key}={tables.number(value)}" for key, value in run_round(options.seconds)[1].items()), flush=True)
-    return 0
+        for name, server, result in measure.run(names, chosen, plan):
+            report(name, server, result, options.verbose)
+            failed |= "error" in result
+    return int(failed)

@@ -1,54 +1,61 @@
-"""The warm-up rule: when a figure has settled and may be measured."""
+"""Rounds of load, and the rule that decides when a JVM is warm."""
+import statistics
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-ROUNDS = 3
-TOLERANCE = 0.10
+import cpu
+
+WINDOW = 3  # Rounds.
+MAX_JIT_SHARE = 0.03  # Of a server's CPU time.
+MAX_CLIENT_JIT_CORES = 0.05
+MAX_DECLINE = 0.05
 
 Figures = dict[str, float]
-# Applies the load for at least the given seconds; returns the seconds that it ran and its figures.
-Round = Callable[[float], tuple[float, Figures]]
+Round = Callable[[float], Figures]  # Applies the load for the given seconds.
 
 
 @dataclass(frozen=True)
 class Plan:
     min_warmup_s: float
     max_warmup_s: float
-    round_s: float = 2
-    measure_s: float = 10
+    round_s: float
+    rounds: int
+    sync: bool = False  # Write back what one server left in the page cache before another is measured.
 
 
-@dataclass
-class Measurement:
-    figures: Figures
-    unsettled: list[str]  # Figures that must not be published.
-    measured_s: float
-    warmup_s: float
-    warmup_rounds: dict[str, list[float]]
+def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
+    """One round with the meter's figures. The compilers' share is taken out of every figure whose name starts with cpu_."""
+    before, started = meter.read(), time.monotonic()
+    figures = run_round(seconds)
+    elapsed_s = time.monotonic() - started
+    usage = {f"{name}_cores": max(value - before[name], 0) / elapsed_s for name, value in meter.read().items()}
+    if "jit_cores" in usage:
+        usage["jit_share"] = usage.pop("jit_cores") / usage["server_cores"]
+    return {key: value * (1 - usage.get("jit_share", 0)) if key.startswith("cpu_") else value for key, value in figures.items()} | usage
 
 
-def agree(values: list[float]) -> bool:
-    """Whether the largest of the last ROUNDS values is at most TOLERANCE above the smallest."""
-    last = values[-ROUNDS:]
-    return len(last) == ROUNDS and 0 < max(last) <= min(last) * (1 + TOLERANCE)
+def is_warm(history: list[Figures]) -> bool:
+    """Whether the compilers are nearly idle and the server's cost has stopped falling. True if no JVM takes part."""
+    def recent(key: str) -> float:
+        return statistics.mean(figures.get(key, 0) for figures in history[-WINDOW:])
+
+    if recent("jit_share") > MAX_JIT_SHARE or recent("client_jit_cores") > MAX_CLIENT_JIT_CORES:
+        return False
+    if "jit_share" not in history[-1]:
+        return True
+    costs, span = [figures["cpu_us"] for figures in history], max(len(history) // 5, WINDOW)
+    return len(costs) >= 2 * span and statistics.median(costs[-span:]) >= (1 - MAX_DECLINE) * statistics.median(costs[-2 * span:-span])
 
 
-def measure(run_round: Round, plan: Plan) -> Measurement:
-    """Warm up until every figure has settled or the limit is reached, then measure in one further round.
-
-    Agreement before the minimum warm-up does not count: a JIT compiler has plateaus.
-    """
-    history: dict[str, list[float]] = {}
-    settled: set[str] = set()
-    warmup_s = 0.0
-    while True:
-        seconds, figures = run_round(plan.round_s)
-        warmup_s += seconds
-        for name, value in figures.items():
-            history.setdefault(name, []).append(value)
-            if warmup_s >= plan.min_warmup_s and agree(history[name]):
-                settled.add(name)
-        if settled == set(history) or warmup_s >= plan.max_warmup_s:
-            break
-    seconds, figures = run_round(plan.measure_s)
-    return Measurement(figures, sorted(set(figures) - settled), seconds, warmup_s, history)
+def warm_up(run_round: Round, compilers: cpu.Compilers, plan: Plan) -> list[Figures]:
+    """Returns the figures of the warm-up rounds."""
+    history: list[Figures] = []
+    started = time.monotonic()
+    with compilers.prioritized():
+        while (elapsed_s := time.monotonic() - started) < plan.max_warmup_s:
+            if history and elapsed_s >= plan.min_warmup_s and is_warm(history):
+                break
+            history.append(run_round(min(2, plan.max_warmup_s)))
+            compilers.drain()
+    return history

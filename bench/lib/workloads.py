@@ -1,175 +1,173 @@
-"""The workloads of the comparison with Apache Kafka.
+"""The loads on a single node that replay.c and groups.c generate.
 
-A workload is a context manager: it prepares a running server, yields a function that runs one round, and on exit verifies what
-the server stored. It raises RuntimeError if the server rejected or lost anything.
+A load is a context manager: it prepares a server, yields a function that runs one round, and on exit verifies what the server
+stored. It raises RuntimeError if the server rejected or lost anything.
 """
 import json
+import os
 import select
-import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass
-from functools import partial
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from pathlib import Path
 
 from dohle import ROOT, Node
 from kafka import Kafka
-from servers import RETENTION_BYTES, Floor, Server
+from nodes import Member
+from servers import RETENTION_BYTES, SEGMENT_BYTES, Server, Setup, memory_mib
 from warmup import Figures, Round
 
-PROGRAMS = ("build/bench/replay", "build/bench/groups")
-REPLAY, GROUPS = (ROOT / program for program in PROGRAMS)
+PROGRAMS = ("build/bench/replay", "build/bench/groups", "build/bench/floor")
+REPLAY, GROUPS = ROOT / PROGRAMS[0], ROOT / PROGRAMS[1]
 TIMEOUT_S = 90
-DISK_LIMIT_BYTES = 16 << 30
+DISK_LIMIT_BYTES = 24 << 30
 BATCH_OVERHEAD_BYTES, RECORD_OVERHEAD_BYTES = 61, 12  # Upper bounds for the batches that replay.c builds.
+FETCHED_BATCH = {"records": 148, "size": 100}  # Just under 16 KiB, so that whole batches fill a response.
 MEMBERS = 1000
 
-
-@dataclass(frozen=True)
-class Row:
-    label: str
-    unit: str
-    higher_is_better: bool = False
+Load = Callable[[Server], AbstractContextManager[Round]]
 
 
-@dataclass(frozen=True)
-class Workload:
-    title: str
-    rounds: Callable[[Server], AbstractContextManager[Round]]
-    rows: dict[str, Row]      # The published figures.
-    warms_jvm: bool = True    # False if no JVM is under load from one round to the next.
-    concurrent: bool = False  # The servers cannot disturb each other and are measured at the same time.
-
-
-def replay(mode: str, node: Node | Kafka, *flags: str, **options: float | str) -> Figures:
+def replay(mode: str, node: Node | Kafka | Member, *flags: str, **options: object) -> Figures:
     command = [str(REPLAY), mode, node.address, f"--server-pid={node.process.pid}", *flags,
-               *(f"--{name}={value}" for name, value in options.items())]
+               *(f"--{name.replace('_', '-')}={value}" for name, value in options.items())]
     done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
-    result = json.loads(done.stdout or "{}")
-    if done.returncode != 0 or result.get("requests") == 0:
+    if done.returncode != 0:
         raise RuntimeError(f"replay {mode} failed: {done.stderr.strip() or done.stdout.strip()}")
-    return result
+    return json.loads(done.stdout or "{}")
 
 
-def launch(server: Server) -> float:
-    """Start the server. Returns the seconds until it has created a topic and acknowledged a record."""
-    started = time.monotonic()
-    server.node.launch()
-    while True:
-        try:
-            replay("first", server.node, topic="first")
-            return time.monotonic() - started
-        except RuntimeError:  # A starting server may close the connection.
-            if server.node.process.poll() is not None or time.monotonic() > started + TIMEOUT_S:
-                raise
+def read_result(process: subprocess.Popen[str]) -> Figures:
+    assert process.stdout is not None
+    if not select.select([process.stdout], [], [], TIMEOUT_S)[0] or not (line := process.stdout.readline()):
+        raise RuntimeError("the client failed or timed out")
+    return json.loads(line)
 
 
-@contextmanager
-def start(server: Server) -> Iterator[Round]:
-    def run_round(seconds: float) -> tuple[float, Figures]:
-        started, times = time.monotonic(), []
-        while time.monotonic() < started + seconds:
-            server.reset()
-            times.append(launch(server))
-        return time.monotonic() - started, {"start_ms": statistics.median(times) * 1e3}
-    yield run_round
-    if replay("verify", server.node, topic="first", requests=1)["records"] < 1:
-        raise RuntimeError("the first record is missing")
+def rates(count: float, size_bytes: float, seconds: float, cpu_s: float) -> Figures:
+    """For `count` records or requests. A round in which the server stalled throughout counts as one of one byte."""
+    count, size_bytes = max(count, 1), max(size_bytes, 1)
+    return {"per_s": count / seconds, "mb_per_s": size_bytes / 1e6 / seconds, "cpu_us": cpu_s * 1e6 / count, "cpu_s_per_gb": cpu_s * 1e9 / size_bytes}
 
 
-@contextmanager
-def idle(server: Server) -> Iterator[Round]:
-    def run_round(seconds: float) -> tuple[float, Figures]:
-        time.sleep(seconds)
-        return seconds, {"private_mib": server.memory_mib("RssAnon")}
-    yield run_round
-
-
-@contextmanager
-def produce(server: Server, *, records: int, size: int, partitions: int = 1, follow: bool = False, **options: int) -> Iterator[Round]:
-    shape = {"partitions": partitions, "records": records, "size": size}
-    acknowledged = 0
-
-    def run_round(seconds: float) -> tuple[float, Figures]:
-        nonlocal acknowledged
-        flags = ("--follow", f"--offset={acknowledged}") if follow else ()
-        result = replay("produce", server.node, *flags, seconds=seconds, **shape, **options)
-        acknowledged += int(result["all"]) * records
-        if server.disk_bytes() > DISK_LIMIT_BYTES:
-            raise RuntimeError(f"retention does not keep up: the log is larger than {DISK_LIMIT_BYTES >> 30} GiB")
-        count, prefix = result["requests"] * records, "delivered_" if follow else ""
-        return result["seconds"], {
-            "per_s": count / result["seconds"], "mb_per_s": count * size / 1e6 / result["seconds"],
-            "cpu_us": result["server_cpu_s"] * 1e6 / count, "cpu_s_per_gb": result["server_cpu_s"] * 1e9 / (count * size),
-            "p50_ms": result[prefix + "p50_us"] / 1e3, "p99_ms": result[prefix + "p99_us"] / 1e3,
-            "peak_rss_mib": server.memory_mib("VmHWM")}
-
-    if isinstance(server.node, Floor):
-        yield run_round
-        return
-    replay("create", server.node, partitions=partitions)
-    yield run_round
-    retained_batches = RETENTION_BYTES // (BATCH_OVERHEAD_BYTES + records * (size + RECORD_OVERHEAD_BYTES))
-    stored = replay("verify", server.node, requests=retained_batches, **shape)["records"]
-    if stored != acknowledged:
+def verify(server: Server, acknowledged: int, **options: object) -> None:
+    if server.name != "floor" and (stored := replay("verify", server.node, **options)["records"]) != acknowledged:
         raise RuntimeError(f"{acknowledged} records were acknowledged, but {stored} were stored")
 
 
 @contextmanager
-def fetch(server: Server, max_bytes: int = 1 << 20) -> Iterator[Round]:
-    shape = {"records": 148, "size": 100, "requests": 8000, "max-bytes": max_bytes}
+def produce(server: Server, *, flags: tuple[str, ...] = (), prefill: bool = False, **options: int) -> Iterator[Round]:
+    """`prefill` writes until retention deletes segments: a recycled page of the page cache can be much cheaper than a new one."""
+    records, size, partitions = options["records"], options["size"], options.get("partitions", 1)
+    acknowledged = 0
 
-    def run_round(seconds: float) -> tuple[float, Figures]:
-        result = replay("fetch", server.node, seconds=seconds, connections=4, **shape)
-        return result["seconds"], {"mb_per_s": result["answer_bytes"] / 1e6 / result["seconds"],
-                                   "cpu_s_per_gb": result["server_cpu_s"] * 1e9 / result["answer_bytes"]}
+    def run_round(seconds: float, requests: int = 0) -> Figures:
+        nonlocal acknowledged
+        result = replay("produce", server.node, *flags, topic=topic, seconds=seconds, offset=acknowledged, requests=requests, **options)
+        acknowledged += int(result["all"]) * records
+        if prefill and server.disk_bytes() > DISK_LIMIT_BYTES:
+            raise RuntimeError(f"retention does not keep up: the log is larger than {DISK_LIMIT_BYTES >> 30} GiB")
+        count, prefix = result["requests"] * records, "delivered_" if "--follow" in flags else ""
+        return {**rates(count, count * size, result["seconds"], result["server_cpu_s"]),
+                **{f"{name}_ms": result[f"{prefix}{name}_us"] / 1e3 or seconds * 1e3 for name in ("p50", "p99")},
+                "driver_cores": result["client_cpu_s"] / result["seconds"], "peak_rss_mib": memory_mib(server.pids[0], "VmHWM")}
 
-    if not isinstance(server.node, Floor):
-        replay("create", server.node)
-    replay("produce", server.node, seconds=TIMEOUT_S, connections=4, depth=5, **shape)
-    yield run_round
-    if not isinstance(server.node, Floor) and replay("verify", server.node, **shape)["records"] != shape["requests"] * shape["records"]:
-        raise RuntimeError("records are missing from the fetched topic")
+    with server.topic(partitions) as topic:
+        if prefill and not server.small:
+            run_round(TIMEOUT_S / 2, partitions * (RETENTION_BYTES + SEGMENT_BYTES) // (records * size))
+        yield run_round
+        retained_batches = RETENTION_BYTES // (BATCH_OVERHEAD_BYTES + records * (size + RECORD_OVERHEAD_BYTES))
+        verify(server, acknowledged, topic=topic, requests=retained_batches, **options)
+
+
+@contextmanager
+def filled_topic(server: Server, batches: int) -> Iterator[dict[str, object]]:
+    """Yields the options with which replay.c reads the topic."""
+    batches = 640 if server.small else batches
+    with server.topic(configs={"retention.bytes": -1}) as topic:
+        options = {"topic": topic, "requests": batches, **FETCHED_BATCH}
+        replay("produce", server.node, seconds=TIMEOUT_S, connections=4, depth=16, **options)
+        yield options
+        verify(server, batches * FETCHED_BATCH["records"], **options)
+
+
+@contextmanager
+def fetch(server: Server, *, max_bytes: int) -> Iterator[Round]:
+    def run_round(seconds: float) -> Figures:
+        result = replay("fetch", server.node, seconds=seconds, connections=4, max_bytes=max_bytes, **options)
+        return rates(result["requests"], result["answer_bytes"], result["seconds"], result["server_cpu_s"])
+
+    with filled_topic(server, 8000) as options:  # One segment.
+        yield run_round
+
+
+def evict(directory: Path) -> None:
+    for path in directory.glob("*.log"):
+        with path.open("rb") as file:
+            os.fdatasync(file.fileno())  # Dirty pages would stay.
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def disk_read_bytes() -> int:
+    words = Path("/proc/vmstat").read_text().split()
+    return int(words[words.index("pgpgin") + 1]) * 1024
+
+
+@contextmanager
+def cold(server: Server) -> Iterator[Round]:
+    """The producer runs alone for half of a round, then beside a consumer that reads another topic from the disk."""
+    def run_round(seconds: float) -> Figures:
+        directory = Path(server.node.directory, f"{options['topic']}-0")
+        evict(directory)
+        alone, disk_bytes, scans = producer(seconds / 2), disk_read_bytes(), []
+        running, deadline = pool.submit(producer, seconds / 2), time.monotonic() + seconds / 2
+        while True:
+            scans.append(replay("scan", server.node, seconds=max(deadline - time.monotonic(), 0.01), **options))
+            if time.monotonic() >= deadline:
+                break
+            evict(directory)
+        beside, read_bytes = running.result(), sum(scan["answer_bytes"] for scan in scans)
+        if disk_read_bytes() - disk_bytes < read_bytes / 2 and not server.small:
+            raise RuntimeError("the data was not read from a disk; set TMPDIR to a directory on one")
+        return {"p99_ms": beside["p99_ms"], "alone_p99_ms": alone["p99_ms"], "p99_ratio": beside["p99_ms"] / alone["p99_ms"],
+                "mb_per_s": read_bytes / 1e6 / sum(scan["seconds"] for scan in scans), "cpu_us": beside["cpu_us"]}
+
+    with filled_topic(server, 32_000) as options, produce(server, records=1, size=1000, rate=1000) as producer, ThreadPoolExecutor(1) as pool:
+        yield run_round
+
+
+@contextmanager
+def shards(server: Server, *, load: Load) -> Iterator[Round]:
+    """Half of a round on a node with one shard, half on a node with two."""
+    def run_round(seconds: float) -> Figures:
+        one, two = (run(seconds / 2) for run in rounds)
+        gain = two["per_s"] / one["per_s"]
+        available_cores = min(len(os.sched_getaffinity(0)) - two["driver_cores"], 2)
+        return {"cost_ratio": two["cpu_us"] / one["cpu_us"], "gain": gain, "adjusted_gain": gain * 2 / available_cores,
+                **{f"{key}_{count}": figures[key] for key in ("per_s", "cpu_us", "driver_cores") for count, figures in ((1, one), (2, two))}}
+
+    with ExitStack() as stack:
+        rounds = []
+        for count in (1, 2):
+            sharded = stack.enter_context(closing(Server(server.name, {**server.settings, "dohle.shards": count}, server.small)))
+            sharded.start(Setup())
+            rounds.append(stack.enter_context(load(sharded)))
+        yield run_round
 
 
 @contextmanager
 def heartbeat(server: Server) -> Iterator[Round]:
-    def run_round(seconds: float) -> tuple[float, Figures]:
-        assert members.stdout is not None
+    def run_round(seconds: float) -> Figures:
         print(seconds, file=members.stdin, flush=True)
-        line = members.stdout.readline() if select.select([members.stdout], [], [], TIMEOUT_S)[0] else ""
-        result = json.loads(line or "{}")
-        if not result.get("requests"):
-            raise RuntimeError("the heartbeats failed or timed out")
-        return result["seconds"], {"per_s": result["requests"] / result["seconds"],
-                                   "cpu_us": result["server_cpu_s"] * 1e6 / result["requests"]}
+        result = read_result(members)
+        figures = rates(result["requests"], 0, result["seconds"], result["server_cpu_s"])
+        return {key: figures[key] for key in ("per_s", "cpu_us")}
 
-    with subprocess.Popen([GROUPS, server.node.address, str(server.pid), str(MEMBERS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+    with subprocess.Popen([GROUPS, server.node.address, str(server.pids[0]), str(MEMBERS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as members:
         try:
             yield run_round
         finally:
             members.kill()
-
-
-BULK_ROWS = {"mb_per_s": Row("throughput", "MB/s", higher_is_better=True), "cpu_s_per_gb": Row("CPU per GB", "s")}
-WORKLOADS = {
-    "start": Workload("Start", start, {"start_ms": Row("time to the first acknowledged record", "ms")}, warms_jvm=False),
-    "idle": Workload("Idle", idle, {"private_mib": Row("private memory", "MiB")}, warms_jvm=False, concurrent=True),
-    "single": Workload("Produce, single records", partial(produce, records=1, size=100, connections=64), {
-        "per_s": Row("throughput", "records/s", higher_is_better=True), "cpu_us": Row("CPU per record", "µs"),
-        "p99_ms": Row("p99 latency", "ms"), "peak_rss_mib": Row("peak RSS", "MiB")}),
-    "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5), {
-        **BULK_ROWS, "peak_rss_mib": Row("peak RSS", "MiB")}),
-    "latency": Workload("Producer to consumer, 1,000 records/s", partial(produce, records=1, size=1000, rate=1000, follow=True), {
-        "p50_ms": Row("median latency", "ms"), "p99_ms": Row("p99 latency", "ms"), "cpu_us": Row("CPU per record", "µs")}),
-    "fetch": Workload("Fetch from the page cache", fetch, BULK_ROWS),
-    "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {
-        "per_s": Row("throughput", "requests/s", higher_is_better=True), "cpu_us": Row("CPU per request", "µs")}),
-}
-TRIALS = {
-    "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), BULK_ROWS),
-    "fetch-1m": Workload("Fetch by 1 MiB", fetch, BULK_ROWS),
-    "produce-1m": Workload("Produce, 1 MB batches", partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5), BULK_ROWS),
-}

@@ -1,0 +1,114 @@
+"""Every workload with its rows and targets, in the order of the published table."""
+from dataclasses import dataclass, replace
+from functools import partial
+
+import bystander
+import java_workloads
+import lifecycle
+from servers import Setup
+from workloads import MEMBERS, Load, cold, fetch, heartbeat, produce, shards
+
+DOHLE = ("default", "replicated")
+BROKERS = ("kafka", *DOHLE)  # Kafka goes first: its long warm-up also warms the Java client.
+WITH_FLOOR = (*BROKERS, "floor")
+ONE_NODE, OWN_NODES = Setup(), Setup(nodes=0)
+
+
+@dataclass(frozen=True)
+class Target:
+    server: str
+    limit: float
+    reference: str | None = None  # The limit is a multiple of this server's figure.
+
+
+@dataclass(frozen=True)
+class Row:
+    label: str
+    unit: str
+    targets: tuple[Target, ...] = ()
+    higher_is_better: bool = False
+
+
+@dataclass(frozen=True)
+class Workload:
+    title: str
+    load: Load
+    rows: dict[str, Row]  # By figure. A workload without rows is only for `./dev bench try`.
+    servers: tuple[str, ...] = BROKERS
+    setup: Setup = ONE_NODE
+    java: bool = False
+    alternate: bool = False  # The servers take turns round by round. Not for loads that must keep the disk busy.
+    floor_syncs: bool = False
+    rounds: int = 5
+    round_s: float = 2
+    warmup_s: float = 20  # What Kafka is expected to need after the workloads before it; 0: no warm-up for any server.
+    overhead_s: float = 1  # Expected time outside the rounds, per server.
+
+
+def both(limit: float, reference: str | None = None) -> tuple[Target, ...]:
+    return tuple(Target(server, limit, reference) for server in DOHLE)
+
+
+def throughput(*targets: Target, unit: str = "MB/s") -> Row:
+    return Row("throughput", unit, targets, higher_is_better=True)
+
+
+def near_floor(server: str, share: float) -> dict[str, Row]:
+    return {"mb_per_s": throughput(Target(server, share, "floor")), "cpu_s_per_gb": Row("CPU per GB", "s", (Target(server, 1 / share, "floor"),))}
+
+
+def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
+    load = partial(java_workloads.load, mode="stream", partitions=100)
+    fixed = Workload(title, partial(load, amount=10_000), {
+        "cpu_us": Row("CPU per record", "µs", (Target("default", 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
+        "p99_ms": Row("end-to-end p99", "ms", (Target("replicated", 1, "kafka"),)), "peak_rss_mib": Row("peak RSS of a node", "MiB"),
+    }, setup=Setup(3, tls), java=True, warmup_s=200, overhead_s=10)
+    return {name: fixed, f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=40, overhead_s=8, rows={
+        "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
+
+
+single_records = partial(produce, records=1, size=100, connections=64)
+transactions = partial(java_workloads.load, mode="transact", partitions=3)
+WORKLOADS = {
+    **replication("replication-tls", "Three nodes, RF 3, TLS", tls=True),
+    **replication("replication", "Three nodes, RF 3, plaintext", tls=False),
+    "single": Workload("Produce, single records", single_records, {
+        "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs", (Target("default", 1.2, "replicated"),)),
+        "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=50, overhead_s=4),
+    "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
+        "mb_per_s": throughput(), "cpu_s_per_gb": Row("CPU per GB", "s")}, overhead_s=5),
+    "produce-1m": Workload("Produce, 1 MB batches", partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5, prefill=True),
+                           near_floor("replicated", 0.85), WITH_FLOOR, overhead_s=4),
+    "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.75), WITH_FLOOR, alternate=True, round_s=1),
+    "fetch-1m": Workload("Fetch by 1 MiB", partial(fetch, max_bytes=1 << 20), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
+    "latency": Workload("1,000 records/s", partial(produce, records=1, size=1000, rate=1000, flags=("--follow",)), {
+        "p50_ms": Row("end-to-end median", "ms"), "p99_ms": Row("end-to-end p99", "ms", (Target("default", 2, "floor"),)),
+        "cpu_us": Row("CPU per record", "µs")}, WITH_FLOOR, alternate=True, floor_syncs=True, warmup_s=40),
+    "cold": Workload("Cold read", cold, {
+        "mb_per_s": throughput(), "p99_ms": Row("p99 of a producer beside it", "ms"),
+        "p99_ratio": Row("that p99 over the producer's alone", "", both(2))}, overhead_s=4),
+    "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {"cpu_us": Row("CPU per request", "µs")}, alternate=True, round_s=1),
+    "transactions": Workload("Transactions", partial(transactions, amount=1), {
+        "cpu_us": Row("CPU each", "µs"), "mean_ms": Row("mean commit latency", "ms")}, java=True, round_s=1, warmup_s=60, overhead_s=3),
+    "share": Workload("100 share consumers", partial(java_workloads.load, mode="share", amount=10_000, partitions=1), {
+        "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=8),
+    "shards-small": Workload("Two shards over one, single records", partial(shards, load=partial(single_records, partitions=8)), {
+        "cost_ratio": Row("CPU per record", "", both(1.15))}, DOHLE, OWN_NODES),
+    "shards-zstd": Workload("Two shards over one, zstd", partial(shards, load=partial(
+        produce, records=500, size=100, partitions=8, connections=16, depth=5, flags=("--zstd",))), {
+        "gain": throughput(unit=""), "adjusted_gain": Row("the same, adjusted for the client's CPU", "", both(1.6), higher_is_better=True),
+    }, DOHLE, OWN_NODES),
+    "start": Workload("Start", lifecycle.start, {"start_ms": Row("first acknowledged record", "ms"), "private_mib": Row("idle private memory", "MiB")},
+                      setup=OWN_NODES, round_s=0.5, warmup_s=0, overhead_s=7),
+    "partitions": Workload("10,000 written partitions", lifecycle.partitions, {
+        "stop_s": Row("clean stop", "s", both(1 / 5, "kafka")), "recover_s": Row("all writable after kill -9", "s", both(1 / 5, "kafka")),
+    }, setup=OWN_NODES, rounds=1, warmup_s=0, overhead_s=50),
+    "waits": Workload("Expensive requests", lifecycle.waits, {
+        "longest_ms": Row("longest wait of another client", "ms", (Target("default", bystander.TARGET_MS),)),
+    }, ("default",), OWN_NODES, rounds=1, warmup_s=0, overhead_s=60),
+    "transactions-32": Workload("Transactions, 32 producers", partial(transactions, amount=32), {}, java=True),
+    "tls": Workload("One node, TLS", partial(java_workloads.load, mode="stream", amount=50_000, partitions=2, batch_bytes=256 << 10), {},
+                    setup=Setup(tls=True), java=True),
+}
+PUBLISHED = [name for name, workload in WORKLOADS.items() if workload.rows]
+SHORT = [name for name in PUBLISHED if WORKLOADS[name].setup == ONE_NODE or name == "start"]

@@ -1,0 +1,85 @@
+"""Who used the CPU: the servers, their JIT compilers, the clients, the kernel, and processes outside the benchmark."""
+import contextlib
+import os
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+TICK_S = 1 / os.sysconf("SC_CLK_TCK")
+COMPILER_NAMES = ("C1 CompilerThre", "C2 CompilerThre", "Sweeper thread")
+COMPILER_NICE = -10
+
+
+def process_s(pids: list[int]) -> float:
+    """The clock id is that of clock_getcpuclockid(3)."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
+
+
+def benchmark_s() -> tuple[float, float]:
+    """The user time and the total time of this process and its children, running or not."""
+    user = system = 0
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):  # The process has exited.
+            fields = Path(f"/proc/{pid}/stat").read_bytes().rsplit(b") ", 1)[1].split()
+            if os.getpid() in (int(pid), int(fields[1])):
+                user += int(fields[11]) + int(fields[13])
+                system += int(fields[12]) + int(fields[14])
+    return user * TICK_S, (user + system) * TICK_S
+
+
+class Compilers:
+    """The JIT compiler threads of some processes; none unless they are JVMs."""
+
+    def __init__(self, pids: list[int]) -> None:
+        self.threads: list[Path] = []
+        for thread in (thread for pid in pids for thread in Path(f"/proc/{pid}/task").iterdir()):
+            with contextlib.suppress(OSError):  # The thread has exited.
+                if (thread / "comm").read_text().startswith(COMPILER_NAMES):
+                    self.threads.append(thread)
+
+    def cpu_s(self) -> float:
+        return sum(int((thread / "schedstat").read_text().split()[0]) for thread in self.threads) / 1e9
+
+    def drain(self, limit_s: float = 3) -> None:
+        """Waits until the compilers are idle."""
+        deadline = time.monotonic() + limit_s
+        while any(") R " in (thread / "stat").read_text() for thread in self.threads) and time.monotonic() < deadline:
+            time.sleep(0.02)
+
+    @contextlib.contextmanager
+    def prioritized(self) -> Iterator[None]:
+        """Keeps a load that saturates the cores from starving the compilers. Has no effect without CAP_SYS_NICE."""
+        def renice(value: int) -> None:
+            for thread in self.threads:
+                with contextlib.suppress(PermissionError, ProcessLookupError):
+                    os.setpriority(os.PRIO_PROCESS, int(thread.name), value)
+        renice(COMPILER_NICE)
+        try:
+            yield
+        finally:
+            renice(os.getpriority(os.PRIO_PROCESS, 0))
+
+
+class Meter:
+    def __init__(self, server_pids: list[int], client_pids: list[int]) -> None:
+        self.pids = server_pids
+        self.server_compilers, self.client_compilers = Compilers(server_pids), Compilers(client_pids)
+        self.compilers = Compilers(server_pids + client_pids)
+
+    def read(self) -> dict[str, float]:
+        """Counters of CPU seconds.
+
+        `machine` is everything but the clients, kernel threads included. `foreign` is steal time and the user time of other
+        processes; it leaves out system time, which kernel threads spend on the benchmark's own writes.
+        """
+        user, nice, system, _, _, irq, softirq, steal = (int(word) * TICK_S for word in Path("/proc/stat").read_text().split()[1:9])
+        own_user, own = benchmark_s()
+        counters = {"foreign": user + nice + steal - own_user}
+        if self.pids:
+            server = process_s(self.pids)
+            counters.update(server=server, client=own - server, machine=user + nice + system + irq + softirq - (own - server))
+        if self.server_compilers.threads:
+            counters["jit"] = self.server_compilers.cpu_s()
+        if self.client_compilers.threads:
+            counters["client_jit"] = self.client_compilers.cpu_s()
+        return counters

@@ -1,0 +1,86 @@
+"""Measures workloads on servers: in which order, which nodes they share, and what happens after a failure."""
+import itertools
+import os
+import tempfile
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+import cpu
+import warmup
+from catalog import WORKLOADS, Workload
+from java_workloads import CLIENT
+from servers import Server
+
+Json = dict[str, Any]
+Job = tuple[str, list[str]]  # A workload, and the servers that take turns in it.
+
+
+def jobs(names: list[str], server_names: list[str]) -> list[Job]:
+    """Clusters come last, where they get the time that is left, and only one runs at a time: an idle one is not free."""
+    result: list[Job] = []
+    for setup, group in itertools.groupby(sorted(names, key=lambda name: WORKLOADS[name].setup), lambda name: WORKLOADS[name].setup):
+        stage: list[Job] = []
+        for name in group:
+            chosen = [server for server in WORKLOADS[name].servers if server in server_names]
+            stage += [(name, chosen)] if WORKLOADS[name].alternate and chosen else [(name, [server]) for server in chosen]
+        if setup.nodes > 1:
+            stage.sort(key=lambda job: WORKLOADS[job[0]].servers.index(job[1][0]))
+        result += stage
+    return result
+
+
+def reused(name: str, server: str, later: list[Job]) -> bool:
+    """Whether the nodes stay for the server's next workload. A single Dohle node gains nothing from that."""
+    setup = WORKLOADS[name].setup
+    following = next((WORKLOADS[other].setup for other, chosen in later if server in chosen), None)
+    return following == setup and (server == "kafka" or setup.nodes > 1)
+
+
+def by_figure(rounds: list[warmup.Figures]) -> dict[str, list[float]]:
+    return {key: [float(f"{figures[key]:.4g}") for figures in rounds] for key in (rounds[0] if rounds else ())}
+
+
+def steps(workload: Workload, server: Server, plan: warmup.Plan, result: Json) -> Iterator[None]:
+    """Fills `result`, and pauses before each measured round and after the last. A failure becomes its "error"."""
+    try:
+        if plan.sync:
+            os.sync()
+        if not server.nodes:
+            server.start(workload.setup, workload.floor_syncs)
+        with workload.load(server) as load:
+            meter = cpu.Meter(server.pids, CLIENT.pids if workload.java else [])
+            if server.name == "kafka" and server.nodes and not meter.server_compilers.threads:
+                raise RuntimeError("the JVM's compiler threads were not found; use a HotSpot JVM")
+            run_round, started = partial(warmup.metered, load, meter), time.monotonic()
+            history, rounds = warmup.warm_up(run_round, meter.compilers, plan), []
+            warmup_s = round(time.monotonic() - started)
+            for _ in range(plan.rounds):
+                yield
+                if plan.sync and workload.alternate:
+                    os.sync()
+                rounds.append(run_round(plan.round_s))
+            yield
+        result.update(rounds=by_figure(rounds), warm=warmup.is_warm(history or rounds), warmup_s=warmup_s,
+                      warmup={key: values for key, values in by_figure(history).items() if key == "cpu_us" or "jit" in key})
+    except Exception as error:  # Whatever failed, the other measurements are still worth making.
+        traceback.print_exc()
+        result["error"] = f"{type(error).__name__}: {error}".splitlines()[0].replace(tempfile.gettempdir(), "TMPDIR")[:200]
+        server.cleanup.__exit__(type(error), error, None)  # Prints the logs of the nodes.
+        server.close()
+
+
+def run(names: list[str], servers: dict[str, Server], plan: Callable[[str, Server], warmup.Plan]) -> Iterator[tuple[str, str, Json]]:
+    """Yields the workload, the server and the result of each measurement. Needs a guard.Guard."""
+    pending = jobs(names, list(servers))
+    while pending:
+        name, chosen = pending.pop(0)
+        results: dict[str, Json] = {server: {} for server in chosen}
+        for _ in itertools.zip_longest(*(steps(WORKLOADS[name], servers[s], plan(name, servers[s]), results[s]) for s in chosen)):
+            pass
+        for server in chosen:
+            if not reused(name, server, pending):
+                servers[server].close()
+            yield name, server, results[server]
