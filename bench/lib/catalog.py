@@ -91,7 +91,7 @@ WORKLOADS = {
     "transactions": Workload("Transactions", partial(transactions, amount=1), {
         "cpu_us": Row("CPU each", "µs"), "mean_ms": Row("mean commit latency", "ms")}, java=True, round_s=1, warmup_s=60, overhead_s=3),
     "share": Workload("100 share consumers", partial(java_workloads.load, mode="share", amount=10_000, partitions=1), {
-        "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=8),
+        "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=12),
     "shards-small": Workload("Two shards over one, single records", partial(shards, load=partial(single_records, partitions=8)), {
         "cost_ratio": Row("CPU per record", "", both(1.15))}, DOHLE, OWN_NODES),
     "shards-zstd": Workload("Two shards over one, zstd", partial(shards, load=partial(

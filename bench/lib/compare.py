@@ -98,8 +98,8 @@ def main(words: list[str]) -> int:
     options = parser.parse_intermixed_args(words)
     if unknown := set(options.names) - set(PUBLISHED):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(PUBLISHED)}")
-    if {"DOHLE", "DOHLE_SHARDS"} & set(os.environ):
-        parser.error("published figures describe the default build: unset DOHLE and DOHLE_SHARDS, or use ./dev bench try")
+    if variables := {"DOHLE", "DOHLE_SHARDS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} & set(os.environ):
+        parser.error(f"published figures describe the default build and JVM: unset {' '.join(sorted(variables))}, or use ./dev bench try")
     if reason := kafka.available():
         parser.error(f"Apache Kafka is not available ({reason}); ./dev bench try measures Dohle alone")
     if shutil.disk_usage(tempfile.gettempdir()).free < workloads.DISK_LIMIT_BYTES:

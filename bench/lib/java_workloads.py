@@ -75,6 +75,7 @@ def load(server: Server, *, mode: str, amount: int, partitions: int, batch_bytes
         cluster.request("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": GROUP_RESOURCE, "ResourceName": mode, "Configs": [
             {"Name": "share.auto.offset.reset", "Value": "earliest"}]}]})
     with CLIENT.connected(cluster, mode, {**server.client_settings, "batch.size": batch_bytes}):
+        CLIENT.run(mode, 0.05, amount)  # Waits until the clients have connected and joined their group.
         yield run_round
     if cluster.out_of_sync(mode):
         raise RuntimeError("a replica left the ISR")
