@@ -239,13 +239,15 @@ static void bucket_drop(struct quota *quota, struct quota_bucket *bucket)
     mem_put(quota->mem, bucket, size);
 }
 
-/* Drop the longest unused one if it is idle, or if it has to make place. */
-static void make_place(struct quota *quota, int64_t now_ms)
+/* Drop idle buckets and any above `count_max`. A use adds at most one, so dropping two shrinks the
+ * table after a burst of client ids. */
+static void buckets_expire(struct quota *quota, int64_t now_ms, uint32_t count_max)
 {
-    if (list_empty(&quota->used)) return;
-    struct quota_bucket *oldest = container_of(quota->used.next, struct quota_bucket, used);
-    if (quota->buckets.count >= QUOTA_BUCKETS_MAX || now_ms - oldest->used_ms >= QUOTA_IDLE_MS)
+    for (int i = 0; i < 2 && !list_empty(&quota->used); i++) {
+        struct quota_bucket *oldest = container_of(quota->used.next, struct quota_bucket, used);
+        if (quota->buckets.count <= count_max && now_ms - oldest->used_ms < QUOTA_IDLE_MS) return;
         bucket_drop(quota, oldest);
+    }
 }
 
 static struct quota_bucket *bucket_new(struct quota *quota, struct view key)
@@ -275,13 +277,11 @@ static struct quota_bucket *bucket_of(struct quota *quota,
     struct map_node *node = key.null ? NULL : map_find(&quota->buckets, key);
     struct quota_bucket *bucket =
         node == NULL ? NULL : container_of(node, struct quota_bucket, node);
-    if (bucket == NULL && !key.null) {
-        make_place(quota, use->now_ms);
-        bucket = bucket_new(quota, key);
-    }
+    if (bucket != NULL) list_remove(&bucket->used);
+    buckets_expire(quota, use->now_ms, QUOTA_BUCKETS_MAX - (bucket == NULL));
+    if (bucket == NULL && !key.null) bucket = bucket_new(quota, key);
     if (bucket == NULL) return NULL;
     bucket->used_ms = use->now_ms;
-    list_remove(&bucket->used);
     list_append(&quota->used, &bucket->used);
     return bucket;
 }

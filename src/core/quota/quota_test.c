@@ -280,6 +280,20 @@ static void test_memory(void **unused)
     rig_close(&rig);
 }
 
+static void test_idle_buckets_expire_without_new_clients(void **unused)
+{
+    static const char *const clients[] = {"a", "b", "c", "d", "e"};
+    struct rig rig;
+    rig_open(&rig);
+    limit(&rig, QUOTA_PRODUCE, NULL, "", 1);
+    for (size_t i = 0; i < ARRAY_SIZE(clients); i++)
+        produce(&rig, "u", clients[i], 1, 0);
+    produce(&rig, "u", "a", 1, 3600000);
+    produce(&rig, "u", "a", 1, 3600000);
+    assert_int_equal(quota_bucket_count(rig.quota), 1);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +307,7 @@ int main(void)
         cmocka_unit_test(test_tokens),
         cmocka_unit_test(test_told),
         cmocka_unit_test(test_memory),
+        cmocka_unit_test(test_idle_buckets_expire_without_new_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
