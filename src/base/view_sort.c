@@ -26,3 +26,17 @@ void view_sort(struct view *views, uint32_t count)
         sift(views, 0, end - 1);
     }
 }
+
+bool view_sort_contains(const struct view *views, uint32_t count, struct view wanted)
+{
+    for (uint32_t low = 0, high = count; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        int order = view_compare(views[middle], wanted);
+        if (order == 0) return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}

@@ -1,6 +1,7 @@
 /* config.c - finding settings and judging values. Text in, verdict out; no locale, no libc. */
 #include "core/config.h"
 
+#include "base/view_sort.h"
 #include "core/join.h"
 #include "gen/config_table.h"
 
@@ -380,6 +381,24 @@ static enum config_fault config_check_replicas(struct view value)
     return CONFIG_OK;
 }
 
+/* Without allocating: sorts one block of items at a time and looks up all later items in it. The
+ * longest valid list has about six blocks. */
+static bool config_has_duplicates(struct view value)
+{
+    struct view block[2048], item;
+    for (struct view rest = config_list(value); !rest.null;) {
+        uint32_t count = 0;
+        while (count < ARRAY_SIZE(block) && config_list_next(&rest, &block[count]))
+            count++;
+        view_sort(block, count);
+        for (uint32_t i = 1; i < count; i++)
+            if (view_equal(block[i - 1], block[i])) return true;
+        for (struct view later = rest; config_list_next(&later, &item);)
+            if (view_sort_contains(block, count, item)) return true;
+    }
+    return false;
+}
+
 static enum config_fault config_check_list(const struct config_def *def, struct view value)
 {
     struct view rest = config_list(value);
@@ -388,9 +407,8 @@ static enum config_fault config_check_list(const struct config_def *def, struct 
     while (config_list_next(&rest, &item)) {
         if (item.size == 0) return CONFIG_E_EMPTY;
         if (def->values != NULL && !config_among(def, item)) return CONFIG_E_VALUE;
-        /* What is left of the list, when none is left the null list. */
-        if (def->form == CONFIG_FORM_DISTINCT && config_list_has(rest, item)) return CONFIG_E_VALUE;
     }
+    if (def->form == CONFIG_FORM_DISTINCT && config_has_duplicates(value)) return CONFIG_E_VALUE;
     return def->form == CONFIG_FORM_REPLICAS ? config_check_replicas(value) : CONFIG_OK;
 }
 

@@ -1,6 +1,8 @@
 /* config_test.c - the table against itself, values good and bad, rules over several settings. */
 #include "core/core_test.h"
 
+#include <stdio.h>
+
 #include "core/config.h"
 
 static enum config_fault check(enum config_scope scope, const char *name, const char *value)
@@ -171,13 +173,28 @@ static void test_cross_rules(void **state)
     assert_null(config_check_topic(lookup_pairs, tiered));
 }
 
+static void test_duplicates(void **state)
+{
+    static const unsigned repeated[] = {0, 2047, 2048, 4095, 4096, 6999};
+    static char list[INT16_MAX];
+    const char *tags = "streams.rack.aware.assignment.tags";
+    size_t size = 0;
+    for (unsigned i = 0; i < 7000; i++)
+        size += (size_t)snprintf(list + size, sizeof(list) - size, "%s%x", i > 0 ? "," : "", i);
+    assert_int_equal(check(CONFIG_GROUP, tags, list), CONFIG_OK);
+    for (size_t i = 0; i < ARRAY_SIZE(repeated); i++) {
+        (void)snprintf(list + size, sizeof(list) - size, ", %x", repeated[i]);
+        assert_int_equal(check(CONFIG_GROUP, tags, list), CONFIG_E_VALUE);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_table),       cmocka_unit_test(test_numbers),
         cmocka_unit_test(test_words),       cmocka_unit_test(test_long),
         cmocka_unit_test(test_nearest),     cmocka_unit_test(test_lists),
-        cmocka_unit_test(test_cross_rules),
+        cmocka_unit_test(test_cross_rules), cmocka_unit_test(test_duplicates),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
