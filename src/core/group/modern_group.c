@@ -13,7 +13,7 @@ void modern_group_init(struct modern_group *group,
         .type = type, .groups = groups, .id = id, .shutdown_member = VIEW_NULL};
     map_init(&group->members, groups->mem, groups->seed);
     list_init(&group->member_list);
-    type->read_group(group);
+    modern_record_read_epochs(group);
 }
 
 void modern_group_free(struct group *group)
@@ -159,8 +159,7 @@ void modern_group_remove(struct modern_member *member, struct step *step, enum g
     member->removal = why;
     modern_record_delete_member(member, step);
     group->type->put_next_epoch(member, step);
-    if (group->members.count == 1)
-        group->type->put_assignment_epoch(group, step, group->epoch + 1, 0);
+    if (group->members.count == 1) modern_record_put_assignment(group, step, group->epoch + 1, 0);
 }
 
 /* ---- timers ---------------------------------------------------------------------------------- */

@@ -54,7 +54,7 @@ struct modern_group {
     struct modern_record records[MODERN_MEMBER];
     struct map members;
     struct list member_list;
-    /* From the records, by modern_type.read_group. */
+    /* From the records, by modern_record_read_epochs(). */
     int32_t epoch, assignment_epoch;
     int64_t assigned_wall_ms;
     /* Not logged. */
@@ -71,6 +71,13 @@ struct modern_setting {
     const char *name, *broker, *min, *max;
 };
 
+/* A setting with both bounds. The arguments are string literals. */
+#define MODERN_SETTING(type, name)                                                                 \
+    {                                                                                              \
+        type "." name, "group." type "." name, "group." type ".min." name,                         \
+            "group." type ".max." name                                                             \
+    }
+
 struct modern_type {
     struct group_type base;
     struct {
@@ -80,14 +87,10 @@ struct modern_type {
     struct modern_setting session, heartbeat, assignment_interval;
     const char *max_size_setting;
     bool replaces_classic; /* It can take the id of an empty classic group. */
-    void (*read_group)(struct modern_group *group);
+    int32_t (*read_epoch)(const struct modern_group *group); /* Of the group record. */
     void (*read_member)(struct modern_member *member);
     /* Add the group record of the next epoch, which `leaving` is not part of. */
     void (*put_next_epoch)(const struct modern_member *leaving, struct step *step);
-    void (*put_assignment_epoch)(const struct modern_group *group,
-                                 struct step *step,
-                                 int32_t epoch,
-                                 int64_t wall_ms);
     /* May a member commit this offset with an older epoch? NULL: the type has no offsets. */
     bool (*owned_since)(const struct modern_member *member,
                         const struct offsets_put *put,
@@ -185,6 +188,13 @@ bool modern_record_update(const struct modern_heartbeat *h,
                           enum modern_key key,
                           struct view member_id,
                           const void *value);
+/* Add the target assignment metadata record. */
+void modern_record_put_assignment(const struct modern_group *group,
+                                  struct step *step,
+                                  int32_t epoch,
+                                  int64_t wall_ms);
+/* Update the fields of the group that come from its records. */
+void modern_record_read_epochs(struct modern_group *group);
 void modern_record_delete_member(const struct modern_member *member, struct step *step);
 /* Apply or load a record. GROUPS_SKIPPED: it is not of a share or streams group. */
 MUST_USE enum groups_result modern_record_apply(struct groups *groups,

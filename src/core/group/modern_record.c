@@ -6,11 +6,18 @@
 #include "core/share_group/share_group.h"
 #include "core/streams_group/streams_group.h"
 #include "gen/share_group_member_metadata_key.h"
+#include "gen/share_group_target_assignment_metadata_value.h"
+#include "gen/streams_group_target_assignment_metadata_value.h"
 
 static const struct modern_type *const types[] = {&share_group_type, &streams_group_type};
 
 /* Every key has this layout, or only its first field. */
 typedef struct share_group_member_metadata_key record_key;
+
+typedef struct share_group_target_assignment_metadata_value assignment_value;
+_Static_assert(sizeof(assignment_value) ==
+                   sizeof(struct streams_group_target_assignment_metadata_value),
+               "same layout");
 
 const void *modern_record_of_group(const struct modern_group *group, enum modern_key key)
 {
@@ -112,6 +119,25 @@ bool modern_record_update(const struct modern_heartbeat *h,
     return true;
 }
 
+void modern_record_put_assignment(const struct modern_group *group,
+                                  struct step *step,
+                                  int32_t epoch,
+                                  int64_t wall_ms)
+{
+    assignment_value value = {.assignment_epoch = epoch, .assignment_timestamp = wall_ms};
+    modern_record_put(group, step, MODERN_ASSIGNMENT, VIEW_NULL, &value);
+}
+
+void modern_record_read_epochs(struct modern_group *group)
+{
+    assignment_value assignment = {.assignment_epoch = CONSUMER_EPOCH_FIRST};
+    const void *stored = modern_record_of_group(group, MODERN_ASSIGNMENT);
+    if (stored != NULL) memcpy(&assignment, stored, sizeof(assignment));
+    group->epoch = group->type->read_epoch(group);
+    group->assignment_epoch = assignment.assignment_epoch;
+    group->assigned_wall_ms = assignment.assignment_timestamp;
+}
+
 void modern_record_delete_member(const struct modern_member *member, struct step *step)
 {
     modern_record_put(member->group, step, MODERN_CURRENT, member->id, NULL);
@@ -149,7 +175,7 @@ static enum groups_result apply_to_group(const struct change *c, struct modern_g
         return GROUPS_OK;
     }
     enum groups_result result = replace(c, &group->records[c->key]);
-    c->type->read_group(group);
+    modern_record_read_epochs(group);
     group->topics_checked = 0;
     if (c->key == MODERN_TOPICS) group->topics_applied_ms = c->groups->now_ms;
     struct group_telling event = {

@@ -21,7 +21,6 @@
 #include "gen/share_group_target_assignment_metadata_value.h"
 
 typedef struct share_group_metadata_value group_value;
-typedef struct share_group_target_assignment_metadata_value assignment_value;
 typedef struct share_group_state_partition_metadata_value partitions_value;
 typedef struct share_group_member_metadata_value member_value;
 typedef struct share_group_target_assignment_member_value target_value;
@@ -172,12 +171,9 @@ static struct partition_set assignable_partitions(const struct modern_group *gro
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-static void read_group(struct modern_group *group)
+static int32_t read_epoch(const struct modern_group *group)
 {
-    const assignment_value *assignment = modern_record_of_group(group, MODERN_ASSIGNMENT);
-    group->epoch = ((const group_value *)modern_record_of_group(group, MODERN_GROUP))->epoch;
-    group->assignment_epoch = assignment->assignment_epoch;
-    group->assigned_wall_ms = assignment->assignment_timestamp;
+    return ((const group_value *)modern_record_of_group(group, MODERN_GROUP))->epoch;
 }
 
 static void read_member(struct modern_member *member)
@@ -208,15 +204,6 @@ static void put_next_epoch(const struct modern_member *leaving, struct step *ste
 {
     group_value value = next_epoch(leaving->group, step->arena, leaving, NULL);
     modern_record_put(leaving->group, step, MODERN_GROUP, VIEW_NULL, &value);
-}
-
-static void put_assignment_epoch(const struct modern_group *group,
-                                 struct step *step,
-                                 int32_t epoch,
-                                 int64_t wall_ms)
-{
-    assignment_value value = {.assignment_epoch = epoch, .assignment_timestamp = wall_ms};
-    modern_record_put(group, step, MODERN_ASSIGNMENT, VIEW_NULL, &value);
 }
 
 /* ---- heartbeat ------------------------------------------------------------------------------- */
@@ -316,7 +303,7 @@ static void assign(struct modern_heartbeat *h)
         modern_record_update(h, MODERN_TARGET, modern_member_at(link)->id, &value);
     }
     h->groups->work += count + partitions.count / 4;
-    put_assignment_epoch(h->group, h->step, h->group->epoch, h->step->wall_ms);
+    modern_record_put_assignment(h->group, h->step, h->group->epoch, h->step->wall_ms);
 }
 
 static void reconcile(struct modern_heartbeat *h)
@@ -363,7 +350,6 @@ static struct view state(const struct group *group)
 }
 
 static const group_value initial_group = {.epoch = CONSUMER_EPOCH_FIRST};
-static const assignment_value initial_assignment = {.assignment_epoch = CONSUMER_EPOCH_FIRST};
 static const member_value initial_member = {.rack_id.null = true};
 static const target_value initial_target;
 static const current_value initial_current = {.previous_member_epoch = -1};
@@ -381,28 +367,18 @@ const struct modern_type share_group_type = {
     .base.loaded = modern_group_loaded,
     .base.tombstones = modern_group_tombstones,
     .records[MODERN_GROUP] = RECORD(metadata, &initial_group),
-    .records[MODERN_ASSIGNMENT] = RECORD(target_assignment_metadata, &initial_assignment),
+    .records[MODERN_ASSIGNMENT] = RECORD(target_assignment_metadata, NULL),
     .records[MODERN_TOPICS] = RECORD(state_partition_metadata, NULL),
     .records[MODERN_MEMBER] = RECORD(member_metadata, &initial_member),
     .records[MODERN_TARGET] = RECORD(target_assignment_member, &initial_target),
     .records[MODERN_CURRENT] = RECORD(current_member_assignment, &initial_current),
-    .session.name = "share.session.timeout.ms",
-    .session.broker = "group.share.session.timeout.ms",
-    .session.min = "group.share.min.session.timeout.ms",
-    .session.max = "group.share.max.session.timeout.ms",
-    .heartbeat.name = "share.heartbeat.interval.ms",
-    .heartbeat.broker = "group.share.heartbeat.interval.ms",
-    .heartbeat.min = "group.share.min.heartbeat.interval.ms",
-    .heartbeat.max = "group.share.max.heartbeat.interval.ms",
-    .assignment_interval.name = "share.assignment.interval.ms",
-    .assignment_interval.broker = "group.share.assignment.interval.ms",
-    .assignment_interval.min = "group.share.min.assignment.interval.ms",
-    .assignment_interval.max = "group.share.max.assignment.interval.ms",
+    .session = MODERN_SETTING("share", "session.timeout.ms"),
+    .heartbeat = MODERN_SETTING("share", "heartbeat.interval.ms"),
+    .assignment_interval = MODERN_SETTING("share", "assignment.interval.ms"),
     .max_size_setting = "group.share.max.size",
-    .read_group = read_group,
+    .read_epoch = read_epoch,
     .read_member = read_member,
     .put_next_epoch = put_next_epoch,
-    .put_assignment_epoch = put_assignment_epoch,
     .update = update,
     .assign = assign,
     .reconcile = reconcile,

@@ -247,5 +247,5 @@ void streams_assign(struct modern_heartbeat *h)
         modern_record_update(h, MODERN_TARGET, a.members[i].member->id, &value);
     }
     h->groups->work += a.member_count + a.task_count;
-    h->type->put_assignment_epoch(h->group, h->step, h->group->epoch, h->step->wall_ms);
+    modern_record_put_assignment(h->group, h->step, h->group->epoch, h->step->wall_ms);
 }

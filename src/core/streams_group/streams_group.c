@@ -10,8 +10,6 @@
 #include "gen/streams_group_target_assignment_metadata_value.h"
 #include "gen/streams_group_topology_key.h"
 
-typedef struct streams_group_target_assignment_metadata_value assignment_value;
-
 const struct modern_setting streams_group_standby_replicas = {
     .name = "streams.num.standby.replicas",
     .broker = "group.streams.num.standby.replicas",
@@ -41,12 +39,9 @@ bool streams_group_configure(struct modern_heartbeat *h)
            modern_stages_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY, h->topology->problem);
 }
 
-static void read_group(struct modern_group *group)
+static int32_t read_epoch(const struct modern_group *group)
 {
-    const assignment_value *assignment = modern_record_of_group(group, MODERN_ASSIGNMENT);
-    group->epoch = ((const streams_metadata *)modern_record_of_group(group, MODERN_GROUP))->epoch;
-    group->assignment_epoch = assignment->assignment_epoch;
-    group->assigned_wall_ms = assignment->assignment_timestamp;
+    return ((const streams_metadata *)modern_record_of_group(group, MODERN_GROUP))->epoch;
 }
 
 static void read_member(struct modern_member *member)
@@ -68,15 +63,6 @@ static void put_next_epoch(const struct modern_member *leaving, struct step *ste
         *(const streams_metadata *)modern_record_of_group(leaving->group, MODERN_GROUP);
     value.epoch++;
     modern_record_put(leaving->group, step, MODERN_GROUP, VIEW_NULL, &value);
-}
-
-static void put_assignment_epoch(const struct modern_group *group,
-                                 struct step *step,
-                                 int32_t epoch,
-                                 int64_t wall_ms)
-{
-    assignment_value value = {.assignment_epoch = epoch, .assignment_timestamp = wall_ms};
-    modern_record_put(group, step, MODERN_ASSIGNMENT, VIEW_NULL, &value);
 }
 
 static struct view state(const struct group *base)
@@ -143,7 +129,6 @@ static const streams_metadata initial_group = {
     .stored_description_topology_epoch = -1,
     .failed_description_topology_epoch = -1,
 };
-static const assignment_value initial_assignment = {.assignment_epoch = CONSUMER_EPOCH_FIRST};
 static const streams_member initial_member = {.instance_id.null = true,
                                               .rack_id.null = true,
                                               .rebalance_timeout_ms = -1,
@@ -166,30 +151,20 @@ const struct modern_type streams_group_type = {
     .base.loaded = modern_group_loaded,
     .base.tombstones = modern_group_tombstones,
     .records[MODERN_GROUP] = RECORD(metadata, &initial_group),
-    .records[MODERN_ASSIGNMENT] = RECORD(target_assignment_metadata, &initial_assignment),
+    .records[MODERN_ASSIGNMENT] = RECORD(target_assignment_metadata, NULL),
     .records[MODERN_TOPICS] = RECORD(topology, NULL),
     .records[MODERN_MEMBER] = RECORD(member_metadata, &initial_member),
     .records[MODERN_TARGET] = RECORD(target_assignment_member, &initial_target),
     .records[MODERN_CURRENT] = RECORD(current_member_assignment, &initial_current),
-    .session.name = "streams.session.timeout.ms",
-    .session.broker = "group.streams.session.timeout.ms",
-    .session.min = "group.streams.min.session.timeout.ms",
-    .session.max = "group.streams.max.session.timeout.ms",
-    .heartbeat.name = "streams.heartbeat.interval.ms",
-    .heartbeat.broker = "group.streams.heartbeat.interval.ms",
-    .heartbeat.min = "group.streams.min.heartbeat.interval.ms",
-    .heartbeat.max = "group.streams.max.heartbeat.interval.ms",
-    .assignment_interval.name = "streams.assignment.interval.ms",
-    .assignment_interval.broker = "group.streams.assignment.interval.ms",
-    .assignment_interval.min = "group.streams.min.assignment.interval.ms",
-    .assignment_interval.max = "group.streams.max.assignment.interval.ms",
+    .session = MODERN_SETTING("streams", "session.timeout.ms"),
+    .heartbeat = MODERN_SETTING("streams", "heartbeat.interval.ms"),
+    .assignment_interval = MODERN_SETTING("streams", "assignment.interval.ms"),
     .max_size_setting = "group.streams.max.size",
     .replaces_classic = true,
     .owned_since = owned_since,
-    .read_group = read_group,
+    .read_epoch = read_epoch,
     .read_member = read_member,
     .put_next_epoch = put_next_epoch,
-    .put_assignment_epoch = put_assignment_epoch,
     .update = streams_update,
     .updated = streams_update_applied,
     .assign = streams_assign,
