@@ -55,9 +55,15 @@ static int16_t described_locate(struct replica_item *base,
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     }
     const struct image_topic *known = image_topic(node->image, name);
-    if (known != NULL) return replica_leader(node, known, item->out->partition_index, -1, out);
-    item->out->error_message = VIEW("the topic does not exist");
-    return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (known == NULL) {
+        item->out->error_message = VIEW("the topic does not exist");
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    int16_t error = replica_leader(node, known, item->out->partition_index, -1, out);
+    if (error == KAFKA_NOT_LEADER_OR_FOLLOWER && *out != NULL &&
+        partition_role((*out)->state) == PARTITION_FOLLOWER)
+        return KAFKA_NONE;
+    return error;
 }
 
 static bool producer_add(void *context, const struct log_producer *producer)
@@ -102,6 +108,7 @@ void handle_describe_producers(struct shard *shard, struct request *request)
         .item_bytes = sizeof(struct described),
         .state_bytes = sizeof(struct current_topic),
         .timeout_error = KAFKA_NOT_LEADER_OR_FOLLOWER,
+        .followers_serve = true,
         .topic = start_topic,
         .locate = described_locate,
         .step = described_step,

@@ -86,7 +86,7 @@ static enum replica_step item_step(struct replica_item *item)
         return waits ? REPLICA_STEP_WAIT : replica_item_fail(item, error);
     }
     if (result != LOG_OK) return replica_item_fail(item, replica_error(result));
-    if (partition_role(replica->state) != PARTITION_LEADER)
+    if (partition_role(replica->state) != PARTITION_LEADER && !item->owner->type->followers_serve)
         return replica_item_fail(item, KAFKA_NOT_LEADER_OR_FOLLOWER);
     if (item->needs_sync && replica_sync_pending(replica, item->sync_offset))
         return REPLICA_STEP_WAIT;

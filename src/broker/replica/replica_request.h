@@ -14,7 +14,7 @@ struct replica_request;
 
 /* One partition. The first member of the API's own struct, whose other members start as zero. */
 struct replica_item {
-    struct replica_wait wait; /* wait.replica is open and led by this node during `step`. */
+    struct replica_wait wait; /* wait.replica is open during `step`. */
     struct request *request;
     bool needs_sync; /* Set by `locate`: the high watermark must cover acknowledged records. */
     /* Private. */
@@ -37,6 +37,7 @@ struct replica_request_type {
     size_t item_bytes;
     size_t state_bytes;
     int16_t timeout_error;
+    bool followers_serve; /* Otherwise `step` runs only on the leader. */
     /* Add topic `t` of the request to the response. Returns its number of partitions. */
     int32_t (*topic)(struct request *request, void *response, void *state, int32_t t);
     /* Add partition `p` of that topic to the response and find its replica. Returns Kafka's error
