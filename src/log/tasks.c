@@ -10,8 +10,6 @@
 #include "log/state.h"
 #include "record/sink.h"
 
-#define EXPIRY_INTERVAL_MS 600000
-
 /* Logs that one checkpoint asks to write their epochs or indexes. */
 #define FLUSHES_MAX 256u
 
@@ -243,7 +241,7 @@ void logs_tasks_start(struct logs *logs, int64_t now_ms)
     logs->next_watermark_ms = now_ms + options->high_watermark_interval_ms;
     logs->next_retention_ms = now_ms + options->retention_interval_ms;
     logs->next_clean_ms = now_ms + options->cleaner_backoff_ms;
-    logs->next_expiry_ms = now_ms + EXPIRY_INTERVAL_MS;
+    logs->next_expiry_ms = now_ms + options->expiry_interval_ms;
 }
 
 void logs_clean_every(struct logs *logs, int64_t backoff_ms)
@@ -300,8 +298,8 @@ int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
     }
     if (logs->retention_sweep.active || !list_empty(&logs->retaining)) more |= retain_turn(logs);
     int64_t space_ms = logs_counts_space(logs) ? logs_space_turn(logs, now_ms) : INT64_MAX;
-    if (now_ms >= logs->next_expiry_ms) {
-        logs->next_expiry_ms = now_ms + EXPIRY_INTERVAL_MS;
+    if (now_ms >= logs->next_expiry_ms && !logs->expiry_sweep.active) {
+        logs->next_expiry_ms = now_ms + logs->options.expiry_interval_ms;
         logs->expiry_sweep = LOG_SWEEP_START;
     }
     if (logs->expiry_sweep.active || !list_empty(&logs->expiring)) more |= expiry_turn(logs);

@@ -66,6 +66,8 @@ static int node_logs(struct node *node)
         .cleaner_map_bytes = node_memory_share(node, LOG_CLEANER_MAP_BYTES),
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),
+        .expiry_interval_ms =
+            broker_setting_number(node, "producer.id.expiration.check.interval.ms"),
         .checkpoint_interval_ms =
             broker_setting_number(node, "log.flush.offset.checkpoint.interval.ms"),
         .high_watermark_interval_ms =
