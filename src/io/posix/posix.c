@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -104,11 +105,17 @@ void posix_lane_init(struct lane *lane, struct posix *posix, bool background)
     pthread_cond_init(&lane->more, NULL);
 }
 
-static void posix_wake(struct io *io)
+static void signal_eventfd(struct posix *p)
 {
     uint64_t one = 1;
-    ssize_t written = write(posix_of(io)->wake_fd, &one, sizeof(one));
-    (void)written; /* It can only fail when the counter is full: then a wake-up is pending. */
+    ssize_t written = write(p->wake_fd, &one, sizeof(one));
+    (void)written; /* It is edge-triggered and never read; 64 bits do not fill up. */
+}
+
+static void posix_wake(struct io *io)
+{
+    struct posix *p = posix_of(io);
+    if (atomic_exchange(&p->loop, POSIX_LOOP_WOKEN) == POSIX_LOOP_WAITING) signal_eventfd(p);
 }
 
 static void lane_finish(struct posix *p, struct io_op *op)
@@ -116,7 +123,7 @@ static void lane_finish(struct posix *p, struct io_op *op)
     pthread_mutex_lock(&p->lock);
     list_append(&p->finished, &op->link);
     pthread_mutex_unlock(&p->lock);
-    posix_wake(&p->io);
+    signal_eventfd(p);
 }
 
 static void lane_run(struct posix *p, struct io_op *op)
@@ -296,9 +303,6 @@ static void hand_over_all(struct posix *p)
 
 static void collect_finished(struct posix *p)
 {
-    uint64_t count;
-    ssize_t got = read(p->wake_fd, &count, sizeof(count));
-    (void)got;
     pthread_mutex_lock(&p->lock);
     struct list *node;
     while ((node = list_pop(&p->finished)) != NULL)
@@ -388,7 +392,12 @@ static uint32_t posix_turn(struct io *io, int64_t until_ms)
     struct posix *p = posix_of(io);
     hand_over_all(p);
     struct epoll_event events[POSIX_EVENTS_PER_TURN];
-    int count = epoll_wait(p->epoll_fd, events, POSIX_EVENTS_PER_TURN, wait_ms(p, until_ms));
+    int timeout_ms = wait_ms(p, until_ms);
+    enum posix_loop running = POSIX_LOOP_RUNNING;
+    if (timeout_ms != 0 && !atomic_compare_exchange_strong(&p->loop, &running, POSIX_LOOP_WAITING))
+        timeout_ms = 0;
+    int count = epoll_wait(p->epoll_fd, events, POSIX_EVENTS_PER_TURN, timeout_ms);
+    (void)atomic_exchange(&p->loop, POSIX_LOOP_RUNNING); /* Acquires what a waker wrote. */
     posix_clocks(p);
     uint32_t called = 0;
     for (int i = 0; i < count; i++)
@@ -498,7 +507,7 @@ struct io *posix_new(struct mem *mem)
     posix_budget_join();
     p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     p->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    struct epoll_event event = {.events = EPOLLIN};
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET};
     memcpy(&event.data.ptr, &(const void *){&wake_mark},
            sizeof(event.data.ptr)); /* epoll has no const. */
     bool seeded = TEMP_FAILURE_RETRY(getrandom(p->random, sizeof(p->random), 0)) ==

@@ -43,9 +43,13 @@ struct lane {
     bool background; /* Runs at low priority. */
 };
 
+/* io_wake() makes a system call only if the event loop is waiting. */
+enum posix_loop { POSIX_LOOP_RUNNING, POSIX_LOOP_WAITING, POSIX_LOOP_WOKEN };
+
 struct posix {
     struct io io;
     int epoll_fd, wake_fd;
+    _Atomic enum posix_loop loop;
     bool no_sync; /* Files need not outlast the process. */
     int64_t now_ms;
     int64_t wall_ahead_ms; /* Wall clock less now_ms; kept while true within a millisecond. */

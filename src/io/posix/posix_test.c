@@ -326,6 +326,46 @@ static void test_wake(void **state)
     assert_true(io_now_us(rig->io) - began_us >= 15000);
 }
 
+#define WAKE_ROUNDS 2000u
+
+struct waker {
+    struct io *io, *peer;
+    _Atomic uint32_t *round;
+    uint32_t first;
+};
+
+static void *wake_in_turns(void *argument)
+{
+    struct waker *waker = argument;
+    for (uint32_t round = waker->first; round < WAKE_ROUNDS; round += 2) {
+        while (*waker->round != round)
+            io_turn(waker->io, INT64_MAX);
+        *waker->round = round + 1;
+        io_wake(waker->peer);
+    }
+    return NULL;
+}
+
+/* Wake-ups arrive before and during the wait. If one is lost, the alarm ends the program. */
+static void test_no_wake_is_lost(void **state)
+{
+    struct rig *rig = *state;
+    struct io *peer = posix_new(io_mem(rig->io));
+    assert_non_null(peer);
+    alarm(120);
+    io_wake(peer);
+    io_turn(peer, INT64_MAX);
+    _Atomic uint32_t round = 0;
+    struct waker even = {rig->io, peer, &round, 0}, odd = {peer, rig->io, &round, 1};
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, wake_in_turns, &odd), 0);
+    wake_in_turns(&even);
+    pthread_join(thread, NULL);
+    alarm(0);
+    assert_int_equal(round, WAKE_ROUNDS);
+    io_free(peer);
+}
+
 static int64_t slow_job(struct io *io, void *argument)
 {
     usleep(2000);
@@ -505,6 +545,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_regular_files_open, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_compute_lanes_are_independent, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_wake, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_no_wake_is_lost, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_free_waits, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_clocks_in_step, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_no_descriptors, rig_open, rig_close),
