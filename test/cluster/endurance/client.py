@@ -88,13 +88,14 @@ class Client:
 
     def call(self, api, version, request, route=lambda: 1, allowed=()):
         """Sends to the node that route() returns until the response has no errors but the allowed ones."""
-        response = None
-        for _ in attempts(lambda: f"{api} {request}: {response}"):
+        seen = set()
+        for _ in attempts(lambda: f"{api} {request}: errors {seen}"):
             response = self.connections[route()].ask(api, version, request)
             errors = errors_of(response) - set(allowed)
             if not errors:
                 return response
             assert errors <= RETRIABLE, f"{api} {request}: {response}"
+            seen.update(errors)
 
     def broadcast(self, api, version, request, allowed=()):
         return [self.call(api, version, request, lambda node=node: node, allowed) for node in self.connections]
