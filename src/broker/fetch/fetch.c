@@ -318,7 +318,12 @@ static void fetch_output_next(struct fetch *fetch)
     struct fetch_response *response = output->response;
     struct fetch_item *item = &fetch->items[output->next++];
     bool news = fetch_news(fetch, item);
-    if (fetch->replica_id >= 0) fetch_follower_sent(fetch, item);
+    bool served = item->wait.replica != NULL && item->error == KAFKA_NONE && !item->diverging &&
+                  !item->opening;
+    if (served && item->range.size_bytes == 0)
+        fetch_idle_if_complete(fetch, item);
+    else if (served && fetch->replica_id >= 0)
+        fetch_follower_sent(fetch, item);
     if (!news) return;
     slice_spend(fetch->node->shard, item_units(item));
     if (output->last == NULL || !same_topic(fetch, output->last, item)) {
@@ -357,7 +362,9 @@ static void fetch_withhold(struct fetch *fetch, struct fetch_response *response)
     response->responses.count = 0;
     for (uint32_t i = 0; i < fetch->item_count; i++)
         if (fetch->items[i].cached != NULL) fetch->items[i].cached->sent_high_watermark = -2;
-    if (fetch->session == NULL || !fetch->full) return;
+    if (fetch->session == NULL) return;
+    fetch_session_activate_all(fetch->session);
+    if (!fetch->full) return;
     fetch->session->closed = true;
     response->session_id = 0;
 }

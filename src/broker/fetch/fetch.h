@@ -122,13 +122,16 @@ int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct
 /* Whether a follower must hear of a change although there are no records for it. */
 bool fetch_follower_behind(const struct fetch_partition *cached, const struct replica *replica);
 
-/* The item of a follower's fetch is final, whether or not it is in the response. */
+/* Count the item's records against the leader throttle. */
 void fetch_follower_sent(struct fetch *fetch, struct fetch_item *item);
 
 /* Name the partition's leader in a response with an error (KIP-951). `topic` may be NULL. */
 void fetch_hint_leader(struct fetch *fetch,
                        const struct image_topic *topic,
                        struct fetch_response_partition_data *out);
+
+/* fetch_idle.c. The item is final, and has a replica but neither records nor an error. */
+void fetch_idle_if_complete(struct fetch *fetch, struct fetch_item *item);
 
 /* fetch_spread.c. Has it items of other shards? */
 bool fetch_is_spread(const struct fetch *fetch);

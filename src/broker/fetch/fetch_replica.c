@@ -1,8 +1,5 @@
 /* fetch_replica.c - what Fetch does only for replicated partitions: serving followers, serving
- * consumers from a follower (KIP-392), and leader hints (KIP-951).
- *
- * A partition that a follower has completely becomes idle in its session. Fetches skip it until the
- * replica's next event, so their cost depends only on the partitions that change. */
+ * consumers from a follower (KIP-392), and leader hints (KIP-951). */
 #include "broker/fetch/fetch.h"
 #include "broker/replica/replica_request.h"
 #include "gen/fetch_request.h"
@@ -109,47 +106,10 @@ int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct
     return KAFKA_NONE;
 }
 
-/* Whether the follower has everything that it would be sent now. */
-static bool is_current(const struct fetch_partition *cached, const struct replica *replica)
-{
-    return replica->log != NULL && replica->began && log_is_ready(replica->log) &&
-           cached->leader_epoch == partition_leader_epoch(replica->state) &&
-           cached->fetch_offset == log_end_written(replica->log) &&
-           !fetch_follower_behind(cached, replica);
-}
-
-static void idle_changed(struct replica_wait *wait, struct replica *replica, int events)
-{
-    struct fetch_partition *cached = container_of(wait, struct fetch_partition, wait);
-    (void)events;
-    fetch_session_activate(cached);
-    if (cached->session->fetch == NULL) return;
-    if (is_current(cached, replica))
-        replica_wait_on(replica, wait);
-    else
-        fetch_changed(cached->session->fetch);
-}
-
 void fetch_follower_sent(struct fetch *fetch, struct fetch_item *item)
 {
     struct replica *replica = item->wait.replica;
-    struct fetch_partition *cached = item->cached;
-    if (replica == NULL || item->error != KAFKA_NONE || item->diverging || item->opening) return;
     const struct partition_member *member = partition_replica(replica->state, fetch->replica_id);
-    if (member == NULL) return;
-    if (item->range.size_bytes > 0) {
+    if (member != NULL)
         throttle_record(replica, THROTTLE_LEADER, item->range.size_bytes, is_in_sync(member));
-        return;
-    }
-    if (cached == NULL || !fetch->by_topic_id || process_closing(fetch->node->process)) return;
-    if (!member->in_isr || !is_current(cached, replica) ||
-        cached->sent_high_watermark != log_high_watermark(replica->log))
-        return;
-    replica_wait_end(&cached->wait);
-    cached->idle = true;
-    cached->wait.wake = idle_changed;
-    replica_wait_on(replica, &cached->wait);
-    list_remove(&cached->link);
-    list_append(&fetch->session->idle, &cached->link);
-    fetch->session->idle_count++;
 }

@@ -90,7 +90,9 @@ static bool items_of_request(struct fetch *fetch, const struct fetch_request *in
 bool fetch_load_items(struct fetch *fetch)
 {
     uint32_t count = fetch->session->by_key.count - fetch->session->idle_count;
-    if (count == fetch->item_count) return true;
+    uint32_t old_count = fetch->item_count;
+    const struct fetch_item *old = fetch->items;
+    if (count == old_count) return true;
     for (; fetch->item_count > 0; fetch->item_count--)
         replica_wait_end(&fetch->items[fetch->item_count - 1].wait);
     if (count > fetch->item_capacity) {
@@ -104,8 +106,13 @@ bool fetch_load_items(struct fetch *fetch)
                                       p->partition,    p->max_bytes,
                                       p->fetch_offset, p->log_start_offset,
                                       p->leader_epoch, p->last_fetched_epoch};
+        /* Partitions are activated at the end of the order. One that was idle when the request
+         * arrived had no unsynced records then. */
+        int64_t sync_offset = fetch->session->fetch == fetch ? 0 : -1;
+        if (fetch->item_count < old_count) sync_offset = old[fetch->item_count].sync_offset;
         struct fetch_item *item = &fetch->items[fetch->item_count++];
         fetch_item_init(fetch, item, &wanted);
+        item->sync_offset = sync_offset;
         item->wanted.name = arena_copy(&fetch->request->arena, p->name);
         item->cached = p;
     }
@@ -188,6 +195,8 @@ static bool session_go_on(struct fetch *fetch, const struct fetch_request *in, b
         fetch_refuse(fetch->request, error);
         return false;
     }
+    if (session->acl_changes != node->fetches->acl_changes) fetch_session_activate_all(session);
+    session->acl_changes = node->fetches->acl_changes;
     *memory = session_take(node, session, in);
     session->epoch = fetch_session_epoch_next(session->epoch);
     fetch_session_touch(&node->fetches->sessions, session, io_now_ms(node->io));

@@ -49,10 +49,11 @@ struct fetch_session {
     int64_t used_ms;
     struct map by_key;
     struct list partitions; /* Those that the next fetch reads. */
-    struct list idle;       /* The others: a follower has all of them (fetch_replica.c). */
+    struct list idle;       /* The others: the fetcher has all of them (fetch_idle.c). */
     uint32_t idle_count;
-    struct fetch *fetch; /* While `busy`. */
-    struct list link;    /* In its shard, least recently used first. */
+    uint32_t acl_changes; /* The value in struct fetches at its last request. */
+    struct fetch *fetch;  /* While `busy`. */
+    struct list link;     /* In its shard, least recently used first. */
     uint32_t shard;
 };
 

@@ -11,6 +11,7 @@
 struct fetches {
     struct fetch_sessions sessions;
     struct setting_number max_bytes; /* fetch.max.bytes */
+    uint32_t acl_changes;            /* Counted so that idle partitions are authorized again. */
     bool rack_aware;                 /* replica.selector.class */
     struct list due;                 /* Parked fetches whose partitions have changed. */
 };
