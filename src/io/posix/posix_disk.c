@@ -30,7 +30,9 @@ static int wrap(int fd, const char *path, struct io_file **out)
     struct stat s;
     if (TEMP_FAILURE_RETRY(fstat(fd, &s)) != 0) return -errno;
     if (!S_ISREG(s.st_mode)) return S_ISDIR(s.st_mode) ? -EISDIR : -ENXIO;
-    if (fcntl(fd, F_SETFL, 0) != 0) return -errno; /* Clears O_NONBLOCK. */
+    /* Both clear O_NONBLOCK. With relatime, every read after an append would dirty the inode; only
+     * the file's owner may turn that off. */
+    if (fcntl(fd, F_SETFL, O_NOATIME) != 0 && fcntl(fd, F_SETFL, 0) != 0) return -errno;
     struct io_file *file = calloc(1, sizeof(*file));
     if (file == NULL) return -ENOMEM;
     file->fd = fd;
