@@ -88,6 +88,7 @@ static void choose_roles(struct world *world, struct chance *chance, uint32_t vo
 
 static void add_server(struct world *world, uint32_t index, uint32_t shards, bool lax)
 {
+    static const struct node_format first_start = {.new_cluster = true};
     struct server *server = &world->servers[index];
     server->id = (int32_t)index + 1;
     (void)snprintf(server->name, sizeof(server->name), "node%u", index + 1);
@@ -100,6 +101,7 @@ static void add_server(struct world *world, uint32_t index, uint32_t shards, boo
         .controller = index < world->controller_count,
         .alone = index < world->first_broker,
         .broker_only = index >= world->controller_count,
+        .format = &first_start,
         .quorum = world->dynamic_quorum ? NODE_QUORUM_JOIN : NODE_QUORUM_STATIC};
     cluster_init(&server->base, world->sim, &world->history);
 }

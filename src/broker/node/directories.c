@@ -7,6 +7,7 @@
 #include "broker/broker.h"
 #include "broker/raft/raft.h"
 #include "broker/raft/raft_format.h"
+#include "core/config.h"
 
 struct directories_path {
     char text[4096];
@@ -68,12 +69,10 @@ static struct uuid directories_new_id(struct node *node, uint32_t index)
 /* A controller's metadata log directory also gets the bootstrap checkpoint; meta.properties comes
  * last: it is what makes the directory a formatted one. All that it promises is synced with its
  * bytes: a format is two waits for the disk. */
-static int directories_format(struct node *node, uint32_t index)
+static int directories_format(struct node *node, uint32_t index, struct uuid id)
 {
     const char *path = node->options.log_dirs[index];
-    struct log_meta meta = {.node_id = node->options.node_id,
-                            .version = 1,
-                            .directory_id = directories_new_id(node, index)};
+    struct log_meta meta = {.node_id = node->options.node_id, .version = 1, .directory_id = id};
     (void)snprintf(meta.cluster_id, sizeof(meta.cluster_id), "%s", node->process->cluster_id);
     int result = directories_make_directory(node, path);
     if (result != 0) return result;
@@ -147,6 +146,19 @@ static bool directories_has(struct node *node, const char *path, const char *nam
            io_disk_stat(node->io, file.text, &stat) == 0;
 }
 
+static bool directories_note_entry(void *context, const char *name)
+{
+    *(bool *)context = strcmp(name, "lost+found") == 0;
+    return *(bool *)context;
+}
+
+static bool directories_is_empty(struct node *node, const char *path)
+{
+    bool empty = true;
+    int result = io_disk_list(node->io, path, directories_note_entry, &empty);
+    return empty && (result == 0 || result == -ENOENT);
+}
+
 /* Has a node run on this directory? An interrupted format leaves neither of these files. */
 static bool directories_was_used(struct node *node, const char *path)
 {
@@ -178,6 +190,56 @@ static int directories_read(struct node *node, const char *path, bool optional, 
     return *missing ? directories_stranger(node, path) : 0;
 }
 
+/* Is this a controller whose empty metadata log would be filled by other controllers? */
+static bool directories_joins_quorum(const struct node_options *options)
+{
+    if (options->broker_only) return false;
+    if (options->quorum != NODE_QUORUM_STATIC) return options->quorum == NODE_QUORUM_JOIN;
+    struct view voters =
+        config_list(options->setting(options->setting_context, VIEW("controller.quorum.voters")));
+    uint32_t count = 0;
+    for (struct view voter; config_list_next(&voters, &voter);)
+        count++;
+    return count > 1;
+}
+
+/* Has such a controller lost __cluster_metadata-0 from its formatted directory? Before 4.4, Kafka's
+ * format may write only bootstrap.checkpoint. */
+static bool directories_lost_metadata_log(struct node *node)
+{
+    const char *path = node->options.log_dirs[node->options.metadata_dir];
+    struct directories_path log;
+    (void)snprintf(log.text, sizeof(log.text), "%s/" QUORUM_TOPIC "-0", path);
+    return directories_joins_quorum(&node->options) && directories_is_empty(node, log.text) &&
+           (!directories_has(node, path, "bootstrap.checkpoint") ||
+            directories_has(node, path, ".lock") || directories_was_used(node, path));
+}
+
+/* A voter with an empty log votes for any candidate, even one that lacks committed records. Only a
+ * dynamic quorum notices the loss, and only if the directory id changes. */
+static int directories_check_voter(struct node *node, bool missing)
+{
+    const struct node_options *options = &node->options;
+    const char *path = options->log_dirs[options->metadata_dir];
+    bool is_static = options->quorum == NODE_QUORUM_STATIC;
+    bool new_cluster = options->format != NULL && options->format->new_cluster;
+    if (missing && is_static && !new_cluster && directories_joins_quorum(options))
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "\"%s\" is not formatted, and this node is one of several voters. For a new cluster, run `dohle format --config FILE --cluster-id ID` on each voter (in the container: `/etc/kafka/docker/run format`). Otherwise mount the disk; if it is lost, wait until the other voters have a leader, then run that command with --ignore-formatted",
+            path);
+    else if (!missing && directories_lost_metadata_log(node))
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "the metadata log \"%s/" QUORUM_TOPIC
+            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s`",
+            path,
+            is_static ? "wait until the other voters have a leader"
+                      : "remove this voter with `dohle cluster remove-controller`",
+            node->process->cluster_id, is_static ? "" : " --no-initial-controllers");
+    else
+        return 0;
+    return -ENOENT;
+}
+
 /* New, empty metadata would turn every partition of the other directories into a stray. A node
  * that fetches the metadata from others can do without its copy. */
 static int directories_check_metadata(struct node *node, bool missing)
@@ -193,7 +255,7 @@ static int directories_check_metadata(struct node *node, bool missing)
         return -EINVAL;
     }
     if (!missing || node->process->cluster_id[0] == '\0') return 0;
-    if (node->options.broker_only || node->options.quorum == NODE_QUORUM_JOIN) return 0;
+    if (options->broker_only || directories_joins_quorum(options)) return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
         "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, check metadata.log.dir, or add new directories at the end of log.dirs",
         node->options.log_dirs[node->options.metadata_dir]);
@@ -214,6 +276,36 @@ static int directories_check(struct node *node, const char *path)
     else
         return 0;
     return -EINVAL;
+}
+
+/* The directory keeps its id, because the metadata assigns partitions to it. */
+static int directories_format_metadata_log(struct node *node)
+{
+    struct log_meta meta;
+    uint32_t index = node->options.metadata_dir;
+    int result = log_meta_read(node->io, node->options.log_dirs[index], &meta);
+    if (result != LOG_META_OK) return result < 0 ? result : -EINVAL;
+    if (uuid_is_zero(meta.directory_id)) meta.directory_id = directories_new_id(node, index);
+    return directories_format(node, index, meta.directory_id);
+}
+
+static int directories_format_missing(struct node *node, bool *missing)
+{
+    const struct node_options *options = &node->options;
+    int result = 0;
+    for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {
+        uint32_t i = directories_index(options, step);
+        if (missing[i]) {
+            result = directories_format(node, i, directories_new_id(node, i));
+        } else if (i == options->metadata_dir && directories_lost_metadata_log(node)) {
+            missing[i] = true;
+            result = directories_format_metadata_log(node);
+        }
+        if (result != 0)
+            say(node->say, SAY_ERROR, SAY_IN_NODE, "could not format \"%s\": %s",
+                options->log_dirs[i], say_errno(result));
+    }
+    return result;
 }
 
 int directories_format_all(const struct node_options *options, bool ignore_formatted, bool *missing)
@@ -237,27 +329,7 @@ int directories_format_all(const struct node_options *options, bool ignore_forma
     }
     int result = directories_check_metadata(&node, missing[metadata]);
     if (result == 0) result = directories_cluster(&node);
-    for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {
-        uint32_t i = directories_index(options, step);
-        if (missing[i]) result = directories_format(&node, i);
-        if (result != 0)
-            say(node.say, SAY_ERROR, SAY_IN_NODE, "could not format \"%s\": %s",
-                options->log_dirs[i], say_errno(result));
-    }
-    return result;
-}
-
-static bool directories_note_entry(void *context, const char *name)
-{
-    *(bool *)context = strcmp(name, "lost+found") == 0;
-    return *(bool *)context;
-}
-
-static bool directories_is_empty(struct node *node, const char *path)
-{
-    bool empty = true;
-    int result = io_disk_list(node->io, path, directories_note_entry, &empty);
-    return empty && (result == 0 || result == -ENOENT);
+    return result == 0 ? directories_format_missing(&node, missing) : result;
 }
 
 struct directories_removal {
@@ -300,7 +372,7 @@ void directories_undo_format(struct node *node, uint32_t were_empty)
 
 static int directories_format_at_start(struct node *node, uint32_t i, bool optional)
 {
-    int result = directories_format(node, i);
+    int result = directories_format(node, i, directories_new_id(node, i));
     if (optional && result == 0)
         say(node->say, SAY_WARN, SAY_IN_NODE,
             "formatted \"%s\" as a new log directory; if its disk is missing, the partitions on that disk are offline until it is restored",
@@ -347,6 +419,7 @@ int directories_open(struct node *node, uint32_t *were_empty)
                                   &missing[i]);
     }
     if (result == 0) result = directories_check_metadata(node, missing[metadata]);
+    if (result == 0) result = directories_check_voter(node, missing[metadata]);
     if (result == 0) result = directories_check_data(node, missing);
     if (result == 0) result = directories_cluster(node);
     for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {

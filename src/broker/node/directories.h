@@ -1,7 +1,7 @@
 /* directories.h - the node's data directories before anything is opened in them.
  *
- * One that is new is formatted as node_options.quorum says; one that holds
- * other things is refused before a byte is written. */
+ * A new one is formatted as node_options.quorum says, except that one of several voters needs
+ * `dohle format` for its metadata log. A directory with other contents is refused. */
 #pragma once
 
 #include "base/base.h"
@@ -9,8 +9,9 @@
 struct node;
 struct node_options;
 
-/* `dohle format`: format the directories that are new, and set `missing[i]` for those. Nothing is
- * written unless all are valid. Requires a cluster id. 0, or -errno after logging it. Blocks. */
+/* `dohle format`: format the directories that are new or have lost a metadata log that other
+ * controllers have, and set `missing[i]` for those. Nothing is written unless all are valid.
+ * Requires a cluster id. 0, or -errno after logging it. Blocks. */
 MUST_USE int directories_format_all(const struct node_options *options,
                                     bool ignore_formatted,
                                     bool *missing);

@@ -3,6 +3,10 @@
 
 #include "core/raft/quorum.h"
 
+/* Why a member of a larger quorum must not run with the settings of a standalone node. */
+#define RAFT_FORMAT_UNLISTED_VOTERS                                                                \
+    "the quorum has several voters, but the settings name no other controller, so this node would start a new cluster after losing its disk; list all controllers in controller.quorum.bootstrap.servers"
+
 struct user_scram_credential_record;
 
 struct node_feature {
@@ -19,4 +23,5 @@ struct node_format {
     uint32_t feature_count;
     const struct user_scram_credential_record *credentials;
     uint32_t credential_count;
+    bool new_cluster; /* This node has never voted, so it may format itself as a static voter. */
 };

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <errno.h>
 
+#include "broker/raft/raft_format.h"
 #include "broker/raft/raft_inside.h"
 
 #define QUORUM_STATE_BYTES 4096u
@@ -92,6 +93,7 @@ static int open_quorum(struct raft *raft)
         .self = self.voter,
         .cluster_id = node_cluster_id(node),
         .is_voter = raft->listener != NULL,
+        .standalone = node->options.quorum == NODE_QUORUM_STANDALONE,
         .config = raft->config,
         .seed = io_random(node->io, IO_RANDOM_IDS),
     };
@@ -289,6 +291,8 @@ static const char *admit_controller(struct raft *raft)
     if (!has_controller_listener(options) ||
         (voter_count(raft) == 0 && options->quorum == NODE_QUORUM_STANDALONE))
         return OTHER_VOTERS;
+    if (voter_count(raft) > 1 && options->quorum == NODE_QUORUM_STANDALONE)
+        return RAFT_FORMAT_UNLISTED_VOTERS;
     return raft->stored_invalid
                ? "quorum-state is corrupt, so this node could vote twice; delete the file once the other voters have a leader"
                : NULL;

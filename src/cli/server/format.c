@@ -291,11 +291,12 @@ const struct cli_command command_format = {
     .group = CLI_RUN,
     .summary = "format the log directories of a cluster's node",
     .arguments = "--config FILE --cluster-id ID [OPTION]...\n--random-uuid",
-    .about = "Takes the options of `kafka-storage.sh format`, and never overwrites data. `dohle "
-             "start` formats empty directories itself; use this command for the first controllers "
-             "of a dynamic quorum, feature levels and SCRAM users.\n\n"
-             "    dohle format --random-uuid\n"
-             "    dohle format -c server.properties -t $CLUSTER_ID --standalone",
+    .about =
+        "Takes the options of `kafka-storage.sh format`, and never overwrites data. `dohle "
+        "start` formats the empty directories of a standalone node, a broker or an observer; use "
+        "this command for the voters of a cluster, feature levels and SCRAM users.\n\n"
+        "    dohle format --random-uuid\n"
+        "    dohle format -c server.properties -t $CLUSTER_ID --standalone",
     .options = options,
     .run = run,
 };

@@ -8,9 +8,12 @@
 #include "broker/node/listener_security.h"
 #include "broker/node/tiered_topics.h"
 #include "broker/raft/metadata_log.h"
+#include "broker/raft/raft_format.h"
 #include "cli/server/start.h"
 #include "core/metadata/feature.h"
+#include "gen/voters_record.h"
 #include "io/posix/posix.h"
+#include "record/control.h"
 
 struct migration {
     struct cli *cli;
@@ -23,7 +26,8 @@ struct migration {
 
     char log[METADATA_PATH_BYTES];
     int64_t next_offset;
-    int read_result; /* Of the last file of the metadata log. */
+    int32_t voter_count; /* Of the latest voter set; 0 in a static quorum. */
+    int read_result;     /* Of the last file of the metadata log. */
     const char *fault;
 };
 
@@ -76,6 +80,17 @@ static void check_directory(struct migration *m, const char *path)
 
 /* ---- the metadata log ------------------------------------------------------------------------ */
 
+static bool read_control(struct migration *m, struct view key, struct view value)
+{
+    struct voters_record record;
+    struct reader in = reader_of(value);
+    if (key.size < CONTROL_KEY_BYTES || load_be16(key.data + 2) != CONTROL_KRAFT_VOTERS)
+        return true;
+    if (!wire_decode(&in, wire_form(&wire_voters_record, 0), &m->scratch, &record)) return false;
+    m->voter_count = record.voters.count;
+    return true;
+}
+
 static bool apply_record(void *context,
                          const struct batch_header *batch,
                          int64_t offset,
@@ -85,13 +100,13 @@ static bool apply_record(void *context,
 {
     struct migration *m = context;
     struct step_record record;
-    (void)key;
     if (offset < m->next_offset) return true; /* The snapshot contains it. */
     m->fault = "records are missing";
     if (offset > m->next_offset) return false;
     m->fault = "a record of an unknown type or version";
     arena_reset(&m->scratch);
-    if (!control && !step_decode(value, &m->scratch, &record)) return false;
+    if (control ? !read_control(m, key, value) : !step_decode(value, &m->scratch, &record))
+        return false;
     enum image_result result =
         control ? IMAGE_OK : image_apply(m->node.image, &record, offset, batch->base_offset);
     m->fault = result == IMAGE_E_FAULT ? image_fault(m->node.image) : "out of memory";
@@ -185,6 +200,8 @@ static void check_metadata(struct migration *m)
     if (!load_metadata(m)) return;
     if (image_metadata_version(m->node.image) == 0)
         REPORT(m, WARN, "%s is empty, so no topics or dynamic configs were checked", m->log);
+    if (m->voter_count > 1 && m->settings.quorum == NODE_QUORUM_STANDALONE)
+        REPORT(m, ERROR, RAFT_FORMAT_UNLISTED_VOTERS);
     check_features(m);
     (void)!tiered_topics_check(&m->node);
     ignored_configs_open(&m->node);

@@ -125,10 +125,12 @@ static enum cli_exit load_settings(struct start *start)
 
 static enum cli_exit open_node(struct start *start)
 {
+    static const struct node_format first_start = {.new_cluster = true};
     struct node_options options;
     enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
     if (code != CLI_OK) return code;
     if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
+    if (start->cluster.count > 0 && !start->cluster.formatted) options.format = &first_start;
     if (start->secure != NULL) options.format = &start->secure->format;
     options.ios = start->ios;
     options.shard_count = start->shard_count;

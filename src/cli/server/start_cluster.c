@@ -360,6 +360,7 @@ static enum cli_exit serve(struct start_cluster *cluster)
     char line[COMMAND_BYTES];
     cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
     const char *error = run_command(cluster, &node_commands[0], (1u << cluster->count) - 1);
+    cluster->formatted = true;
     if (error == NULL) error = start_cluster_create_topics(cluster);
     if (cluster->ending) return CLI_OK;
     if (error != NULL) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);

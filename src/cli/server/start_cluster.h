@@ -35,7 +35,8 @@ struct start_cluster {
     struct start_member members[START_NODES_MAX]; /* By node id - 1. */
     int signals;                                  /* A signalfd. */
     int64_t deadline_ms;
-    bool ending; /* A signal has arrived, or the parent has exited. */
+    bool formatted; /* Every node has started once. */
+    bool ending;    /* A signal has arrived, or the parent has exited. */
 };
 
 /* Start the nodes, print the ready line, and serve commands until the end. Errors are printed. */

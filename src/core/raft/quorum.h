@@ -122,7 +122,8 @@ struct quorum_options {
     /* Its first endpoint names the listener on which other nodes are contacted. */
     struct quorum_voter self;
     struct view cluster_id;
-    bool is_voter;                     /* The node has the controller role. */
+    bool is_voter;   /* The node has the controller role. */
+    bool standalone; /* It would format itself again after a disk loss, so it adds no voter. */
     const struct quorum_voter *voters; /* In force until quorum_control() brings a voter set. */
     uint32_t voter_count;
     const struct quorum_voter *bootstrap_servers;

@@ -159,6 +159,10 @@ static struct verdict check_probe(const struct quorum *q,
     if (!supports(voter, q->kraft_version))
         return REJECT(INVALID_REQUEST,
                       "the new voter does not support the cluster's kraft.version");
+    if (q->standalone)
+        return REJECT(
+            INVALID_REQUEST,
+            "the leader's settings name no other controller, so it would start a new cluster after losing its disk; list all controllers in controller.quorum.bootstrap.servers and restart it");
     return ACCEPT;
 }
 

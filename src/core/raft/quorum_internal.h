@@ -61,6 +61,7 @@ struct quorum {
     struct voter_set *self; /* One voter: this node, as it is now. */
     struct voter_set *bootstrap_servers;
     bool is_voter; /* It may become one. */
+    bool standalone;
     uint64_t random;
     const char *failure;
 
