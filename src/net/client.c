@@ -215,6 +215,7 @@ static void apply_defaults(struct net_client_options *options)
     if (options->calls_max == 0) options->calls_max = 1024;
     if (options->in_flight_max == 0) options->in_flight_max = 1;
     if (options->connect_timeout_ms <= 0) options->connect_timeout_ms = 10000;
+    if (options->connect_timeout_max_ms <= 0) options->connect_timeout_max_ms = 30000;
     if (options->backoff_ms <= 0) options->backoff_ms = 50;
     if (options->backoff_max_ms <= 0) options->backoff_max_ms = 1000;
     options->backoff_max_ms = MAX(options->backoff_max_ms, options->backoff_ms);

@@ -37,8 +37,9 @@ struct net_client_options {
     uint32_t calls_max;          /* Queued and in flight. Default 1024. */
     uint32_t in_flight_max;      /* Default 1. */
     int32_t connect_timeout_ms;  /* From the DNS lookup to the end of SASL. Default 10 s. */
-    int32_t backoff_ms;          /* After the first failure. Default 50. */
-    int32_t backoff_max_ms;      /* Default 1000. */
+    int32_t connect_timeout_max_ms; /* Each failed attempt doubles it up to this. Default 30 s. */
+    int32_t backoff_ms;             /* After the first failure. Default 50. */
+    int32_t backoff_max_ms;         /* Default 1000. */
 };
 
 enum net_call_status {

@@ -63,6 +63,7 @@ void client_abort(struct net_client *client, enum net_call_status status, const 
         client_set_error(client, "%s", reason);
     client_fail_calls(&client->in_flight, status);
     client_fail_calls(&client->queued, status);
+    client->setup_failures += client->state != CLIENT_READY;
     client_drop(client);
     client->address_index++;
     client->retry_ms = now_ms + backoff_ms(client);
@@ -92,6 +93,7 @@ void net_client_authenticated(struct net_client *client,
     bool expires = reauthenticate_after_ms > 0 && reauthenticate_after_ms < INT64_MAX - now_ms;
     client->reauthenticate_ms = expires ? now_ms + reauthenticate_after_ms : INT64_MAX;
     client->state = error == NULL ? CLIENT_READY : CLIENT_REJECTED;
+    if (error == NULL) client->setup_failures = 0;
     if (error != NULL) client_set_error(client, "%s", error);
     client_wake(client);
 }
@@ -251,6 +253,13 @@ static void resolve(struct net_client *client)
     connect_next_address(client, -EHOSTUNREACH);
 }
 
+static int64_t setup_deadline_ms(const struct net_client *client)
+{
+    int64_t timeout_ms = (int64_t)client->options.connect_timeout_ms
+                         << MIN(client->setup_failures, 31u);
+    return client->setup_start_ms + MIN(timeout_ms, client->options.connect_timeout_max_ms);
+}
+
 static bool in_setup(const struct net_client *client)
 {
     return client->state != CLIENT_DISCONNECTED && client->state != CLIENT_READY;
@@ -281,7 +290,7 @@ void client_connect_step(struct net_client *client)
     }
     if (client->state == CLIENT_REJECTED)
         client_abort(client, NET_CALL_AUTHENTICATION_FAILED, NULL);
-    if (in_setup(client) && now_ms >= client->setup_start_ms + client->options.connect_timeout_ms)
+    if (in_setup(client) && now_ms >= setup_deadline_ms(client))
         client_abort(client, NET_CALL_DISCONNECTED, timeout_reason(client->state));
     if (client->state == CLIENT_RESOLVING) resolve(client);
 }
@@ -291,7 +300,7 @@ int64_t client_connect_next_ms(const struct net_client *client)
     int64_t now_ms = io_now_ms(client->shard->io);
     if (client->state == CLIENT_RESOLVING)
         return now_ms + MIN(1 + (now_ms - client->setup_start_ms) / 4, CLIENT_DNS_POLL_MAX_MS);
-    if (in_setup(client)) return client->setup_start_ms + client->options.connect_timeout_ms;
+    if (in_setup(client)) return setup_deadline_ms(client);
     if (list_empty(&client->queued)) return INT64_MAX;
     if (client->retry_ms > now_ms) return client->retry_ms;
     return client->state == CLIENT_DISCONNECTED ? now_ms : INT64_MAX;

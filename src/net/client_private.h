@@ -44,6 +44,7 @@ struct net_client {
 
     enum client_state state;
     int64_t setup_start_ms;
+    uint32_t setup_failures;   /* Since the connection was last ready. */
     int64_t retry_ms;          /* Neither connect nor send before. */
     int64_t reauthenticate_ms; /* INT64_MAX: never. */
     struct io_lookup *lookup;  /* Outlives a timeout, so that slow lookups do not pile up. */

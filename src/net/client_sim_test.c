@@ -41,7 +41,9 @@ static void fixture_open(struct fixture *f)
         assert_int_equal(shard_listen(f->shards[i], &listen, &listener), 0);
     }
     struct net_client_options options = {
-        .endpoint = {VIEW("broker"), 9092, VIEW("A")}
+        .endpoint = {VIEW("broker"), 9092, VIEW("A")},
+        .connect_timeout_ms = 1000,
+        .connect_timeout_max_ms = 3000,
     };
     assert_int_equal(net_client_open(f->shards[0], &options, &f->client), 0);
 }
@@ -112,6 +114,31 @@ static void an_address_that_drops_packets_is_passed_over(void **state)
     fixture_close(&f);
 }
 
+/* In simulated seconds, rounded down, which leaves out the short reconnect backoff. */
+static int64_t seconds_until_timeout(struct fixture *f)
+{
+    int64_t start_us = sim_now_us(f->world);
+    expect_failure(f, "broker:9092: timed out while connecting");
+    return (sim_now_us(f->world) - start_us + 1000) / 1000000;
+}
+
+static void the_setup_timeout_doubles_until_a_connection_succeeds(void **state)
+{
+    struct fixture f;
+    fixture_open(&f);
+    sim_dns_set(f.nodes[1], "broker");
+    for (int round = 0; round < 2; round++) {
+        sim_link(f.nodes[0], f.nodes[1], false);
+        assert_int_equal(seconds_until_timeout(&f), 1);
+        assert_int_equal(seconds_until_timeout(&f), 2);
+        assert_int_equal(seconds_until_timeout(&f), 3);
+        sim_link(f.nodes[0], f.nodes[1], true);
+        assert_int_equal(call(&f), NET_CALL_OK);
+        net_client_disconnect(f.client, "test");
+    }
+    fixture_close(&f);
+}
+
 static void any_allocation_may_fail(void **state)
 {
     enum net_call_status status = NET_CALL_NO_MEMORY;
@@ -134,6 +161,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_reconnect_resolves_the_name),
         cmocka_unit_test(an_address_that_drops_packets_is_passed_over),
+        cmocka_unit_test(the_setup_timeout_doubles_until_a_connection_succeeds),
         cmocka_unit_test(any_allocation_may_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/controller/channel_inside.h"
+#include "broker/outbound.h"
 #include "broker/raft/raft.h"
 #include "core/config.h"
 #include "net/listener.h"
@@ -167,7 +168,7 @@ static bool connect_to(struct channel_queue *queue, const struct raft_leader *le
     struct view names = config_list(broker_setting(node, VIEW("controller.listener.names"))), name;
     if (config_list_next(&names, &name)) options.endpoint.listener = name;
     (void)snprintf(id, sizeof(id), "%d", node->options.node_id);
-    if (queue->client == NULL) return net_client_open(node->shard, &options, &queue->client) == 0;
+    if (queue->client == NULL) return outbound_open(node, options, &queue->client) == 0;
     net_client_retarget(queue->client, &options.endpoint);
     return true;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/follower/follower_inside.h"
+#include "broker/outbound.h"
 #include "gen/fetch_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
@@ -34,7 +35,7 @@ struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t le
         all->response_bytes + broker_setting_number(node, "socket.request.max.bytes");
     struct net_client_options options = {.client_id = client_id,
                                          .response_max_bytes = (uint32_t)MIN(max_bytes, INT32_MAX)};
-    if (net_client_open(node->shard, &options, &fetcher->client) != 0)
+    if (outbound_open(node, options, &fetcher->client) != 0)
         return mem_put(node->mem, fetcher, sizeof(*fetcher));
     fetcher->node = node;
     fetcher->all = all;

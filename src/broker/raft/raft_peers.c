@@ -1,6 +1,7 @@
 /* raft_peers.c - outbound connections of the quorum: one for each channel and address in use. */
 #include <stdio.h>
 
+#include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
 #include "net/client.h"
 
@@ -92,13 +93,13 @@ static struct raft_peer *peer_open(struct raft *raft, const struct quorum_reques
     struct net_client_options options = {
         .endpoint = {request->to.host, request->to.port, request->to.name},
         .client_id = client_id,
-        .connect_timeout_ms = timeout_ms,
+        .connect_timeout_max_ms = timeout_ms, /* A stuck attempt must not delay an election. */
         .backoff_ms = (int32_t)MIN(raft->config.retry_backoff_ms + 1, backoff_max_ms),
         .backoff_max_ms = backoff_max_ms,
     };
     struct raft_peer *peer = mem_get(node->mem, sizeof(*peer));
     if (peer == NULL) return NULL;
-    if (net_client_open(node->shard, &options, &peer->client) != 0)
+    if (outbound_open(node, options, &peer->client) != 0)
         return mem_put(node->mem, peer, sizeof(*peer));
     peer->raft = raft;
     peer->channel = request->channel;

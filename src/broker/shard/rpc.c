@@ -1,6 +1,7 @@
 /* rpc.c - see rpc.h. All state is allocated on first use. */
 #include "broker/shard/rpc.h"
 
+#include "broker/outbound.h"
 #include "broker/shard/shards.h"
 #include "net/client.h"
 #include "net/errand.h"
@@ -245,8 +246,7 @@ static bool remote_send(struct node *node, int32_t broker_id, struct rpc_call *c
     struct channel_connection *idle = NULL;
     for (uint32_t i = 0; idle == NULL && i < CONNECTIONS_MAX; i++)
         if (list_empty(&channel->connections[i].calls)) idle = &channel->connections[i];
-    if (idle != NULL && idle->client == NULL &&
-        net_client_open(node->shard, &options, &idle->client) != 0)
+    if (idle != NULL && idle->client == NULL && outbound_open(node, options, &idle->client) != 0)
         return false;
     list_append(&channel->queue, &call->link);
     channel->queued++;
