@@ -99,13 +99,6 @@ bool controller_step_allowed(const struct controller *c, const struct controller
                                                         call->client, call->in) == KAFKA_NONE;
 }
 
-bool controller_step_refuse(const struct api *api, void *out, int16_t error)
-{
-    if (api->errors.item_bytes != 0) return false;
-    memcpy((uint8_t *)out + api->errors.code_at, &error, sizeof(error));
-    return true;
-}
-
 enum step_result controller_step(struct controller *c,
                                  struct step *step,
                                  const struct controller_call *call)

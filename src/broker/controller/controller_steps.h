@@ -5,9 +5,6 @@
 #include "broker/controller/controller.h"
 #include "core/controller/cluster.h"
 
-/* Set the error of the whole in a response. False: this one has no such field. */
-bool controller_step_refuse(const struct api *api, void *out, int16_t error);
-
 /* May the client do this to the cluster? What this process asks itself it may; finer rights are
  * the step's. The row is there. O(1) and the authorizer's cost. */
 bool controller_step_allowed(const struct controller *c, const struct controller_call *call);
