@@ -99,6 +99,13 @@ static bool may_follow(const struct connection *connection, struct view frame)
     return together && last->api->key == key; /* All in process have one. */
 }
 
+/* Client requests hold one broker's receive budget while they wait for these from another. */
+static bool is_coordinator_traffic(int16_t key)
+{
+    return key == API_ADD_PARTITIONS_TO_TXN || key == API_WRITE_TXN_MARKERS ||
+           (key >= API_INITIALIZE_SHARE_GROUP_STATE && key <= API_READ_SHARE_GROUP_STATE_SUMMARY);
+}
+
 /* Raft, broker heartbeats and what a follower sends: a busy disk must not cause elections, fencing
  * or ISR changes. A consumer's Fetch passes too, as it writes nothing. */
 static bool is_cluster_traffic(const struct connection *connection, struct view frame)
@@ -107,7 +114,7 @@ static bool is_cluster_traffic(const struct connection *connection, struct view 
     if (frame.size < 2) return false;
     int16_t key = (int16_t)load_be16(frame.data);
     return key == API_FETCH || key == API_LIST_OFFSETS || key == API_OFFSET_FOR_LEADER_EPOCH ||
-           key == net_api_versions.api_key ||
+           key == net_api_versions.api_key || is_coordinator_traffic(key) ||
            api_has(connection, key, NET_API_BEFORE_AUTHENTICATION);
 }
 
