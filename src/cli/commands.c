@@ -16,6 +16,7 @@ extern const struct cli_command command_cluster_rebalance;
 extern const struct cli_command command_cluster_add_controller;
 extern const struct cli_command command_cluster_remove_controller;
 extern const struct cli_command command_cluster_unregister;
+extern const struct cli_command command_cluster_elect;
 extern const struct cli_command command_cluster_features;
 extern const struct cli_command command_cluster_set;
 extern const struct cli_command command_config_explain;
@@ -82,6 +83,7 @@ const struct cli_command *const cli_commands[] = {
     &command_cluster_add_controller,
     &command_cluster_remove_controller,
     &command_cluster_unregister,
+    &command_cluster_elect,
     &command_cluster_features,
     &command_cluster_set,
     &command_group_list,

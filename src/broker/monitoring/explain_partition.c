@@ -74,7 +74,8 @@ static struct finding partition_finding(const struct subject *subject)
         return (struct finding){
             "offline",
             "no replica that is known to have all committed records is available. Bring back one "
-            "marked ISR, ELR or last leader, or accept data loss with an unclean leader election"};
+            "marked ISR, ELR or last leader, or accept data loss with an unclean leader election: "
+            "`dohle cluster elect TOPIC PARTITION --unclean`"};
     if (counts[IMAGE_ISR] < subject->min_insync)
         return (struct finding){
             "under-min-isr",
