@@ -56,7 +56,11 @@ class Partition:
         def reached():
             state = self.state(node)
             return state["LeaderId"] == leader and (isr is None or set(state["IsrNodes"]) == isr)
-        wait_for(f"{self.name} to have leader {leader} and ISR {isr} on broker {node}", reached, 60)
+        try:
+            wait_for(f"{self.name} to have leader {leader} and ISR {isr} on broker {node}", reached, 60)
+        except AssertionError as error:
+            logs = "".join(f"\n--- node {member.id}:\n{member.output(1000)}" for member in self.cluster.nodes)
+            raise AssertionError(f"{error}{logs}") from None
 
     def produce_request(self, data, acks=-1):
         return {"Acks": acks, "TimeoutMs": 60000, "TopicData": [{"Name": self.name, "PartitionData": [{"Index": 0, "Records": data}]}]}
