@@ -10,7 +10,8 @@
 /* What one connection may send in one turn before the others have theirs. */
 #define OUTPUT_FLUSH_BYTES (4u * 1024u * 1024u)
 
-/* File bytes that are copied for one send. With their framing they fit one send over TLS. */
+/* File ranges up to this total are read and sent with the memory around them, which costs less than
+ * a residency check and a sendfile each. With their framing they fit one send over TLS. */
 #define OUTPUT_COPIES_BYTES (120u * 1024u)
 
 static struct output_piece *last_piece(struct connection *connection)
@@ -148,7 +149,7 @@ static const uint8_t *copy_range(struct shard *shard,
                                  struct gather *gather)
 {
     struct shard_state *state = shard->state;
-    if (piece->size_bytes > MIN(NET_COPY_BYTES, OUTPUT_COPIES_BYTES - gather->copied)) return NULL;
+    if (piece->size_bytes > OUTPUT_COPIES_BYTES - gather->copied) return NULL;
     if (state->copies == NULL) state->copies = buf_new(shard->mem, OUTPUT_COPIES_BYTES);
     if (state->copies == NULL) return NULL;
     uint8_t *room = state->copies->data + gather->copied;
