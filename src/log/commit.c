@@ -21,6 +21,9 @@
 
 #define COMMIT_RETRY_MS 20
 
+/* A sync of less than this costs about the same whatever its size. */
+#define COMMIT_GATHER_BYTES (64u * 1024u)
+
 /* Folders that are synced side by side. */
 #define COMMIT_NAMES_AT_ONCE 64u
 
@@ -157,6 +160,7 @@ static void commit_done(struct log_commit *commit)
         commit_segment(directory, container_of(node, struct segment, dirty));
     list_foreach (node, &commit->logs)
         commit_names(directory, container_of(node, struct log, names));
+    if (list_empty(&directory->dirty)) commit->gather_until_us = 0;
     if (directory->unmarked_bytes > LOG_UNMARKED_MAX && !logs->recovery_moved)
         logs->recovery_moved = logs->resumes_wanted = true;
 }
@@ -165,7 +169,10 @@ static void commit_files_done(struct io_op *op)
 {
     struct log_commit *commit = container_of(op, struct log_commit, durable);
     struct logs *logs = commit->directory->logs;
-    histogram_observe(&logs->sync_durations, io_now_us(logs->io) - commit->started_us);
+    int64_t now_us = io_now_us(logs->io), took_us = now_us - commit->started_us;
+    histogram_observe(&logs->sync_durations, took_us);
+    commit->gather_until_us = now_us + took_us;
+    commit->gathered_bytes = 0;
     commit_done(commit);
 }
 
@@ -328,6 +335,19 @@ static bool commit_too_early(const struct log_directory *directory)
     return false;
 }
 
+/* The producers that a commit has just acknowledged send again at once, and would miss a commit
+ * that follows it directly. That one is delayed while every iteration appends more, at most by the
+ * time of one sync. The event loop does not sleep meanwhile. */
+static bool commit_gathers(struct log_directory *directory)
+{
+    struct log_commit *commit = &directory->commit;
+    bool grew = directory->unsynced_bytes > commit->gathered_bytes;
+    commit->gathered_bytes = directory->unsynced_bytes;
+    return commit->gather_until_us != 0 && grew &&
+           directory->unsynced_bytes < COMMIT_GATHER_BYTES &&
+           io_now_us(directory->logs->io) < commit->gather_until_us;
+}
+
 int64_t log_directory_turn(struct log_directory *directory, int64_t now_ms)
 {
     struct logs *logs = directory->logs;
@@ -345,6 +365,7 @@ int64_t log_directory_turn(struct log_directory *directory, int64_t now_ms)
     if (lazy && now_ms - directory->dirty_since_ms < COMMIT_LAZY_MS)
         return directory->dirty_since_ms + COMMIT_LAZY_MS;
     if (commit_too_early(directory)) return INT64_MAX; /* The write's end calls again. */
+    if (commit_gathers(directory)) return now_ms;
     commit_start(directory);
     return INT64_MAX;
 }

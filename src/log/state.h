@@ -282,8 +282,10 @@ struct log_move {
 struct log_commit {
     struct io_op durable;
     struct io_op names;
-    int64_t started_us; /* Of `durable`, on the monotonic clock. */
-    uint32_t waiting;   /* Of the two, how many are in flight. */
+    int64_t started_us;      /* Of `durable`, on the monotonic clock. */
+    int64_t gather_until_us; /* Monotonic: the next commit may wait for appends until then; or 0. */
+    uint64_t gathered_bytes; /* Unsynced at the last iteration of that wait. */
+    uint32_t waiting;        /* Of the two, how many are in flight. */
     bool running;
     bool stalled;            /* The last commit could not open a directory to sync it. */
     int64_t retry_ms;        /* Monotonic: when a stalled commit is repeated. */
