@@ -61,29 +61,36 @@ static bool parse_date(const char *text, int64_t *out_ms)
             for (int64_t scale = 100; isdigit((uint8_t)(*++at)); scale /= 10)
                 ms += (*at - '0') * scale;
         if (!apply_zone(at, tm, &seconds)) continue;
-        *out_ms = MAX(seconds * 1000 + ms, 0);
+        *out_ms = seconds * 1000 + ms;
         return true;
     }
     return false;
 }
 
-bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
+bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms)
 {
     int64_t age_ms = 0;
     text += *text == '@';
-    if (strcasecmp(text, "earliest") == 0 || strcasecmp(text, "beginning") == 0) {
+    if (strcasecmp(text, "now") == 0 || (*text == '-' && parse_duration(text + 1, &age_ms))) {
+        *out_ms = now_ms - age_ms;
+        return true;
+    }
+    if (*text == '\0' || text[strspn(text, DIGITS)] != '\0') return parse_date(text, out_ms);
+    errno = 0;
+    *out_ms = strtoll(text, NULL, 10);
+    return errno == 0;
+}
+
+bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
+{
+    const char *word = text + (*text == '@');
+    if (strcasecmp(word, "earliest") == 0 || strcasecmp(word, "beginning") == 0) {
         *out_ms = TIMESTAMP_EARLIEST;
-    } else if (strcasecmp(text, "latest") == 0 || strcasecmp(text, "end") == 0) {
+    } else if (strcasecmp(word, "latest") == 0 || strcasecmp(word, "end") == 0) {
         *out_ms = TIMESTAMP_LATEST;
-    } else if (strcasecmp(text, "now") == 0 ||
-               (*text == '-' && parse_duration(text + 1, &age_ms))) {
-        *out_ms = MAX(now_ms - age_ms, 0);
-    } else if (*text != '\0' && text[strspn(text, DIGITS)] == '\0') {
-        errno = 0;
-        *out_ms = strtoll(text, NULL, 10);
-        return errno == 0;
     } else {
-        return parse_date(text, out_ms);
+        if (!timestamp_parse_instant(text, now_ms, out_ms)) return false;
+        *out_ms = MAX(*out_ms, 0);
     }
     return true;
 }

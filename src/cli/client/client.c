@@ -91,6 +91,47 @@ static enum cli_exit set_properties(struct client *client,
     return code;
 }
 
+static const char *read_setting(const struct client *client,
+                                const rd_kafka_conf_t *conf,
+                                const char *name,
+                                char out[CLIENT_SETTING_BYTES])
+{
+    size_t size = CLIENT_SETTING_BYTES;
+    if (client->rd.conf_get(conf, name, out, &size) != RD_KAFKA_CONF_OK) out[0] = '\0';
+    return out;
+}
+
+const char *client_setting(const struct client *client,
+                           const char *name,
+                           char out[CLIENT_SETTING_BYTES])
+{
+    return read_setting(client, client->rd.conf(client->handle), name, out);
+}
+
+int64_t client_number(const struct client *client, const char *name)
+{
+    char text[CLIENT_SETTING_BYTES];
+    return strtoll(client_setting(client, name, text), NULL, 10);
+}
+
+/* Without idempotence a retry can duplicate or reorder records. */
+static enum cli_exit set_idempotence(struct client *client, rd_kafka_conf_t *conf)
+{
+    static const char *const conflicts[] = {"enable.idempotence",
+                                            "max.in.flight",
+                                            "max.in.flight.requests.per.connection",
+                                            "queuing.strategy",
+                                            "queue.buffering.backpressure.threshold",
+                                            "api.version.request"};
+    char text[CLIENT_SETTING_BYTES];
+    bool enable = client->prefer_idempotence &&
+                  strcmp(read_setting(client, conf, "request.required.acks", text), "-1") == 0 &&
+                  strcmp(read_setting(client, conf, "message.send.max.retries", text), "0") != 0;
+    for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
+        enable = enable && client_config_get(&client->config, conflicts[i]) == NULL;
+    return enable ? client_set(client, conf, "enable.idempotence", "true") : CLI_OK;
+}
+
 /* Later sources override earlier ones. */
 static enum cli_exit configure(struct client *client,
                                rd_kafka_conf_t *conf,
@@ -109,7 +150,8 @@ static enum cli_exit configure(struct client *client,
     if (code == CLI_OK) code = set_properties(client, conf, &config.overrides);
     if (code == CLI_OK) code = client_set(client, conf, "bootstrap.servers", config.bootstrap);
     (void)snprintf(client->bootstrap, sizeof(client->bootstrap), "%s", config.bootstrap);
-    return code;
+    client->config = config;
+    return code == CLI_OK ? set_idempotence(client, conf) : code;
 }
 
 static enum cli_exit start_token_refresh(struct client *client)

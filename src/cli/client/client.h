@@ -66,7 +66,13 @@
     X(headers_new)                                                                                 \
     X(headers_destroy)                                                                             \
     X(header_add)                                                                                  \
-    X(headers_copy)                                                                                \
+    X(header_get)                                                                                  \
+    X(header_cnt)                                                                                  \
+    X(conf)                                                                                        \
+    X(conf_get)                                                                                    \
+    X(msg_partitioner_consistent)                                                                  \
+    X(msg_partitioner_murmur2)                                                                     \
+    X(msg_partitioner_fnv1a)                                                                       \
     X(produceva)                                                                                   \
     X(error_code)                                                                                  \
     X(error_string)                                                                                \
@@ -132,12 +138,15 @@ struct client {
     char bootstrap[512]; /* For messages; may be truncated. */
     /* Set before client_open: like its `settings`, but the -F file overrides them. */
     const char *const *defaults;
+    /* Set before client_open: enable idempotence unless a setting conflicts with it. */
+    bool prefer_idempotence;
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     char reason[512];  /* The last thing that the library said about a connection. */
     bool login_failed; /* That was a failed SASL login. */
 
     struct arena arena; /* The configuration. */
+    struct client_config config;
     struct client_security security;
     bool uses_tls, uses_sasl;
     int exports[3]; /* Memory files with the TLS stores as PEM. */
@@ -147,7 +156,7 @@ struct client {
 
 /* Load the library and make a client of this type from the command's options; `settings` are pairs
  * of name and value that override the -F file, ended by NULL; may be NULL. `out` must stay where
- * it is until client_close, and be zero but for `on_delivery` and `defaults`. CLI_OK, or it was
+ * it is until client_close, and be zero but for the fields marked above. CLI_OK, or it was
  * said. */
 MUST_USE enum cli_exit client_open(struct cli *cli,
                                    rd_kafka_type_t type,
@@ -156,6 +165,13 @@ MUST_USE enum cli_exit client_open(struct cli *cli,
 
 /* Also of a client that did not open. */
 void client_close(struct client *client);
+
+/* The effective value of a librdkafka property of an open client; "" or 0 if there is none. */
+#define CLIENT_SETTING_BYTES 32
+const char *client_setting(const struct client *client,
+                           const char *name,
+                           char out[CLIENT_SETTING_BYTES]);
+int64_t client_number(const struct client *client, const char *name);
 
 /* Between client.c and client_credentials.c. Errors are printed. */
 MUST_USE enum cli_exit client_set(struct client *client,

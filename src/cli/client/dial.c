@@ -168,6 +168,13 @@ int dial_open(struct dial *dial, const struct dial_address *address, int timeout
 
 /* ---- frames ---------------------------------------------------------------------------------- */
 
+static struct frame_header next_header(struct dial *dial)
+{
+    return (struct frame_header){
+        ++dial->correlation_id,
+        view_of_string(dial->client_id != NULL ? dial->client_id : "dohle")};
+}
+
 /* The next frame, in the arena. */
 static enum dial_result receive_frame(struct dial *dial, struct arena *arena, struct view *out)
 {
@@ -181,7 +188,8 @@ static enum dial_result receive_frame(struct dial *dial, struct arena *arena, st
     if (result != DIAL_OK) return got > 0 && result != DIAL_FAILED ? DIAL_FOREIGN : result;
     uint32_t size = load_be32(head);
     bool ours = (int32_t)load_be32(head + 4) == dial->correlation_id;
-    if (size < 4 || size > DIAL_FRAME_MAX || !ours) return DIAL_FOREIGN;
+    if (size < 4 || size > (dial->frame_max > 0 ? dial->frame_max : DIAL_FRAME_MAX) || !ours)
+        return DIAL_FOREIGN;
     uint8_t *bytes = arena_take(arena, (size_t)size + 4);
     if (bytes == NULL) return DIAL_DAMAGED;
     memcpy(bytes, head, sizeof(head));
@@ -199,11 +207,12 @@ static enum dial_result ask_version(struct dial *dial,
     const struct wire_api *api = question->api;
     int16_t version = question->version_max;
     struct frame_kind kind = frame_kind_of(api->request, version);
-    struct frame_header header = {++dial->correlation_id, VIEW("dohle")};
+    struct frame_header header = next_header(dial);
     struct view frame = frame_encode(&kind, &header, question->request, arena);
 
     if (frame.null) return DIAL_DAMAGED;
     enum dial_result result = dial_send(dial, frame, clock_now_ms() + dial->timeout_ms);
+    if (response == NULL) return result;
     /* Who closes because of what was sent may still have said something. */
     if (result == DIAL_OK || result == DIAL_CLOSED) result = receive_frame(dial, arena, &frame);
     if (result != DIAL_OK) return result;
@@ -246,7 +255,7 @@ enum dial_result dial_versions(struct dial *dial,
     request.client_software_version = VIEW("1");
     /* A server that is older answers in v0 with its range and error 35: read that far. */
     struct frame_kind kind = frame_kind_of(question.api->request, 4);
-    struct frame_header header = {++dial->correlation_id, VIEW("dohle")};
+    struct frame_header header = next_header(dial);
     struct view frame = frame_encode(&kind, &header, &request, arena);
     if (frame.null) return DIAL_DAMAGED;
     enum dial_result result = dial_send(dial, frame, clock_now_ms() + dial->timeout_ms);

@@ -67,6 +67,8 @@ struct dial {
     int timeout_ms;
     int32_t correlation_id;
     struct mem *mem;
+    const char *client_id;                 /* Borrowed. NULL: "dohle". */
+    uint32_t frame_max;                    /* The largest response in bytes. 0: DIAL_FRAME_MAX. */
     struct dial_range apis[DIAL_APIS_MAX]; /* What dial_versions() learnt. */
     uint8_t first[16];                     /* The first bytes of what came last, */
     uint32_t first_size;                   /* for who must say what it was. */
@@ -127,7 +129,8 @@ MUST_USE enum dial_result dial_versions(struct dial *dial,
                                         struct api_versions_response *out);
 
 /* Send a request in the highest version that both sides know and that is at most `version_max`, and
- * wait for its answer, whose arrays and views are in the arena. `version` gets what was used. */
+ * wait for its answer, whose arrays and views are in the arena. With a NULL `response` it only
+ * sends, for Produce with acks=0. */
 struct dial_question {
     const struct wire_api *api;
     const void *request; /* The message's struct. */

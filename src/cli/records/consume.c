@@ -164,7 +164,10 @@ static void take(struct consume *consume, const rd_kafka_message_t *message)
         end_part(consume, part);
         return;
     }
-    consume_print(&consume->printer, message);
+    if (!consume_print(&consume->printer, message)) {
+        consume->code = CLI_FAILED;
+        return;
+    }
     part->at = message->offset + 1;
     consume->progress.records++;
     consume->progress.bytes += message->len + message->key_len;
@@ -242,20 +245,6 @@ static enum cli_exit read_options(struct consume *consume,
     return CLI_USAGE;
 }
 
-static enum cli_exit open_consumer(struct consume *consume,
-                                   struct cli *cli,
-                                   const char *const *settings)
-{
-    enum cli_exit code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
-    if (code != CLI_OK || consume->printer.format != CONSUME_JSON ||
-        consume_check_library(&consume->client))
-        return code;
-    client_close(&consume->client);
-    return (enum cli_exit)cli_fail(
-        cli, CLI_FAILED,
-        "this version of librdkafka truncates header names at a NUL byte; use librdkafka 2.0 or a format other than JSON");
-}
-
 /* --group: what else may be given with it, and the run. */
 static enum cli_exit run_in_group(struct consume *consume,
                                   struct cli *cli,
@@ -286,7 +275,7 @@ static enum cli_exit run_in_group(struct consume *consume,
                                     at_end ? "latest" : "earliest",
                                     NULL};
     consume->client.defaults = defaults;
-    enum cli_exit code = open_consumer(consume, cli, settings);
+    enum cli_exit code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
     if (code != CLI_OK) return code;
     struct consume_grouped grouped = {
         .client = &consume->client,
@@ -303,6 +292,7 @@ static enum cli_exit run_in_group(struct consume *consume,
     if (isatty(STDOUT_FILENO) == 1) consume->progress.on = false;
     code = consume_grouped(&grouped);
     client_progress_end(&consume->progress);
+    consume_headers_close(&consume->printer);
     client_close(&consume->client);
     return code;
 }
@@ -326,7 +316,7 @@ static int run(struct cli *cli)
     enum cli_exit code = read_options(&consume, cli, &from);
     if (code == CLI_OK && cli_has(cli, "group"))
         return (int)run_in_group(&consume, cli, from.where);
-    if (code == CLI_OK) code = open_consumer(&consume, cli, settings);
+    if (code == CLI_OK) code = client_open(cli, RD_KAFKA_CONSUMER, settings, &consume.client);
     if (code != CLI_OK) return (int)code;
     code = find_parts(&consume);
     if (code == CLI_OK)
@@ -343,6 +333,7 @@ static int run(struct cli *cli)
         code = consume.code;
     }
     stop_parts(&consume);
+    consume_headers_close(&consume.printer);
     client_close(&consume.client);
     return (int)code;
 }

@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "cli/client/client.h"
+#include "record/record.h"
 
 #define CONSUME_PARTITIONS_MAX 10000
 
@@ -44,10 +45,16 @@ struct consume_printer {
     enum consume_format format;
     const char *pattern; /* Of CONSUME_TEMPLATE. */
     char topic[256];
+    struct record_header *headers; /* Of the current record, in the client's arena. */
+    size_t header_count, header_capacity;
+    struct consume_refetch *refetch; /* NULL until it is needed. */
 };
 
-/* Whether the loaded librdkafka yields header names with NUL bytes in full. */
-MUST_USE bool consume_check_library(const struct client *client);
+/* Sets `headers`, which are valid until the next call or the message's end. Errors are printed. */
+MUST_USE bool consume_headers_load(struct consume_printer *printer,
+                                   const rd_kafka_message_t *message);
+/* Must precede client_close(). */
+void consume_headers_close(struct consume_printer *printer);
 
 /* Is the template sound? False: it was said. */
 MUST_USE bool consume_template_check(struct cli *cli, const char *pattern);
@@ -66,4 +73,5 @@ struct consume_grouped {
 /* Join, print what comes, commit what was printed, leave. CLI_OK, or it was said. */
 MUST_USE enum cli_exit consume_grouped(struct consume_grouped *grouped);
 
-void consume_print(struct consume_printer *printer, const rd_kafka_message_t *message);
+/* False: an error was printed instead of the record. */
+MUST_USE bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *message);

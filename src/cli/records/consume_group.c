@@ -59,7 +59,7 @@ static enum cli_exit take(struct consume_grouped *grouped,
     if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR)
         return (enum cli_exit)client_fail(client, "reading", message->err,
                                           client->rd.message_errstr(message));
-    consume_print(grouped->printer, message);
+    if (!consume_print(grouped->printer, message)) return CLI_FAILED;
     grouped->progress->records++;
     grouped->progress->bytes += message->len + message->key_len;
     return CLI_OK;

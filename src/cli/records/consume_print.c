@@ -20,52 +20,15 @@ static struct view key_of(const rd_kafka_message_t *message)
     return bytes_of(message->key, message->key_len);
 }
 
-/* librdkafka's API returns a header name as a C string, although it may contain NUL bytes. Its size
- * is in the private struct that ends with the name. That struct is trusted only if its other fields
- * match the API's results; consume_check_library() detects a library where they do not. */
-static struct view header_name(const char *name, const void *value, size_t value_size)
-{
-    struct {
-        size_t value_size, name_size;
-        const void *value;
-    } fields;
-    memcpy(&fields, name - sizeof(fields), sizeof(fields));
-    if (fields.value != value || fields.value_size != value_size) return view_of_string(name);
-    return view_of(name, (uint32_t)fields.name_size);
-}
-
-bool consume_check_library(const struct client *client)
-{
-    const struct client_library *rd = &client->rd;
-    rd_kafka_headers_t *headers = rd->headers_new(1);
-    const char *name;
-    const void *value;
-    size_t size;
-    (void)rd->header_add(headers, "a\0b", 3, "value", 5);
-    bool whole =
-        rd->header_get_all(headers, 0, &name, &value, &size) == RD_KAFKA_RESP_ERR_NO_ERROR &&
-        header_name(name, value, size).size == 3;
-    rd->headers_destroy(headers);
-    return whole;
-}
-
 /* One header of the record; false: no more. */
 static bool header_at(const struct consume_printer *printer,
-                      const rd_kafka_message_t *message,
                       size_t index,
                       struct view *name,
                       struct view *value)
 {
-    rd_kafka_headers_t *headers;
-    const char *text;
-    const void *data;
-    size_t size;
-    const struct client_library *rd = &printer->client->rd;
-    if (rd->message_headers(message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return false;
-    if (rd->header_get_all(headers, index, &text, &data, &size) != RD_KAFKA_RESP_ERR_NO_ERROR)
-        return false;
-    *name = header_name(text, data, size);
-    *value = bytes_of(data, size);
+    if (index >= printer->header_count) return false;
+    *name = printer->headers[index].key;
+    *value = printer->headers[index].value;
     return true;
 }
 
@@ -110,7 +73,7 @@ static void put_full(struct consume_printer *printer, const rd_kafka_message_t *
     put_literal(out, key_of(message));
     out_text(out, " = ");
     put_literal(out, value_of(message));
-    for (size_t i = 0; header_at(printer, message, i, &name, &value); i++) {
+    for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
         out_text(out, "  ");
         out_escaped(out, name);
         out_char(out, '=');
@@ -146,7 +109,7 @@ static void put_json(struct consume_printer *printer, const rd_kafka_message_t *
     json_bytes(out, "key", key_of(message));
     out_char(out, ',');
     json_bytes(out, "value", value_of(message));
-    for (size_t i = 0; header_at(printer, message, i, &name, &value); i++) {
+    for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
         out_text(out, i == 0 ? ",\"headers\":[{\"name\":" : ",{\"name\":");
         out_quoted(out, name);
         out_char(out, ',');
@@ -157,7 +120,7 @@ static void put_json(struct consume_printer *printer, const rd_kafka_message_t *
         json_bytes(out, "value", value);
         out_char(out, '}');
     }
-    if (header_at(printer, message, 0, &name, &value)) out_char(out, ']');
+    if (printer->header_count > 0) out_char(out, ']');
     out_text(out, "}\n");
 }
 
@@ -177,11 +140,11 @@ bool consume_template_check(struct cli *cli, const char *pattern)
     return true;
 }
 
-static void put_headers(struct consume_printer *printer, const rd_kafka_message_t *message)
+static void put_headers(struct consume_printer *printer)
 {
     struct out *out = &printer->client->cli->out;
     struct view name, value;
-    for (size_t i = 0; header_at(printer, message, i, &name, &value); i++) {
+    for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
         if (i > 0) out_char(out, ',');
         out_view(out, name);
         out_char(out, '=');
@@ -201,7 +164,7 @@ static void put_part(struct consume_printer *printer, const rd_kafka_message_t *
     case 'v': out_bytes(out, message->payload, message->payload == NULL ? 0 : message->len); break;
     case 'K': out_format(out, "%zd", message->key == NULL ? -1 : (ssize_t)message->key_len); break;
     case 'V': out_format(out, "%zd", message->payload == NULL ? -1 : (ssize_t)message->len); break;
-    case 'h': put_headers(printer, message); break;
+    case 'h': put_headers(printer); break;
     default: out_char(out, part); break;
     }
 }
@@ -221,9 +184,13 @@ static void put_template(struct consume_printer *printer, const rd_kafka_message
     }
 }
 
-void consume_print(struct consume_printer *printer, const rd_kafka_message_t *message)
+bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *message)
 {
     struct out *out = &printer->client->cli->out;
+    bool with_headers =
+        printer->format == CONSUME_FULL || printer->format == CONSUME_JSON ||
+        (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);
+    if (with_headers && !consume_headers_load(printer, message)) return false;
     switch (printer->format) {
     case CONSUME_VALUE:
         if (message->payload != NULL) out_bytes(out, message->payload, message->len);
@@ -237,4 +204,5 @@ void consume_print(struct consume_printer *printer, const rd_kafka_message_t *me
     case CONSUME_JSON: put_json(printer, message); break;
     case CONSUME_TEMPLATE: put_template(printer, message); break;
     }
+    return true;
 }

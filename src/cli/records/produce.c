@@ -3,11 +3,14 @@
 #include "cli/clock.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 /* What librdkafka copies of a record; the broker's limit is nearer. */
 #define PRODUCE_RECORD_MAX (1000u * 1000u * 1000u)
@@ -23,24 +26,61 @@ static void on_signal(int number)
 
 /* ---- delivery -------------------------------------------------------------------------------- */
 
+void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t size_bytes)
+{
+    if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        produce->delivered++;
+        return;
+    }
+    produce->progress.bytes -= size_bytes;
+    if (produce->failed++ == 0) produce->first_error = error;
+}
+
 static void on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque)
 {
     (void)handle;
     struct client *client = opaque;
-    struct produce *produce = container_of(client, struct produce, client);
-    if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        produce->delivered++;
-        return;
-    }
-    produce->progress.bytes -= message->key_len + message->len;
-    if (produce->failed++ == 0) produce->first_error = message->err;
+    produce_count(container_of(client, struct produce, client), message->err,
+                  message->key_len + message->len);
 }
 
-bool produce_send(struct produce *produce, const struct produce_record *record)
+/* All that is queued is delivered or has failed. */
+static void drain(struct produce *produce)
+{
+    struct client *client = &produce->client;
+    produce_direct_flush(produce);
+    while (client->rd.outq_len(client->handle) > 0) {
+        (void)client->rd.flush(client->handle, 100);
+        client_progress_tell(&produce->progress);
+    }
+}
+
+bool produce_add_header(struct produce *produce, struct record_header header)
+{
+    if (produce->header_count == produce->header_capacity) {
+        int32_t capacity = 2 * produce->header_count + 8;
+        struct record_header *grown =
+            arena_get(&produce->client.arena, (size_t)capacity * sizeof(header));
+        if (grown == NULL) return false;
+        if (produce->header_count > 0)
+            memcpy(grown, produce->headers, (size_t)produce->header_count * sizeof(header));
+        produce->headers = grown;
+        produce->header_capacity = capacity;
+    }
+    produce->headers[produce->header_count++] = header;
+    return true;
+}
+
+static bool enqueue(struct produce *produce, const struct produce_record *record)
 {
     struct client *client = &produce->client;
     rd_kafka_headers_t *headers =
-        record->headers == NULL ? NULL : client->rd.headers_copy(record->headers);
+        produce->header_count == 0 ? NULL : client->rd.headers_new((size_t)produce->header_count);
+    for (int32_t i = 0; i < produce->header_count; i++) {
+        struct view name = produce->headers[i].key, value = produce->headers[i].value;
+        (void)client->rd.header_add(headers, (const char *)name.data, name.size,
+                                    value.null ? NULL : value.data, value.size);
+    }
     rd_kafka_vu_t parts[] = {
         {.vtype = RD_KAFKA_VTYPE_TOPIC,     .u.cstr = produce->topic                        },
         {.vtype = RD_KAFKA_VTYPE_PARTITION, .u.i32 = record->partition                      },
@@ -54,7 +94,7 @@ bool produce_send(struct produce *produce, const struct produce_record *record)
 
     for (;;) {
         rd_kafka_error_t *error = client->rd.produceva(client->handle, parts, count);
-        if (error == NULL) break;
+        if (error == NULL) return true;
         rd_kafka_resp_err_t code = client->rd.error_code(error);
         client->rd.error_destroy(error);
         if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL && !produce_stopped) {
@@ -66,6 +106,17 @@ bool produce_send(struct produce *produce, const struct produce_record *record)
         if (produce->failed++ == 0) produce->first_error = code;
         return false;
     }
+}
+
+bool produce_send(struct produce *produce, const struct produce_record *record)
+{
+    if (produce->direct == NULL && record->has_timestamp && record->timestamp_ms == 0) {
+        drain(produce);
+        if (produce->failed > 0 || !produce_direct_open(produce)) return false;
+    }
+    bool queued =
+        produce->direct != NULL ? produce_direct_add(produce, record) : enqueue(produce, record);
+    if (!queued) return false;
     produce->progress.records++;
     produce->progress.bytes += record->key.size + record->value.size;
     return true;
@@ -124,9 +175,12 @@ static bool trim_line(struct produce *produce, struct produce_bytes *line)
 
 static bool take_line(struct produce *produce, struct produce_bytes line)
 {
-    struct produce_record record = {
-        .key = produce->key, .partition = produce->partition, .headers = produce->headers};
+    struct produce_record record = {.key = produce->key, .partition = produce->partition};
     produce->line_number++;
+    if (line.size > INT32_MAX) {
+        produce_count(produce, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, 0);
+        return false;
+    }
     if (!trim_line(produce, &line)) return false;
     if (produce->format == PRODUCE_JSON) return produce_json(produce, line);
     split_line(produce, line, &record);
@@ -180,7 +234,6 @@ static enum cli_exit read_whole(struct produce *produce, const char *path)
         .key = produce->key,
         .value = {mine == NULL ? "" : mine, bytes.size},
         .partition = produce->partition,
-        .headers = produce->headers
     };
     bool fine = produce_send(produce, &record);
     if (room > 0) mem_put(cli->mem, mine, room);
@@ -200,9 +253,10 @@ static enum cli_exit read_headers(struct produce *produce)
         if (equals == NULL || equals == text)
             return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--header takes NAME=VALUE, not \"%s\"",
                                            text);
-        if (produce->headers == NULL) produce->headers = produce->client.rd.headers_new(8);
-        (void)produce->client.rd.header_add(produce->headers, text, equals - text, equals + 1,
-                                            (ssize_t)strlen(equals + 1));
+        struct record_header header = {view_of(text, (uint32_t)(equals - text)),
+                                       view_of_string(equals + 1)};
+        if (!produce_add_header(produce, header))
+            return (enum cli_exit)cli_fail(cli, CLI_FAILED, "out of memory");
     }
     return CLI_OK;
 }
@@ -268,6 +322,7 @@ static enum cli_exit open_producer(struct produce *produce, struct cli *cli)
         settings[count++] = "compression.codec", settings[count++] = compression;
     settings[count] = NULL;
     produce->client.defaults = defaults;
+    produce->client.prefer_idempotence = produce->format == PRODUCE_JSON;
     produce->client.on_delivery = on_delivery;
     return client_open(cli, RD_KAFKA_PRODUCER, settings, &produce->client);
 }
@@ -283,6 +338,16 @@ static enum cli_exit check_topic(struct produce *produce)
     return fine ? CLI_OK : CLI_FAILED;
 }
 
+/* Buffered records must not wait for more input beyond linger.ms. */
+static ssize_t read_or_flush(void *cookie, char *buffer, size_t size)
+{
+    struct produce *produce = cookie;
+    int linger_ms = produce_direct_linger_ms(produce->direct);
+    if (linger_ms >= 0 && poll(&(struct pollfd){produce->input_fd, POLLIN, 0}, 1, linger_ms) <= 0)
+        produce_direct_flush(produce);
+    return produce_stopped ? -1 : read(produce->input_fd, buffer, size);
+}
+
 static enum cli_exit read_input(struct produce *produce)
 {
     struct cli *cli = produce->client.cli;
@@ -290,25 +355,18 @@ static enum cli_exit read_input(struct produce *produce)
     struct stat s;
 
     if (produce->format == PRODUCE_WHOLE) return read_whole(produce, path);
-    FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    if (in == NULL)
+    int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
         return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not open \"%s\": %s", path,
                                        strerror(errno));
-    if (fstat(fileno(in), &s) == 0 && S_ISREG(s.st_mode))
-        produce->input_bytes = (uint64_t)s.st_size;
-    enum cli_exit code = read_lines(produce, in);
-    if (in != stdin) fclose(in);
+    if (fstat(fd, &s) == 0 && S_ISREG(s.st_mode)) produce->input_bytes = (uint64_t)s.st_size;
+    produce->input_fd = fd;
+    FILE *in = fopencookie(produce, "r", (cookie_io_functions_t){.read = read_or_flush});
+    enum cli_exit code = in != NULL ? read_lines(produce, in)
+                                    : (enum cli_exit)cli_fail(cli, CLI_FAILED, "out of memory");
+    if (in != NULL) fclose(in);
+    if (fd != STDIN_FILENO) close(fd);
     return code;
-}
-
-/* All that is queued is delivered or has failed. */
-static void drain(struct produce *produce)
-{
-    struct client *client = &produce->client;
-    while (client->rd.outq_len(client->handle) > 0) {
-        (void)client->rd.flush(client->handle, 100);
-        client_progress_tell(&produce->progress);
-    }
 }
 
 static int finish(struct produce *produce)
@@ -354,7 +412,7 @@ static int run(struct cli *cli)
         result = finish(&produce);
         if (result == CLI_OK) result = (int)code;
     }
-    if (produce.headers != NULL) produce.client.rd.headers_destroy(produce.headers);
+    produce_direct_close(produce.direct);
     client_close(&produce.client);
     return result;
 }

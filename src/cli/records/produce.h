@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cli/client/client.h"
+#include "record/record.h"
 
 enum produce_format { PRODUCE_LINES, PRODUCE_JSON, PRODUCE_WHOLE };
 
@@ -10,21 +11,29 @@ struct produce_bytes {
     size_t size;
 };
 
+static inline struct view produce_view(struct produce_bytes bytes)
+{
+    return bytes.ptr == NULL ? VIEW_NULL : view_of(bytes.ptr, (uint32_t)bytes.size);
+}
+
 struct produce_record {
     struct produce_bytes key, value;
-    int32_t partition;           /* RD_KAFKA_PARTITION_UA: as the key says. */
-    int64_t timestamp_ms;        /* 0: now. */
-    rd_kafka_headers_t *headers; /* The caller's; NULL: none. */
+    int32_t partition;  /* RD_KAFKA_PARTITION_UA: as the key says. */
+    bool has_timestamp; /* False: the current time. */
+    int64_t timestamp_ms;
 };
 
 struct produce {
     struct client client;
     enum produce_format format;
     const char *topic;
-    char separator[256];      /* Of key and value, unescaped. */
-    size_t separator_size;    /* 0: none. */
-    struct produce_bytes key; /* Of records that bring none. */
-    rd_kafka_headers_t *headers;
+    char separator[256];           /* Of key and value, unescaped. */
+    size_t separator_size;         /* 0: none. */
+    struct produce_bytes key;      /* Of records that bring none. */
+    struct record_header *headers; /* Of the next record, those of --header first. */
+    int32_t header_count, header_capacity;
+    struct produce_direct *direct; /* Sends everything from the first timestamp 0 on. */
+    int input_fd;
     int32_t partition;
     bool null_empty, raw;
     bool warned_separator, warned_windows, warned_early;
@@ -35,6 +44,12 @@ struct produce {
     struct client_progress progress;
 };
 
+/* Appends to `headers`; the bytes are borrowed. False: out of memory. */
+MUST_USE bool produce_add_header(struct produce *produce, struct record_header header);
+
+/* Counts the result for a queued record, whose key and value have this size. */
+void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t size_bytes);
+
 /* Queue a record; its bytes are copied. Waits while the queue is full. False: it was refused for
  * good, and is counted in `failed`. */
 MUST_USE bool produce_send(struct produce *produce, const struct produce_record *record);
@@ -42,3 +57,16 @@ MUST_USE bool produce_send(struct produce *produce, const struct produce_record 
 /* Make a record of a line of JSON and send it. False: it is none, which was said with its number,
  * or it could not be sent. `line` is NUL-terminated and is overwritten. */
 MUST_USE bool produce_json(struct produce *produce, struct produce_bytes line);
+
+/* ---- produce_direct.c ------------------------------------------------------------------------ */
+
+/* Sets `direct`, which must be closed before the client. False: an error was printed or counted. */
+MUST_USE bool produce_direct_open(struct produce *produce);
+/* As produce_send(). */
+MUST_USE bool produce_direct_add(struct produce *produce, const struct produce_record *record);
+
+/* The rest also work while `direct` is NULL. */
+void produce_direct_flush(struct produce *produce);
+/* The time until a flush is due; -1: nothing is buffered. */
+int produce_direct_linger_ms(const struct produce_direct *direct);
+void produce_direct_close(struct produce_direct *direct);

@@ -39,7 +39,6 @@ struct json_record {
     struct produce *produce;
     struct json_scan scan;
     struct produce_record record;
-    rd_kafka_headers_t *headers; /* Owned; NULL: the line has none. */
     char message[160];
 };
 
@@ -92,14 +91,10 @@ static bool take_bytes(struct json_record *r,
 
 static bool read_headers(struct json_record *r)
 {
-    const struct client_library *rd = &r->produce->client.rd;
     struct json_scan_value other;
     if (!json_scan_take(&r->scan, '['))
         return json_scan_value(&r->scan, &other) &&
                (other.text == NULL || fail_field(r, "headers", "must be an array"));
-    r->headers =
-        r->produce->headers == NULL ? rd->headers_new(8) : rd->headers_copy(r->produce->headers);
-    r->record.headers = r->headers;
     for (size_t i = 0; json_scan_next(&r->scan, ']', i); i++) {
         struct fields fields = {0};
         struct produce_bytes name = {0}, value = {0};
@@ -107,19 +102,22 @@ static bool read_headers(struct json_record *r)
             !take_bytes(r, &fields, VALUE, &value))
             return false;
         if (name.ptr == NULL) return fail_field(r, "name", "is missing in a header");
-        (void)rd->header_add(r->headers, name.ptr, (ssize_t)name.size, value.ptr,
-                             (ssize_t)value.size);
+        if (!produce_add_header(r->produce,
+                                (struct record_header){produce_view(name), produce_view(value)}))
+            return json_scan_fail(&r->scan, "out of memory");
     }
     return r->scan.error == NULL;
 }
 
-/* An integer from -1, which is Kafka's "none", to `max`. */
-static bool parse_integer(const struct json_scan_value *value, int64_t max, int64_t *out)
+static bool parse_integer(const struct json_scan_value *value,
+                          int64_t min,
+                          int64_t max,
+                          int64_t *out)
 {
     char *end = NULL;
     errno = 0;
     *out = strtoll(value->text, &end, 10);
-    return !value->string && errno == 0 && end == value->text + value->size && *out >= -1 &&
+    return !value->string && errno == 0 && end == value->text + value->size && *out >= min &&
            *out <= max;
 }
 
@@ -128,13 +126,13 @@ static bool take_timestamp(struct json_record *r, const struct json_scan_value *
     struct produce *produce = r->produce;
     int64_t *ms = &r->record.timestamp_ms;
     if (value->text == NULL) return true;
-    bool valid = value->string ? timestamp_parse(value->text, clock_wall_ms(), ms) && *ms >= 0
-                               : parse_integer(value, INT64_MAX, ms);
-    if (!valid) return fail_field(r, "timestamp", "must be epoch milliseconds or an ISO 8601 time");
-    if (*ms == 0)
-        return fail_field(
-            r, "timestamp",
-            "is 0, which librdkafka would replace with the current time; use 1, or -1 for none, or remove the field");
+    bool valid = value->string
+                     ? timestamp_parse_instant(value->text, clock_wall_ms(), ms) && *ms >= 0
+                     : parse_integer(value, INT64_MIN, INT64_MAX, ms);
+    if (!valid)
+        return fail_field(r, "timestamp",
+                          "must be epoch milliseconds or an ISO 8601 time since 1970");
+    r->record.has_timestamp = true;
     if (!produce->warned_early)
         produce->warned_early = timestamp_warn_if_early(produce->client.cli, *ms);
     return true;
@@ -149,7 +147,7 @@ static bool read_record(struct json_record *r)
     if (r->scan.at != r->scan.end)
         return json_scan_fail(&r->scan, "unexpected text after the JSON object");
     if (partition == RD_KAFKA_PARTITION_UA && fields.values[PARTITION].text != NULL &&
-        !parse_integer(&fields.values[PARTITION], INT32_MAX, &partition))
+        !parse_integer(&fields.values[PARTITION], -1, INT32_MAX, &partition))
         return fail_field(r, "partition", "must be an integer from 0 to 2147483647");
     r->record.partition = (int32_t)partition;
     return take_bytes(r, &fields, KEY, &r->record.key) &&
@@ -162,7 +160,8 @@ bool produce_json(struct produce *produce, struct produce_bytes line)
     struct json_record r = {
         .produce = produce, .scan.at = line.ptr, .scan.end = line.ptr + line.size};
     struct cli *cli = produce->client.cli;
-    r.record = (struct produce_record){.key = produce->key, .headers = produce->headers};
+    r.record = (struct produce_record){.key = produce->key};
+    int32_t common_headers = produce->header_count;
     if (strspn(line.ptr, " \t\r") == line.size) return true;
     bool valid = read_record(&r);
     if (!valid) {
@@ -173,6 +172,6 @@ bool produce_json(struct produce *produce, struct produce_bytes line)
             "each line is one object with key, value, headers [{name, value}], partition and timestamp; to store each line as the value, use --format lines");
     }
     valid = valid && produce_send(produce, &r.record);
-    if (r.headers != NULL) produce->client.rd.headers_destroy(r.headers);
+    produce->header_count = common_headers;
     return valid;
 }
