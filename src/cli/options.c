@@ -59,8 +59,11 @@ PRINTF(2, 0) static void print_line(struct cli *cli, const char *format, va_list
 {
     char text[8192];
     (void)vsnprintf(text, sizeof(text), format, arguments);
-    for (char *at = text; *at != '\0'; at++)
-        if (iscntrl((uint8_t)*at) && *at != '\n') *at = '?';
+    bool multiline = strchr(format, '\n') != NULL || strcmp(format, "%s") == 0;
+    for (uint8_t *at = (uint8_t *)text; *at != '\0'; at++) {
+        if (iscntrl(*at) && (*at != '\n' || !multiline)) *at = '?';
+        if (at[0] == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0) at[0] = at[1] = '?'; /* C1 in UTF-8. */
+    }
     fprintf(cli->errors, "%s\n", text);
 }
 
@@ -234,20 +237,37 @@ static const struct {
     {"producer-property", "set",           NULL       },
     {"override",          "set",           NULL       },
     {"from-beginning",    "from",          "beginning"},
+    {"offset",            "from",          NULL       },
     {"max-messages",      "count",         NULL       },
     {"to-datetime",       "to-time",       NULL       },
 };
 
-/* One argument that begins with a dash. */
-static enum cli_exit take_option(struct cli *cli, char **argv, int *used)
+/* Kafka's tools take --topic or --group where a command here has a first argument. */
+static bool names_first_word(const struct cli_command *command, struct view name)
+{
+    const char *word = view_is(name, "topic") ? "TOPIC" : view_is(name, "group") ? "GROUP" : NULL;
+    const char *usage = command->arguments;
+    return word != NULL && usage != NULL &&
+           strncmp(usage + (*usage == '['), word, strlen(word)) == 0;
+}
+
+static enum cli_exit take_first_word(struct cli *cli, char **argv, int *used)
+{
+    char *equals = strchr(argv[0], '='), *word = equals != NULL ? equals + 1 : argv[1];
+    *used = equals == NULL;
+    if (word == NULL || (equals == NULL && word[0] == '-'))
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s requires a value", argv[0]);
+    if (cli->word_count >= MIN(cli->command->words_max, CLI_WORDS_MAX))
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "unexpected argument \"%s\"", word);
+    memmove(cli->words + 1, cli->words, (size_t)cli->word_count++ * sizeof(*cli->words));
+    cli->words[0] = word;
+    return CLI_OK;
+}
+
+/* An option with two dashes. */
+static enum cli_exit take_long_option(struct cli *cli, char **argv, int *used)
 {
     const char *text = argv[0];
-
-    if (text[1] != '-') {
-        int index = option_find(cli->command, VIEW_NULL, text[1]);
-        if (index < 0) return unknown_option(cli, text, view_of_string(text + 1));
-        return take_value(cli, index, text[2] != '\0' ? text + 2 : NULL, argv + 1, used);
-    }
     const char *equals = strchr(text, '=');
     size_t size = equals == NULL ? strlen(text + 2) : (size_t)(equals - text - 2);
     struct view name = view_of(text + 2, (uint32_t)size);
@@ -260,8 +280,19 @@ static enum cli_exit take_option(struct cli *cli, char **argv, int *used)
             return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s takes no value", aliases[i].alias);
         return take_value(cli, index, aliases[i].value, argv + 1, used);
     }
+    if (index < 0 && names_first_word(cli->command, name)) return take_first_word(cli, argv, used);
     if (index < 0) return unknown_option(cli, text, name);
     return take_value(cli, index, equals == NULL ? NULL : equals + 1, argv + 1, used);
+}
+
+/* One argument that begins with a dash. */
+static enum cli_exit take_option(struct cli *cli, char **argv, int *used)
+{
+    const char *text = argv[0];
+    if (text[1] == '-') return take_long_option(cli, argv, used);
+    int index = option_find(cli->command, VIEW_NULL, text[1]);
+    if (index < 0) return unknown_option(cli, text, view_of_string(text + 1));
+    return take_value(cli, index, text[2] != '\0' ? text + 2 : NULL, argv + 1, used);
 }
 
 enum cli_exit cli_parse(struct cli *cli, int argc, char **argv)

@@ -3,12 +3,14 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <time.h>
 
-#define DIGITS       "0123456789"
-#define YEAR_1971_MS 31536000000
+#define DIGITS        "0123456789"
+#define YEAR_1971_MS  31536000000
+#define YEAR_10000_MS 253402300800000
 
 /* "10m", "1h30m". */
 static bool parse_duration(const char *text, int64_t *out_ms)
@@ -26,6 +28,14 @@ static bool parse_duration(const char *text, int64_t *out_ms)
     return true;
 }
 
+/* Java and Go print the zone's name after its offset: "[Europe/Paris]", " CET". */
+static bool is_zone_name(const char *text)
+{
+    if (*text == '\0' || fnmatch("\\[*]", text, 0) == 0) return true;
+    size_t letters = strspn(text + 1, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    return *text == ' ' && letters >= 3 && text[1 + letters] == '\0';
+}
+
 /* What follows the date and time in `tm`: nothing, Z, UTC or an offset. */
 static bool apply_zone(const char *text, struct tm tm, int64_t *seconds)
 {
@@ -40,7 +50,7 @@ static bool apply_zone(const char *text, struct tm tm, int64_t *seconds)
     if (strcasecmp(text, "Z") != 0 && strcasecmp(text, "UTC") != 0 &&
         strcasecmp(text, "GMT") != 0) {
         const char *end = strptime(text, "%z", &zone);
-        if (end == NULL || *end != '\0') return false;
+        if (end == NULL || !is_zone_name(end)) return false;
     }
     *seconds = timegm(&tm) - zone.tm_gmtoff;
     return true;
@@ -48,14 +58,27 @@ static bool apply_zone(const char *text, struct tm tm, int64_t *seconds)
 
 static bool parse_date(const char *text, int64_t *out_ms)
 {
-    static const char *const formats[] = {"%FT%H:%M:%S", "%Ft%H:%M:%S", "%F %H:%M:%S",  "%FT%H:%M",
-                                          "%F %H:%M",    "%F",          "%Y%m%dT%H%M%S"};
-    if (strspn(text, DIGITS) < 4) return false; /* 01-02-03 is ambiguous. */
+    static const char *const formats[] = {"%FT%H:%M:%S",
+                                          "%Ft%H:%M:%S",
+                                          "%F %H:%M:%S",
+                                          "%FT%H:%M",
+                                          "%F %H:%M",
+                                          "%F",
+                                          "%Y%m%dT%H%M%S",
+                                          "%Y%m%dT%H%M",
+                                          "%FT%H",
+                                          "%Y/%m/%d %H:%M:%S",
+                                          "%Y/%m/%d %H:%M",
+                                          "%Y/%m/%d",
+                                          "%a, %d %b %Y %H:%M:%S"};
+    if (strspn(text, DIGITS) < 4 && !isalpha((uint8_t)*text))
+        return false; /* 01-02-03 is ambiguous. */
     for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
         struct tm tm = {.tm_isdst = -1};
         int64_t seconds, ms = 0;
         const char *at = strptime(text, formats[i], &tm);
-        if (at == NULL) continue;
+        /* In 2023-11-14-10:00 and 2023-11-14T10-30 the rest is more likely a time than a zone. */
+        if (at == NULL || (*at == '-' && strchr(formats[i], 'M') == NULL)) continue;
         if (strchr(formats[i], 'S') != NULL && (*at == '.' || *at == ',') &&
             isdigit((uint8_t)at[1]))
             for (int64_t scale = 100; isdigit((uint8_t)(*++at)); scale /= 10)
@@ -69,7 +92,13 @@ static bool parse_date(const char *text, int64_t *out_ms)
 
 bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms)
 {
+    char trimmed[128];
     int64_t age_ms = 0;
+    size_t size = (size_t)snprintf(trimmed, sizeof(trimmed), "%s", text + strspn(text, " \t"));
+    if (size >= sizeof(trimmed)) return false;
+    while (size > 0 && isspace((uint8_t)trimmed[size - 1]))
+        trimmed[--size] = '\0';
+    text = trimmed;
     text += *text == '@';
     if (strcasecmp(text, "now") == 0 || (*text == '-' && parse_duration(text + 1, &age_ms))) {
         *out_ms = now_ms - age_ms;
@@ -95,8 +124,15 @@ bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
     return true;
 }
 
-bool timestamp_warn_if_early(struct cli *cli, int64_t time_ms)
+bool timestamp_warn_about_unit(struct cli *cli, int64_t time_ms)
 {
+    if (time_ms >= YEAR_10000_MS) {
+        cli_warn(
+            cli,
+            "timestamp %lld is after the year 9999: numbers are milliseconds, not microseconds or nanoseconds",
+            (long long)time_ms);
+        return true;
+    }
     if (time_ms <= 0 || time_ms >= YEAR_1971_MS) return false;
     cli_warn(
         cli,

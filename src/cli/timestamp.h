@@ -17,5 +17,5 @@ MUST_USE bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
 /* The same without earliest and latest. A time before 1970 is negative. */
 MUST_USE bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms);
 
-/* Warn if the time is so early that seconds or YYYYMMDD were probably meant. True: it did. */
-bool timestamp_warn_if_early(struct cli *cli, int64_t time_ms);
+/* Warn if seconds, microseconds or YYYYMMDD were probably meant. True: it did. */
+bool timestamp_warn_about_unit(struct cli *cli, int64_t time_ms);

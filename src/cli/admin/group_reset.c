@@ -35,8 +35,15 @@ static enum cli_exit where_to(struct cli *cli, struct where *out)
         cli_hint(cli, TIMESTAMP_EXAMPLES);
         return CLI_USAGE;
     }
-    (void)timestamp_warn_if_early(cli, out->timestamp);
+    (void)timestamp_warn_about_unit(cli, out->timestamp);
     return code;
+}
+
+static bool has_topic(const struct group_offsets *offsets, const char *name)
+{
+    for (uint32_t i = 0; i < offsets->count; i++)
+        if (view_is(offsets->items[i].topic, name)) return true;
+    return false;
 }
 
 /* Partitions of the topics that were named; of none, those that the group has committed. */
@@ -58,8 +65,8 @@ static bool choose(struct talk *talk,
     *out = (struct group_offsets){.items = talk_get(talk, room * sizeof(*out->items))};
     if (out->items == NULL) return false;
     while ((name = cli_next(talk->cli, "topic", &at)) != NULL) {
-        uint32_t before = out->count;
-        for (int32_t i = 0; i < metadata->topics.count; i++) {
+        bool repeated = has_topic(out, name);
+        for (int32_t i = 0; !repeated && i < metadata->topics.count; i++) {
             const struct metadata_response_metadata_response_topic *topic =
                 &metadata->topics.items[i];
             if (!view_is(topic->name, name)) continue;
@@ -71,7 +78,7 @@ static bool choose(struct talk *talk,
                     .found = -1,
                 };
         }
-        if (out->count > before) continue;
+        if (has_topic(out, name)) continue;
         (void)cli_fail(talk->cli, CLI_FAILED, "topic \"%s\" does not exist", name);
         return false;
     }
@@ -217,7 +224,10 @@ static int run(struct cli *cli)
 {
     struct talk talk;
     struct where where;
+    const char *mode;
     enum cli_exit code = where_to(cli, &where);
+    if (code == CLI_OK)
+        code = cli_only_one(cli, (const char *const[]){"dry-run", "execute", NULL}, &mode);
     if (code != CLI_OK) return (int)code;
     int result = (int)talk_open(cli, &talk);
     if (result == CLI_OK) result = reset(&talk, cli->words[0], &where);
@@ -239,6 +249,7 @@ static const struct cli_option options[] = {
                "Reset to the first record at or after TIME: " TIMESTAMP_EXAMPLES "."),
     CLI_OPTION("topic", 't', "TOPIC", "Reset only this topic; may be repeated."),
     CLI_FLAG("dry-run", 'n', "Print the new offsets without committing them."),
+    CLI_FLAG("execute", 0, "Commit the new offsets (the default)."),
     CLI_OPTIONS_END,
 };
 

@@ -215,6 +215,27 @@ static bool is_changed(struct client *client, const char *name)
     return false;
 }
 
+/* --unset never reaches the broker by name, so the broker cannot validate it. */
+static enum cli_exit validate_unset(struct client *client,
+                                    const rd_kafka_ConfigEntry_t **entries,
+                                    size_t count)
+{
+    struct cli *cli = client->cli;
+    const char *name, *text;
+    for (int at = 0; (name = cli_next(cli, "unset", &at)) != NULL;) {
+        size_t i = 0, size = strlen(name);
+        while (i < count && strcmp(client->rd.ConfigEntry_name(entries[i]), name) != 0)
+            i++;
+        if (i == count)
+            cli_warn(cli, "--unset has no effect: the topic has no config \"%s\"", name);
+        for (int other = 0; (text = cli_next(cli, "config", &other)) != NULL;)
+            if (strncmp(text, name, size) == 0 && text[size] == '=')
+                return (enum cli_exit)cli_fail(
+                    cli, CLI_USAGE, "\"%s\" is given to both --config and --unset", name);
+    }
+    return CLI_OK;
+}
+
 /* The library's AlterConfigs replaces all settings of a topic: those that stay are sent again. */
 static enum cli_exit fill(struct client *client,
                           rd_kafka_ConfigResource_t *resource,
@@ -225,10 +246,10 @@ static enum cli_exit fill(struct client *client,
     const char *text;
     size_t count;
     int at = 0;
-    enum cli_exit code = CLI_OK;
 
     rd_kafka_event_t *event = topic_configs(client, name, &entries, &count);
     if (event == NULL) return CLI_FAILED;
+    enum cli_exit code = validate_unset(client, entries, count);
     for (size_t i = 0; i < count; i++) {
         const char *entry = client->rd.ConfigEntry_name(entries[i]);
         if (client->rd.ConfigEntry_source(entries[i]) !=
@@ -335,7 +356,7 @@ const struct cli_command command_topic_create = {
     .name = "topic create",
     .group = CLI_TALK,
     .summary = "create topics",
-    .arguments = "NAME... [--partitions N] [--config NAME=VALUE]... [-b HOST:PORT]",
+    .arguments = "TOPIC... [--partitions N] [--config NAME=VALUE]... [-b HOST:PORT]",
     .about = "    dohle topic create words --partitions 3 --config retention.ms=3600000",
     .options = create_options,
     .words_min = 1,
@@ -351,7 +372,7 @@ const struct cli_command command_topic_delete = {
     .destructive = true,
     .group = CLI_TALK,
     .summary = "delete topics with all their records",
-    .arguments = "NAME... [-b HOST:PORT]",
+    .arguments = "TOPIC... [-b HOST:PORT]",
     .about = "If one of them does not exist, none is deleted.",
     .options = delete_options,
     .words_min = 1,
@@ -375,7 +396,7 @@ const struct cli_command command_topic_alter = {
     .name = "topic alter",
     .group = CLI_TALK,
     .summary = "change a topic's configs or add partitions",
-    .arguments = "NAME [--partitions N] [--config NAME=VALUE]... [--unset NAME]... [-b HOST:PORT]",
+    .arguments = "TOPIC [--partitions N] [--config NAME=VALUE]... [--unset NAME]... [-b HOST:PORT]",
     .options = alter_options,
     .words_min = 1,
     .words_max = 1,

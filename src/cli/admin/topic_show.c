@@ -292,7 +292,7 @@ const struct cli_command command_topic_describe = {
     .name = "topic describe",
     .group = CLI_TALK,
     .summary = "show a topic's partitions, leaders, ISR, offsets and configs",
-    .arguments = "NAME... [-b HOST:PORT] [--json]",
+    .arguments = "TOPIC... [-b HOST:PORT] [--json]",
     .about = "--json prints one line per topic. Retained offsets is the next minus the "
              "first offset, summed over all partitions; a compacted topic may have fewer "
              "records.",

@@ -114,6 +114,18 @@ int64_t client_number(const struct client *client, const char *name)
     return strtoll(client_setting(client, name, text), NULL, 10);
 }
 
+/* Java has a level for each codec, librdkafka one for all. */
+static enum cli_exit set_codec_level(struct client *client, rd_kafka_conf_t *conf)
+{
+    char codec[CLIENT_SETTING_BYTES], name[2 * CLIENT_SETTING_BYTES];
+    (void)snprintf(name, sizeof(name), "compression.%s.level",
+                   read_setting(client, conf, "compression.codec", codec));
+    const char *level = client_config_get(&client->config, name);
+    if (level == NULL || client_config_get(&client->config, "compression.level") != NULL)
+        return CLI_OK;
+    return client_set(client, conf, "compression.level", level);
+}
+
 /* Without idempotence a retry can duplicate or reorder records. */
 static enum cli_exit set_idempotence(struct client *client, rd_kafka_conf_t *conf)
 {
@@ -151,6 +163,7 @@ static enum cli_exit configure(struct client *client,
     if (code == CLI_OK) code = client_set(client, conf, "bootstrap.servers", config.bootstrap);
     (void)snprintf(client->bootstrap, sizeof(client->bootstrap), "%s", config.bootstrap);
     client->config = config;
+    if (code == CLI_OK) code = set_codec_level(client, conf);
     return code == CLI_OK ? set_idempotence(client, conf) : code;
 }
 

@@ -22,6 +22,17 @@ static const char *const ignored[] = {
     "retry.backoff.max.ms", "sasl.login.refresh.*", "schema.registry.*", "send.buffer.bytes",
     "socket.connection.setup.timeout.max.ms", "ssl.enabled.protocols", "ssl.protocol",
     "ssl.*manager.algorithm", "ssl.client.auth", "sasl.kerberos.ticket.renew.*", "config.providers",
+    "compression.*.level", /* client.c applies that of the codec in use. */
+    "application.id", "auto.register.schemas", "specific.avro.*", "use.latest.version", "*.serde",
+    "*.subject.name.strategy", "spring.*", "share.*", "security.providers", "ssl.provider",
+    "ssl.secure.random.implementation",
+};
+
+/* Java properties that librdkafka lacks, with the value that asks for nothing. */
+static const char *const neutral[][2] = {
+    {"partitioner.class", "org.apache.kafka.clients.producer.internals.DefaultPartitioner"},
+    {"partitioner.ignore.keys", "false"},
+    {"*.class", ""},
 };
 
 /* Properties that client_credentials.c applies. */
@@ -43,6 +54,8 @@ static const char *const renamed[][2] = {
 /* Name, Java's value, librdkafka's value. */
 static const char *const revalued[][3] = {
     {"auto.offset.reset", "none", "error"},
+    {"batch.size", "0", "1"},
+    {"connections.max.idle.ms", "-1", "0"},
     {"ssl.endpoint.identification.algorithm", "", "none"},
     {"partition.assignment.strategy", "*.RangeAssignor*", "range"},
     {"partition.assignment.strategy", "*.RoundRobinAssignor*", "roundrobin"},
@@ -89,6 +102,15 @@ static bool is_credential(const char *name)
     return false;
 }
 
+static bool is_ignored(const char *name, const char *value)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
+        if (fnmatch(ignored[i], name, 0) == 0) return true;
+    for (size_t i = 0; i < ARRAY_SIZE(neutral); i++)
+        if (fnmatch(neutral[i][0], name, 0) == 0 && strcmp(neutral[i][1], value) == 0) return true;
+    return false;
+}
+
 static void remember(struct properties *given, const char *name, const char *value)
 {
     if (strcmp(name, "sasl.mechanisms") == 0) name = "sasl.mechanism";
@@ -110,8 +132,7 @@ static enum cli_exit translate(struct config_reader *r, const char *name, const 
     if (nearest_distance(view_of_string(name), VIEW("bootstrap.servers")) <= 3)
         return invalid(r, name, "unknown property; did you mean bootstrap.servers?");
     if (providers_setting(view_of_string(name)) || is_credential(name)) return CLI_OK;
-    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
-        if (fnmatch(ignored[i], name, 0) == 0) return CLI_OK;
+    if (is_ignored(name, value)) return CLI_OK;
     for (size_t i = 0; i < ARRAY_SIZE(renamed); i++)
         if (strcmp(name, renamed[i][0]) == 0) name = renamed[i][1];
     const char *translated = value;

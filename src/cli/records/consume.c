@@ -69,6 +69,14 @@ static enum cli_exit check_partitions(struct cli *cli)
     return CLI_OK;
 }
 
+static bool partitions_exist(struct cli *cli, int count)
+{
+    const char *text;
+    for (int at = 0; (text = cli_next(cli, "partition", &at)) != NULL;)
+        if (strtol(text, NULL, 10) >= count) return false;
+    return true;
+}
+
 static enum cli_exit find_parts(struct consume *consume)
 {
     struct cli *cli = consume->client.cli;
@@ -85,7 +93,7 @@ static enum cli_exit find_parts(struct consume *consume)
         if (is_wanted(cli, topic->partitions[i].id))
             consume->parts[consume->part_count++].id = topic->partitions[i].id;
     consume->client.rd.metadata_destroy(metadata);
-    if (code == CLI_OK && consume->part_count == 0)
+    if (code == CLI_OK && (consume->part_count == 0 || !partitions_exist(cli, count)))
         code = (enum cli_exit)cli_fail(cli, CLI_FAILED, "\"%s\" has partitions 0 to %d",
                                        consume->printer.topic, count - 1);
     if (code == CLI_OK) qsort(consume->parts, consume->part_count, sizeof(*consume->parts), by_id);
@@ -236,7 +244,7 @@ static enum cli_exit read_options(struct consume *consume,
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--from and --tail cannot be used together");
     *from = (struct consume_from){cli_has(cli, "tail") ? CONSUME_LAST : CONSUME_BEGINNING, tail};
     if (where == NULL || consume_from_parse(where, wall_ms, from)) {
-        if (from->where == CONSUME_TIME) (void)timestamp_warn_if_early(cli, from->number);
+        if (from->where == CONSUME_TIME) (void)timestamp_warn_about_unit(cli, from->number);
         return CLI_OK;
     }
     cli_fail(cli, CLI_USAGE, "invalid --from \"%s\"", where);
@@ -361,7 +369,7 @@ static const struct cli_option options[] = {
         0,
         "TEMPLATE",
         "Output template: %k key, %v value, %h headers, %t topic, %p partition, %o offset, %T "
-        "timestamp, %K %V sizes; \\n, \\t, \\0."),
+        "timestamp, %K %V sizes; \\n, \\r, \\t, \\0."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,
 };

@@ -176,8 +176,9 @@ static void put_template(struct consume_printer *printer, const rd_kafka_message
         if (*at == '%') {
             put_part(printer, message, *++at);
         } else if (*at == '\\' && at[1] != '\0') {
-            at++;
-            out_char(out, *at == 'n' ? '\n' : *at == 't' ? '\t' : *at == '0' ? '\0' : *at);
+            static const char letters[] = "nrt0", bytes[] = "\n\r\t\0";
+            const char *letter = strchr(letters, *++at);
+            out_char(out, letter != NULL ? bytes[letter - letters] : *at);
         } else {
             out_char(out, *at);
         }

@@ -59,6 +59,7 @@ enum cli_exit consume_where(struct client *client,
                             struct consume_part *parts,
                             uint32_t count)
 {
+    int64_t end = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct consume_part *part = &parts[i];
         char what[320];
@@ -67,6 +68,7 @@ enum cli_exit consume_where(struct client *client,
         (void)snprintf(what, sizeof(what), "partition %d of \"%s\"", part->id, topic);
         if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
             return (enum cli_exit)client_fail(client, what, error, NULL);
+        end = MAX(end, part->next);
         switch (from->where) {
         case CONSUME_TIME:
         case CONSUME_BEGINNING: part->at = part->low; break;
@@ -75,6 +77,11 @@ enum cli_exit consume_where(struct client *client,
         case CONSUME_LAST: part->at = MAX(part->next - from->number, part->low); break;
         }
     }
+    if (from->where == CONSUME_OFFSET && from->number > end)
+        cli_warn(client->cli,
+                 "offset %" PRId64 " is beyond the end offset, %" PRId64
+                 "; write a time as YYYY-MM-DD or @MILLISECONDS",
+                 from->number, end);
     return from->where == CONSUME_TIME ? by_time(client, topic, from->number, parts, count)
                                        : CLI_OK;
 }

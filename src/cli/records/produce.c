@@ -108,8 +108,9 @@ static bool enqueue(struct produce *produce, const struct produce_record *record
     }
 }
 
-bool produce_send(struct produce *produce, const struct produce_record *record)
+bool produce_send(struct produce *produce, struct produce_record *record)
 {
+    if (produce->null_empty && record->value.size == 0) record->value.ptr = NULL;
     if (produce->direct == NULL && record->has_timestamp && record->timestamp_ms == 0) {
         drain(produce);
         if (produce->failed > 0 || !produce_direct_open(produce)) return false;
@@ -146,7 +147,6 @@ static void split_line(struct produce *produce,
         out->value = (struct produce_bytes){line.ptr + out->key.size + size,
                                             line.size - out->key.size - size};
     }
-    if (produce->null_empty && out->value.size == 0) out->value.ptr = NULL;
 }
 
 /* Remove the line ending and a byte order mark, and terminate the line. False: error printed. */
@@ -267,6 +267,7 @@ static enum cli_exit read_separator(struct produce *produce, struct cli *cli)
     static const char letters[] = "tr0\\", bytes[] = "\t\r\0\\";
     const char *at = cli_value(cli, "key-separator");
     if (at == NULL) return CLI_OK;
+    if (*at == '\0') cli_warn(cli, "--key-separator is empty; lines are stored whole as the value");
     if (strlen(at) > sizeof(produce->separator))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--key-separator is too long");
     while (*at != '\0') {
@@ -282,6 +283,11 @@ static enum cli_exit read_separator(struct produce *produce, struct cli *cli)
         produce->separator[produce->separator_size++] = c;
     }
     return CLI_OK;
+}
+
+static const char *input_path(const struct cli *cli)
+{
+    return cli->word_count > 1 ? cli->words[1] : "-";
 }
 
 static enum cli_exit read_options(struct produce *produce, struct cli *cli)
@@ -305,6 +311,10 @@ static enum cli_exit read_options(struct produce *produce, struct cli *cli)
                                                          : PRODUCE_WHOLE;
     if (cli_has(cli, "key-separator") && produce->format != PRODUCE_LINES)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--key-separator requires --format lines");
+    if (cli_has(cli, "client-config") && strcmp(cli_value(cli, "client-config"), "-") == 0 &&
+        strcmp(input_path(cli), "-") == 0)
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                       "-F and the records cannot both come from standard input");
     return read_separator(produce, cli);
 }
 
@@ -324,7 +334,12 @@ static enum cli_exit open_producer(struct produce *produce, struct cli *cli)
     produce->client.defaults = defaults;
     produce->client.prefer_idempotence = produce->format == PRODUCE_JSON;
     produce->client.on_delivery = on_delivery;
-    return client_open(cli, RD_KAFKA_PRODUCER, settings, &produce->client);
+    enum cli_exit code = client_open(cli, RD_KAFKA_PRODUCER, settings, &produce->client);
+    char id[CLIENT_SETTING_BYTES];
+    if (code != CLI_OK || *client_setting(&produce->client, "transactional.id", id) == '\0')
+        return code;
+    return (enum cli_exit)cli_fail(
+        cli, CLI_USAGE, "this command does not use transactions; remove transactional.id");
 }
 
 /* A slip in the name shall not make a topic. */
@@ -351,7 +366,7 @@ static ssize_t read_or_flush(void *cookie, char *buffer, size_t size)
 static enum cli_exit read_input(struct produce *produce)
 {
     struct cli *cli = produce->client.cli;
-    const char *path = cli->word_count > 1 ? cli->words[1] : "-";
+    const char *path = input_path(cli);
     struct stat s;
 
     if (produce->format == PRODUCE_WHOLE) return read_whole(produce, path);
@@ -441,7 +456,7 @@ static const struct cli_option options[] = {
                "CODEC",
                "none|gzip|snappy|lz4|zstd",
                "Compression type (default: none)."),
-    CLI_CHOICE("acks", 0, "ACKS", "all|1|0", "Required acknowledgments (default: all)."),
+    CLI_CHOICE("acks", 0, "ACKS", "all|-1|1|0", "Required acknowledgments (default: all)."),
     CLI_FLAG("create", 0, "Let the broker auto-create the topic."),
     CLIENT_OPTIONS,
     CLI_OPTIONS_END,

@@ -36,7 +36,7 @@ struct produce {
     int input_fd;
     int32_t partition;
     bool null_empty, raw;
-    bool warned_separator, warned_windows, warned_early;
+    bool warned_separator, warned_windows, warned_unit;
     uint64_t line_number;
     uint64_t input_bytes; /* 0: not known. */
     uint64_t delivered, failed;
@@ -50,9 +50,9 @@ MUST_USE bool produce_add_header(struct produce *produce, struct record_header h
 /* Counts the result for a queued record, whose key and value have this size. */
 void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t size_bytes);
 
-/* Queue a record; its bytes are copied. Waits while the queue is full. False: it was refused for
- * good, and is counted in `failed`. */
-MUST_USE bool produce_send(struct produce *produce, const struct produce_record *record);
+/* Apply --null-empty and queue the record; its bytes are copied. Waits while the queue is full.
+ * False: it was refused for good, and is counted in `failed`. */
+MUST_USE bool produce_send(struct produce *produce, struct produce_record *record);
 
 /* Make a record of a line of JSON and send it. False: it is none, which was said with its number,
  * or it could not be sent. `line` is NUL-terminated and is overwritten. */

@@ -129,12 +129,12 @@ static bool take_timestamp(struct json_record *r, const struct json_scan_value *
     bool valid = value->string
                      ? timestamp_parse_instant(value->text, clock_wall_ms(), ms) && *ms >= 0
                      : parse_integer(value, INT64_MIN, INT64_MAX, ms);
-    if (!valid)
+    if (!valid || (value->string && strlen(value->text) != value->size))
         return fail_field(r, "timestamp",
                           "must be epoch milliseconds or an ISO 8601 time since 1970");
     r->record.has_timestamp = true;
-    if (!produce->warned_early)
-        produce->warned_early = timestamp_warn_if_early(produce->client.cli, *ms);
+    if (!produce->warned_unit)
+        produce->warned_unit = timestamp_warn_about_unit(produce->client.cli, *ms);
     return true;
 }
 

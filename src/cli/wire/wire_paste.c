@@ -33,7 +33,7 @@ static int take_digits(const char **at, int radix, int count)
 static bool read_hex(const char *at, struct out *out)
 {
     at += strspn(at, HEX_SEPARATORS);
-    if (strncasecmp(at, "0x", 2) == 0) at += 2;
+    if (strncasecmp(at, "0x", 2) == 0 || strncmp(at, "\\x", 2) == 0) at += 2;
     while (*at != '\0') {
         int high = take_digits(&at, 16, 1);
         at += strspn(at, HEX_SEPARATORS);
@@ -56,7 +56,7 @@ static size_t list_filler(const char *at)
     }
     for (size_t i = 0; i < ARRAY_SIZE(words); i++)
         if (strncmp(at, words[i], strlen(words[i])) == 0) return strlen(words[i]);
-    return strspn(at, " \t\r\n,;");
+    return strspn(at, " \t\r\n,;'");
 }
 
 /* Numbers of one byte each. If there are brackets, what is outside them is a declaration. */
@@ -159,9 +159,9 @@ static bool read_as(enum notation notation, const char *text, struct out *out)
     case CHARS_HEX: return wire_paste_characters(text, 16, out);
     case CHARS_DECIMAL: return wire_paste_characters(text, 10, out);
     case CHARS_PLAIN: return wire_paste_characters(text, 0, out);
-    case DUMP_HEX: return wire_paste_dump(text, 16, out);
-    case DUMP_OCTAL: return wire_paste_dump(text, 8, out);
-    case DUMP_DECIMAL: return wire_paste_dump(text, 10, out);
+    case DUMP_HEX: return wire_paste_dump(text, 16, WIRE_PASTE_USUAL, out);
+    case DUMP_OCTAL: return wire_paste_dump(text, 8, WIRE_PASTE_USUAL, out);
+    case DUMP_DECIMAL: return wire_paste_dump(text, 10, WIRE_PASTE_USUAL, out);
     case HEX: return read_hex(text, out);
     case LITERAL: return read_literal(text, out);
     case LIST_DECIMAL: return read_list(text, 10, out);
@@ -176,21 +176,57 @@ static enum notation first_notation(const char *text)
     return strstr(text, "  \\0") != NULL ? CHARS_OCTAL : DUMP_HEX;
 }
 
-const char *wire_paste(const char *text, struct out *out)
+static bool has_frames(const struct out *out)
+{
+    return !out->failed && out->size_bytes > 0 && is_whole_frames(out_so_far(out));
+}
+
+/* True only for whole frames, which makes it safe to guess. */
+static bool read_frames(const char *text, struct out *out)
+{
+    static const int radixes[] = {16, 8, 10};
+    for (enum notation n = first_notation(text); n <= BASE64; n++)
+        if (read_as(n, text, out) && has_frames(out)) return true;
+    for (enum wire_paste_cells cells = WIRE_PASTE_SWAPPED; cells <= WIRE_PASTE_DECIMAL; cells++)
+        for (size_t i = 0; i < ARRAY_SIZE(radixes); i++) {
+            out_reset(out);
+            if (wire_paste_dump(text, radixes[i], cells, out) && has_frames(out)) return true;
+        }
+    return false;
+}
+
+/* Frames in quotes or brackets inside an expression: bytes.fromhex('...'), Out[3]: [...]. */
+static bool read_enclosed(char *text, struct out *out)
+{
+    static const char *const pairs[] = {"''", "\"\"", "``", "[]", "()", "<>"};
+    enum { OUTSIDE_MAX = 28 }; /* More text could be other frames, which must not be dropped. */
+    size_t size = strlen(text);
+    for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
+        char *open =
+            pairs[i][0] == pairs[i][1] ? strchr(text, pairs[i][0]) : strrchr(text, pairs[i][0]);
+        char *close = open == NULL ? NULL : strchr(open + 1, pairs[i][1]);
+        if (close == NULL || size - (size_t)(close - open) > OUTSIDE_MAX) continue;
+        *close = '\0';
+        bool found = read_frames(open + 1, out);
+        *close = pairs[i][1];
+        if (found) return true;
+    }
+    return false;
+}
+
+static const char *read_any(char *text, struct out *out)
 {
     bool rows = wire_paste_has_rows(text);
     bool hex = text[strspn(text, HEX_DIGITS HEX_SEPARATORS)] == '\0';
     enum notation last_fallback = rows ? DUMP_DECIMAL : hex ? HEX : BASE64;
 
     if (text[strspn(text, " \t\r\n")] == '\0') return NULL;
-    /* The second pass accepts records and truncated frames. */
-    for (int pass = 0; pass < 2; pass++) {
-        for (enum notation n = first_notation(text); n <= (pass == 0 ? BASE64 : last_fallback);
-             n++) {
-            bool valid = read_as(n, text, out) && out->size_bytes > 0;
-            if (out->failed) return "out of memory";
-            if (valid && (pass == 1 || is_whole_frames(out_so_far(out)))) return NULL;
-        }
+    if (read_frames(text, out) || read_enclosed(text, out)) return NULL;
+    /* Records and truncated frames. */
+    for (enum notation n = first_notation(text); n <= last_fallback; n++) {
+        bool valid = read_as(n, text, out) && out->size_bytes > 0;
+        if (out->failed) return "out of memory";
+        if (valid) return NULL;
     }
     if (rows)
         return "the rows of this dump do not match its offsets: a row is missing or not in hex";
@@ -198,4 +234,37 @@ const char *wire_paste(const char *text, struct out *out)
     if (strstr(text, "...") != NULL)
         return "the printout is shortened with \"...\"; print all bytes, for example as hex";
     return "the input is text, but not hex, a hex dump, base64, a byte array or a string literal";
+}
+
+/* Drops what a terminal or a web page adds: prompt lines, code fences and no-break spaces. */
+static void copy_clean(const char *at, struct out *out)
+{
+    bool literal = strchr(at, '\\') != NULL; /* There a no-break space is data. */
+    for (bool line_start = true; *at != '\0';) {
+        if (line_start &&
+            (strncmp(at, "$ ", 2) == 0 || strncmp(at, "```", 3) == 0 ||
+             strncmp(at, ">>> ", 4) == 0) &&
+            at[strcspn(at, "\\\r\n")] != '\\') {
+            at += strcspn(at, "\r\n");
+        } else if (!literal && strncmp(at, "\xc2\xa0", 2) == 0) {
+            out_char(out, ' ');
+            at += 2;
+        } else {
+            line_start = *at == '\n' || *at == '\r';
+            out_char(out, *at++);
+        }
+    }
+    out_char(out, '\0');
+}
+
+const char *wire_paste(const char *text, struct out *out)
+{
+    struct out clean;
+    if (read_frames(text, out)) return NULL;
+    out_reset(out);
+    out_init(&clean, out->mem);
+    copy_clean(text, &clean);
+    const char *error = clean.failed ? "out of memory" : read_any(clean.text, out);
+    out_free(&clean);
+    return error;
 }

@@ -11,8 +11,18 @@ bool wire_paste_is_text(struct view input);
  * several a pcap file. Returns NULL, or a static error message. */
 MUST_USE const char *wire_paste(const char *text, struct out *out);
 
+enum wire_paste_cells {
+    WIRE_PASTE_USUAL,   /* Hex or octal. */
+    WIRE_PASTE_SWAPPED, /* xxd -e */
+    WIRE_PASTE_BITS,    /* xxd -b */
+    WIRE_PASTE_DECIMAL, /* od -tu1, od -td1, hexdump -d */
+};
+
 /* The same for dumps with an offset column in this radix only. False: not such a dump. */
-MUST_USE bool wire_paste_dump(const char *text, int radix, struct out *out);
+MUST_USE bool wire_paste_dump(const char *text,
+                              int radix,
+                              enum wire_paste_cells cells,
+                              struct out *out);
 
 /* The same for `od -c` and `hexdump -c`. Radix 0: there is no offset column. */
 MUST_USE bool wire_paste_characters(const char *text, int radix, struct out *out);

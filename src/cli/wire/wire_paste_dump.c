@@ -58,26 +58,68 @@ bool wire_paste_has_rows(const char *text)
     return first_row(text) != NULL;
 }
 
-/* Append the row's bytes, up to its text column. od and hexdump print little-endian words. */
-static void read_row(const struct row *row, struct out *out)
+static bool is_octal(const struct row *row)
 {
-    bool octal = !row->colon && row->group_digits % 3 == 0;
+    return !row->colon && row->group_digits % 3 == 0;
+}
+
+static void put_group(const char *at, size_t size, const struct row *row, struct out *out)
+{
+    uint64_t word = strtoull(at, NULL, is_octal(row) ? 8 : 16);
+    for (size_t i = 0; i < size; i++) {
+        char pair[] = {at[2 * i], at[2 * i + 1], '\0'};
+        out_char(out, (char)(row->colon ? strtoul(pair, NULL, 16) : word >> 8 * i));
+    }
+}
+
+/* Append the row's bytes, up to its text column. od and hexdump print little-endian words. */
+static void read_usual_row(const struct row *row, struct out *out)
+{
+    bool octal = is_octal(row);
     size_t digits_per_byte = octal ? 3 : 2, count = 0;
     for (const char *at = row->data;;) {
         size_t digits = strspn(at, octal ? "01234567" : HEX_DIGITS),
                size = digits / digits_per_byte;
-        if (size == 0 || size > 8 || digits % digits_per_byte != 0 || digits > row->group_digits)
+        if (size == 0 || (size > 8 && !row->colon) || digits % digits_per_byte != 0 ||
+            digits > row->group_digits)
             return;
         if (at[digits] != '\0' && !isspace((uint8_t)at[digits])) return;
-        uint64_t word = strtoull(at, NULL, octal ? 8 : 16);
-        for (size_t i = 0; i < size; i++)
-            out_char(out, (char)(word >> 8 * (row->colon ? size - 1 - i : i)));
+        put_group(at, size, row, out);
         count += size;
         size_t gap = strspn(at + digits, " ");
         at += digits + gap;
         bool wide = !row->colon && digits > 2 && gap == row->gap; /* hexdump -x */
         if (gap != 1 && !wide && !(gap == 2 && count == 8 && digits == 2)) return;
     }
+}
+
+/* Cells that look like those of a hex dump, so the caller has to choose. */
+static void read_other_row(const struct row *row, enum wire_paste_cells cells, struct out *out)
+{
+    const char *at = row->data;
+    int radix = cells == WIRE_PASTE_BITS ? 2 : cells == WIRE_PASTE_SWAPPED ? 16 : 10;
+    while (*at == '-' || isxdigit((uint8_t)*at)) {
+        char *end = NULL;
+        uint64_t word = strtoull(at, &end, radix);
+        size_t digits = (size_t)(end - at), gap = strspn(end, " ");
+        size_t size = radix == 16 ? digits / 2 : digits == 5 ? 2 : 1; /* 5: hexdump -d */
+        if (end == at || size > 8) return;
+        for (size_t i = 0; i < size; i++)
+            out_char(out, (char)(word >> 8 * i));
+        at = end + gap;
+        /* xxd -e aligns a short last word to the right. Other wide gaps precede the text column. */
+        size_t next = strspn(at, HEX_DIGITS);
+        bool last = radix == 16 && digits == 8 && gap + next == 9 && next % 2 == 0;
+        if (radix != 10 && gap != 1 && !last) return;
+    }
+}
+
+static void read_row(const struct row *row, enum wire_paste_cells cells, struct out *out)
+{
+    if (cells == WIRE_PASTE_USUAL)
+        read_usual_row(row, out);
+    else
+        read_other_row(row, cells, out);
 }
 
 /* Expand a "*" line: repeat the last `period` bytes until there are `size`. */
@@ -92,7 +134,10 @@ static bool repeat_row(struct out *out, size_t period, size_t size)
 }
 
 /* Read rows until the offsets start again. Returns the rest of the text; NULL: invalid. */
-static const char *read_block(const char *at, int radix, struct out *out)
+static const char *read_block(const char *at,
+                              int radix,
+                              enum wire_paste_cells cells,
+                              struct out *out)
 {
     size_t base = 0, row_bytes = 0;
     bool repeat = false;
@@ -113,7 +158,7 @@ static const char *read_block(const char *at, int radix, struct out *out)
         if (row.group_digits == 0 && position < out->size_bytes && out->size_bytes - position < 4)
             out->size_bytes = position;
         if (position != out->size_bytes) return NULL;
-        read_row(&row, out);
+        read_row(&row, cells, out);
         row_bytes = out->size_bytes - position;
     }
     return repeat ? NULL : at;
@@ -153,7 +198,7 @@ static void put_captured(struct out *out, struct view packet)
     out_view(out, packet);
 }
 
-bool wire_paste_dump(const char *text, int radix, struct out *out)
+bool wire_paste_dump(const char *text, int radix, enum wire_paste_cells cells, struct out *out)
 {
     struct out block;
     bool capture = false;
@@ -161,7 +206,7 @@ bool wire_paste_dump(const char *text, int radix, struct out *out)
     out_init(&block, out->mem);
     while (at != NULL && *at != '\0' && !out->failed) {
         out_reset(&block);
-        at = read_block(at, radix, &block);
+        at = read_block(at, radix, cells, &block);
         out->failed = block.failed;
         if (at == NULL) break;
         struct view packet = VIEW_EMPTY, payload = out_so_far(&block);
