@@ -171,11 +171,10 @@ static void *call_main(void *argument)
     return NULL;
 }
 
-/* Half of the listener's connections stay available for health checks. */
 static bool start_call(struct console_call *call)
 {
     struct console_http *http = call->http;
-    uint32_t limit = MIN(descriptors_http_connections(descriptors_limit()) / 2, CONSOLE_CALLS_MAX);
+    uint32_t limit = descriptors_console_calls(descriptors_limit());
     pthread_attr_t attributes;
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, APP_STACK_BYTES);

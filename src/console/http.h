@@ -5,8 +5,9 @@
 #include <microhttpd.h>
 
 #include "console/inside.h"
+#include "sys/descriptors.h"
 
-#define CONSOLE_CALLS_MAX 12u
+#define CONSOLE_CALLS_MAX DESCRIPTORS_CONSOLE_CALLS_MAX
 
 struct console_endpoint {
     struct console_http *http;

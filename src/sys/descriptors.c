@@ -9,7 +9,8 @@
 #define PER_PROCESS       16u /* Directory locks, the metadata log, a capture file. */
 #define PER_EVENT_LOOP    2u  /* epoll and eventfd. */
 #define PER_HTTP_LISTENER 4u  /* The socket, its event loop, a file in /proc. */
-#define HTTP_LISTENERS    2u
+#define HTTP_LISTENERS    3u  /* HTTP, HTTPS and the Unix socket. */
+#define PER_CONSOLE_CALL  2u  /* A connection to a broker, or the resolver's sockets. */
 #define FILES_MIN         4u
 #define SOCKETS_MIN       16u
 
@@ -45,12 +46,19 @@ uint32_t descriptors_http_connections(uint32_t limit)
     return MIN(share, 64u);
 }
 
+/* Half of a listener's connections stay available for health checks. */
+uint32_t descriptors_console_calls(uint32_t limit)
+{
+    return MIN(descriptors_http_connections(limit) / 2, DESCRIPTORS_CONSOLE_CALLS_MAX);
+}
+
 /* Files get the smaller share: a closed file can be reopened, while a client has to wait. */
 struct descriptors_budget descriptors_divide(uint32_t limit, uint32_t inherited, uint32_t shards)
 {
     assert(shards > 0);
     uint32_t fixed = inherited + PER_PROCESS + shards * (PER_EVENT_LOOP + DESCRIPTORS_PER_JOB) +
-                     HTTP_LISTENERS * (PER_HTTP_LISTENER + descriptors_http_connections(limit));
+                     HTTP_LISTENERS * (PER_HTTP_LISTENER + descriptors_http_connections(limit)) +
+                     PER_CONSOLE_CALL * descriptors_console_calls(limit);
     uint32_t rest = limit - MIN(limit, fixed);
     uint32_t files = MAX(rest / 4 / shards, FILES_MIN);
     rest -= MIN(rest, files * shards);

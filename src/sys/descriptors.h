@@ -26,6 +26,10 @@ uint32_t descriptors_open_count(void);
 /* Connections that each of the two HTTP listeners may have. */
 uint32_t descriptors_http_connections(uint32_t limit);
 
+/* How many API calls of the web console may run at once. */
+#define DESCRIPTORS_CONSOLE_CALLS_MAX 12u
+uint32_t descriptors_console_calls(uint32_t limit);
+
 /* `inherited` descriptors were open before the first shard started. Both results have a small
  * minimum, so they overcommit a limit that is below the fixed reserves. `shards` > 0. */
 struct descriptors_budget descriptors_divide(uint32_t limit, uint32_t inherited, uint32_t shards);
