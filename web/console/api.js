@@ -105,10 +105,14 @@ export const flatten = (topics) => topics.flatMap((topic) =>
 
 /** @param {Partition[]} partitions @param {number} timestamp @returns {Promise<(partition: Message) => number>} NaN if unknown. */
 export async function offsets(partitions, timestamp, isolationLevel = 0) {
+  /** A broker gets one chunk at a time, so that other clients do not queue behind all of them. @type {Map<number, Promise<Message>>} */
+  const last = new Map();
   const found = await gather(byLeader(partitions).map(async ([leader, led]) => {
     const topics = groupBy(led, (p) => p.topic).map(([name, list]) =>
       ({ name, partitions: list.map(({ partitionIndex }) => ({ partitionIndex, timestamp })) }));
-    return flatten((await kafka("ListOffsets", { replicaId: -1, isolationLevel, topics }, leader)).topics);
+    const response = Promise.resolve(last.get(leader)).then(() => kafka("ListOffsets", { replicaId: -1, isolationLevel, topics }, leader));
+    last.set(leader, response);
+    return flatten((await response).topics);
   }));
   const index = new Map(found.filter((p) => !p.errorCode).map((p) => [`${p.topic}/${p.partitionIndex}`, p.offset]));
   return (p) => index.get(`${p.topic}/${p.partitionIndex}`) ?? NaN;
