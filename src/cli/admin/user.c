@@ -1,4 +1,5 @@
 /* user.c - `dohle user set`, `list` and `delete`: SCRAM credentials. */
+#include <ctype.h>
 #include <unistd.h>
 
 #include "cli/client/talk.h"
@@ -65,7 +66,7 @@ static bool alter(struct talk *talk,
 
 /* ---- set ------------------------------------------------------------------------------------- */
 
-/* Without the line ending. Null: failed, printed. */
+/* Without the line ending and blank lines after it. Null: failed, printed. */
 static struct view read_password(struct cli *cli, struct arena *arena)
 {
     const char *path = cli_value(cli, "password-file");
@@ -81,9 +82,10 @@ static struct view read_password(struct cli *cli, struct arena *arena)
     if (text.null) return text;
     struct view password = sasl_copy(arena, text);
     mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
-    while (password.size > 0 &&
-           (password.data[password.size - 1] == '\n' || password.data[password.size - 1] == '\r'))
-        password.size--;
+    for (uint32_t at = password.size; at > 0 && isspace(password.data[at - 1]); at--)
+        if (password.data[at - 1] == '\n' || password.data[at - 1] == '\r') password.size = at - 1;
+    if (password.size > 0 && (password.data[0] == ' ' || password.data[password.size - 1] == ' '))
+        cli_warn(cli, "the password begins or ends with a space, which is part of it");
     return password;
 }
 

@@ -173,6 +173,24 @@ static bool trim_line(struct produce *produce, struct produce_bytes *line)
     return true;
 }
 
+static void warn_about_line(struct produce *produce, struct produce_bytes line)
+{
+    struct cli *cli = produce->client.cli;
+    if (produce->raw) return;
+    if (line.size == 0 && !produce->null_empty && !produce->warned_blank) {
+        cli_warn(cli, "line %" PRIu64 " is blank; such lines are stored as empty records",
+                 produce->line_number);
+        produce->warned_blank = true;
+    }
+    if (!produce->warned_cr && memchr(line.ptr, '\r', line.size) != NULL) {
+        cli_warn(cli,
+                 "line %" PRIu64
+                 " has a CR without LF, which is stored and does not end the record",
+                 produce->line_number);
+        produce->warned_cr = true;
+    }
+}
+
 static bool take_line(struct produce *produce, struct produce_bytes line)
 {
     struct produce_record record = {.key = produce->key, .partition = produce->partition};
@@ -183,6 +201,7 @@ static bool take_line(struct produce *produce, struct produce_bytes line)
     }
     if (!trim_line(produce, &line)) return false;
     if (produce->format == PRODUCE_JSON) return produce_json(produce, line);
+    warn_about_line(produce, line);
     split_line(produce, line, &record);
     return produce_send(produce, &record);
 }

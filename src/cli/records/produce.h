@@ -36,7 +36,7 @@ struct produce {
     int input_fd;
     int32_t partition;
     bool null_empty, raw;
-    bool warned_separator, warned_windows, warned_unit;
+    bool warned_separator, warned_windows, warned_blank, warned_cr, warned_unit;
     uint64_t line_number;
     uint64_t input_bytes; /* 0: not known. */
     uint64_t delivered, failed;
