@@ -240,6 +240,7 @@ static bool deleting_list(struct deleting *deleting,
         struct delete_acls_response_delete_acls_matching_acl *item =
             &out->matching_acls.items[out->matching_acls.count++];
         wire_struct_defaults(&wire_delete_acls_response_delete_acls_matching_acl_shape, item);
+        item->error_message = VIEW_NULL;
         item->resource_type = entry->resource_type;
         item->resource_name = entry->resource_name;
         item->pattern_type = entry->pattern_type;
