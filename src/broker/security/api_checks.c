@@ -3,7 +3,7 @@
 
 #include "broker/api_error.h"
 #include "broker/security/auth.h"
-#include "broker/security/authorizer.h"
+#include "broker/security/authorizer_inside.h"
 
 static int16_t denial(enum auth_resource resource)
 {
@@ -25,7 +25,10 @@ static bool must_wait_for_acls(const struct api *api, const struct request *clie
 
 int16_t api_checks_authorize(const struct api *api, const struct request *client, const void *in)
 {
-    if (must_wait_for_acls(api, client)) return KAFKA_UNKNOWN_SERVER_ERROR;
+    if (must_wait_for_acls(api, client)) {
+        audit_not_ready(&node_of(client->shard)->authorizer->audit, client);
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    }
     for (uint32_t i = 0; i < api->permission_count; i++) {
         const struct api_permission *needed = &api->permissions[i];
         enum auth_resource resource = (enum auth_resource)needed->resource;

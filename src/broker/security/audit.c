@@ -54,6 +54,16 @@ void audit_change(const struct say *to,
         say(to, SAY_INFO, SAY_IN_AUTHORIZER, "%s %s", verb, acl_text(acl, text));
 }
 
+void audit_not_ready(struct audit *audit, const struct request *request)
+{
+    uint32_t dropped;
+    if (!say_allowed(&audit->not_ready, io_now_ms(request->shard->io), &dropped)) return;
+    say(node_of(request->shard)->say, SAY_WARN, SAY_IN_AUTHORIZER,
+        "rejected %s from %s:%s at %s because the ACLs are not loaded; if this is a controller, add its principal to super.users",
+        request->api->name, field_of(request->principal.type).text,
+        field_of(request->principal.name).text, request->principal.host);
+}
+
 /* Checks whose denial never fails a request by itself. */
 static bool is_optional(int16_t api_key, const struct acl_query *query)
 {

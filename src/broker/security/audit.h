@@ -19,6 +19,7 @@ struct audit_budget {
 struct audit {
     uint64_t seed;
     uint64_t denied_count;
+    struct say_limit not_ready;
     struct audit_budget budgets[AUDIT_BUDGETS];
 };
 
@@ -28,6 +29,9 @@ void audit_decision(struct audit *audit,
                     const struct acl_query *query,
                     const struct authorizer_decision *decision,
                     bool probe);
+
+/* A request was rejected because the ACLs are not loaded. Rate-limited. */
+void audit_not_ready(struct audit *audit, const struct request *request);
 
 /* `verb`: "added" or "removed". */
 void audit_change(const struct say *to,
