@@ -5,19 +5,26 @@
 #include <limits.h>
 #include <stdlib.h>
 
-#include "core/config.h"
 #include "security/java_options.h"
 #include "security/rewrite.h"
 #include "security/sasl/text.h"
 #include "sys/file.h"
 #include "sys/say.h"
+#include "text/out.h"
 
 #define PACKAGE        "org.apache.kafka.common.config.provider."
 #define ALLOWED        "org.apache.kafka.automatic.config.providers"
 #define FILE_MAX_BYTES (1024u * 1024u)
 
+/* For one dynamic config, which is resolved on an event loop. */
+#define DYNAMIC_VARIABLES_MAX  256u
+#define DYNAMIC_READ_MAX_BYTES (4u * FILE_MAX_BYTES)
+
 struct variable {
-    const struct properties *properties;
+    config_lookup *lookup;
+    void *context;
+    bool dynamic;
+    uint32_t count, read_bytes; /* So far. */
     struct arena *arena;
     struct view provider;
     struct view path, key; /* Followed by NUL. */
@@ -28,17 +35,16 @@ struct variable {
 
 static struct view setting(const struct variable *v, const char *suffix)
 {
-    const struct property *property =
-        properties_find(v->properties, sasl_format(v->arena, "config.providers.%.*s.%s",
-                                                   SASL_ARG(v->provider), suffix));
-    return property == NULL ? VIEW_NULL : config_trim(property->value);
+    struct view value = v->lookup(v->context, sasl_format(v->arena, "config.providers.%.*s.%s",
+                                                          SASL_ARG(v->provider), suffix));
+    return value.null ? value : config_trim(value);
 }
 
 /* Compares real paths, so that neither ".." nor a symbolic link leads outside. */
 static bool path_allowed(const struct variable *v, const char *real)
 {
     struct view rest = config_list(setting(v, "param.allowed.paths")), item;
-    if (rest.null) return true;
+    if (rest.null) return !v->dynamic;
     while (config_list_next(&rest, &item)) {
         char root[PATH_MAX];
         struct view below = view_of_string(real);
@@ -53,10 +59,14 @@ static const char *read_file(struct variable *v, const char *path)
 {
     char real[PATH_MAX];
     int error = realpath(path, real) == NULL ? -errno : 0;
-    if (error == 0 && !path_allowed(v, real))
+    bool allowed = error == 0 && path_allowed(v, real);
+    if (v->dynamic && !allowed) /* One message, so that a client cannot probe for files. */
+        return MESSAGE(v, "%s does not exist or is outside the provider's allowed.paths", path);
+    if (error == 0 && !allowed)
         return MESSAGE(v, "%s is outside the provider's allowed.paths", path);
     if (error == 0) error = file_read_all(real, FILE_MAX_BYTES, v->arena, &v->value);
     if (error != 0) return MESSAGE(v, "cannot read %s: %s", path, say_errno(error));
+    v->read_bytes += v->value.size;
     return v->value.size == 0 || sasl_in_range(v->value, 1, 0xff)
                ? NULL
                : MESSAGE(v, "%s has a NUL byte; use UTF-8, not UTF-16", path);
@@ -102,11 +112,31 @@ static const char *from_environment(struct variable *v)
                          : NULL;
 }
 
+static const char *validate_dynamic(const struct variable *v, struct view class)
+{
+    const char *allowlist = view_is(class, PACKAGE "EnvVarConfigProvider")
+                                ? "param.allowlist.pattern"
+                                : "param.allowed.paths";
+    if (v->count >= DYNAMIC_VARIABLES_MAX || v->read_bytes >= DYNAMIC_READ_MAX_BYTES)
+        return "a dynamic config can have at most 256 variables, which read at most 4 MiB";
+    if (!sasl_in_range(sasl_format(v->arena, "%.*s:%.*s", SASL_ARG(v->path), SASL_ARG(v->key)), ' ',
+                       0xff))
+        return "a variable has a control character";
+    if (setting(v, allowlist).size > 0) return NULL;
+    return MESSAGE(
+        v,
+        "config provider variables in dynamic configs need config.providers.%.*s.%s in the configuration file",
+        SASL_ARG(v->provider), allowlist);
+}
+
 static const char *resolve(struct variable *v)
 {
     struct view class = setting(v, "class"), allowed = java_options_property(v->arena, ALLOWED);
     if (!allowed.null && !config_list_has(allowed, class))
         return "the provider's class is not listed in " ALLOWED " of KAFKA_OPTS";
+    const char *error = v->dynamic ? validate_dynamic(v, class) : NULL;
+    if (error != NULL) return error;
+    v->count++;
     if (view_is(class, PACKAGE "FileConfigProvider")) return from_file(v);
     if (view_is(class, PACKAGE "DirectoryConfigProvider")) return from_directory(v);
     if (view_is(class, PACKAGE "EnvVarConfigProvider")) return from_environment(v);
@@ -132,45 +162,75 @@ static bool parse_variable(struct variable *v, struct view *rest)
     return true;
 }
 
-/* What a provider returns is not expanded again. */
-static const char *expand(struct variable *v, struct view providers, struct property *property)
+/* Removes the variable that follows a '$' from `*rest` and sets `v->value`, to "$" if there is
+ * none. */
+static const char *expand_one(struct variable *v, struct view *rest, bool password)
 {
-    const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
-    struct view rest = property->value, done = sasl_until(&rest, '$');
-    while (!rest.null) {
-        struct view after = rest;
-        bool variable = parse_variable(v, &after);
-        v->value = VIEW("$");
-        if (variable && config_list_has(providers, v->provider)) {
-            const char *error = resolve(v);
-            if (error != NULL) return error;
-            rest = after;
-            property->from_provider = true;
-        } else if (variable && def != NULL && def->type == CONFIG_PASSWORD) {
-            return "has a ${PROVIDER:...} variable whose provider is not in config.providers";
-        }
-        struct view literal = sasl_until(&rest, '$');
-        done = sasl_format(v->arena, "%.*s%.*s%.*s", SASL_ARG(done), SASL_ARG(v->value),
-                           SASL_ARG(literal));
+    struct view after = *rest;
+    v->value = VIEW("$");
+    if (!parse_variable(v, &after)) return NULL;
+    if (config_list_has(v->lookup(v->context, VIEW("config.providers")), v->provider)) {
+        *rest = after;
+        return resolve(v);
     }
-    property->value = done;
-    return v->arena->failed ? "out of memory" : NULL;
+    if (v->dynamic)
+        return "config provider variables need their provider in config.providers of the configuration file";
+    return password ? "has a ${PROVIDER:...} variable whose provider is not in config.providers"
+                    : NULL;
+}
+
+/* What a provider returns is not expanded again. */
+static const char *expand(struct variable *v, struct view *value, bool password)
+{
+    const char *error = NULL;
+    struct out out;
+    out_init(&out, v->arena->mem);
+    for (struct view rest = *value; error == NULL;) {
+        struct view literal = sasl_until(&rest, '$');
+        out_format(&out, "%.*s", SASL_ARG(literal));
+        if (rest.null) break;
+        error = expand_one(v, &rest, password);
+        if (error == NULL) out_format(&out, "%.*s", SASL_ARG(v->value));
+    }
+    if (error == NULL)
+        *value = out.size_bytes == 0 ? VIEW("") : sasl_copy(v->arena, out_so_far(&out));
+    if (out.failed || v->arena->failed) error = "out of memory";
+    out_free(&out);
+    return error;
+}
+
+static struct view find_property(void *context, struct view name)
+{
+    const struct property *property = properties_find(context, name);
+    return property == NULL ? VIEW_NULL : property->value;
 }
 
 const char *providers_resolve(struct properties *properties,
                               struct arena *arena,
                               const struct property **failed)
 {
-    const struct property *providers = properties_find(properties, VIEW("config.providers"));
-    struct variable v = {.properties = properties, .arena = arena};
     for (uint32_t i = 0; i < properties->count; i++) {
-        *failed = &properties->items[i];
-        if (!sasl_contains(properties->items[i].value, "${")) continue;
+        struct property *property = &properties->items[i];
+        *failed = property;
+        if (!sasl_contains(property->value, "${")) continue;
+        struct variable v = {.lookup = find_property, .context = properties, .arena = arena};
+        const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
         const char *error =
-            expand(&v, providers == NULL ? VIEW_NULL : providers->value, &properties->items[i]);
+            expand(&v, &property->value, def != NULL && def->type == CONFIG_PASSWORD);
         if (error != NULL) return error;
+        property->from_provider = v.count > 0;
     }
     return NULL;
+}
+
+const char *providers_resolve_dynamic(config_lookup *lookup,
+                                      void *context,
+                                      struct arena *arena,
+                                      struct view *value)
+{
+    struct variable v = {.lookup = lookup, .context = context, .dynamic = true, .arena = arena};
+    if (!sasl_in_range(*value, 1, 0xff)) return "the value has a NUL byte";
+    return expand(&v, value, true);
 }
 
 bool providers_setting(struct view name)
@@ -181,10 +241,10 @@ bool providers_setting(struct view name)
            view_is(name, "param.allowlist.pattern");
 }
 
-const char *providers_validate_dynamic(struct view value)
+bool providers_has_variable(struct view value)
 {
     for (struct view rest = value; (void)sasl_until(&rest, '$'), !rest.null;)
         if (sasl_skip(&rest, "{") && sasl_contains(sasl_until(&rest, '}'), ":") && !rest.null)
-            return "config provider variables are resolved only in the configuration file";
-    return NULL;
+            return true;
+    return false;
 }

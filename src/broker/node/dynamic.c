@@ -127,7 +127,8 @@ struct view dynamic_judge(void *context, struct view resource, struct view name,
         if (view_is(resource, id)) return VIEW_NULL;
         return broker_text(call->client, "unexpected broker id, expected %s", id);
     }
-    const char *why = sasl_node_validate(call->arena, name, value);
+    struct view resolved = value;
+    const char *why = sasl_node_validate(node, call->arena, name, &resolved);
     if (why == NULL) why = judge_value(node, name, value);
     if (why == NULL) return VIEW_NULL;
     return broker_text(call->client, "%.*s: %s", (int)name.size, (const char *)name.data, why);

@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
+#include "broker/security/config_variables.h"
 #include "gen/config_table.h"
 #include "security/providers.h"
 
@@ -15,10 +16,22 @@ struct ignored_configs {
     struct say_limit limits[CONFIG_COUNT + 1];
 };
 
+/* Why a broker config that defines or uses a config provider has no effect, or NULL. */
+static const char *provider_problem(const struct node *node,
+                                    const struct image_config *config,
+                                    struct arena *arena)
+{
+    struct view value = config->value;
+    if (view_is(config->name, "config.providers") || providers_setting(config->name))
+        return "accepted but ignored: config providers are defined only in the configuration file";
+    return config_variables_resolve(node, arena, config->name, &value);
+}
+
 static void report_config(struct ignored_configs *state,
                           enum config_scope scope,
                           struct view resource,
-                          const struct image_config *config)
+                          const struct image_config *config,
+                          struct arena *arena)
 {
     static const char *const kinds[] = {
         [CONFIG_BROKER] = "broker", [CONFIG_TOPIC] = "topic", [CONFIG_GROUP] = "group"};
@@ -37,9 +50,11 @@ static void report_config(struct ignored_configs *state,
         reason = "a change takes effect only when its listener next opens";
         effect = CONFIG_EFFECT_UNSAFE;
     }
-    if (scope == CONFIG_BROKER && providers_validate_dynamic(config->value) != NULL) {
+    const char *problem =
+        scope == CONFIG_BROKER ? provider_problem(state->node, config, arena) : NULL;
+    if (problem != NULL) {
         verdict = "";
-        reason = providers_validate_dynamic(config->value);
+        reason = problem;
         effect = CONFIG_EFFECT_UNSAFE;
     }
     if (effect == CONFIG_EFFECT_NORMAL) return;
@@ -80,9 +95,13 @@ static void report_resource(struct ignored_configs *state,
     default: return;
     }
     if (!applies_here(state->node, now)) return;
-    for (uint32_t i = 0; i < now->count; i++)
-        if (!view_equal(image_config(before, now->items[i].name), now->items[i].value))
-            report_config(state, scope, now->resource, &now->items[i]);
+    for (uint32_t i = 0; i < now->count; i++) {
+        if (view_equal(image_config(before, now->items[i].name), now->items[i].value)) continue;
+        struct arena arena;
+        arena_init(&arena, state->node->mem, 0);
+        report_config(state, scope, now->resource, &now->items[i], &arena);
+        arena_free(&arena);
+    }
 }
 
 static void image_changed(struct image_watch *watch, const struct image_change *change)

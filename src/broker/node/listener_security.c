@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "broker/node/listener_tls.h"
+#include "broker/security/config_variables.h"
 #include "broker/security/sasl_node.h"
 #include "core/config.h"
 #include "core/step.h"
@@ -56,7 +57,7 @@ static const char *stored_config_error(const struct node *node, const struct ima
     const struct config_def *def = config_find(CONFIG_BROKER, config->name);
     bool invalid = def != NULL && def->honoured != CONFIG_IGNORED &&
                    config_check(def, config->value) != CONFIG_OK;
-    return invalid ? providers_validate_dynamic(config->value) : NULL;
+    return invalid && providers_has_variable(config->value) ? CONFIG_VARIABLES_UNSUPPORTED : NULL;
 }
 
 static bool check_resource(const struct node *node, const char *id)

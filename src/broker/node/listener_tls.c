@@ -8,6 +8,7 @@
 
 #include "broker/broker.h"
 #include "broker/node/listening.h"
+#include "broker/security/config_variables.h"
 #include "core/config.h"
 #include "core/step.h"
 #include "net/transport.h"
@@ -43,29 +44,43 @@ struct source {
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
+static struct view dynamic_value(const struct source *source, struct view name)
+{
+    struct view value = listening_dynamic_setting(source->node, name);
+    for (uint32_t i = 0; i < source->override_count; i++)
+        if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
+    return value;
+}
+
 static struct view lookup(const struct source *source, const char *text)
 {
     const struct node_options *options = &source->node->options;
-    struct view name = view_of_string(text), value = listening_dynamic_setting(source->node, name);
-    for (uint32_t i = 0; i < source->override_count; i++)
-        if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
+    struct view name = view_of_string(text), value = dynamic_value(source, name);
     if (value.null) value = options->setting(options->setting_context, name);
     return value.null ? value : config_trim(value);
 }
 
-static struct tls_settings settings_of(const struct source *source, const struct entry *entry)
+struct entry_settings {
+    struct tls_settings tls;
+    bool variable[TLS_SETTING_COUNT]; /* A dynamic config with a config provider variable. */
+};
+
+static struct entry_settings settings_of(const struct source *source, const struct entry *entry)
 {
-    struct tls_settings settings = {
-        .io = source->node->io, .server = entry->server, .client = entry->client};
+    struct entry_settings settings = {
+        .tls = {.io = source->node->io, .server = entry->server, .client = entry->client}
+    };
     for (int i = 0; i < TLS_SETTING_COUNT; i++) {
-        char name[NODE_NAME_BYTES + 64];
-        (void)snprintf(name, sizeof(name), "listener.name.%s.%s", entry->name, tls_setting_name(i));
-        for (char *c = name; *c != '\0'; c++)
+        char full[NODE_NAME_BYTES + 64];
+        const char *name = full;
+        (void)snprintf(full, sizeof(full), "listener.name.%s.%s", entry->name, tls_setting_name(i));
+        for (char *c = full; *c != '\0'; c++)
             *c = (char)tolower((unsigned char)*c);
-        settings.values[i] = lookup(source, name);
         /* On SASL_SSL, Kafka reads ssl.client.auth only with the listener prefix. */
-        if (settings.values[i].null && !(entry->sasl && i == TLS_CLIENT_AUTH))
-            settings.values[i] = lookup(source, tls_setting_name(i));
+        if (lookup(source, full).null && !(entry->sasl && i == TLS_CLIENT_AUTH))
+            name = tls_setting_name(i);
+        settings.tls.values[i] = lookup(source, name);
+        settings.variable[i] = providers_has_variable(dynamic_value(source, view_of_string(name)));
     }
     return settings;
 }
@@ -133,16 +148,43 @@ static bool provide(struct shard *shard, struct view listener, struct tls_contex
     return protocol >= 0 && !listener_uses_tls(protocol);
 }
 
-/* Kafka may have stored one. Its text would be reported as a wrong password or a missing file. */
-static void explain_variable(const struct tls_settings *settings, struct tls_error *error)
+static bool resolve_variables(const struct node *node,
+                              struct entry_settings *settings,
+                              struct arena *arena,
+                              struct tls_error *error)
 {
-    for (int i = 0; i < TLS_RELOADABLE_COUNT; i++) {
-        const char *reason = providers_validate_dynamic(settings->values[i]);
-        if (reason != NULL)
-            (void)snprintf(error->text, sizeof(error->text),
-                           "%s: %s, for the providers in config.providers", tls_setting_name(i),
-                           reason);
+    for (int i = 0; i < TLS_SETTING_COUNT; i++) {
+        if (!settings->variable[i]) continue;
+        struct view *value = &settings->tls.values[i];
+        const char *name = tls_setting_name(i);
+        const char *reason = config_variables_resolve(node, arena, view_of_string(name), value);
+        if (reason != NULL) {
+            (void)snprintf(error->text, sizeof(error->text), "%s: %s", name, reason);
+            return false;
+        }
+        *value = config_trim(*value);
     }
+    settings->tls.hide_locations =
+        settings->variable[TLS_KEYSTORE_LOCATION] || settings->variable[TLS_TRUSTSTORE_LOCATION];
+    return true;
+}
+
+/* A new reference: to `old` if its settings and files are unchanged. NULL: see `error`. */
+static struct tls_context *context_of(const struct source *source,
+                                      const struct entry *entry,
+                                      struct tls_context *old,
+                                      struct tls_error *error)
+{
+    struct entry_settings settings = settings_of(source, entry);
+    struct tls_context *context = NULL;
+    struct arena arena;
+    arena_init(&arena, source->node->mem, 0);
+    if (resolve_variables(source->node, &settings, &arena, error))
+        context = old != NULL && tls_context_is_current(old, &settings.tls)
+                      ? tls_context_hold(old)
+                      : tls_context_new(&settings.tls, error);
+    arena_free(&arena);
+    return context;
 }
 
 /* A new reference to the context that the entry should have, or NULL and the reason. */
@@ -151,13 +193,12 @@ static struct tls_context *load(const struct source *source,
                                 struct tls_context *old,
                                 char why[LISTENERS_FAULT_BYTES])
 {
-    struct tls_settings settings = settings_of(source, entry);
     struct tls_error error;
     const char *stage = "";
-    if (old != NULL && tls_context_is_current(old, &settings)) return tls_context_hold(old);
+    struct tls_context *next = context_of(source, entry, old, &error);
+    if (old != NULL && next == old) return next;
     /* Stored dynamic settings may be several rotations ahead of the static ones. */
     if (source->node->process->state < PROCESS_SERVING) old = NULL;
-    struct tls_context *next = tls_context_new(&settings, &error);
     bool ok = next != NULL && (old == NULL || tls_context_may_replace(old, next, &error));
     if (ok && old != NULL && entry->inter_broker) {
         stage = self_check_failed;
@@ -168,7 +209,6 @@ static struct tls_context *load(const struct source *source,
                  tls_context_can_connect(next, old, &error);
     }
     if (ok) return next;
-    if (next == NULL) explain_variable(&settings, &error);
     (void)snprintf(why, LISTENERS_FAULT_BYTES, "listener %s: %s%.370s", entry->name, stage,
                    error.text);
     return tls_context_release(next);
@@ -180,7 +220,7 @@ static void log_loaded(const struct source *source, const struct entry *entry)
     struct tls_certificate about;
     struct view auth = lookup(source, "ssl.client.auth");
     if (entry->sasl && !auth.null && !view_is(auth, "none") &&
-        settings_of(source, entry).values[TLS_CLIENT_AUTH].null)
+        settings_of(source, entry).tls.values[TLS_CLIENT_AUTH].null)
         say(node->say, SAY_WARN, SAY_IN_CONFIG,
             "listener %s: on SASL_SSL, ssl.client.auth applies only with the prefix listener.name.NAME.",
             entry->name);
@@ -274,8 +314,8 @@ static bool changes_only_stores(const struct source *source,
                                 const struct entry *entry,
                                 char why[LISTENERS_FAULT_BYTES])
 {
-    struct tls_settings before = settings_of(&(struct source){.node = source->node}, entry);
-    struct tls_settings after = settings_of(source, entry);
+    struct tls_settings before = settings_of(&(struct source){.node = source->node}, entry).tls;
+    struct tls_settings after = settings_of(source, entry).tls;
     for (int i = TLS_RELOADABLE_COUNT; i < TLS_SETTING_COUNT; i++) {
         if (before.values[i].null == after.values[i].null &&
             view_equal(before.values[i], after.values[i]))

@@ -2,9 +2,9 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "broker/security/config_variables.h"
 #include "broker/security/sasl_inside.h"
 #include "core/config.h"
-#include "security/providers.h"
 
 struct sasl_listener *sasl_node_listener(const struct process *process, struct view name)
 {
@@ -42,20 +42,23 @@ static struct view lookup(void *context, struct view name)
     if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY)
         return options->setting != NULL ? options->setting(options->setting_context, name)
                                         : VIEW_NULL;
-    const char *error = sasl_node_validate(source->settings.arena, name, value);
+    const char *error = sasl_node_validate(source->node, source->settings.arena, name, &value);
     if (error != NULL)
         (void)snprintf(source->settings.error, sizeof(source->settings.error), "%.*s: %s",
                        SASL_ARG(name), error);
     return config_normalize(def, value);
 }
 
-const char *sasl_node_validate(struct arena *arena, struct view name, struct view value)
+const char *sasl_node_validate(const struct node *node,
+                               struct arena *arena,
+                               struct view name,
+                               struct view *value)
 {
     const struct config_def *def = config_resolve(CONFIG_BROKER, name);
-    if (def == NULL || value.null) return NULL;
-    const char *error = providers_validate_dynamic(value);
+    if (def == NULL || value->null) return NULL;
+    const char *error = config_variables_resolve(node, arena, name, value);
     if (error != NULL) return error;
-    return view_is(config_name(def), "sasl.jaas.config") ? jaas_parse_entry(arena, value).error
+    return view_is(config_name(def), "sasl.jaas.config") ? jaas_parse_entry(arena, *value).error
                                                          : NULL;
 }
 

@@ -24,8 +24,12 @@ const char *sasl_node_check(const struct node *node,
                             uint32_t count,
                             struct arena *arena);
 
-/* Why a dynamic broker config cannot have this value, or NULL. Any thread. */
-const char *sasl_node_validate(struct arena *arena, struct view name, struct view value);
+/* Why a dynamic broker config cannot have this value, or NULL. Resolves its config provider
+ * variables into the arena. Any shard. */
+const char *sasl_node_validate(const struct node *node,
+                               struct arena *arena,
+                               struct view name,
+                               struct view *value);
 
 /* Totals of inbound authentications over all listeners. Any thread. */
 struct sasl_node_stats {

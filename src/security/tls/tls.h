@@ -65,6 +65,7 @@ struct tls_settings {
     struct io *io;                         /* Reads the stores. NULL in commands. */
     bool server;                           /* A key is required. */
     bool client;                           /* Without a truststore, the system's CAs are trusted. */
+    bool hide_locations;                   /* Errors do not quote the paths of the stores. */
     /* What only librdkafka's properties express. NULL or false: unused. */
     const char *ca_directory;
     const char *crl_file;

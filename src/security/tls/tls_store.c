@@ -191,8 +191,10 @@ static bool load(const struct tls_settings *settings,
     OPENSSL_clear_free(file.bytes, file.size);
     if (problem == NULL) problem = check_contents(out, kind);
     char path[256];
-    return problem == NULL || tls_fail(error, "%s: %s: %s", tls_setting_name(kind->location),
-                                       say_bytes(location, path, sizeof(path)), problem);
+    return problem == NULL ||
+           tls_fail(error, "%s: %s: %s", tls_setting_name(kind->location),
+                    settings->hide_locations ? "[hidden]" : say_bytes(location, path, sizeof(path)),
+                    problem);
 }
 
 bool tls_store_load_keys(const struct tls_settings *settings,
