@@ -99,7 +99,8 @@ static enum cli_exit collect_set(struct start *start)
     };
     enum cli_exit code = CLI_OK;
     if (start->test.on && start->cluster.count == 0)
-        code = add_set(start, "listeners=PLAINTEXT://127.0.0.1:0");
+        code = add_set(start, start->secure != NULL ? "listeners=SASL_SSL://127.0.0.1:0"
+                                                    : "listeners=PLAINTEXT://127.0.0.1:0");
     for (size_t i = 0; start->test.on && i < ARRAY_SIZE(quick) && code == CLI_OK; i++)
         code = add_set(start, quick[i]);
     for (size_t i = 0; start->secure != NULL && i < START_SECURE_SETTINGS && code == CLI_OK; i++)
@@ -131,7 +132,7 @@ static enum cli_exit open_node(struct start *start)
     if (code != CLI_OK) return code;
     if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
     if (start->cluster.count > 0 && !start->cluster.formatted) options.format = &first_start;
-    if (start->secure != NULL) options.format = &start->secure->format;
+    if (start->secure != NULL && !start->cluster.formatted) options.format = &start->secure->format;
     options.ios = start->ios;
     options.shard_count = start->shard_count;
     start->node = node_start(&options);
@@ -268,8 +269,10 @@ static enum cli_exit put_ready_json(struct start *start)
     struct out *out = &start->cli->out;
     struct io_address address;
     node_address(start->node, &address);
+    char bootstrap[sizeof(address.host) + 8];
+    (void)snprintf(bootstrap, sizeof(bootstrap), "%s:%u", address.host, address.port);
     if (start->secure != NULL &&
-        start_secure_write(start->cli, start->secure, start->test.directory, &address) != CLI_OK)
+        start_secure_write(start->cli, start->secure, start->test.directory, bootstrap) != CLI_OK)
         return CLI_FAILED;
     out_format(out, "{\"ready\":true,\"bootstrap\":\"%s:%u\",\"port\":%u,\"pid\":%d,\"node\":%d",
                address.host, address.port, address.port, (int)getpid(), start->settings.node_id);
@@ -416,10 +419,9 @@ static enum cli_exit begin_test(struct start *start)
         .run_node = run_cluster_node,
     };
     if (cli_has(cli, "secure")) {
-        if (count > 0 || !cli_has(cli, "test"))
-            return (enum cli_exit)cli_fail(cli, CLI_USAGE,
-                                           "--secure goes with --test, without --nodes");
-        start->secure = start_secure_new(&start->config);
+        if (!cli_has(cli, "test"))
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--secure goes with --test");
+        start->cluster.secure = start->secure = start_secure_new(&start->config);
         if (start->secure == NULL)
             return (enum cli_exit)cli_fail(cli, CLI_FAILED, "OpenSSL could not generate the keys");
     }

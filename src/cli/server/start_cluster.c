@@ -84,8 +84,15 @@ static int run_member(struct start_cluster *cluster, const struct start_member *
         (void)snprintf(voters + strlen(voters), sizeof(voters) - strlen(voters),
                        "%s%d@127.0.0.1:%u", i > 0 ? "," : "", i + 1, cluster->members[i].ports[1]);
     add_setting(&out, "node.id=%d", id);
-    add_setting(&out, "listeners=PLAINTEXT://127.0.0.1:%u,CONTROLLER://127.0.0.1:%u",
-                member->ports[0], member->ports[1]);
+    add_setting(&out, "listeners=%s://127.0.0.1:%u,CONTROLLER://127.0.0.1:%u",
+                cluster->secure != NULL ? "SASL_SSL" : "PLAINTEXT", member->ports[0],
+                member->ports[1]);
+    if (cluster->secure != NULL) {
+        add_setting(&out, "listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL");
+        add_setting(&out, "sasl.mechanism.controller.protocol=PLAIN");
+        add_setting(&out, "listener.name.controller.plain.sasl.jaas.config=%s",
+                    cluster->secure->jaas);
+    }
     add_setting(&out, "controller.listener.names=CONTROLLER");
     add_setting(&out, "controller.quorum.voters=%s", voters);
     /* Node 1 wins the first election without waiting long or splitting the vote. */
@@ -335,12 +342,18 @@ static const char *reserved_setting(const struct settings *settings)
     return NULL;
 }
 
-static void put_ready(const struct start_cluster *cluster)
+static enum cli_exit put_ready(const struct start_cluster *cluster)
 {
     struct out *out = &cluster->cli->out;
-    out_text(out, "{\"ready\":true,\"bootstrap\":\"");
+    char bootstrap[START_NODES_MAX * 20] = "";
     for (int i = 0; i < cluster->count; i++)
-        out_format(out, "%s127.0.0.1:%u", i > 0 ? "," : "", cluster->members[i].ports[0]);
+        (void)snprintf(bootstrap + strlen(bootstrap), sizeof(bootstrap) - strlen(bootstrap),
+                       "%s127.0.0.1:%u", i > 0 ? "," : "", cluster->members[i].ports[0]);
+    if (cluster->secure != NULL &&
+        start_secure_write(cluster->cli, cluster->secure, cluster->test->directory, bootstrap) !=
+            CLI_OK)
+        return CLI_FAILED;
+    out_format(out, "{\"ready\":true,\"bootstrap\":\"%s", bootstrap);
     out_format(out, "\",\"pid\":%d,\"cluster\":\"%s\",\"nodes\":[", (int)getpid(), cluster->id);
     for (int i = 0; i < cluster->count; i++) {
         const struct start_member *member = &cluster->members[i];
@@ -350,8 +363,10 @@ static void put_ready(const struct start_cluster *cluster)
         out_char(out, '}');
     }
     out_char(out, ']');
+    if (cluster->secure != NULL) start_secure_put_ready(cluster->secure, out);
     start_test_finish_ready(cluster->cli, cluster->test, cluster->settings, cluster->exec_us);
     start_put_ready_lines(cluster->cli);
+    return CLI_OK;
 }
 
 static enum cli_exit serve(struct start_cluster *cluster)
@@ -364,7 +379,7 @@ static enum cli_exit serve(struct start_cluster *cluster)
     if (error == NULL) error = start_cluster_create_topics(cluster);
     if (cluster->ending) return CLI_OK;
     if (error != NULL) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);
-    put_ready(cluster);
+    if (put_ready(cluster) != CLI_OK) return CLI_FAILED;
     while (cli_flush(cli) == CLI_OK) {
         if (!read_line(cluster, line)) return CLI_OK;
         cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
@@ -386,7 +401,11 @@ enum cli_exit start_cluster_run(struct start_cluster *cluster)
     if (!prepare(cluster))
         return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not prepare the cluster: %s",
                                        strerror(errno));
-    enum cli_exit code = serve(cluster);
+    enum cli_exit code = cluster->secure == NULL
+                             ? CLI_OK
+                             : start_secure_client(cli, cluster->secure, &cluster->security);
+    if (code == CLI_OK) code = serve(cluster);
+    client_security_close(&cluster->security);
     for (int i = 0; i < cluster->count; i++) /* All at once, so that none logs the others' end. */
         if (cluster->members[i].pid != 0) (void)kill(cluster->members[i].pid, SIGSTOP);
     for (int i = 0; i < cluster->count; i++)

@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "cli/server/start.h"
+#include "cli/server/start_secure.h"
 
 #define START_NODES_MAX       9
 #define START_CLUSTER_WAIT_MS 60000 /* For the startup and for each command. */
@@ -25,12 +26,14 @@ struct start_cluster {
     struct cli *cli;
     const struct start_test *test;
     const struct settings *settings; /* The user's. */
+    struct start_secure *secure;     /* NULL without --secure. */
     int64_t exec_us;
     int count;
     /* Runs a node in the child, with these further settings (NULL ends them). Returns its exit
      * code. */
     int (*run_node)(struct start_cluster *cluster, const char *directory, const char *const *set);
 
+    struct client_security security; /* Of the admin requests. */
     char id[LOG_CLUSTER_ID_MAX];
     struct start_member members[START_NODES_MAX]; /* By node id - 1. */
     int signals;                                  /* A signalfd. */

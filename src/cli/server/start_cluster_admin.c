@@ -154,7 +154,8 @@ static const char *with_admin(struct start_cluster *cluster,
                               struct goal goal)
 {
     struct admin admin = {
-        .cluster = cluster, .dial = {.fd = -1, .mem = cluster->cli->mem}
+        .cluster = cluster,
+        .dial = {.fd = -1, .mem = cluster->cli->mem, .security = &cluster->security}
     };
     arena_init(&admin.arena, cluster->cli->mem, 0);
     const char *error = work(&admin, &goal);

@@ -81,8 +81,10 @@ static const char *pem(struct arena *arena, const X509 *certificate, const EVP_P
 static void make_settings(struct start_secure *secure, const struct identity *server)
 {
     struct arena *arena = secure->arena;
+    secure->jaas = TEXT(
+        arena, "PlainLoginModule required username=" USER " password=\"%s\" user_" USER "=\"%s\";",
+        secure->password, secure->password);
     const char *const set[START_SECURE_SETTINGS] = {
-        "listeners=SASL_SSL://127.0.0.1:0",
         "ssl.keystore.type=PEM",
         TEXT(arena, "ssl.keystore.key=%s", pem(arena, NULL, server->key)),
         TEXT(arena, "ssl.keystore.certificate.chain=%s", pem(arena, server->certificate, NULL)),
@@ -90,11 +92,7 @@ static void make_settings(struct start_secure *secure, const struct identity *se
         TEXT(arena, "ssl.truststore.certificates=%s", secure->ca),
         "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN",
         "sasl.mechanism.inter.broker.protocol=PLAIN",
-        TEXT(
-            arena,
-            "listener.name.sasl_ssl.plain.sasl.jaas.config=PlainLoginModule required username=" USER
-            " password=\"%s\" user_" USER "=\"%s\";",
-            secure->password, secure->password),
+        TEXT(arena, "listener.name.sasl_ssl.plain.sasl.jaas.config=%s", secure->jaas),
         TEXT(arena, "delegation.token.secret.key=%s",
              sasl_string(sasl_base64(arena, sasl_random(arena, 32)))),
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -142,20 +140,34 @@ static enum cli_exit write_file(struct cli *cli, struct view path, const char *t
 enum cli_exit start_secure_write(struct cli *cli,
                                  struct start_secure *secure,
                                  const char *directory,
-                                 const struct io_address *address)
+                                 const char *bootstrap)
 {
     secure->ca_path = sasl_format(secure->arena, "%s/ca.pem", directory);
     secure->config_path = sasl_format(secure->arena, "%s/client.properties", directory);
     const char *config =
         TEXT(secure->arena,
-             "bootstrap.servers=%s:%u\nsecurity.protocol=SASL_SSL\n"
+             "bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\n"
              "ssl.truststore.type=PEM\nssl.truststore.location=%s\nsasl.mechanism=" MECHANISM "\n"
              "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
              "username=\"" USER "\" password=\"%s\";\n",
-             address->host, address->port, sasl_string(secure->ca_path), secure->password);
+             bootstrap, sasl_string(secure->ca_path), secure->password);
     if (secure->arena->failed) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "out of memory");
     enum cli_exit code = write_file(cli, secure->ca_path, secure->ca);
     return code == CLI_OK ? write_file(cli, secure->config_path, config) : code;
+}
+
+enum cli_exit start_secure_client(struct cli *cli,
+                                  const struct start_secure *secure,
+                                  struct client_security *out)
+{
+    struct property items[] = {
+        {.name = VIEW("security.protocol"), .value = VIEW("SASL_SSL")            },
+        {.name = VIEW("ssl.ca.pem"),        .value = view_of_string(secure->ca)  },
+        {.name = VIEW("sasl.mechanism"),    .value = VIEW("PLAIN")               },
+        {.name = VIEW("sasl.jaas.config"),  .value = view_of_string(secure->jaas)},
+    };
+    struct client_config config = {.given.items = items, .given.count = ARRAY_SIZE(items)};
+    return client_security_open(cli, &config, secure->arena, out);
 }
 
 void start_secure_put_ready(const struct start_secure *secure, struct out *out)

@@ -3,11 +3,10 @@
 #pragma once
 
 #include "broker/raft/raft_format.h"
-#include "cli/cli.h"
+#include "cli/client/client_security.h"
 #include "gen/user_scram_credential_record.h"
-#include "io/io.h"
 
-#define START_SECURE_SETTINGS 12u
+#define START_SECURE_SETTINGS 11u
 
 struct start_secure {
     struct arena *arena;
@@ -15,6 +14,7 @@ struct start_secure {
     struct node_format format;              /* Has the user's SCRAM credentials. */
     struct user_scram_credential_record credentials[2];
     const char *password, *ca;
+    const char *jaas; /* The PLAIN entry of a listener. */
     struct view ca_path, config_path;
 };
 
@@ -25,7 +25,12 @@ MUST_USE struct start_secure *start_secure_new(struct arena *arena);
 MUST_USE enum cli_exit start_secure_write(struct cli *cli,
                                           struct start_secure *secure,
                                           const char *directory,
-                                          const struct io_address *address);
+                                          const char *bootstrap);
+
+/* The super user's side of a connection; otherwise as client_security_open(). */
+MUST_USE enum cli_exit start_secure_client(struct cli *cli,
+                                           const struct start_secure *secure,
+                                           struct client_security *out);
 
 /* Appends the member "security" to the ready line. */
 void start_secure_put_ready(const struct start_secure *secure, struct out *out);
