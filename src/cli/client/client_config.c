@@ -42,7 +42,9 @@ static const char *const credentials[] = {
     "sasl.oauthbearer.token.endpoint.url", "ssl.cipher.suites", "ssl.keystore.key", "ssl.keystore.type",
     "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.certificate.chain",
     "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
-    "ssl.truststore.certificates",
+    "ssl.truststore.certificates", "sasl.oauthbearer.assertion.algorithm", "sasl.oauthbearer.assertion.claim.*",
+    "sasl.oauthbearer.assertion.file", "sasl.oauthbearer.assertion.template.file",
+    "sasl.oauthbearer.assertion.private.key.file", "sasl.oauthbearer.assertion.private.key.passphrase",
 };
 
 /* Java's name, librdkafka's name. */

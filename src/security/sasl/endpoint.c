@@ -1,6 +1,7 @@
 /* endpoint.c - reads the JWKS and token endpoints, with libcurl unless they are files. */
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
+#include <errno.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -38,42 +39,65 @@ static bool load_curl(struct sasl_settings *settings, const char *name, struct e
            sasl_settings_fail(settings, "%s needs the package libcurl4: %s", name, error);
 }
 
+static bool has_trust_store(const struct tls_settings *tls)
+{
+    return !tls->values[TLS_TRUSTSTORE_LOCATION].null ||
+           !tls->values[TLS_TRUSTSTORE_CERTIFICATES].null;
+}
+
+/* A part that is not configured leaves `pem` unchanged. */
+static bool export_part(const struct tls_context *context,
+                        enum tls_part part,
+                        struct arena *arena,
+                        struct view *pem)
+{
+    int fd = memfd_create("store", MFD_CLOEXEC);
+    if (fd < 0) return false;
+    int result = tls_context_export(context, part, fd);
+    if (result == 0) result = file_read_descriptor(fd, SASL_FILE_MAX_BYTES, arena, pem);
+    (void)close(fd);
+    return result == 0 || result == -ENOENT;
+}
+
 /* libcurl reads only PEM. */
-static bool convert_trust_store(struct sasl_settings *settings,
-                                const struct tls_settings *tls,
-                                struct view *pem)
+static bool convert_stores(struct sasl_settings *settings,
+                           const struct tls_settings *tls,
+                           struct endpoint *out)
 {
     struct tls_error error;
     struct tls_context *context = tls_context_new(tls, &error);
     if (context == NULL) return sasl_settings_fail(settings, "OAuth endpoint: %s", error.text);
-    int fd = memfd_create("truststore", MFD_CLOEXEC);
-    bool converted = fd >= 0 && tls_context_export(context, TLS_PART_TRUST, fd) == 0 &&
-                     file_read_descriptor(fd, SASL_FILE_MAX_BYTES, settings->arena, pem) == 0;
-    if (fd >= 0) (void)close(fd);
+    bool converted = export_part(context, TLS_PART_TRUST, settings->arena, &out->ca) &&
+                     export_part(context, TLS_PART_KEY, settings->arena, &out->key) &&
+                     export_part(context, TLS_PART_CHAIN, settings->arena, &out->chain);
     (void)tls_context_release(context);
-    return converted ||
-           sasl_settings_fail(settings, "OAuth endpoint: could not convert the truststore to PEM");
+    if (!converted)
+        return sasl_settings_fail(settings, "OAuth endpoint: could not convert the stores to PEM");
+    return !out->ca.null || !has_trust_store(tls) ||
+           sasl_settings_fail(settings, "OAuth endpoint: the truststore has no certificate");
 }
 
 /* Kafka takes the TLS settings of these endpoints from the JAAS options, or else from the JVM. */
-static bool read_trust_store(struct sasl_settings *settings, struct endpoint *out)
+static bool read_stores(struct sasl_settings *settings, struct endpoint *out)
 {
     struct tls_settings tls = {.client = true};
     struct view *values = tls.values;
+    bool any = false;
     for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++) {
         values[i] = jaas_option(&settings->jaas, JAAS_OAUTHBEARER, tls_setting_name(i));
-        if (!values[i].null && (i < TLS_TRUSTSTORE_TYPE || i > TLS_TRUSTSTORE_CERTIFICATES))
+        any = any || !values[i].null;
+        if (!values[i].null && i > TLS_TRUSTSTORE_CERTIFICATES)
             return sasl_settings_fail(settings, "the JAAS option %s is not supported",
                                       tls_setting_name(i));
     }
-    if (values[TLS_TRUSTSTORE_LOCATION].null && values[TLS_TRUSTSTORE_CERTIFICATES].null) {
+    if (!has_trust_store(&tls)) {
         values[TLS_TRUSTSTORE_LOCATION] =
             java_options_property(settings->arena, "javax.net.ssl.trustStore");
         values[TLS_TRUSTSTORE_PASSWORD] =
             java_options_property(settings->arena, "javax.net.ssl.trustStorePassword");
-        if (values[TLS_TRUSTSTORE_LOCATION].null) return true;
+        if (!has_trust_store(&tls)) values[TLS_TRUSTSTORE_PASSWORD] = VIEW_NULL;
     }
-    return convert_trust_store(settings, &tls, &out->ca);
+    return !(any || has_trust_store(&tls)) || convert_stores(settings, &tls, out);
 }
 
 static long timeout_of(struct sasl_settings *settings, const char *name)
@@ -100,7 +124,7 @@ bool endpoint_open(struct sasl_settings *settings, const char *name, struct endp
         return sasl_settings_fail(settings, "%s must be an https, http or file URL", name);
     out->connect_timeout_ms = timeout_of(settings, "sasl.login.connect.timeout.ms");
     out->timeout_ms = out->connect_timeout_ms + timeout_of(settings, "sasl.login.read.timeout.ms");
-    return (!tls || read_trust_store(settings, out)) && load_curl(settings, name, out);
+    return (!tls || read_stores(settings, out)) && load_curl(settings, name, out);
 }
 
 static size_t received(char *bytes, size_t one, size_t size, void *context)
@@ -110,31 +134,46 @@ static size_t received(char *bytes, size_t one, size_t size, void *context)
     return body->failed || body->size_bytes > SASL_FILE_MAX_BYTES ? 0 : size;
 }
 
+static CURLcode set_pem(const struct functions *lib, CURL *curl, CURLoption option, struct view pem)
+{
+    struct curl_blob blob = {.len = pem.size, .flags = CURL_BLOB_COPY};
+    memcpy(&blob.data, &pem.data, sizeof(blob.data)); /* Only read. */
+    return lib->curl_easy_setopt(curl, option, &blob);
+}
+
+static CURLcode post(const struct endpoint *endpoint, CURL *curl)
+{
+    const struct functions *lib = endpoint->curl;
+    struct curl_slist *headers = lib->curl_slist_append(NULL, "Accept: application/json");
+    CURLcode code = CURLE_OUT_OF_MEMORY;
+    if (headers != NULL &&
+        (endpoint->authorization.size == 0 ||
+         lib->curl_slist_append(headers, sasl_string(endpoint->authorization)) != NULL) &&
+        lib->curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
+        lib->curl_easy_setopt(curl, CURLOPT_POSTFIELDS, sasl_string(endpoint->form)) == CURLE_OK)
+        code = lib->curl_easy_perform(curl);
+    lib->curl_slist_free_all(headers);
+    return code;
+}
+
 /* libcurl's defaults verify the certificate and host name, and follow no redirect. */
 static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out *body)
 {
     const struct functions *lib = endpoint->curl;
     __typeof__(curl_easy_setopt) *set = lib->curl_easy_setopt;
-    struct curl_blob ca = {.len = endpoint->ca.size};
-    memcpy(&ca.data, &endpoint->ca.data, sizeof(ca.data)); /* Only read. */
     if (set(curl, CURLOPT_URL, sasl_string(endpoint->url)) || set(curl, CURLOPT_NOSIGNAL, 1L) ||
         set(curl, CURLOPT_CONNECTTIMEOUT_MS, endpoint->connect_timeout_ms) ||
         set(curl, CURLOPT_TIMEOUT_MS, endpoint->timeout_ms) ||
         set(curl, CURLOPT_USERAGENT, "dohle") || set(curl, CURLOPT_WRITEFUNCTION, received) ||
         set(curl, CURLOPT_WRITEDATA, body))
         return CURLE_FAILED_INIT;
-    if (!endpoint->ca.null && (set(curl, CURLOPT_CAINFO_BLOB, &ca) ||
+    if (!endpoint->ca.null && (set_pem(lib, curl, CURLOPT_CAINFO_BLOB, endpoint->ca) ||
                                set(curl, CURLOPT_CAPATH, NULL) || set(curl, CURLOPT_CAINFO, NULL)))
         return CURLE_SSL_CACERT_BADFILE;
-    if (endpoint->form.size == 0) return lib->curl_easy_perform(curl);
-    struct curl_slist *headers = lib->curl_slist_append(NULL, sasl_string(endpoint->authorization));
-    CURLcode code = CURLE_OUT_OF_MEMORY;
-    if (headers != NULL && lib->curl_slist_append(headers, "Accept: application/json") != NULL &&
-        set(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
-        set(curl, CURLOPT_POSTFIELDS, sasl_string(endpoint->form)) == CURLE_OK)
-        code = lib->curl_easy_perform(curl);
-    lib->curl_slist_free_all(headers);
-    return code;
+    if (endpoint->key.size > 0 && (set_pem(lib, curl, CURLOPT_SSLCERT_BLOB, endpoint->chain) ||
+                                   set_pem(lib, curl, CURLOPT_SSLKEY_BLOB, endpoint->key)))
+        return CURLE_SSL_CERTPROBLEM;
+    return endpoint->form.size == 0 ? lib->curl_easy_perform(curl) : post(endpoint, curl);
 }
 
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body)

@@ -30,7 +30,7 @@ struct key_set {
     uint32_t count;
     struct {
         json_object *json; /* Part of `document`. */
-        cjose_jwk_t *jwk;
+        cjose_jwk_t *jwk;  /* NULL for EdDSA. */
     } keys[KEYS_MAX];
 };
 
@@ -55,7 +55,7 @@ struct jwks {
 static void release_keys(const struct jwks *jwks, const struct key_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++)
-        (void)jwks->lib.cjose_jwk_release(set->keys[i].jwk);
+        if (set->keys[i].jwk != NULL) (void)jwks->lib.cjose_jwk_release(set->keys[i].jwk);
     json_object_put(set->document);
 }
 
@@ -66,6 +66,7 @@ static bool key_usable(json_object *key)
         return false;
     if (json_object_object_get(key, "key_ops") != NULL && !jwt_has(key, "key_ops", VIEW("verify")))
         return false;
+    if (eddsa_is_key(key)) return true;
     if (view_is(jwt_string(key, "kty"), "EC"))
         return jwt_string(key, "x").size > 0 && jwt_string(key, "y").size > 0;
     return view_is(jwt_string(key, "kty"), "RSA") && jwt_string(key, "n").size >= RSA_MIN_BASE64 &&
@@ -87,12 +88,14 @@ static const char *install(struct jwks *jwks, struct view text)
         cjose_err error;
         if (!key_usable(key) || json.null) continue;
         set.keys[set.count].json = key;
-        set.keys[set.count].jwk = jwks->lib.cjose_jwk_import(sasl_string(json), json.size, &error);
-        set.count += set.keys[set.count].jwk != NULL;
+        if (!eddsa_is_key(key))
+            set.keys[set.count].jwk =
+                jwks->lib.cjose_jwk_import(sasl_string(json), json.size, &error);
+        set.count += eddsa_is_key(key) || set.keys[set.count].jwk != NULL;
     }
     if (set.count == 0)
         say(jwks->say, SAY_WARN, SAY_IN_CONFIG,
-            SETTING " has no EC signing key and no RSA signing key of at least 2048 bits");
+            SETTING " has no EC or EdDSA signing key and no RSA signing key of at least 2048 bits");
     (void)pthread_mutex_lock(&jwks->lock);
     release_keys(jwks, &jwks->set);
     jwks->set = set;
@@ -214,14 +217,18 @@ void jwks_download(struct jwks *jwks, int64_t wall_ms)
 static bool key_fits(json_object *key, struct view algorithm)
 {
     if (view_is(jwt_string(key, "kty"), "RSA")) return algorithm.data[0] != 'E';
+    if (eddsa_is_key(key)) return view_is(algorithm, "EdDSA");
     struct view curve = jwt_string(key, "crv");
     return (view_is(algorithm, "ES256") && view_is(curve, "P-256")) ||
            (view_is(algorithm, "ES384") && view_is(curve, "P-384")) ||
            (view_is(algorithm, "ES512") && view_is(curve, "P-521"));
 }
 
-static bool signed_by(const struct functions *lib, const struct jwt *jwt, const cjose_jwk_t *key)
+static bool signed_by(const struct jwks *jwks, const struct jwt *jwt, uint32_t index)
 {
+    const struct functions *lib = &jwks->lib;
+    const cjose_jwk_t *key = jwks->set.keys[index].jwk;
+    if (key == NULL) return eddsa_verify(jwks->mem, jwks->set.keys[index].json, jwt);
     cjose_err error;
     cjose_jws_t *jws = lib->cjose_jws_import((const char *)jwt->text.data, jwt->text.size, &error);
     if (jws == NULL) return false;
@@ -237,8 +244,9 @@ const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt)
 {
     struct view algorithm = jwt_string(jwt->header, "alg");
     if (!jwt->is_signed ||
-        !config_list_has(VIEW("RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512"), algorithm))
-        return "the token is not signed with RSA or ECDSA";
+        !config_list_has(VIEW("RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512,EdDSA"),
+                         algorithm))
+        return "the token is not signed with RSA, ECDSA or EdDSA";
     if (json_object_object_get_ex(jwt->header, "crit", NULL))
         return "the token has a critical header extension";
     if (!jwks->endpoint.path.null) {
@@ -250,8 +258,7 @@ const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt)
     (void)pthread_mutex_lock(&jwks->lock);
     for (uint32_t i = 0; i < jwks->set.count && error != NULL; i++)
         if (key_named(jwks->set.keys[i].json, jwt) && key_fits(jwks->set.keys[i].json, algorithm))
-            error = signed_by(&jwks->lib, jwt, jwks->set.keys[i].jwk) ? NULL
-                                                                      : "the signature is invalid";
+            error = signed_by(jwks, jwt, i) ? NULL : "the signature is invalid";
     (void)pthread_mutex_unlock(&jwks->lock);
     return error;
 }

@@ -12,8 +12,10 @@
 struct endpoint {
     struct view path; /* Of a file: URL; else null. */
     struct view url;
-    struct view ca;                  /* PEM; null: the system's trust store. */
-    struct view authorization, form; /* A header line and the body of a POST; empty: a GET. */
+    struct view ca;            /* PEM; null: the system's trust store. */
+    struct view key, chain;    /* PEM; empty: no client certificate. */
+    struct view form;          /* The body of a POST; empty: a GET. */
+    struct view authorization; /* A header line of the POST, or empty. */
     long connect_timeout_ms, timeout_ms;
     const void *curl;
 };
@@ -68,6 +70,23 @@ bool jwks_prefetch(struct jwks *jwks, int64_t wall_ms);
 bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms);
 void jwks_download(struct jwks *jwks, int64_t wall_ms);
 const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt);
+
+/* ---- eddsa.c: `key` is a JWK ---- */
+
+bool eddsa_is_key(json_object *key);
+MUST_USE bool eddsa_verify(struct mem *mem, json_object *key, const struct jwt *jwt);
+
+/* ---- assertion.c ---- */
+
+/* Whether the client credentials grant uses an assertion instead of a secret. */
+bool assertion_configured(struct sasl_settings *settings);
+struct assertion *assertion_open(struct sasl_settings *settings); /* Needs no closing. */
+
+/* The result and the error are in the arena. Reads files and signs. Any thread. */
+const char *assertion_create(const struct assertion *config,
+                             struct arena *arena,
+                             int64_t wall_ms,
+                             struct view *out);
 
 /* ---- oauth_login.c ---- */
 

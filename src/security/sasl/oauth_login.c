@@ -1,6 +1,6 @@
 /* oauth_login.c - the client side of OAUTHBEARER.
  *
- * The token comes from the client credentials grant, from a file, or is an unsigned one made from
+ * The token comes from a token endpoint, from a file, or is an unsigned one made from
  * the JAAS options. A granted token is shared by all connections until its refresh time. */
 #include <ctype.h>
 #include <pthread.h>
@@ -10,12 +10,14 @@
 #include "text/out.h"
 
 #define SETTING "sasl.oauthbearer.token.endpoint.url"
+#define URN     "urn:ietf:params:oauth:"
 
 struct oauth_login {
     struct view extensions; /* In wire form. */
     struct view claims;     /* JSON members of an unsigned token; null: use `endpoint`. */
     int64_t lifetime_seconds;
     struct endpoint endpoint;
+    struct assertion *assertion; /* If not NULL, one is appended to the form of each request. */
     double refresh_factor;
 
     pthread_mutex_t lock; /* For the rest. */
@@ -107,31 +109,57 @@ static struct view credential(struct sasl_settings *settings,
     return value.null ? jaas_option(&settings->jaas, JAAS_OAUTHBEARER, option) : value;
 }
 
+/* "&NAME=VALUE", or nothing for an empty value. */
+static const char *form_field(struct arena *arena, const char *name, struct view value)
+{
+    if (value.size == 0) return "";
+    return sasl_string(sasl_format(arena, "&%s=%s", name, sasl_string(form_encoded(arena, value))));
+}
+
+static struct view basic_authorization(struct sasl_settings *settings, struct view id)
+{
+    struct arena *arena = settings->arena;
+    struct view secret = credential(settings, "sasl.oauthbearer.client.credentials.client.secret",
+                                    "sasl.oauthbearer.client.secret", "clientSecret");
+    if (id.size == 0 || secret.size == 0)
+        (void)sasl_settings_fail(
+            settings, SETTING
+            " needs sasl.oauthbearer.client.credentials.client.id and .secret, or sasl.oauthbearer.assertion.claim.iss or .file");
+    struct view basic =
+        sasl_base64(arena, sasl_format(arena, "%.*s:%.*s", SASL_ARG(id), SASL_ARG(secret)));
+    return sasl_format(arena, "Authorization: Basic %s", sasl_string(basic));
+}
+
 static void open_grant(struct sasl_settings *settings, struct oauth_login *login)
 {
     struct arena *arena = settings->arena;
     struct view id = credential(settings, "sasl.oauthbearer.client.credentials.client.id",
                                 "sasl.oauthbearer.client.id", "clientId");
-    struct view secret = credential(settings, "sasl.oauthbearer.client.credentials.client.secret",
-                                    "sasl.oauthbearer.client.secret", "clientSecret");
-    struct view scope =
-        credential(settings, "sasl.oauthbearer.scope", "sasl.oauthbearer.scope", "scope");
-    if (id.size == 0 || secret.size == 0)
-        (void)sasl_settings_fail(
-            settings, SETTING
-            " needs sasl.oauthbearer.client.credentials.client.id and .secret; client assertions are not supported");
+    const char *scope = form_field(
+        arena, "scope",
+        credential(settings, "sasl.oauthbearer.scope", "sasl.oauthbearer.scope", "scope"));
     if (!config_parse_double(sasl_setting(settings, "sasl.login.refresh.window.factor"),
                              &login->refresh_factor) ||
         !(login->refresh_factor >= 0.5 && login->refresh_factor <= 1))
         (void)sasl_settings_fail(settings,
                                  "sasl.login.refresh.window.factor must be from 0.5 to 1");
-    struct view basic =
-        sasl_base64(arena, sasl_format(arena, "%.*s:%.*s", SASL_ARG(id), SASL_ARG(secret)));
-    login->endpoint.authorization =
-        sasl_format(arena, "Authorization: Basic %s", sasl_string(basic));
-    login->endpoint.form =
-        sasl_format(arena, "grant_type=client_credentials%s%s", scope.size > 0 ? "&scope=" : "",
-                    sasl_string(form_encoded(arena, scope)));
+    if (sasl_contains(sasl_setting(settings, "sasl.oauthbearer.jwt.retriever.class"),
+                      "JwtBearer")) {
+        struct view grant = form_encoded(arena, VIEW(URN "grant-type:jwt-bearer"));
+        login->assertion = assertion_open(settings);
+        login->endpoint.form =
+            sasl_format(arena, "grant_type=%s%s&assertion=", sasl_string(grant), scope);
+    } else if (assertion_configured(settings)) {
+        login->assertion = assertion_open(settings);
+        login->endpoint.form =
+            sasl_format(arena, "grant_type=client_credentials%s%s%s&client_assertion=", scope,
+                        form_field(arena, "client_id", id),
+                        form_field(arena, "client_assertion_type",
+                                   VIEW(URN "client-assertion-type:jwt-bearer")));
+    } else {
+        login->endpoint.authorization = basic_authorization(settings, id);
+        login->endpoint.form = sasl_format(arena, "grant_type=client_credentials%s", scope);
+    }
 }
 
 struct oauth_login *oauth_login_open(struct sasl_settings *settings)
@@ -192,11 +220,25 @@ static void cache_token(struct sasl_exchange *exchange, struct view token)
     if (login->token != NULL) memcpy(login->token->data, token.data, token.size);
 }
 
+static const char *read_endpoint(struct sasl_exchange *exchange, struct view *body)
+{
+    const struct oauth_login *login = exchange->login->oauth;
+    struct arena *arena = &exchange->arena;
+    struct endpoint endpoint = login->endpoint;
+    if (login->assertion != NULL) {
+        struct view jwt; /* Base64url needs no form encoding. */
+        const char *error = assertion_create(login->assertion, arena, exchange->wall_ms, &jwt);
+        if (error != NULL) return error;
+        endpoint.form = sasl_format(arena, "%s%.*s", sasl_string(endpoint.form), SASL_ARG(jwt));
+    }
+    return arena->failed ? "out of memory" : endpoint_read(&endpoint, arena, body);
+}
+
 static const char *request_token(struct sasl_exchange *exchange, struct view *token)
 {
     const struct endpoint *endpoint = &exchange->login->oauth->endpoint;
     struct view body;
-    const char *error = endpoint_read(endpoint, &exchange->arena, &body);
+    const char *error = read_endpoint(exchange, &body);
     if (error != NULL) return error;
     *token = config_trim(body);
     if (!endpoint->path.null) return NULL;

@@ -97,7 +97,7 @@ static bool validate_classes(struct sasl_settings *settings)
          "oauthbearer.DefaultJwtValidator,oauthbearer.BrokerJwtValidator"                                  },
         {"sasl.oauthbearer.jwt.retriever.class",
          "oauthbearer.DefaultJwtRetriever,oauthbearer.ClientCredentialsJwtRetriever,"
-         "oauthbearer.FileJwtRetriever"                                                                    },
+         "oauthbearer.FileJwtRetriever,oauthbearer.JwtBearerJwtRetriever"                                  },
     };
     for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
         struct view value = sasl_setting_given(settings, known[i].setting), rest = value;

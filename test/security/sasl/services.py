@@ -7,8 +7,10 @@ import os
 import shutil
 import socket
 import subprocess
+import tempfile
 import threading
 import time
+import urllib.parse
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -20,6 +22,8 @@ from nodes import Cluster, wait_for
 PREFIX = "listener.name.sasl_plaintext."
 PASSWORD = "hunter2-password"
 CLIENT_SECRET = "hunter2-client"
+ASSERTION = "sasl.oauthbearer.assertion."
+JWT_BEARER = {"sasl.oauthbearer.jwt.retriever.class": f"{sasl.PACKAGE}.oauthbearer.JwtBearerJwtRetriever"}
 REALM = "DOHLE.TEST"
 
 
@@ -85,7 +89,7 @@ def claims(**changes: object) -> dict[str, object]:
 
 
 class Key:
-    """A signing key for RS256 or ES256."""
+    """A signing key for RS256, ES256 or EdDSA. With EdDSA, 448 bits select Ed448."""
 
     def __init__(self, path: Path, algorithm: str = "ES256", bits: int = 2048) -> None:
         self.path, self.algorithm = path, algorithm
@@ -94,6 +98,10 @@ class Key:
             run("openssl", "genrsa", "-out", path, bits)
             modulus = run("openssl", "rsa", "-in", path, "-noout", "-modulus").decode().split("=")[1]
             self.jwk.update(kty="RSA", e="AQAB", n=base64url(bytes.fromhex(modulus)))
+        elif algorithm == "EdDSA":
+            curve = "Ed448" if bits == 448 else "Ed25519"
+            run("openssl", "genpkey", "-algorithm", curve, "-out", path)
+            self.jwk.update(kty="OKP", crv=curve, x=base64url(run("openssl", "pkey", "-in", path, "-pubout", "-outform", "DER")[12:]))
         else:
             run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-out", path)
             point = run("openssl", "pkey", "-in", path, "-pubout", "-outform", "DER")[-64:]
@@ -101,11 +109,29 @@ class Key:
 
     def sign(self, payload: object, **header: object) -> str:
         text = f"{base64url({'alg': self.algorithm, 'kid': self.path.name, **header})}.{base64url(payload)}"
+        if self.algorithm == "EdDSA":
+            with tempfile.NamedTemporaryFile(buffering=0) as file:
+                file.write(text.encode())
+                return f"{text}.{base64url(run('openssl', 'pkeyutl', '-sign', '-rawin', '-inkey', self.path, '-in', file.name))}"
         signature = run("openssl", "dgst", "-sha256", "-sign", self.path, data=text.encode())
         if self.algorithm == "ES256":  # From two DER integers to two of 32 bytes.
             end = 4 + signature[3]
             signature = b"".join(part[-32:].rjust(32, b"\0") for part in (signature[4:end], signature[end + 2:]))
         return f"{text}.{base64url(signature)}"
+
+    def verify(self, token: str) -> tuple[Any, Any]:
+        """The header and claims of an RS256 or ES256 token, which must be signed with this key."""
+        header, payload, signature = (base64.urlsafe_b64decode(part + "==") for part in token.split("."))
+        if self.algorithm == "ES256":
+            assert len(signature) == 64
+            numbers = [int.from_bytes(half, "big") for half in (signature[:32], signature[32:])]
+            parts = [number.to_bytes(number.bit_length() // 8 + 1, "big") for number in numbers]
+            signature = b"".join(bytes([2, len(part)]) + part for part in parts)
+            signature = bytes([0x30, len(signature)]) + signature
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(signature)
+            run("openssl", "dgst", "-sha256", "-prverify", self.path, "-signature", file.name, data=token.rpartition(".")[0].encode())
+        return json.loads(header), json.loads(payload)
 
 
 class Provider(http.server.ThreadingHTTPServer):
@@ -116,6 +142,8 @@ class Provider(http.server.ThreadingHTTPServer):
         os.environ["no_proxy"] = "127.0.0.1"
         self.keys, self.status, self.url = list(keys), 200, f"http://127.0.0.1:{self.server_port}/"
         self.requests: list[str] = []
+        self.client_key = keys[0]  # Verifies assertions.
+        self.assertions: list[tuple[dict[str, str], Any, Any]] = []  # The rest of the form, the header and the claims.
         self.open = threading.Event()
         self.open.set()
 
@@ -145,6 +173,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         form = self.rfile.read(int(self.headers["Content-Length"]))
+        if "Authorization" not in self.headers:
+            fields = dict(urllib.parse.parse_qsl(form.decode(), strict_parsing=True))
+            name = "client_assertion" if fields["grant_type"] == "client_credentials" else "assertion"
+            header, payload = self.server.client_key.verify(fields.pop(name))
+            self.server.assertions.append((fields, header, payload))
+            self.respond(200, {"access_token": self.server.keys[0].sign(claims(sub=payload["sub"]))})
+            return
         client, secret = base64.b64decode(self.headers["Authorization"].split()[1]).decode().split(":")
         if secret == CLIENT_SECRET and b"grant_type=client_credentials" in form:
             self.respond(200, {"access_token": self.server.keys[0].sign(claims(sub=client))})
@@ -158,6 +193,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
 def verification(url: str) -> dict[str, str]:
     return {"sasl.oauthbearer.jwks.endpoint.url": url, "sasl.oauthbearer.expected.issuer": "issuer",
             "sasl.oauthbearer.expected.audience": "other,kafka"}
+
+
+def assertion(url: str, key: Key, subject: str) -> dict[str, object]:
+    return {"sasl.oauthbearer.token.endpoint.url": url, ASSERTION + "private.key.file": key.path, ASSERTION + "algorithm": key.algorithm,
+            ASSERTION + "claim.iss": "client", ASSERTION + "claim.aud": url, ASSERTION + "claim.sub": subject}
 
 
 def all_mechanisms(provider: Provider, keytab: Path) -> dict[str, object]:
