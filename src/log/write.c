@@ -10,6 +10,10 @@
 /* Writes kept for reuse: one turn's worth of busy logs. */
 #define SPARE_WRITES_MAX 64u
 
+/* Unsynced bytes of a segment that start a commit. The disk then works while more is received, and
+ * the next segment has little to wait for. */
+#define WRITE_BEHIND_BYTES (4u * 1024u * 1024u)
+
 static struct log_write *write_get(struct logs *logs)
 {
     struct list *node = list_pop(&logs->spare_writes);
@@ -92,7 +96,8 @@ static void write_finished(struct log_write *write)
         if (list_empty(&directory->dirty)) directory->dirty_since_ms = io_now_ms(log->logs->io);
         list_append(&directory->dirty, &segment->dirty);
     }
-    if (log->commit_eager) directory->commit_wanted = true;
+    if (log->commit_eager || segment->written_bytes - segment->durable_bytes >= WRITE_BEHIND_BYTES)
+        directory->commit_wanted = true;
     write_put_back(log->logs, write);
     log_tell(log, LOG_EVENT_WRITTEN);
 }
