@@ -207,10 +207,6 @@
  * waits for longer holds up nobody's removal. */
 #define NET_MUTE_HOLD_MAX_MS 5000
 
-/* A file range up to this is read from the page cache and sent with the memory around it: one read
- * costs less than proving the range resident (three calls) and a send of its own. */
-#define NET_COPY_BYTES (32u * 1024u)
-
 /* Places for pieces of one vectored send. */
 #define NET_SEND_PIECES 64u
 
