@@ -2,7 +2,11 @@
  *
  * A clean stop leaves each directory as Apache Kafka would: indexes complete and cut to size, a
  * producer snapshot at each log's end, epochs, checkpoints, and last the clean mark: only where
- * every log had been recovered, nothing failed and nothing was left unsynced. */
+ * every log had been recovered, nothing failed and nothing was left unsynced.
+ *
+ * Logs are closed in batches. A batch goes through the steps of close_batch() together, with one
+ * sync after each step, so the files of each log become durable in the order that recovery needs.
+ */
 #include <errno.h>
 
 #include "log/directory/checkpoint.h"
@@ -11,38 +15,95 @@
 #include "record/sink.h"
 #include "sys/say.h"
 
-/* Logs are closed in parallel batches, limited in count and in the size of their snapshots. */
-#define CLOSE_BATCH_LOGS  64u
-#define CLOSE_BATCH_BYTES (256u * 1024u)
+/* A batch is limited in count and in the size of its snapshots. */
+#define CLOSE_BATCH_LOGS    1024u
+#define CLOSE_BATCH_BYTES   (1024u * 1024u)
+#define CLOSE_FILES_PER_LOG 3u /* In one step. */
+
+#define EPOCHS_TEMPORARY CHECKPOINT_EPOCHS ".tmp"
 
 struct close_job {
     struct log *log;
+    struct disk_path folder;
     struct producers_snapshot snapshot;
     struct sink epochs;
     int error;
 };
 
-static int close_segment(struct log *log, struct segment *segment)
+/* Runs on any thread. 0 or -errno. */
+typedef int close_step(const struct close_job *job, struct io *io, struct sync_group *syncs);
+
+struct closing {
+    struct log_directory *directory;
+    int error;
+    bool broken; /* A log could not be opened: no mark. */
+    close_step *step;
+    struct sync_group *syncs;
+    struct close_job *jobs;
+    uint32_t job_count;
+    uint32_t job_capacity;
+    uint64_t snapshot_bytes;
+};
+
+static struct disk_path close_path(const struct close_job *job, int64_t offset, const char *suffix)
 {
-    struct io *io = log->logs->io;
+    return disk_join(job->folder.text, segment_file_name(offset, suffix).text);
+}
+
+static int close_segment(const struct close_job *job,
+                         struct io *io,
+                         struct sync_group *syncs,
+                         const struct segment *segment)
+{
     if (!segment->offsets.loaded || segment->sealed) return 0;
-    struct index *const indexes[] = {&segment->offsets, &segment->times, &segment->txns};
+    const struct index *const indexes[] = {&segment->offsets, &segment->times, &segment->txns};
     static const char *const suffixes[] = {".index", ".timeindex", ".txnindex"};
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
         if (i == 2 && indexes[i]->count == 0 && indexes[i]->stored == 0) continue;
-        struct segment_name name = segment_file_name(segment->base, suffixes[i]);
-        int error = index_store(io, log_path(log, name.text).text, indexes[i]);
+        struct disk_path path = close_path(job, segment->base, suffixes[i]);
+        int error = index_store_grouped(io, path.text, indexes[i], syncs);
         if (error < 0) return error;
     }
     if (segment->made) return 0;
-    struct segment_name name = segment_file_name(segment->base, ".log");
-    return disk_write_synced(io, log_path(log, name.text).text, VIEW_EMPTY);
+    return sync_group_write(syncs, io, close_path(job, segment->base, ".log").text, VIEW_EMPTY);
+}
+
+static int close_write_indexes(const struct close_job *job, struct io *io, struct sync_group *syncs)
+{
+    const struct log *log = job->log;
+    int error = 0;
+    for (uint32_t i = 0; i < log->segment_count && error == 0; i++)
+        error = close_segment(job, io, syncs, log->segments[i]);
+    return error;
+}
+
+/* A snapshot tells recovery that the indexes below it are complete. */
+static int close_write_state(const struct close_job *job, struct io *io, struct sync_group *syncs)
+{
+    const struct log *log = job->log;
+    int error = 0;
+    if (log->producers.snapshot_end != log->end)
+        error = sync_group_write(syncs, io, close_path(job, log->end, ".snapshot").text,
+                                 sink_view(&job->snapshot.bytes));
+    if (error < 0 || !log->epochs.dirty) return error;
+    return sync_group_write(syncs, io, disk_join(job->folder.text, EPOCHS_TEMPORARY).text,
+                            sink_view(&job->epochs));
+}
+
+static int close_replace_state(const struct close_job *job, struct io *io, struct sync_group *syncs)
+{
+    const char *folder = job->folder.text;
+    int error = log_resume_drop(io, job->log, job->log->end, 0);
+    if (error == 0 && job->log->epochs.dirty)
+        error = disk_rename(io, disk_join(folder, EPOCHS_TEMPORARY).text,
+                            disk_join(folder, CHECKPOINT_EPOCHS).text);
+    return error < 0 ? error : sync_group_add_directory(syncs, io, folder);
 }
 
 /* All that needs the shard's memory. False: there is none. */
 static bool close_prepare(struct close_job *job, struct log *log)
 {
-    *job = (struct close_job){.log = log};
+    *job = (struct close_job){.log = log, .folder = log_folder(log)};
     sink_init(&job->epochs, log->logs->mem, UINT32_MAX);
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
@@ -58,26 +119,24 @@ static bool close_prepare(struct close_job *job, struct log *log)
     return job->epochs.fault == SINK_OK;
 }
 
-/* On any thread. */
-static int close_run(const void *jobs, uint32_t index)
+static int close_run(const void *context, uint32_t index)
 {
-    struct close_job *job = ((struct close_job *const *)jobs)[index];
-    struct log *log = job->log;
-    struct io *io = log->logs->io;
-    int error = job->error;
-    for (uint32_t i = 0; i < log->segment_count && error == 0; i++)
-        error = close_segment(log, log->segments[i]);
-    if (error == 0 && log->producers.snapshot_end != log->end)
-        error =
-            disk_write_synced(io, log_path(log, segment_file_name(log->end, ".snapshot").text).text,
-                              sink_view(&job->snapshot.bytes));
-    if (error == 0) error = log_resume_drop(io, log, log->end, 0);
-    if (error == 0 && log->epochs.dirty) /* Also syncs the directory. */
-        error = disk_replace(io, log_folder(log).text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
-    else if (error == 0)
-        error = io_disk_sync_dir(io, log_folder(log).text);
-    job->error = error;
-    return error;
+    const struct closing *closing = context;
+    struct close_job *job = &closing->jobs[index];
+    if (job->error == 0) job->error = closing->step(job, job->log->logs->io, closing->syncs);
+    return job->error;
+}
+
+static void close_run_step(struct closing *closing, close_step *step)
+{
+    struct io *io = closing->directory->logs->io;
+    closing->step = step;
+    if (io_disk_parallel(io, close_run, closing, closing->job_count) != 0) closing->broken = true;
+    int error = sync_group_flush(closing->syncs, io);
+    if (error == 0) return;
+    closing->broken = true;
+    for (uint32_t i = 0; i < closing->job_count; i++)
+        closing->jobs[i].error = error;
 }
 
 /* Everything of the directory is on disk and known to be. */
@@ -87,22 +146,11 @@ static bool close_earned(const struct log_directory *directory)
            list_empty(&directory->dirty) && list_empty(&directory->names);
 }
 
-struct closing {
-    struct log_directory *directory;
-    int error;
-    bool broken; /* A log could not be opened: no mark. */
-    struct close_job jobs[CLOSE_BATCH_LOGS];
-    uint32_t job_count;
-    uint64_t snapshot_bytes;
-};
-
 static void close_batch(struct closing *closing)
 {
-    struct close_job *jobs[CLOSE_BATCH_LOGS] = {NULL};
-    for (uint32_t i = 0; i < closing->job_count; i++)
-        jobs[i] = &closing->jobs[i];
-    if (io_disk_parallel(closing->directory->logs->io, close_run, jobs, closing->job_count) != 0)
-        closing->broken = true;
+    close_run_step(closing, close_write_indexes);
+    close_run_step(closing, close_write_state);
+    close_run_step(closing, close_replace_state);
     for (uint32_t i = 0; i < closing->job_count; i++) {
         struct close_job *job = &closing->jobs[i];
         producers_snapshot_free(&job->snapshot);
@@ -130,10 +178,29 @@ static bool close_log(void *context, struct log *log)
     struct close_job *job = &closing->jobs[closing->job_count++];
     if (!close_prepare(job, log)) job->error = -ENOMEM;
     closing->snapshot_bytes += job->snapshot.bytes.size_bytes;
-    if (closing->job_count >= MIN(CLOSE_BATCH_LOGS, log->logs->files_max) ||
-        closing->snapshot_bytes >= CLOSE_BATCH_BYTES)
+    if (closing->job_count >= closing->job_capacity || closing->snapshot_bytes >= CLOSE_BATCH_BYTES)
         close_batch(closing);
     return closing->error == 0;
+}
+
+static void close_logs(struct closing *closing)
+{
+    struct logs *logs = closing->directory->logs;
+    uint32_t capacity = MIN(CLOSE_BATCH_LOGS, logs->files_max / CLOSE_FILES_PER_LOG);
+    capacity = MIN(capacity, closing->directory->partitions + 1); /* And the metadata log. */
+    struct close_job single;
+    struct close_job *jobs = mem_get(logs->mem, capacity * sizeof(jobs[0]));
+    struct sync_group syncs;
+    sync_group_init(&syncs, logs->mem, capacity * CLOSE_FILES_PER_LOG);
+    closing->syncs = &syncs;
+    closing->jobs = jobs != NULL ? jobs : &single;
+    closing->job_capacity = jobs != NULL ? capacity : 1;
+    logs_each(logs, close_log, closing);
+    close_batch(closing);
+    closing->syncs = NULL;
+    closing->jobs = NULL;
+    sync_group_free(&syncs, logs->mem);
+    if (jobs != NULL) mem_put(logs->mem, jobs, capacity * sizeof(jobs[0]));
 }
 
 static void close_directory(struct log_directory *directory, int64_t broker_epoch)
@@ -143,8 +210,7 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     log_ballast_free(directory); /* Its blocks may be needed for what follows. */
     log_files_shed(logs);
     struct closing closing = {.directory = directory, .broken = log_missing_unrecovered(directory)};
-    logs_each(logs, close_log, &closing);
-    close_batch(&closing);
+    close_logs(&closing);
     int error = closing.error;
     if (!parts_first(logs)) {
         if (error == 0 && !closing.broken) directory->closed = true;

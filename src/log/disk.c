@@ -99,6 +99,16 @@ int disk_rename(struct io *io, const char *from, const char *to)
     return io_disk_rename(io, from, to);
 }
 
+int disk_write_unsynced(struct io *io, const char *path, struct view bytes, struct io_file **out)
+{
+    int error = disk_create(io, path, IO_OPEN_TRUNCATE, out);
+    if (error < 0 || bytes.size == 0) return error;
+    int64_t put = io_disk_write(io, *out, bytes.data, bytes.size, 0);
+    if (put == bytes.size) return 0;
+    io_disk_close(io, *out);
+    return put < 0 ? (int)put : -EIO;
+}
+
 /* A new file, durable together with what `needed` names. */
 static int disk_write_with(struct io *io,
                            const char *path,
@@ -106,21 +116,13 @@ static int disk_write_with(struct io *io,
                            struct disk_needed needed)
 {
     struct io_file *file;
-    int error = disk_create(io, path, IO_OPEN_TRUNCATE, &file);
+    int error = disk_write_unsynced(io, path, bytes, &file);
     if (error < 0) return error;
-
-    if (bytes.size > 0) {
-        int64_t put = io_disk_write(io, file, bytes.data, bytes.size, 0);
-        if (put < 0)
-            error = (int)put;
-        else if (put != bytes.size)
-            error = -EIO;
-    }
     struct io_sync parts[1 + DISK_NEEDED_MAX] = {{.file = file}};
     assert(needed.count <= DISK_NEEDED_MAX);
     for (uint32_t i = 0; i < needed.count; i++)
         parts[1 + i] = needed.parts[i];
-    if (error == 0) error = io_disk_sync_all(io, parts, 1 + needed.count);
+    error = io_disk_sync_all(io, parts, 1 + needed.count);
     io_disk_close(io, file);
     return error;
 }

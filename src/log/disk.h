@@ -60,6 +60,12 @@ MUST_USE int disk_replace_after(struct io *io,
  */
 MUST_USE int disk_write_synced(struct io *io, const char *path, struct view bytes);
 
+/* The same without the sync. 0: the caller owns `*out`; or -errno. */
+MUST_USE int disk_write_unsynced(struct io *io,
+                                 const char *path,
+                                 struct view bytes,
+                                 struct io_file **out);
+
 /* Rename something that occupies a name the log needs to NAME.stray or NAME.strayN. 0 or -errno. */
 MUST_USE int disk_set_aside(struct io *io, const char *path);
 

@@ -26,8 +26,9 @@ void log_files_resize(struct logs *logs)
 /* Close idle files until at most `max` are open. False: too many remain and a job holds one. */
 static bool files_trim(struct logs *logs, uint32_t max)
 {
-    bool jobs = false;
-    for (uint32_t left = logs->file_count; logs->file_count + logs->metadata_files > max; left--) {
+    bool jobs = logs->recovery_files > 0;
+    uint32_t others = logs->metadata_files + logs->recovery_files;
+    for (uint32_t left = logs->file_count; logs->file_count + others > max; left--) {
         if (left == 0) return !jobs;
         struct log_file *file = container_of(logs->files.next, struct log_file, lru);
         if (file->segment != NULL && file->references == 1 && !file->dirty) {
@@ -139,6 +140,13 @@ bool log_files_admit_read(struct log *log)
 bool log_files_admit_range(const struct logs *logs)
 {
     return logs->range_files < logs->files_max / 4;
+}
+
+uint32_t log_files_reserve_recovery(struct logs *logs, uint32_t wanted)
+{
+    logs->recovery_files = MIN(wanted, logs->files_max / 4);
+    (void)files_trim(logs, logs->files_max);
+    return logs->recovery_files;
 }
 
 static bool write_slot_free(const struct log *log)

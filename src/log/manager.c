@@ -418,6 +418,7 @@ static struct logs *logs_new(struct io *io, const struct logs_options *options)
         &logs->moves,   &logs->deferred,  &logs->write_queue,  &logs->read_queue, &logs->expiring};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
+    list_init(&logs->recovery_queue);
     map_init(&logs->map, mem, io_random(io, IO_RANDOM_HASH));
     map_init(&logs->leaving, mem, io_random(io, IO_RANDOM_HASH));
     compress_work_init(&logs->compress, mem);
@@ -539,6 +540,7 @@ int64_t logs_turn(struct logs *logs)
     for (uint32_t i = 0; i < logs->directory_count; i++)
         next_ms = sooner_ms(next_ms, log_checkpoint_turn(&logs->directories[i], now_ms));
     if (!list_empty(&logs->deferred)) next_ms = sooner_ms(next_ms, log_works_turn(logs, now_ms));
+    if (!list_empty(&logs->recovery_queue)) logs_recovery_turn(logs);
     if (!list_empty(&logs->write_queue) || !list_empty(&logs->read_queue))
         next_ms = MIN(next_ms, now_ms + RETRY_MS);
     if (!list_empty(&logs->telling)) next_ms = now_ms;

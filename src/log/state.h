@@ -112,6 +112,7 @@ struct log_work {
     int64_t retry_ms;     /* Monotonic: when a failed job runs again; 0: it has not failed. */
     bool retry_shortage; /* `run` is idempotent: repeat it after a descriptor or memory shortage. */
     bool retry_full;     /* Repeat it after ENOSPC as well. */
+    bool grouped; /* A recovery that load_group.c runs; `deferred` is on logs->recovery_queue. */
     struct producers_snapshot *snapshot;  /* Completed in slices before `run`; may be NULL. */
     void (*begin)(struct log_work *work); /* In the shard, before `run`; may be NULL. */
     int64_t (*run)(struct io *io, void *work);
@@ -362,6 +363,7 @@ struct logs {
     struct list changing;           /* Logs that wait for their change to start. */
     struct list retaining;          /* Logs whose retention is due. */
     struct list recovering;         /* Logs not yet recovered. */
+    struct list recovery_queue;     /* struct log_work: recoveries in or waiting for a group. */
     struct list gone;               /* Deleted logs that something still points to. */
     struct list moves;              /* struct log_move. */
     const struct logs_moves *mover; /* Who is told of them; or NULL. */
@@ -372,10 +374,11 @@ struct logs {
     struct list indexed; /* struct segment with loaded indexes in files, longest unused first. */
     uint64_t indexed_bytes;
     uint32_t file_count;
-    uint32_t files_max;      /* Limit for file_count + metadata_files. */
+    uint32_t files_max;      /* Limit for file_count + metadata_files + recovery_files. */
     uint32_t dirty_files;    /* Of file_count. */
     uint32_t range_files;    /* Of file_count: held by a read range. */
     uint32_t metadata_files; /* partition.metadata files being created or not yet synced. */
+    uint32_t recovery_files; /* Reserved for the running recovery group. */
     struct list spare_writes;
     uint32_t spare_write_count;
     struct compress_work compress;
@@ -394,6 +397,7 @@ struct logs {
     int64_t space_stuck_ms;      /* Since when nothing could be deleted; 0: something could. */
     uint32_t space_wanted_bytes; /* Of the largest append that waits for room. */
     bool space_full;             /* Said, and not yet taken back. */
+    bool recovery_running;       /* A recovery group is in flight. */
     bool stopping;
     const struct log *write_granted; /* The log just taken from write_queue; or NULL. */
     bool watermarks_moved;           /* Since replication-offset-checkpoint was written. */
@@ -499,6 +503,8 @@ bool log_files_admit_range(const struct logs *logs);
 /* May the log write to `file` (NULL: one that is not open)? If not it is queued, and
  * log_writes_submit() is called in its turn. */
 MUST_USE bool log_files_admit_write(struct log *log, const struct log_file *file);
+/* Make room for up to `wanted` files of a recovery group. Returns how many, at least 1. */
+uint32_t log_files_reserve_recovery(struct logs *logs, uint32_t wanted);
 void log_files_turn(struct logs *logs);
 
 /* work.c */
@@ -509,6 +515,11 @@ int64_t log_works_turn(struct logs *logs, int64_t now_ms); /* Returns the next d
 
 /* load.c */
 MUST_USE int log_load_start(struct log *log);
+bool log_load_is_grouped(const struct log *log); /* Would its next load join a recovery group? */
+
+/* load_group.c */
+#define LOG_RECOVERY_GROUP_MAX 512u
+void logs_recovery_turn(struct logs *logs); /* logs->recovery_queue must not be empty. */
 
 /* look.c, read.c */
 struct read_find {

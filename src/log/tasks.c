@@ -211,18 +211,20 @@ void log_recover_over(struct log *log)
     list_remove(&log->recovering);
 }
 
-/* One log at a time that was not recovered yet: one that is asked for waits for one other at most.
- */
-static void recover_one(struct logs *logs)
+/* One group of unrecovered logs at a time, so that a request does not wait for all of them. */
+static void recover_some(struct logs *logs)
 {
     if (logs->stopping || logs->loading > 0 || io_now_ms(logs->io) < logs->next_recovery_ms) return;
+    uint32_t count_max = MIN(LOG_RECOVERY_GROUP_MAX, logs->files_max / 4);
     list_foreach (node, &logs->recovering) {
         struct log *log = container_of(node, struct log, recovering);
         if (log->state != LOG_CLOSED || log->directory->error != 0) continue;
+        bool grouped = log_load_is_grouped(log);
         if (log_open(log) != LOG_LATER) continue;
+        log->background = grouped;
         list_remove(node); /* Behind the others, should it fail. */
         list_append(&logs->recovering, node);
-        return;
+        if (!grouped || logs->loading >= count_max) return;
     }
 }
 
@@ -308,7 +310,7 @@ int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
     if (logs->watermarks_moved) next_ms = MIN(next_ms, logs->next_watermark_ms);
     next_ms = MIN(next_ms, MIN(clean_ms, space_ms));
     if (!list_empty(&logs->recovering) && any_unrecovered(logs)) {
-        recover_one(logs);
+        recover_some(logs);
         next_ms = MIN(next_ms, now_ms + 100);
     }
     return next_ms;

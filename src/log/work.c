@@ -67,6 +67,8 @@ static void work_submit(struct log_work *work)
     struct logs *logs = work->log->logs;
     if (work->snapshot != NULL && producers_snapshot_step(work->snapshot))
         list_prepend(&logs->deferred, &work->deferred);
+    else if (work->grouped)
+        list_append(&logs->recovery_queue, &work->deferred);
     else
         log_job(work->log, &work->op, work->run, work);
 }

@@ -14,14 +14,12 @@
 
 #include "sys/say.h"
 
-/* syncfs reports write-back errors since Linux 5.8, and a failed journal commit since 5.17. */
-static bool kernel_reports_syncfs_errors(void)
+static bool kernel_at_least(const char *release)
 {
     struct utsname system;
-    return uname(&system) == 0 && strverscmp(system.release, "5.17") >= 0;
+    return uname(&system) == 0 && strverscmp(system.release, release) >= 0;
 }
 
-/* Without a journal, syncfs writes the inode tables after it has flushed the device's cache. */
 static bool ext4_has_journal(dev_t device)
 {
     char path[PATH_MAX], target[PATH_MAX], first = 0;
@@ -50,9 +48,15 @@ enum posix_sync_method posix_sync_method(const struct io_file *file)
 {
     uint32_t type = filesystem_type(file);
     if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return POSIX_SYNC_IN_MEMORY;
-    bool known =
-        type == XFS_SUPER_MAGIC || (type == EXT4_SUPER_MAGIC && ext4_has_journal(file->device));
-    return known && kernel_reports_syncfs_errors() ? POSIX_SYNC_FILESYSTEM : POSIX_SYNC_EACH_FILE;
+    /* syncfs reports write-back errors since Linux 5.8, and a failed journal commit since 5.17. */
+    if (!kernel_at_least("5.17")) return POSIX_SYNC_EACH_FILE;
+    if (type == XFS_SUPER_MAGIC) return POSIX_SYNC_FILESYSTEM;
+    if (type != EXT4_SUPER_MAGIC) return POSIX_SYNC_EACH_FILE;
+    if (ext4_has_journal(file->device)) return POSIX_SYNC_FILESYSTEM;
+    /* Without a journal, syncfs writes the inode tables after it has flushed the device's cache,
+     * and another caller can consume their error. A later fdatasync flushes the cache again, but
+     * older kernels skip that for a clean file. */
+    return kernel_at_least("6.6") ? POSIX_SYNC_BOTH : POSIX_SYNC_EACH_FILE;
 }
 
 static bool mount_is_volatile(uint64_t mount_id)

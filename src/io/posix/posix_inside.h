@@ -181,6 +181,7 @@ int64_t posix_durable(struct io_file **files, uint32_t count);
 enum posix_sync_method {
     POSIX_SYNC_EACH_FILE,
     POSIX_SYNC_FILESYSTEM, /* syncfs is known to flush and to report errors. */
+    POSIX_SYNC_BOTH,       /* syncfs writes faster, but each file still needs its own sync. */
     POSIX_SYNC_IN_MEMORY   /* A sync returns at once, so threads gain nothing. */
 };
 /* For the file system of `file`; EACH_FILE whenever something cannot be determined. */

@@ -26,7 +26,8 @@ static struct kernel {
     const char *release;
     uint32_t filesystem;
     _Atomic int syncfs_calls, fdatasync_calls;
-    _Atomic int sync_error; /* Of the next fsync or fdatasync. */
+    _Atomic int fsync_calls; /* Includes fdatasync. */
+    _Atomic int sync_error;  /* Of the next fsync or fdatasync. */
     int writeback_failed_fd, nowait_error;
     bool resident;
 } kernel;
@@ -61,6 +62,7 @@ int syncfs(int fd)
 
 int fsync(int fd)
 {
+    kernel.fsync_calls++;
     return status(atomic_exchange(&kernel.sync_error, 0));
 }
 
@@ -150,6 +152,46 @@ static void test_error_of_any_file_fails_the_commit(void **state)
     }
 }
 
+#define PARTS 100
+
+/* Directories, with each file once from index `first_file` on. */
+static int sync_parts(int first_file, const char *last_directory)
+{
+    struct io_sync parts[PARTS];
+    for (int i = 0; i < PARTS; i++)
+        parts[i] = (struct io_sync){.folder = i + 1 < PARTS ? "/tmp" : last_directory};
+    for (int i = 0; i < FILES; i++)
+        parts[first_file + i].file = files[i];
+    kernel.syncfs_calls = kernel.fdatasync_calls = kernel.fsync_calls = 0;
+    return io_disk_sync_all(io, parts, PARTS);
+}
+
+static void test_many_parts_share_a_syncfs(void **state)
+{
+    for (int first_file = 0; first_file < 2; first_file++) {
+        assert_int_equal(sync_parts(first_file, "/proc"), 0);
+        assert_int_equal(kernel.syncfs_calls, 1);
+        assert_int_equal(kernel.fsync_calls, 2); /* The first part, and the other file system. */
+    }
+    assert_int_equal(sync_parts(0, "/proc/missing"), -ENOENT);
+    for (int i = 0; i < FILES; i++) {
+        kernel.writeback_failed_fd = files[i]->fd;
+        assert_int_equal(sync_parts(0, "/tmp"), -EIO);
+    }
+}
+
+static void test_each_part_is_synced_without_a_journal(void **state)
+{
+    kernel.filesystem = EXT4_SUPER_MAGIC;
+    files[0]->device = 0;
+    for (int recent = 0; recent < 2; recent++) {
+        kernel.release = recent ? "6.12.0" : "6.1.0";
+        assert_int_equal(sync_parts(0, "/tmp"), 0);
+        assert_int_equal(kernel.syncfs_calls, recent);
+        assert_int_equal(kernel.fsync_calls, PARTS);
+    }
+}
+
 static void test_sync_errors(void **state)
 {
     static const struct {
@@ -218,6 +260,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_syncfs_only_where_known, setup, teardown),
         cmocka_unit_test_setup_teardown(test_error_of_any_file_fails_the_commit, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_parts_share_a_syncfs, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_each_part_is_synced_without_a_journal, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_sync_errors, setup, teardown),
         cmocka_unit_test_setup_teardown(test_retry_succeeds_without_page_cache, setup, teardown),
         cmocka_unit_test_setup_teardown(test_retry_succeeds_when_open_drops_the_cache, setup,

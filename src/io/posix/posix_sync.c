@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Callers retry a shortage, so a sync must not report one. */
@@ -96,11 +97,6 @@ static int sync_part_at(const void *parts, uint32_t index)
     return error == -ENOENT && part->gone_ok ? 0 : error;
 }
 
-int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count)
-{
-    return syncs_are_off(io) ? 0 : sync_each(sync_part_at, parts, count, POSIX_SYNC_THREADS);
-}
-
 int posix_parallel(struct io *io,
                    int (*run)(const void *items, uint32_t index),
                    const void *items,
@@ -147,4 +143,47 @@ int64_t posix_durable(struct io_file **files, uint32_t count)
     for (uint32_t i = 0; i < count; i++)
         (void)sync_file_range(files[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     return sync_each(sync_file_at, files, count, many ? POSIX_SYNC_THREADS : 1);
+}
+
+/* ---- files and directories together ---------------------------------------------------------- */
+
+/* Above this many, a sync is worth waiting for other programs' data. */
+#define SYNCFS_PARTS 64u
+
+static bool part_is_on(const struct io_sync *part, dev_t device)
+{
+    struct stat info;
+    if (part->file != NULL) return part->file->device == device;
+    return stat(part->folder, &info) == 0 && info.st_dev == device;
+}
+
+/* `first` is the first part, opened. The checks are those of sync_filesystem(). */
+static int sync_many(const struct io_file *first, const struct io_sync *parts, uint32_t count)
+{
+    enum posix_sync_method method = posix_sync_method(first);
+    bool whole = method == POSIX_SYNC_FILESYSTEM || method == POSIX_SYNC_BOTH;
+    int error = whole ? sync_status(syncfs(first->fd)) : 0;
+    if (method != POSIX_SYNC_FILESYSTEM)
+        return io_sync_result(error, sync_each(sync_part_at, parts, count, THREADS_MAX));
+    for (uint32_t i = 1; i < count; i++) {
+        if (!part_is_on(&parts[i], first->device))
+            error = io_sync_result(error, sync_part_at(parts, i));
+        else if (parts[i].file != NULL)
+            error = io_sync_result(error, writeback_status(parts[i].file));
+    }
+    return io_sync_result(error, sync_file(first));
+}
+
+int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count)
+{
+    if (syncs_are_off(io)) return 0;
+    if (count <= SYNCFS_PARTS) return sync_each(sync_part_at, parts, count, POSIX_SYNC_THREADS);
+    if (parts[0].file != NULL) return sync_many(parts[0].file, parts, count);
+    struct stat info;
+    int fd = open(parts[0].folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = fd >= 0 && fstat(fd, &info) == 0
+                    ? sync_many(&(struct io_file){.fd = fd, .device = info.st_dev}, parts, count)
+                    : sync_each(sync_part_at, parts, count, POSIX_SYNC_THREADS);
+    if (fd >= 0) close(fd);
+    return error;
 }

@@ -258,7 +258,7 @@ int index_load(struct io *io,
     return 0;
 }
 
-/* Make the file `to` bytes long, those from `from` on being `bytes`, and sync it. */
+/* Make the file `to` bytes long, those from `from` on being `bytes`. */
 static int index_put(struct io *io,
                      struct io_file *file,
                      const uint8_t *bytes,
@@ -276,7 +276,7 @@ static int index_put(struct io *io,
             error = -EIO;
     }
     if (error == 0 && size > (int64_t)to) error = io_disk_truncate(io, file, to);
-    return error == 0 ? io_disk_sync(io, file) : error;
+    return error;
 }
 
 int index_extend(struct io *io, const char *path, uint32_t at, const struct index *more)
@@ -293,11 +293,20 @@ int index_extend(struct io *io, const char *path, uint32_t at, const struct inde
     else
         error =
             index_put(io, file, more->entries, from, from + (uint64_t)more->count * more->width);
+    if (error == 0) error = io_disk_sync(io, file);
     io_disk_close(io, file);
     return error;
 }
 
 int index_store(struct io *io, const char *path, const struct index *index)
+{
+    return index_store_grouped(io, path, index, NULL);
+}
+
+int index_store_grouped(struct io *io,
+                        const char *path,
+                        const struct index *index,
+                        struct sync_group *group)
 {
     assert(index->loaded);
     assert(index->stored <= index->count);
@@ -311,6 +320,7 @@ int index_store(struct io *io, const char *path, const struct index *index)
     if (size < 0) error = (int)size;
     if (error == 0 && size < (int64_t)from) from = 0; /* It lost what it had: write all. */
     if (error == 0) error = index_put(io, file, index->entries + from, from, to);
+    if (error == 0) return sync_group_add_file(group, io, file);
     io_disk_close(io, file);
     return error;
 }

@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "io/io.h"
+#include "log/sync_group.h"
 
 #define INDEX_OFFSET_BYTES 8u
 #define INDEX_TIME_BYTES   12u
@@ -112,3 +113,9 @@ MUST_USE int index_extend(struct io *io, const char *path, uint32_t at, const st
 /* Make the file hold exactly the entries and sync it. Creates it. 0 or -errno. Blocks. Does not
  * change `index`: the caller sets `stored` when it knows. */
 MUST_USE int index_store(struct io *io, const char *path, const struct index *index);
+
+/* The same, but the file is durable only when `group` has been flushed (NULL: at once). */
+MUST_USE int index_store_grouped(struct io *io,
+                                 const char *path,
+                                 const struct index *index,
+                                 struct sync_group *group);

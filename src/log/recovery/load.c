@@ -128,7 +128,8 @@ static int load_store_indexes(struct load *load, struct segment *segment)
         if (indexes[i]->width == INDEX_TXN_BYTES && indexes[i]->count == 0)
             error = disk_unlink_if_there(load->io, path.text);
         else
-            error = index_store(load->io, path.text, indexes[i]);
+            error =
+                index_store_grouped(load->io, path.text, indexes[i], optional ? load->syncs : NULL);
         if (error < 0) return error;
         indexes[i]->stored = indexes[i]->count;
     }
@@ -234,6 +235,19 @@ static int load_ends(struct load *load)
     return 0;
 }
 
+/* The last step of a recovery, so load->path stays valid for the group. */
+static int load_sync_names(struct load *load)
+{
+    struct log_directory *directory = load->log->directory;
+    const char *path = load_path(load, NULL);
+    if (load->found_at_start && directory->entries_synced)
+        return sync_group_add_directory(load->syncs, load->io, path);
+    const struct io_sync names[] = {{.folder = path}, {.folder = directory->path}};
+    int error = io_disk_sync_all(load->io, names, ARRAY_SIZE(names));
+    if (error == 0) directory->entries_synced = true;
+    return error;
+}
+
 static int load_state(struct load *load)
 {
     struct log *log = load->log;
@@ -256,12 +270,7 @@ static int load_state(struct load *load)
         log_active(log)->resume_bytes = log_active(log)->size_bytes;
     if (error == 0) error = load_drop_snapshots(load);
     if (error < 0 || load->recover_from == INT64_MAX) return error;
-    struct disk_path folder = disk_path_of(load_path(load, NULL));
-    const struct io_sync names[] = {{.folder = folder.text}, {.folder = log->directory->path}};
-    bool parent = !load->found_at_start || !log->directory->entries_synced;
-    error = io_disk_sync_all(load->io, names, parent ? 2 : 1);
-    if (error == 0) log->directory->entries_synced = true;
-    return error;
+    return load_sync_names(load);
 }
 
 /* The copy of a move that was decided: its folder gets its name now. */
@@ -419,6 +428,12 @@ static void load_finish(struct log_work *work, int64_t result)
         log_change_done(log, LOG_E_DELETED);
         return;
     }
+    if (result == -ECANCELED && log->background) { /* Its group ended before it was read. */
+        log_unload(log);
+        log->state = LOG_CLOSED;
+        mem_put(logs->mem, load, sizeof(*load));
+        return;
+    }
     load_report_missing(load); /* Even if loading failed: the indexes are already removed. */
     if (load_again(log, load, result)) {
         mem_put(logs->mem, load, sizeof(*load));
@@ -473,6 +488,18 @@ static int load_empty(struct log *log)
     return LOG_OK;
 }
 
+static bool load_found_at_start(const struct log *log)
+{
+    return log->recover && !log->touched && !log->future;
+}
+
+/* A retry runs alone, which needs the fewest descriptors. */
+bool log_load_is_grouped(const struct log *log)
+{
+    return load_found_at_start(log) && !log->unlisted && log->load_error == 0 &&
+           log->change_task == NULL;
+}
+
 int log_load_start(struct log *log)
 {
     struct logs *logs = log->logs;
@@ -489,7 +516,8 @@ int log_load_start(struct log *log)
     load->path = log_folder(log);
     load->config = log->config;
     load->unclean = log->recover;
-    load->found_at_start = log->recover && !log->touched && !log->future;
+    load->found_at_start = load_found_at_start(log);
+    load->work.grouped = log_load_is_grouped(log);
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
     load->recovery_point = log->checkpoint_recovery;

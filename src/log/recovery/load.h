@@ -22,8 +22,9 @@ struct load_base {
 struct load {
     struct log_work work;
     struct log *log;
-    struct io *io;   /* The job's view of the world. */
-    struct mem *mem; /* The job's memory. */
+    struct io *io;            /* The job's view of the world. */
+    struct mem *mem;          /* The job's memory. */
+    struct sync_group *syncs; /* Flushed before the log is served; NULL: sync at once. */
     struct scan scan;
     struct load_base *bases; /* By base, rising. */
     uint32_t base_count;

@@ -172,7 +172,12 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
     }
     if (error == 0 && !load->damaged)
         error = recover_rewrite(load, file, durable, segment->size_bytes);
-    if (error == 0 && !load->damaged) error = io_disk_sync(load->io, file);
+    if (error == 0 && !load->damaged) {
+        /* An earlier segment or a truncation must be durable before other files change. */
+        bool may_wait = segment == log_active(load->log) && !*cut;
+        error = sync_group_add_file(may_wait ? load->syncs : NULL, load->io, file);
+        file = NULL;
+    }
     load_close_file(load, file);
     if (error == 0 && !segment_note_reserve(load->mem, segment, 0)) error = -ENOMEM;
     return error;
