@@ -155,6 +155,7 @@ enum io_compute_lane {
     IO_COMPUTE_NETWORK,
     IO_COMPUTE_METADATA,
     IO_COMPUTE_COMMIT,
+    IO_COMPUTE_READ,
     IO_COMPUTE_LANES
 };
 
@@ -163,8 +164,8 @@ enum io_compute_lane {
  * priority. MESSAGE has the shard's priority and decodes, encodes and frees large messages. AUTH
  * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
  * another server, with a timeout. METADATA and COMMIT are for disk work that the quorum waits for:
- * the jobs of the metadata log, and the directory syncs of commits. The simulator treats all as
- * io_job. */
+ * the jobs of the metadata log, and the directory syncs of commits. READ only fills the page cache,
+ * so that no append waits behind a cold read. The simulator treats all as io_job. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,

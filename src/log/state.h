@@ -543,6 +543,7 @@ struct look_job {
     struct log *log;
     struct segment *segment; /* To be found again by look_ended, not used by the job. */
     int64_t base;            /* The segment's. */
+    bool read_only; /* Only reads an open file, so it need not run in order with other jobs. */
     struct memory_share memory;
 };
 

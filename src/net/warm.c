@@ -70,7 +70,7 @@ bool warm_start(struct connection *connection, struct output_piece *piece)
     list_init(&warm->pieces);
     connection->warm = warm;
     shard->state->job_count++;
-    io_job(shard->io, &warm->op, warm_run, warm);
+    io_compute(shard->io, &warm->op, IO_COMPUTE_READ, warm_run, warm);
     return true;
 }
 

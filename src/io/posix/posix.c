@@ -2,7 +2,7 @@
  *
  * Writes are made by the shard itself, when it asks for them or at the start of a turn, in the
  * order of submission: into the page cache they do not block. Reads are tried without waiting and
- * go to the work lane when the page cache has not got them. *Make durable* goes to the sync lane of
+ * go to the read lane when the page cache has not got them. *Make durable* goes to the sync lane of
  * its log directory, jobs to the work lane. Lanes hand back through a locked list and an eventfd.
  * This file and its sisters are the only ones that make system calls (console and cli excepted). */
 #include "io/posix/posix_inside.h"
@@ -277,7 +277,7 @@ static void hand_over(struct posix *p, struct io_op *op)
     case IO_READ:
         op->result = posix_readv_cached(op->rw.file, op->rw.iov, op->rw.iov_count, op->rw.offset);
         if (op->result == -EAGAIN)
-            posix_lane_push(&p->work, op);
+            posix_lane_push(&p->compute[IO_COMPUTE_READ], op);
         else
             list_append(&p->done, &op->link);
         break;
@@ -532,7 +532,7 @@ struct io *posix_new(struct mem *mem)
     list_init(&p->muted);
     list_init(&p->finished);
     pthread_mutex_init(&p->lock, NULL);
-    posix_lane_init(&p->work, p, false); /* Commits, recovery and cold reads wait for it. */
+    posix_lane_init(&p->work, p, false); /* Commits and recovery wait for it. */
     for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
         posix_lane_init(&p->compute[i], p, i == IO_COMPUTE_LONG);
     for (uint32_t i = 0; i < POSIX_SYNC_LANES; i++)

@@ -39,7 +39,10 @@ void look_begin(struct look_job *job,
     log->looking = true;
     log->holds++;
     log->logs->in_flight++;
-    log_job(log, &job->op, run, job);
+    if (job->read_only && !log->unlisted)
+        io_compute(log->logs->io, &job->op, IO_COMPUTE_READ, run, job);
+    else
+        log_job(log, &job->op, run, job);
 }
 
 struct segment *look_ended(struct look_job *job)
@@ -132,6 +135,7 @@ int look_start(struct log *log, struct segment *segment, const struct read_find 
     log_file_hold(look->index.file);
     look->find = *find;
     look->load = !segment->offsets.loaded;
+    look->job.read_only = !look->load;
     look_begin(&look->job, log, segment, look_run, look_done);
     return LOG_LATER;
 }
