@@ -230,8 +230,8 @@ static struct source_file file_of(struct sasl_settings *settings, const char *na
 
 bool assertion_configured(struct sasl_settings *settings)
 {
-    return sasl_setting(settings, PREFIX "file").size > 0 ||
-           sasl_setting(settings, PREFIX "claim.iss").size > 0;
+    return sasl_setting(settings, "sasl.oauthbearer.assertion.file").size > 0 ||
+           sasl_setting(settings, "sasl.oauthbearer.assertion.claim.iss").size > 0;
 }
 
 struct assertion *assertion_open(struct sasl_settings *settings)
@@ -239,17 +239,19 @@ struct assertion *assertion_open(struct sasl_settings *settings)
     struct assertion *config = arena_get(settings->arena, sizeof(*config));
     if (config == NULL) return NULL;
     *config = (struct assertion){
-        .ready = file_of(settings, PREFIX "file"),
-        .key = file_of(settings, PREFIX "private.key.file"),
-        .template = file_of(settings, PREFIX "template.file"),
-        .passphrase = sasl_setting(settings, PREFIX "private.key.passphrase"),
-        .audience = sasl_setting(settings, PREFIX "claim.aud"),
-        .issuer = sasl_setting(settings, PREFIX "claim.iss"),
-        .subject = sasl_setting(settings, PREFIX "claim.sub"),
-        .lifetime_seconds = seconds_of(settings, PREFIX "claim.exp.seconds"),
-        .backdate_seconds = seconds_of(settings, PREFIX "claim.nbf.seconds"),
-        .ecdsa = sasl_is_ignoring_case(validated(settings, PREFIX "algorithm"), "ES256"),
-        .with_id = sasl_is_ignoring_case(validated(settings, PREFIX "claim.jti.include"), "true"),
+        .ready = file_of(settings, "sasl.oauthbearer.assertion.file"),
+        .key = file_of(settings, "sasl.oauthbearer.assertion.private.key.file"),
+        .template = file_of(settings, "sasl.oauthbearer.assertion.template.file"),
+        .passphrase = sasl_setting(settings, "sasl.oauthbearer.assertion.private.key.passphrase"),
+        .audience = sasl_setting(settings, "sasl.oauthbearer.assertion.claim.aud"),
+        .issuer = sasl_setting(settings, "sasl.oauthbearer.assertion.claim.iss"),
+        .subject = sasl_setting(settings, "sasl.oauthbearer.assertion.claim.sub"),
+        .lifetime_seconds = seconds_of(settings, "sasl.oauthbearer.assertion.claim.exp.seconds"),
+        .backdate_seconds = seconds_of(settings, "sasl.oauthbearer.assertion.claim.nbf.seconds"),
+        .ecdsa = sasl_is_ignoring_case(validated(settings, "sasl.oauthbearer.assertion.algorithm"),
+                                       "ES256"),
+        .with_id = sasl_is_ignoring_case(
+            validated(settings, "sasl.oauthbearer.assertion.claim.jti.include"), "true"),
     };
     if (config->passphrase.size == 0) config->passphrase = VIEW("");
     if (config->ready.path == NULL && config->key.path == NULL)
