@@ -62,7 +62,7 @@ def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
     fixed = Workload(title, partial(load, amount=10_000), {
         "cpu_us": Row("CPU per record", "µs", (Target("default", 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
         "p99_ms": Row("end-to-end p99", "ms", (Target("replicated", 1, "kafka"),)), "peak_rss_mib": Row("peak RSS of a node", "MiB"),
-    }, setup=Setup(3, tls), java=True, warmup_s=200, overhead_s=10)
+    }, setup=Setup(3, tls), java=True, warmup_s=270 if tls else 210, overhead_s=10)
     return {name: fixed, f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=40, overhead_s=8, rows={
         "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
 
@@ -74,9 +74,9 @@ WORKLOADS = {
     **replication("replication", "Three nodes, RF 3, plaintext", tls=False),
     "single": Workload("Produce, single records", single_records, {
         "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs", (Target("default", 1.2, "replicated"),)),
-        "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=50, overhead_s=4),
+        "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=75, overhead_s=4),
     "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
-        "mb_per_s": throughput(), "cpu_s_per_gb": Row("CPU per GB", "s")}, overhead_s=5),
+        "mb_per_s": throughput(), "cpu_s_per_gb": Row("CPU per GB", "s")}, round_s=1, overhead_s=5),
     "produce-1m": Workload("Produce, 1 MB batches", partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5, prefill=True),
                            near_floor("replicated", 0.85), WITH_FLOOR, overhead_s=4),
     "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.75), WITH_FLOOR, alternate=True, round_s=1),
@@ -88,12 +88,15 @@ WORKLOADS = {
         "mb_per_s": throughput(), "p99_ms": Row("p99 of a producer beside it", "ms"),
         "p99_ratio": Row("that p99 over the producer's alone", "", both(2))}, overhead_s=4),
     "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {"cpu_us": Row("CPU per request", "µs")}, alternate=True, round_s=1),
-    "transactions": Workload("Transactions", partial(transactions, amount=1), {
-        "cpu_us": Row("CPU each", "µs"), "mean_ms": Row("mean commit latency", "ms")}, java=True, round_s=1, warmup_s=60, overhead_s=3),
+    # In this order: a single producer would need minutes to reach the JIT compiler's thresholds.
+    "transactions-32": Workload("Transactions, 32 producers", partial(transactions, amount=32), {
+        "cpu_us": Row("CPU each", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=3),
+    "transactions": Workload("Transactions, 1 producer", partial(transactions, amount=1), {
+        "mean_ms": Row("mean commit latency", "ms")}, java=True, round_s=1),
     "share": Workload("100 share consumers", partial(java_workloads.load, mode="share", amount=10_000, partitions=1), {
         "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=12),
     "shards-small": Workload("Two shards over one, single records", partial(shards, load=partial(single_records, partitions=8)), {
-        "cost_ratio": Row("CPU per record", "", both(1.15))}, DOHLE, OWN_NODES),
+        "cost_ratio": Row("CPU per record", "", both(1.15))}, DOHLE, OWN_NODES, round_s=1),
     "shards-zstd": Workload("Two shards over one, zstd", partial(shards, load=partial(
         produce, records=500, size=100, partitions=8, connections=16, depth=5, flags=("--zstd",))), {
         "gain": throughput(unit=""), "adjusted_gain": Row("the same, adjusted for the client's CPU", "", both(1.6), higher_is_better=True),
@@ -102,11 +105,10 @@ WORKLOADS = {
                       setup=OWN_NODES, round_s=0.5, warmup_s=0, overhead_s=7),
     "partitions": Workload("10,000 written partitions", lifecycle.partitions, {
         "stop_s": Row("clean stop", "s", both(1 / 5, "kafka")), "recover_s": Row("all writable after kill -9", "s", both(1 / 5, "kafka")),
-    }, setup=OWN_NODES, rounds=1, warmup_s=0, overhead_s=50),
+    }, setup=OWN_NODES, rounds=1, warmup_s=0, overhead_s=70),
     "waits": Workload("Expensive requests", lifecycle.waits, {
         "longest_ms": Row("longest wait of another client", "ms", (Target("default", bystander.TARGET_MS),)),
     }, ("default",), OWN_NODES, rounds=1, warmup_s=0, overhead_s=60),
-    "transactions-32": Workload("Transactions, 32 producers", partial(transactions, amount=32), {}, java=True),
     "tls": Workload("One node, TLS", partial(java_workloads.load, mode="stream", amount=50_000, partitions=2, batch_bytes=256 << 10), {},
                     setup=Setup(tls=True), java=True),
 }

@@ -22,8 +22,8 @@ from warmup import Plan
 
 BUDGET_S, SHORT_BUDGET_S = 29 * 60, 14 * 60
 SOURCES = ("src", "schema", "Makefile")
-NEW_JVM_WARMUP_S, MAX_WARMUP_S = 40, 300
-DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (4, 10)  # Least and most.
+SHARED_JVM_WARMUP_S, NEW_JVM_WARMUP_S, MAX_WARMUP_S = 12, 40, 300
+DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (3, 6)  # Least and most.
 
 
 class Schedule:
@@ -51,7 +51,7 @@ class Schedule:
         least_s, most_s = self.fixed_warmup_s(name, server.name)
         if server.name == "kafka" and workload.warmup_s:
             share = workload.warmup_s / sum(WORKLOADS[other].warmup_s for other, on in self.pending if on == "kafka")
-            least_s = max(workload.warmup_s / 2, 0 if server.nodes else NEW_JVM_WARMUP_S)  # A JIT compiler has plateaus.
+            least_s = max(workload.warmup_s / 3, SHARED_JVM_WARMUP_S if server.nodes else NEW_JVM_WARMUP_S)  # A JIT compiler has plateaus.
             most_s = max(min(share * (self.budget_s - self.elapsed_s() - self.reserved_s()), MAX_WARMUP_S), least_s)
         self.pending.remove((name, server.name))
         return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True)
@@ -95,6 +95,7 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench")
     parser.add_argument("names", nargs="*", metavar="WORKLOAD", help="repeat these and keep the other results: " + " ".join(PUBLISHED))
     parser.add_argument("--short", action="store_true", help="only " + " ".join(SHORT))
+    parser.add_argument("--minutes", type=float, help="another time budget; more of it lets Kafka warm up for longer")
     options = parser.parse_intermixed_args(words)
     if unknown := set(options.names) - set(PUBLISHED):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(PUBLISHED)}")
@@ -113,4 +114,4 @@ def main(words: list[str]) -> int:
     subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build", *workloads.PROGRAMS], cwd=ROOT, check=True)
     tables.install_matplotlib()
     with guard.Guard():
-        return run_and_publish(names, results, SHORT_BUDGET_S if options.short else BUDGET_S)
+        return run_and_publish(names, results, options.minutes * 60 if options.minutes else SHORT_BUDGET_S if options.short else BUDGET_S)

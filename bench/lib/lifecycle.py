@@ -8,7 +8,6 @@ from functools import partial
 
 import batches
 import bystander
-import kmsg
 import servers
 from dohle import Node
 from kafka import Kafka
@@ -17,7 +16,7 @@ from servers import Server
 from warmup import Figures, Round
 from workloads import TIMEOUT_S, replay
 
-RESTART_TIMEOUT_S = 240
+PHASE_TIMEOUT_S = 180
 
 
 def first_record_s(node: Node | Kafka) -> float:
@@ -56,26 +55,31 @@ def start(server: Server) -> Iterator[Round]:
         yield run_round
 
 
-def write_all(node: Member, frames: list[bytes]) -> list[int]:
-    """Repeats each Produce request until all its partitions accept it. Returns the base offsets."""
-    def attempt(frame: bytes) -> list[int]:
-        if not node.running:
-            raise RuntimeError("the server has exited")
-        with node.connect(seconds=RESTART_TIMEOUT_S) as connection:
-            connection.socket.sendall(frame)
-            response = kmsg.response_of("Produce", 7, connection.exactly(int.from_bytes(connection.exactly(4), "big")))[1]
-        results = response["Responses"][0]["PartitionResponses"]
-        return [] if any(result["ErrorCode"] for result in results) else [result["BaseOffset"] for result in results]
+def write(node: Member, topic: str, indexes: list[int]) -> dict[int, int]:
+    """Produces one record to each partition. Returns its offset for the partitions that accepted it."""
+    if not node.running:
+        raise RuntimeError("the server has exited")
+    batch = batches.batch(values=(b"v" * 100,), first_ms=int(time.time() * 1e3))
+    response = node.request("Produce", 7, {"Acks": -1, "TimeoutMs": PHASE_TIMEOUT_S * 1000, "TopicData": [
+        {"Name": topic, "PartitionData": [{"Index": i, "Records": batch} for i in indexes]}]}, seconds=PHASE_TIMEOUT_S)
+    return {result["Index"]: result["BaseOffset"] for result in response["Responses"][0]["PartitionResponses"] if not result["ErrorCode"]}
 
-    return [offset for frame in frames for offset in wait_for("writable partitions", partial(attempt, frame), RESTART_TIMEOUT_S)]
+
+def write_all(node: Member, topics: list[str], count: int) -> list[int]:
+    """Returns the offset of a new record in every partition. Polls a single partition, to leave the cores to the server."""
+    deadline, offsets = time.monotonic() + PHASE_TIMEOUT_S, []
+    for topic in topics:
+        written: dict[int, int] = {}
+        while missing := [i for i in range(count) if i not in written]:
+            written |= wait_for("writable partitions", partial(write, node, topic, [missing.pop()]), deadline - time.monotonic())
+            written |= write(node, topic, missing) if missing else {}
+        offsets += [written[i] for i in range(count)]
+    return offsets
 
 
 @contextmanager
 def partitions(server: Server) -> Iterator[Round]:
     topics, count = [f"many{i}" for i in range(10)], 5 if server.small else 1000
-    batch = batches.batch(values=(b"v" * 100,), first_ms=int(time.time() * 1e3))
-    frames = [bystander.frame("Produce", 7, {"Acks": -1, "TimeoutMs": RESTART_TIMEOUT_S * 1000, "TopicData": [
-        {"Name": topic, "PartitionData": [{"Index": i, "Records": batch} for i in range(count)]}]}) for topic in topics]
 
     def run_round(_: float) -> Figures:
         # Without the frequent retention checks of the other loads.
@@ -83,15 +87,17 @@ def partitions(server: Server) -> Iterator[Round]:
             node, started = cluster.start()[1], time.monotonic()
             for topic in topics:
                 cluster.create_topic(topic, count, 1)
-            before = write_all(node, frames)
+            before = write_all(node, topics, count)
             node.kill()
             killed = time.monotonic()
+            print(f"  created and written after {killed - started:.1f} s", flush=True)
             node.launch()
-            after = write_all(node, frames)
+            after = write_all(node, topics, count)
             recovered = time.monotonic()
+            print(f"  writable {recovered - killed:.1f} s after kill -9", flush=True)
             if any(new <= old for old, new in zip(before, after, strict=True)):
                 raise RuntimeError("an acknowledged record was lost")
-            if (status := node.stop(RESTART_TIMEOUT_S)) not in (0, 143):  # A JVM exits with 128 + SIGTERM.
+            if (status := node.stop(PHASE_TIMEOUT_S)) not in (0, 143):  # A JVM exits with 128 + SIGTERM.
                 raise RuntimeError(f"the server stopped with status {status}")
             return {"create_s": killed - started, "recover_s": recovered - killed, "stop_s": time.monotonic() - recovered}
     yield run_round

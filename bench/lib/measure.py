@@ -63,7 +63,7 @@ def steps(workload: Workload, server: Server, plan: warmup.Plan, result: Json) -
                     os.sync()
                 rounds.append(run_round(plan.round_s))
             yield
-        result.update(rounds=by_figure(rounds), warm=warmup.is_warm(history or rounds), warmup_s=warmup_s,
+        result.update(rounds=by_figure(rounds), warm=warmup.stayed_warm(history, rounds), warmup_s=warmup_s,
                       warmup={key: values for key, values in by_figure(history).items() if key == "cpu_us" or "jit" in key})
     except Exception as error:  # Whatever failed, the other measurements are still worth making.
         traceback.print_exc()

@@ -48,6 +48,16 @@ def is_warm(history: list[Figures]) -> bool:
     return len(costs) >= 2 * span and statistics.median(costs[-span:]) >= (1 - MAX_DECLINE) * statistics.median(costs[-2 * span:-span])
 
 
+def stayed_warm(history: list[Figures], rounds: list[Figures]) -> bool:
+    """The verdict on the measured rounds. Its limits are twice those that end the warm-up, to allow for noise."""
+    if "jit_share" not in rounds[0]:
+        return True
+    if len(history) < 2 * WINDOW or statistics.median(figures["jit_share"] for figures in rounds) > 2 * MAX_JIT_SHARE:
+        return False
+    before, during = (statistics.median(figures["cpu_us"] for figures in part) for part in (history[-2 * WINDOW:], rounds))
+    return is_warm(history) or during >= (1 - 2 * MAX_DECLINE) * before
+
+
 def warm_up(run_round: Round, compilers: cpu.Compilers, plan: Plan) -> list[Figures]:
     """Returns the figures of the warm-up rounds."""
     history: list[Figures] = []
