@@ -107,8 +107,8 @@ struct start_secure *start_secure_new(struct arena *arena)
     if (secure == NULL) return NULL;
     secure->arena = arena;
     secure->password = sasl_string(sasl_salt(arena, sasl_random(arena, SCRAM_SALT_BYTES)));
-    secure->format =
-        (struct node_format){.credentials = secure->credentials, .credential_count = 2};
+    secure->format = (struct node_format){
+        .credentials = secure->credentials, .credential_count = 2, .new_cluster = true};
     for (int i = 0; i < 2; i++) {
         struct view argument = sasl_format(arena, "SCRAM-SHA-%d=[name=" USER ",password=%s]",
                                            256 << i, secure->password);
