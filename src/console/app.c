@@ -5,7 +5,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 
 #include "console/http.h"
 #include "sys/descriptors.h"
@@ -13,7 +12,6 @@
 
 #define APP_BODY_BYTES   (2u * 1024 * 1024)
 #define APP_MEMORY_BYTES (128u * 1024 * 1024)
-#define APP_NICE         10
 #define APP_STACK_BYTES  (1024u * 1024)
 
 /* The hash is of the theme script in page_html_head(). Only the reference has style attributes. */
@@ -164,8 +162,6 @@ static void *call_main(void *argument)
     struct console_call *call = argument;
     struct console_http *http = call->http;
     const struct console_app *app = &http->console->options.app;
-    /* Converting a large response must not delay a shard. Linux keeps a nice value per thread. */
-    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + APP_NICE);
     app->post(app->context, &call->request);
     pthread_mutex_lock(&http->console->lock);
     http->calls[call->slot] = NULL;
