@@ -52,13 +52,9 @@ bool consumer_group_become(struct group *group)
 
 static void held_free(struct consumer_group *group)
 {
-    struct mem *mem = group->group->groups->mem;
     for (struct map_node *node = map_next(&group->held, NULL), *next; node != NULL; node = next) {
         next = map_next(&group->held, node);
-        struct consumer_held *held = container_of(node, struct consumer_held, by_topic);
-        map_remove(&group->held, node);
-        if (held->room > 0) mem_put(mem, held->epochs, held->room * sizeof(*held->epochs));
-        mem_put(mem, held, sizeof(*held));
+        consumer_held_free(group, container_of(node, struct consumer_held, by_topic));
     }
 }
 

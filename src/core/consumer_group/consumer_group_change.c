@@ -25,6 +25,13 @@ static struct consumer_held *held_make(struct consumer_group *group, struct uuid
     return held;
 }
 
+void consumer_held_free(struct consumer_group *group, struct consumer_held *held)
+{
+    map_remove(&group->held, &held->by_topic);
+    mem_put(group_mem(group), held->epochs, held->room * sizeof(*held->epochs));
+    mem_put(group_mem(group), held, sizeof(*held));
+}
+
 static bool held_grow(struct consumer_group *group, struct consumer_held *held, uint32_t least)
 {
     uint32_t room = MAX(held->room * 2, (least + 7) & ~7u);
@@ -47,6 +54,7 @@ static bool held_add(struct consumer_group *group, const struct partition_set *s
         uint32_t index = (uint32_t)set->items[i].partition;
         if (held == NULL) return false;
         if (index >= held->room && !held_grow(group, held, index + 1)) return false;
+        held->count += held->epochs[index] == CONSUMER_FREE && epoch > CONSUMER_FREE;
         held->epochs[index] = MAX(held->epochs[index], epoch);
     }
     return true;
@@ -55,12 +63,14 @@ static bool held_add(struct consumer_group *group, const struct partition_set *s
 /* It is not any more, as far as it was that member's. */
 static void held_drop(struct consumer_group *group, const struct partition_set *set, int32_t epoch)
 {
+    if (epoch == CONSUMER_FREE) return;
     for (uint32_t i = 0; i < set->count; i++) {
         struct uuid topic = set->items[i].topic;
         if (consumer_group_holder(group, topic, set->items[i].partition) != epoch) continue;
         struct map_node *node = map_find(&group->held, view_of(topic.bytes, sizeof(topic.bytes)));
         struct consumer_held *held = container_of(node, struct consumer_held, by_topic);
         held->epochs[set->items[i].partition] = CONSUMER_FREE;
+        if (--held->count == 0) consumer_held_free(group, held);
     }
 }
 

@@ -76,6 +76,7 @@ struct consumer_held {
     struct uuid topic;
     int32_t *epochs;
     uint32_t room;
+    uint32_t count; /* Epochs other than CONSUMER_FREE. The entry is freed with the last one. */
 };
 
 /* A regular expression and what it matched. */
@@ -155,6 +156,7 @@ void consumer_member_drop(struct consumer_member *member);
 MUST_USE bool consumer_target_set(struct consumer_group *group,
                                   struct view member,
                                   const struct partition_set *partitions);
+void consumer_held_free(struct consumer_group *group, struct consumer_held *held);
 void consumer_target_drop(struct consumer_group *group, struct view member);
 MUST_USE bool consumer_regex_set(struct consumer_group *group, const struct consumer_regex *regex);
 void consumer_regex_drop(struct consumer_group *group, struct view text);

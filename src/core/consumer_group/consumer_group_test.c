@@ -705,6 +705,16 @@ static void torture(void **state)
     assert_int_equal(crig_group(rig)->consumer->members.count, 2);
 }
 
+static void topics_released(void **state)
+{
+    struct crig *rig = *state;
+    crig_topic(rig, "foo", 6);
+    crig_join(rig, "m1", "foo");
+    assert_int_equal(crig_group(rig)->consumer->held.count, 1);
+    crig_beat(rig, "m1", (struct crig_beat){.epoch = -1});
+    assert_int_equal(crig_group(rig)->consumer->held.count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -720,6 +730,7 @@ int main(void)
         CASE(failed_append),   CASE(commits),
         CASE(reload),          CASE(hashes),
         CASE(torture),         CASE(hash_through_changes),
+        CASE(topics_released),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
