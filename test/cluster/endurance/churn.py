@@ -3,6 +3,7 @@ import collections
 import random
 import socket
 import struct
+import time
 
 import kafka
 import kmsg
@@ -62,6 +63,7 @@ class Churn:
         self.random = random.Random(SEED)
         self.counts = collections.Counter()
         self.round = 0
+        self.next_swap = 0
         self.topic = self.topic_id = None  # Of this round.
         self.position = 0  # In "retained".
         self.table, self.table_end = {}, 0  # What "compacted" must contain.
@@ -84,9 +86,13 @@ class Churn:
             Producer(self.client, f"abandoned-{self.round}", self.expiry_ms).send(self.topic, 0, [(None, b"abandoned")])
             self.counts["abandoned transactions"] += 1
             self.add_and_remove_user()
-        if self.round % 40 in (10, 13):
-            self.swap_leaders()
             self.verify_table()
+        if self.round >= 10 and time.monotonic() >= self.next_swap:
+            for _ in ("away", "back"):
+                self.swap_leaders()
+                self.verify_table()
+            # A new coordinator restarts the session timeouts, so members need time to expire.
+            self.next_swap = time.monotonic() + 3 * self.expiry_ms / 1000
         self.client.call("DeleteTopics", 6, {"Topics": [{"TopicId": self.topic_id}], "TimeoutMs": TIMEOUT_MS})
         self.counts["topics with a reused name" if reused else "topics with a new name"] += 1
         self.round += 1
