@@ -71,13 +71,6 @@ struct modern_setting {
     const char *name, *broker, *min, *max;
 };
 
-/* A setting with both bounds. The arguments are string literals. */
-#define MODERN_SETTING(type, name)                                                                 \
-    {                                                                                              \
-        type "." name, "group." type "." name, "group." type ".min." name,                         \
-            "group." type ".max." name                                                             \
-    }
-
 struct modern_type {
     struct group_type base;
     struct {
