@@ -58,11 +58,14 @@ size_t posix_cached(struct io *io, struct io_file *file, uint64_t offset, size_t
     uint8_t last;
     (void)io;
     size = MIN(size, (size_t)IO_PROBE_BYTES);
-    /* The count includes pages that readahead is still filling, which it does in file order. */
-    if (size > 0 && all_counted(file, offset, size) &&
+    /* The count includes pages that are still being read. After a miss, several reads may be in
+     * progress and complete in any order, so the last byte says nothing about the others. */
+    if (size > 0 && !file->has_missed && all_counted(file, offset, size) &&
         posix_readv_cached(file, &(struct iovec){&last, 1}, 1, offset + size - 1) == 1)
         return size;
-    return resident(file->fd, offset, size);
+    size_t cached = resident(file->fd, offset, size);
+    if (cached < size) file->has_missed = true;
+    return cached;
 }
 
 static bool all_resident(int fd, uint64_t offset, uint64_t end)
@@ -87,6 +90,7 @@ int64_t posix_readv_cached(struct io_file *file,
     if (!file->lacks_nowait && count <= IOV_MAX) {
         got = preadv2(file->fd, iov, (int)count, (off_t)offset, RWF_NOWAIT);
         if (got == (ssize_t)want) return got;
+        if (got >= 0 || errno == EAGAIN) file->has_missed = true;
         if (got < 0 && errno != EOPNOTSUPP && errno != ENOSYS && errno != EINVAL && errno != EPERM)
             return errno == EINTR ? -EAGAIN : -errno;
         if (got < 0) file->lacks_nowait = true;

@@ -79,6 +79,7 @@ struct io_file {
     /* Shared by the shard and its jobs; see posix_cache.c. */
     _Atomic bool lacks_nowait;     /* The file system rejects RWF_NOWAIT. */
     _Atomic bool lacks_cachestat;  /* The kernel or a system call filter rejects it. */
+    _Atomic bool has_missed;       /* Reads from the device may be in progress. */
     _Atomic bool retry_expected;   /* A job has read the missed range for the shard. */
     _Atomic uint32_t missed_bytes; /* The last cache miss; 0: none is pending. */
     _Atomic uint64_t missed_offset;

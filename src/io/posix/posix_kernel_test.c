@@ -29,7 +29,7 @@ static struct kernel {
     _Atomic int fsync_calls; /* Includes fdatasync. */
     _Atomic int sync_error;  /* Of the next fsync or fdatasync. */
     int writeback_failed_fd, nowait_error;
-    bool resident;
+    bool resident, nowait_succeeds;
 } kernel;
 
 static struct mem mem;
@@ -79,7 +79,7 @@ int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
 
 ssize_t preadv2(int fp, const struct iovec *iovec, int count, off_t offset, int flags)
 {
-    return status(kernel.nowait_error);
+    return kernel.nowait_succeeds ? preadv(fp, iovec, count, offset) : status(kernel.nowait_error);
 }
 
 int mincore(void *start, size_t len, unsigned char *vec)
@@ -241,6 +241,17 @@ static void test_retry_succeeds_when_open_drops_the_cache(void **state)
     assert_int_equal(io_disk_read_cached(io, files[1], bytes, 8, 0), 6);
 }
 
+static void test_pages_being_read_are_not_cached(void **state)
+{
+    char byte;
+    kernel.nowait_error = EAGAIN;
+    assert_int_equal(io_disk_read_cached(io, files[0], &byte, 1, 0), -EAGAIN);
+    kernel.nowait_succeeds = true; /* The end of the range has arrived first. */
+    assert_int_equal(io_disk_cached(io, files[0], 0, 6), 0);
+    kernel.resident = true;
+    assert_int_equal(io_disk_cached(io, files[0], 0, 6), 6);
+}
+
 static void test_send_without_sendfile(void **state)
 {
     int pair[2];
@@ -267,6 +278,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_retry_succeeds_without_page_cache, setup, teardown),
         cmocka_unit_test_setup_teardown(test_retry_succeeds_when_open_drops_the_cache, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_pages_being_read_are_not_cached, setup, teardown),
         cmocka_unit_test_setup_teardown(test_send_without_sendfile, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
