@@ -47,7 +47,10 @@ static void group_done(struct io_op *op)
     for (uint32_t i = 0; i < group->count; i++) {
         struct log_work *work = &group->loads[i]->work;
         if (i >= group->loaded && !work->log->background) continue;
-        if (work->op.result == 0) work->op.result = i < group->loaded ? op->result : -ECANCELED;
+        if (i >= group->loaded)
+            work->op.result = -ECANCELED;
+        else if (op->result < 0 && (work->op.result == 0 || disk_is_temporary(work->op.result)))
+            work->op.result = op->result; /* An error that is retried must not hide it. */
         list_remove(&work->deferred);
         work->op.done(&work->op);
     }

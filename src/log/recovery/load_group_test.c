@@ -85,6 +85,9 @@ static void failed_sync_fails_the_group(void **state)
 {
     struct disk_path path = log_folder(log_of(3));
     sim_node_fault(node, &(struct sim_fault){.calls = SIM_CALL_SYNC, .under = path.text});
+    /* The same log also meets an error that is normally retried, after it has joined the sync. */
+    sim_node_fault(
+        node, &(struct sim_fault){.calls = SIM_CALL_UNLINK, .under = path.text, .error = -ENOMEM});
     open_all();
     for (int32_t i = 0; i < LOGS; i++)
         assert_int_equal(log_open(log_of(i)), -EIO);
