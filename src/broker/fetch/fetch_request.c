@@ -109,11 +109,16 @@ bool fetch_load_items(struct fetch *fetch)
         /* Partitions are activated at the end of the order. One that was idle when the request
          * arrived had no unsynced records then. */
         int64_t sync_offset = fetch->session->fetch == fetch ? 0 : -1;
-        if (fetch->item_count < old_count) sync_offset = old[fetch->item_count].sync_offset;
+        if (fetch->item_count < old_count) {
+            assert(old[fetch->item_count].cached == p);
+            sync_offset = old[fetch->item_count].sync_offset;
+            wanted.name = old[fetch->item_count].wanted.name;
+        } else {
+            wanted.name = arena_copy(&fetch->request->arena, p->name);
+        }
         struct fetch_item *item = &fetch->items[fetch->item_count++];
         fetch_item_init(fetch, item, &wanted);
         item->sync_offset = sync_offset;
-        item->wanted.name = arena_copy(&fetch->request->arena, p->name);
         item->cached = p;
     }
     return true;
