@@ -58,6 +58,7 @@ void fetch_idle_if_complete(struct fetch *fetch, struct fetch_item *item)
     cached->idle = true;
     cached->wait.wake = idle_changed;
     replica_wait_on(replica, &cached->wait);
+    cached->wait.early = !cached->session->privileged;
     list_remove(&cached->link);
     list_append(&fetch->session->idle, &cached->link);
     fetch->session->idle_count++;

@@ -147,7 +147,7 @@ static void produce_acknowledge(struct produce_part *part)
         part->out->error_code = KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
         request_error(part->produce->request, part->out->error_code);
     }
-    replica->acked_end = MAX(replica->acked_end, part->offset_end);
+    replica_acknowledge(replica, part->offset_end);
     produce_become(part, PRODUCE_DONE);
 }
 

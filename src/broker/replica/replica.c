@@ -188,6 +188,18 @@ bool replica_sync_pending(struct replica *replica, int64_t offset)
     return replica_stored_end(replica) < MIN(offset, log_end_assigned(log));
 }
 
+void replica_acknowledge(struct replica *replica, int64_t offset_end)
+{
+    int64_t written = log_end_written(replica->log);
+    bool first_unwritten = offset_end > written && replica->acked_end <= written;
+    replica->acked_end = MAX(replica->acked_end, offset_end);
+    if (!first_unwritten) return;
+    list_foreach (link, &replica->waits) {
+        struct replica_wait *wait = container_of(link, struct replica_wait, link);
+        if (wait->early) wait->wake(wait, replica, 0);
+    }
+}
+
 void replica_moved(struct replica *replica)
 {
     replica_advance(replica);
@@ -681,6 +693,7 @@ void replica_wait_on(struct replica *replica, struct replica_wait *wait)
     assert(replica->log_error != LOG_E_DELETED);
     wait->replica = replica;
     wait->deleted_error = KAFKA_NONE;
+    wait->early = false;
     list_append(&replica->waits, &wait->link);
 }
 

@@ -36,6 +36,7 @@ struct replica_wait {
     struct list link;        /* On itself: waits on nothing. */
     struct replica *replica; /* NULL after replica_wait_end(), or when it has been deleted. */
     int16_t deleted_error;   /* Kafka's error code once it has been deleted; NONE before. */
+    bool early;              /* See replica_acknowledge(). Cleared by replica_wait_on(). */
     /* Something moved; `events` is a set of log_event, or 0 for a change of leadership or high
      * watermark. It may take itself off, end its request, and wait anew. On deletion it is called
      * once more with LOG_EVENT_FAILED, after the wait has ended; the `replica` argument has no log
@@ -193,6 +194,10 @@ int32_t replica_min_insync(struct replica *replica);
 /* Wait on the replica; be told by `wake`. The wait must not be on a list. */
 void replica_wait_on(struct replica *replica, struct replica_wait *wait);
 void replica_wait_end(struct replica_wait *wait);
+
+/* Raise `acked_end`. Records that are not written yet have caused no event, so `early` waits are
+ * woken from within this call; they must not end a request or another wait. */
+void replica_acknowledge(struct replica *replica, int64_t offset_end);
 
 /* What the high watermark rests on has moved: it is computed anew, and who waits is told in the
  * next logs_turn(), never from inside: the caller may be one of them, whose request then ends. */

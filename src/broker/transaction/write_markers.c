@@ -123,7 +123,7 @@ static int append(struct marker_item *item, struct replica *replica)
     if (result != LOG_OK) return result;
     item->offset_end = appended.offset_end;
     item->leader_epoch = batch.leader_epoch;
-    replica->acked_end = MAX(replica->acked_end, appended.offset_end); /* EndTxn has returned. */
+    replica_acknowledge(replica, appended.offset_end); /* EndTxn has returned. */
     verification_marker_appended(replica, batch.producer_id, batch.producer_epoch,
                                  in.marker_txn_version);
     coordinator_marker_appended(replica, batch.producer_id, batch.marker.commit);
