@@ -4,6 +4,7 @@
 
 #include <json-c/json.h>
 
+#include <ctype.h>
 #include <errno.h>
 #include <math.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@ struct json_reader {
     int16_t version;
     const struct wire_message *message;
     bool failed;
+    bool clamped; /* json-c has read an integer below INT64_MIN as INT64_MIN. */
 };
 
 static bool fail(struct json_reader *r, const char *path, const char *text)
@@ -60,6 +62,7 @@ static bool read_integer(struct json_reader *r,
     if (!json_object_is_type(json, json_type_int)) return fail(r, path, ranges[type].text);
     int64_t value = json_object_get_int64(json);
     bool beyond = value == INT64_MAX && json_object_get_uint64(json) > INT64_MAX;
+    if (value == INT64_MIN) beyond = r->clamped;
     if (beyond || value < ranges[type].min || value > ranges[type].max)
         return fail(r, path, ranges[type].text);
     /* Little-endian: the low bytes are the narrower value. */
@@ -409,6 +412,25 @@ static bool read_struct(struct json_reader *r,
     return check_nulls(r, shape, out, path);
 }
 
+static bool has_integer_below_int64(struct view text)
+{
+    const struct view lowest = VIEW("9223372036854775808");
+    bool quoted = false;
+    for (uint32_t at = 0; at < text.size; at++) {
+        uint8_t byte = text.data[at];
+        at += byte == '\\';
+        quoted ^= byte == '"';
+        if (quoted || byte != '-') continue;
+        struct view digits = view_of(text.data + at + 1, 0);
+        while (at + 1 + digits.size < text.size && isdigit(digits.data[digits.size]))
+            digits.size++;
+        if (digits.size > lowest.size ||
+            (digits.size == lowest.size && view_compare(digits, lowest) > 0))
+            return true;
+    }
+    return false;
+}
+
 /* Parse the text; NULL and a fault if it is no JSON or there is more behind it. */
 static json_object *parse(struct json_reader *r, struct view text)
 {
@@ -439,6 +461,7 @@ static json_object *parse(struct json_reader *r, struct view text)
         if (parsed < text.size) (void)fail(r, "", "has trailing text after its JSON value");
     }
     json_tokener_free(tokener);
+    r->clamped = has_integer_below_int64(text);
     if (!r->failed) return json;
     json_object_put(json);
     return NULL;

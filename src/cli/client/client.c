@@ -203,7 +203,11 @@ enum cli_exit client_open(struct cli *cli,
     out->rd.conf_set_opaque(conf, out);
     out->rd.conf_set_log_cb(conf, on_log);
     out->rd.conf_set_error_cb(conf, on_error);
-    if (out->on_delivery != NULL) out->rd.conf_set_dr_msg_cb(conf, out->on_delivery);
+    if (out->on_delivery != NULL) {
+        out->rd.conf_set_dr_msg_cb(conf, out->on_delivery);
+        /* The command prints only errors in any case, but it counts the other reports. */
+        (void)out->rd.conf_set(conf, "delivery.report.only.error", "false", error, sizeof(error));
+    }
     out->handle = out->rd.new(type, conf, error, sizeof(error));
     if (out->handle != NULL) return start_token_refresh(out);
     out->rd.conf_destroy(conf);

@@ -88,7 +88,8 @@ static void read_usual_row(const struct row *row, struct out *out)
         count += size;
         size_t gap = strspn(at + digits, " ");
         at += digits + gap;
-        bool wide = !row->colon && digits > 2 && gap == row->gap; /* hexdump -x */
+        /* hexdump -x, od -tx1 -c */
+        bool wide = !row->colon && (digits > 2 || row->offset_digits == 7) && gap == row->gap;
         if (gap != 1 && !wide && !(gap == 2 && count == 8 && digits == 2)) return;
     }
 }
