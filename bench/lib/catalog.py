@@ -64,7 +64,8 @@ def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
         "p99_ms": Row("end-to-end p99", "ms", (Target("replicated", 1, "kafka"),)), "peak_rss_mib": Row("peak RSS of a node", "MiB"),
     }, setup=Setup(3, tls), java=True, warmup_s=270 if tls else 210, overhead_s=10)
     return {name: fixed, f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=40, overhead_s=8, rows={
-        "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
+        "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True),
+        "cpu_us": Row("CPU per record at that throughput", "µs")})}
 
 
 single_records = partial(produce, records=1, size=100, connections=64)

@@ -37,14 +37,17 @@ def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
 
 def is_warm(history: list[Figures]) -> bool:
     """Whether the compilers are nearly idle and the server's cost has stopped falling. True if no JVM takes part."""
+    span = max(len(history) // 5, WINDOW)
+
     def recent(key: str) -> float:
-        return statistics.mean(figures.get(key, 0) for figures in history[-WINDOW:])
+        """The compilers work in bursts, so a few quiet rounds prove little."""
+        return max(statistics.mean(figures.get(key, 0) for figures in history[-count:]) for count in (WINDOW, span))
 
     if recent("jit_share") > MAX_JIT_SHARE or recent("client_jit_cores") > MAX_CLIENT_JIT_CORES:
         return False
     if "jit_share" not in history[-1]:
         return True
-    costs, span = [figures["cpu_us"] for figures in history], max(len(history) // 5, WINDOW)
+    costs = [figures["cpu_us"] for figures in history]
     return len(costs) >= 2 * span and statistics.median(costs[-span:]) >= (1 - MAX_DECLINE) * statistics.median(costs[-2 * span:-span])
 
 
