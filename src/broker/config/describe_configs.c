@@ -52,16 +52,8 @@ static struct view describe_static(void *context, struct view name)
 static bool wanted(const struct describing *d, struct view name)
 {
     if (d->in->configuration_keys.count <= 0) return true;
-    for (int32_t low = 0, high = d->in->configuration_keys.count; low < high;) { /* sort_keys() */
-        int32_t middle = low + (high - low) / 2;
-        int order = view_compare(d->in->configuration_keys.items[middle], name);
-        if (order == 0) return true;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
+    return view_sort_contains(d->in->configuration_keys.items, /* After sort_keys(). */
+                              (uint32_t)d->in->configuration_keys.count, name);
 }
 
 static void add_synonym(struct describe_configs_response_describe_configs_resource_result *out,
