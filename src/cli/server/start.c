@@ -124,6 +124,17 @@ static enum cli_exit load_settings(struct start *start)
     return start_load_settings(cli, source, &start->settings, &start->config, &start->say);
 }
 
+/* For the parent of a test cluster, which has no listeners yet: the nodes log the warnings. */
+static enum cli_exit load_settings_quietly(struct start *start)
+{
+    struct say_levels errors_only;
+    say_levels_init(&errors_only, SAY_ERROR);
+    start->say.levels = &errors_only;
+    enum cli_exit code = load_settings(start);
+    start->say.levels = &start->levels;
+    return code;
+}
+
 static enum cli_exit open_node(struct start *start)
 {
     static const struct node_format first_start = {.new_cluster = true};
@@ -452,7 +463,8 @@ static int run(struct cli *cli)
     if (code == CLI_OK && start.test.on && cli_has(cli, "data"))
         say(&start.say, SAY_WARN, SAY_IN_START,
             "--data is ignored: --test uses a temporary directory and removes it at exit; omit --test to keep the data");
-    if (code == CLI_OK) code = load_settings(&start);
+    if (code == CLI_OK)
+        code = start.cluster.count > 0 ? load_settings_quietly(&start) : load_settings(&start);
     if (code == CLI_OK)
         code = start.cluster.count > 0 ? start_cluster_run(&start.cluster) : run_node(&start);
     if (start.test.on) start_test_end(&start.test);

@@ -83,6 +83,10 @@ static int run_member(struct start_cluster *cluster, const struct start_member *
     for (int i = 0; i < cluster->count; i++)
         (void)snprintf(voters + strlen(voters), sizeof(voters) - strlen(voters),
                        "%s%d@127.0.0.1:%u", i > 0 ? "," : "", i + 1, cluster->members[i].ports[1]);
+    if (id > 1) { /* Only one node can bind the user's addresses. */
+        out.set[out.count++] = "dohle.http.listener=";
+        out.set[out.count++] = "dohle.console.https.listener=";
+    }
     add_setting(&out, "node.id=%d", id);
     add_setting(&out, "listeners=%s://127.0.0.1:%u,CONTROLLER://127.0.0.1:%u",
                 cluster->secure != NULL ? "SASL_SSL" : "PLAINTEXT", member->ports[0],
@@ -333,8 +337,7 @@ static const char *reserved_setting(const struct settings *settings)
                                         "advertised.listeners",
                                         "controller.listener.names",
                                         "controller.quorum.voters",
-                                        "controller.quorum.bootstrap.servers",
-                                        "dohle.http.listener"};
+                                        "controller.quorum.bootstrap.servers"};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         const struct property *given = properties_find(&settings->given, view_of_string(names[i]));
         if (given != NULL && given->value.size > 0) return names[i];
