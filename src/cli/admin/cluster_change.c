@@ -287,29 +287,40 @@ static int run_features(struct cli *cli)
     return run_change(cli, &change, cli->word_count == 0 ? list_features : raise_features);
 }
 
-static int set_defaults(struct change *change)
+/* A negative id selects the defaults. A broker validates its own configs, so it gets the request.
+ */
+static int set_configs(struct change *change)
 {
     struct talk *talk = &change->talk;
-    struct incremental_alter_configs_request_alter_configs_resource all_brokers = {
+    bool defaults = change->id < 0;
+    struct dial *broker = defaults ? &talk->boot : talk_broker(talk, change->id);
+    if (broker == NULL) return CLI_FAILED;
+    char name[12] = "";
+    if (!defaults) (void)snprintf(name, sizeof(name), "%d", change->id);
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = IMAGE_RESOURCE_BROKER,
-        .resource_name = VIEW_EMPTY,
+        .resource_name = view_of_string(name),
         .configs = {change->configs, talk->cli->word_count}
     };
     struct incremental_alter_configs_request in = {
-        .resources = {&all_brokers, 1}
+        .resources = {&resource, 1}
     };
-    const struct incremental_alter_configs_response *out =
-        send_request(talk, &wire_incremental_alter_configs_request, &in);
+    const struct incremental_alter_configs_response *out = talk_ask(
+        talk, broker,
+        &(struct talk_question){&wire_incremental_alter_configs_request, &in, INT16_MAX, NULL});
     if (out == NULL) return CLI_FAILED;
     if (out->responses.count != 1)
         return talk_fail(talk, "IncrementalAlterConfigs", KAFKA_UNKNOWN_SERVER_ERROR);
     return finish(talk, out->responses.items[0].error_code, out->responses.items[0].error_message,
-                  "updated the cluster defaults");
+                  defaults ? "updated the cluster defaults" : "updated the broker's configs");
 }
 
 static int run_set(struct cli *cli)
 {
-    struct change change = {0};
+    long long id = -1;
+    if (cli_integer(cli, "broker", (struct cli_range){0, INT32_MAX}, &id) != CLI_OK)
+        return CLI_USAGE;
+    struct change change = {.id = (int32_t)id};
     for (int i = 0; i < cli->word_count; i++) {
         if (!split_assignment(cli->words[i], &change.configs[i].name, &change.configs[i].value))
             return cli_fail(cli, CLI_USAGE, "argument %d is not NAME=VALUE", i + 1);
@@ -318,7 +329,7 @@ static int run_set(struct cli *cli)
             return cli_fail(cli, CLI_USAGE, "unknown broker config %.*s; see `dohle config list`",
                             (int)change.configs[i].name.size, cli->words[i]);
     }
-    return run_change(cli, &change, set_defaults);
+    return run_change(cli, &change, set_configs);
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -346,6 +357,11 @@ static const struct cli_option add_options[] = {
 };
 static const struct cli_option unregister_options[] = {
     CLI_FLAG("force", 0, "Even if the broker is running or has replicas."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+static const struct cli_option set_options[] = {
+    CLI_OPTION("broker", 0, "ID", "Only for this broker; required for keystores and listeners."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -429,10 +445,10 @@ extern const struct cli_command command_cluster_set;
 const struct cli_command command_cluster_set = {
     .name = "cluster set",
     .group = CLI_TALK,
-    .summary = "set dynamic configs for all brokers",
-    .arguments = "NAME=VALUE... [-b HOST:PORT]",
+    .summary = "set dynamic configs for all brokers, or for one",
+    .arguments = "NAME=VALUE... [--broker ID] [-b HOST:PORT]",
     .about = "The values override server.properties, and are overridden by topic configs.",
-    .options = options,
+    .options = set_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_set,
