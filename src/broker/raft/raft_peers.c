@@ -47,7 +47,7 @@ static const char *likely_cause(const struct raft_peer *peer, int16_t error)
     if (error == KAFKA_UNKNOWN_TOPIC_ID)
         return "; this address is a broker listener, not a controller listener";
     if (error == KAFKA_UNKNOWN_SERVER_ERROR && peer->channel == QUORUM_CHANNEL_FETCH)
-        return "; check that its node.id differs from this node's";
+        return "; check that its node.id differs from this node's and, with ACLs, that its super.users includes this node";
     return "";
 }
 

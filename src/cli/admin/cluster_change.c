@@ -168,6 +168,10 @@ static int remove_controller(struct change *change)
         directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
     if (directory == NULL)
         return cli_fail(talk->cli, CLI_FAILED, "node %d is not a voter", change->id);
+    if (uuid_is_zero(*directory))
+        return cli_fail(
+            talk->cli, CLI_FAILED,
+            "the quorum is static, so its voters cannot change; `dohle cluster features kraft.version=1` makes it dynamic");
     struct remove_raft_voter_request in = {.cluster_id = talk->metadata->cluster_id,
                                            .voter_id = change->id,
                                            .voter_directory_id = *directory};
