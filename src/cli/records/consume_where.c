@@ -6,6 +6,9 @@
 #include "cli/records/consume.h"
 #include "cli/timestamp.h"
 
+/* librdkafka waits this long for a partition without a leader, and does not name it. */
+#define BATCH_TIMEOUT_MS 2000
+
 static bool parse_number(const char *text, int64_t *out)
 {
     char *end = NULL;
@@ -53,13 +56,38 @@ static enum cli_exit by_time(struct client *client,
                                       NULL);
 }
 
-enum cli_exit consume_where(struct client *client,
-                            const char *topic,
-                            const struct consume_from *from,
-                            struct consume_part *parts,
-                            uint32_t count)
+/* Sets `low` for RD_KAFKA_OFFSET_BEGINNING or `next` for RD_KAFKA_OFFSET_END, with one request per
+ * leader. False if any partition failed; no error is printed. */
+static bool list_offsets(struct client *client,
+                         const char *topic,
+                         int64_t which,
+                         struct consume_part *parts,
+                         uint32_t count)
 {
-    int64_t end = 0;
+    rd_kafka_topic_partition_list_t *list = client->rd.topic_partition_list_new((int)count);
+    for (uint32_t i = 0; i < count; i++)
+        client->rd.topic_partition_list_add(list, topic, parts[i].id)->offset = which;
+    int timeout_ms = MIN(client->timeout_ms, BATCH_TIMEOUT_MS);
+    bool complete = client->rd.offsets_for_times(client->handle, list, timeout_ms) ==
+                    RD_KAFKA_RESP_ERR_NO_ERROR;
+    for (uint32_t i = 0; i < count && complete; i++) {
+        const rd_kafka_topic_partition_t *found = &list->elems[i];
+        complete = found->err == RD_KAFKA_RESP_ERR_NO_ERROR && found->offset >= 0;
+        *(which == RD_KAFKA_OFFSET_END ? &parts[i].next : &parts[i].low) = found->offset;
+    }
+    client->rd.topic_partition_list_destroy(list);
+    return complete;
+}
+
+/* After a failure each partition is queried by itself, so that the error names it. */
+static enum cli_exit find_watermarks(struct client *client,
+                                     const char *topic,
+                                     struct consume_part *parts,
+                                     uint32_t count)
+{
+    if (count > 1 && list_offsets(client, topic, RD_KAFKA_OFFSET_BEGINNING, parts, count) &&
+        list_offsets(client, topic, RD_KAFKA_OFFSET_END, parts, count))
+        return CLI_OK;
     for (uint32_t i = 0; i < count; i++) {
         struct consume_part *part = &parts[i];
         char what[320];
@@ -68,6 +96,21 @@ enum cli_exit consume_where(struct client *client,
         (void)snprintf(what, sizeof(what), "partition %d of \"%s\"", part->id, topic);
         if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
             return (enum cli_exit)client_fail(client, what, error, NULL);
+    }
+    return CLI_OK;
+}
+
+enum cli_exit consume_where(struct client *client,
+                            const char *topic,
+                            const struct consume_from *from,
+                            struct consume_part *parts,
+                            uint32_t count)
+{
+    enum cli_exit code = find_watermarks(client, topic, parts, count);
+    if (code != CLI_OK) return code;
+    int64_t end = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct consume_part *part = &parts[i];
         end = MAX(end, part->next);
         switch (from->where) {
         case CONSUME_TIME:
