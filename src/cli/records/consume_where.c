@@ -6,9 +6,6 @@
 #include "cli/records/consume.h"
 #include "cli/timestamp.h"
 
-/* librdkafka waits this long for a partition without a leader, and does not name it. */
-#define BATCH_TIMEOUT_MS 2000
-
 static bool parse_number(const char *text, int64_t *out)
 {
     char *end = NULL;
@@ -67,8 +64,7 @@ static bool list_offsets(struct client *client,
     rd_kafka_topic_partition_list_t *list = client->rd.topic_partition_list_new((int)count);
     for (uint32_t i = 0; i < count; i++)
         client->rd.topic_partition_list_add(list, topic, parts[i].id)->offset = which;
-    int timeout_ms = MIN(client->timeout_ms, BATCH_TIMEOUT_MS);
-    bool complete = client->rd.offsets_for_times(client->handle, list, timeout_ms) ==
+    bool complete = client->rd.offsets_for_times(client->handle, list, client->timeout_ms) ==
                     RD_KAFKA_RESP_ERR_NO_ERROR;
     for (uint32_t i = 0; i < count && complete; i++) {
         const rd_kafka_topic_partition_t *found = &list->elems[i];
@@ -93,6 +89,9 @@ static enum cli_exit find_watermarks(struct client *client,
         char what[320];
         rd_kafka_resp_err_t error = client->rd.query_watermark_offsets(
             client->handle, topic, part->id, &part->low, &part->next, client->timeout_ms);
+        /* The metadata listed the partition, so this means that it is offline. */
+        if (error == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
+            error = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
         (void)snprintf(what, sizeof(what), "partition %d of \"%s\"", part->id, topic);
         if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
             return (enum cli_exit)client_fail(client, what, error, NULL);
