@@ -19,6 +19,8 @@ bool consume_from_parse(const char *text, int64_t wall_ms, struct consume_from *
 {
     if (!parse_number(text, &out->number)) {
         int64_t ms;
+        /* A malformed offset must not become a time in 1970. */
+        if (text[strspn(text, "0123456789 \t\r\n\v\f")] == '\0') return false;
         if (!timestamp_parse(text, wall_ms, &ms)) return false;
         out->where = ms >= 0                  ? CONSUME_TIME
                      : ms == TIMESTAMP_LATEST ? CONSUME_END
