@@ -298,6 +298,7 @@ static bool fetch_news(const struct fetch *fetch, struct fetch_item *item)
     cached->sent_high_watermark = item->error == KAFKA_NONE ? item->high_watermark : -1;
     cached->sent_log_start = item->log_start;
     if (item->range.size_bytes > 0) { /* Served: to the end of the order. */
+        cached->rank = fetch->session->next_rank++;
         list_remove(&cached->link);
         list_append(&fetch->session->partitions, &cached->link);
     }

@@ -7,6 +7,8 @@
 #include "broker/security/auth.h"
 #include "gen/fetch_response.h"
 
+#include <stdlib.h>
+
 #define FETCH_SESSIONS_SINCE 7
 
 static void fetch_refuse(struct request *request, int16_t error)
@@ -87,6 +89,31 @@ static bool items_of_request(struct fetch *fetch, const struct fetch_request *in
     return true;
 }
 
+static int by_rank(const void *a, const void *b)
+{
+    uint64_t x = ((const struct fetch_item *)a)->cached->rank,
+             y = ((const struct fetch_item *)b)->cached->rank;
+    return (x > y) - (x < y);
+}
+
+/* Puts partitions that were idle back in their place, which decides who gets the response's bytes.
+ * No item may be waiting. */
+static void restore_order(struct fetch *fetch)
+{
+    uint32_t sorted = 1;
+    while (sorted < fetch->item_count &&
+           by_rank(&fetch->items[sorted - 1], &fetch->items[sorted]) < 0)
+        sorted++;
+    if (sorted >= fetch->item_count) return;
+    qsort(fetch->items, fetch->item_count, sizeof(*fetch->items), by_rank);
+    for (uint32_t i = 0; i < fetch->item_count; i++) {
+        struct fetch_item *item = &fetch->items[i];
+        list_init(&item->wait.link);
+        list_remove(&item->cached->link);
+        list_append(&fetch->session->partitions, &item->cached->link);
+    }
+}
+
 bool fetch_load_items(struct fetch *fetch)
 {
     uint32_t count = fetch->session->by_key.count - fetch->session->idle_count;
@@ -106,7 +133,7 @@ bool fetch_load_items(struct fetch *fetch)
                                       p->partition,    p->max_bytes,
                                       p->fetch_offset, p->log_start_offset,
                                       p->leader_epoch, p->last_fetched_epoch};
-        /* Partitions are activated at the end of the order. One that was idle when the request
+        /* Partitions are activated at the end of the list. One that was idle when the request
          * arrived had no unsynced records then. */
         int64_t sync_offset = fetch->session->fetch == fetch ? 0 : -1;
         if (fetch->item_count < old_count) {
@@ -121,6 +148,7 @@ bool fetch_load_items(struct fetch *fetch)
         item->sync_offset = sync_offset;
         item->cached = p;
     }
+    restore_order(fetch);
     return true;
 }
 

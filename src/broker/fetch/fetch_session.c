@@ -222,6 +222,7 @@ bool fetch_session_put(struct fetch_sessions *sessions,
         p->node.key = view_of(
             p->key, partition_key(p->key, wanted->topic_id, wanted->name, wanted->partition));
         p->session = session;
+        p->rank = session->next_rank++;
         list_init(&p->wait.link);
         list_init(&p->link);
         if (!map_insert(&session->by_key, &p->node)) {

@@ -31,6 +31,7 @@ struct fetch_partition {
     int32_t last_fetched_epoch;
     int64_t sent_high_watermark; /* What the client was told last; -1: tell it anew. */
     int64_t sent_log_start;
+    uint64_t rank; /* Its place in the order, which it keeps while it is idle. */
     struct fetch_session *session;
     struct replica_wait wait; /* While it is idle, or not yet an item of a waiting fetch. */
     uint8_t key[];
@@ -50,6 +51,7 @@ struct fetch_session {
     struct map by_key;
     struct list partitions; /* Those that the next fetch reads. */
     struct list idle;       /* The others: the fetcher has all of them (fetch_idle.c). */
+    uint64_t next_rank;
     uint32_t idle_count;
     uint32_t acl_changes; /* The value in struct fetches at its last request. */
     struct fetch *fetch;  /* While `busy`. */
@@ -115,7 +117,7 @@ void fetch_session_forget(struct fetch_sessions *sessions,
                           struct view name,
                           int32_t partition);
 
-/* Move a partition, or all, from the idle list to the end of the order. Ends `wait`. */
+/* Move a partition, or all, from the idle list to the end of `partitions`. Ends `wait`. */
 void fetch_session_activate(struct fetch_partition *partition);
 void fetch_session_activate_all(struct fetch_session *session);
 
