@@ -24,6 +24,7 @@ struct entry {
     struct entry_key key;
     int32_t lowest_sequence; /* In `epoch`. */
     int16_t epoch;
+    bool adds; /* The producer uses transaction version 2 in `epoch`. */
     uint64_t token;
     int64_t used_ms;
     /* Of the admitted transaction, for verification_owner(). */
@@ -131,8 +132,9 @@ void verification_marker_appended(struct replica *replica,
                                   int16_t version)
 {
     struct entry *entry = entry_find(replica, producer_id);
-    /* At version 2, the marker's epoch is already that of the next transaction. */
-    if (entry == NULL || (version >= 2 && entry->epoch >= producer_epoch)) return;
+    /* At version 2, the marker's epoch is already that of the next transaction. Markers from before
+     * Kafka 4.2 do not state their version. */
+    if (entry == NULL || ((version >= 2 || entry->adds) && entry->epoch >= producer_epoch)) return;
     entry_free(replica->node->produces->verifications, entry);
 }
 
@@ -196,6 +198,7 @@ void verification_include(struct verification *verification,
         (producer.epoch == entry->epoch && sequence < entry->lowest_sequence)) {
         entry->epoch = producer.epoch;
         entry->lowest_sequence = sequence;
+        entry->adds = verification->mode == VERIFICATION_ADD;
     }
     guard->token = entry->token;
     guard->key =

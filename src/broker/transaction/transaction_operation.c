@@ -1,7 +1,8 @@
 /* transaction_operation.c - runs one decision for a request; see transaction_inside.h. */
 #include "broker/transaction/transaction_inside.h"
 
-#define OPERATION_UNITS 4u
+#define OPERATION_UNITS      4u
+#define METADATA_VERSION_4_2 28
 
 static void committed(struct coordinator_hold *hold, enum kafka_error error)
 {
@@ -18,12 +19,21 @@ static void timed_out(struct shard *shard, struct shard_timer *timer)
     operation->done(operation, operation->error);
 }
 
+/* Kafka 4.0 forgets a verification in progress when the previous transaction's marker arrives, and
+ * fails the producer if it then succeeds. After CONCURRENT_TRANSACTIONS it verifies again. */
+static bool may_be_from_old_leader(const struct request *request)
+{
+    return request->api->key == API_ADD_PARTITIONS_TO_TXN && request->version >= 4 &&
+           image_metadata_version(node_of(request->shard)->image) < METADATA_VERSION_4_2;
+}
+
 /* Where the operation can wait for a better result, or NULL. */
 static struct list *waiters_for(const struct transaction_operation *operation,
                                 struct transaction_machine *m)
 {
     if (operation->error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) return &m->id_waiters;
     if (operation->error != KAFKA_CONCURRENT_TRANSACTIONS) return NULL;
+    if (may_be_from_old_leader(operation->request)) return NULL;
     return transaction_completion_waiters(transactions_find(&m->all, operation->in.id));
 }
 
