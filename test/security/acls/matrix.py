@@ -1,5 +1,6 @@
 """Sends every case on every path, as users with exactly its permissions, with none, and with all but one."""
 import json
+import re
 
 import kmsg
 from cases import CASES, DENIALS, IDEMPOTENT, TOPIC_ID, produce, streams_join, t
@@ -101,7 +102,9 @@ def as_expected(case, denial, response):
         return denied == {denial}
     if denial:
         return not denied and repr(denial) not in repr(response)
-    return not denied and all(repr(name) in repr(response) for name in case.needs.values() if isinstance(name, str))
+    # Kafka appends this to a streams status if the authorized creation has already failed on its replication factor.
+    text = re.sub(r"; Creation failed: [^']*replication factor[^']*", "", repr(response))
+    return not denied and all(repr(name) in text for name in case.needs.values() if isinstance(name, str))
 
 
 def run(apis=SERVED, settings=None, **nodes):
