@@ -90,9 +90,8 @@ class Node:
         return line.decode()
 
     def said(self):
-        self.log.flush()
-        self.log.seek(0)
-        return self.log.read().decode(errors="replace")[-4000:]
+        # The server shares the file offset of self.log: after a seek it would overwrite earlier lines.
+        return Path(self.log.name).read_bytes().decode(errors="replace")[-4000:]
 
     def kill(self):
         self.process.send_signal(signal.SIGKILL)
