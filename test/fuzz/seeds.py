@@ -4,7 +4,9 @@
     seeds.py TARGET FOLDER      one file a seed, as libFuzzer wants them
     seeds.py TARGET FILE.pack   one file, each seed behind its length, as replay/replay.c wants them
 """
+import base64
 import gzip
+import hashlib
 import json
 import re
 import ssl
@@ -111,6 +113,21 @@ def seed_sasl():
             yield mechanism + first + b"\xff@,x=y,p=" + proof
     yield b"\3n,a=b,\1auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIiwiZXhwIjo5LCJzY29wZSI6ImEifQ.\1x=y\1\1\xff\1"
     yield b'\4{"sub":"a\\u00e9","iat":1.5,"exp":1e3,"scope":["b","a"],"x":{"y":null}}'
+
+
+def seed_jwt():
+    """Valid logins, each followed by its SHA-256. Those without a JWKS and a signature are signed by the target."""
+    seeds = []
+    for line in (ROOT / "test/fuzz/jwt.jsonl").read_text().splitlines():
+        vector = json.loads(line)
+        key = vector["key"]
+        token = [base64.urlsafe_b64decode(part + "==") for part in vector["token"].split(".")]
+        for keys in ([key], [{"kty": "oct", "k": "AA"}, {**key, "use": "sig", "key_ops": ["verify"]}]):
+            seeds.append(b"\xff".join([*token[:2], json.dumps({"keys": keys}).encode(), token[2]]))
+    for header in (b'{"alg":"EdDSA"}', b'{"alg":"EdDSA","kid":"k","crib":[]}'):
+        for claims in (b'"aud":"kafka","scope":"a b"', b'"aud":[1,"kafka"],"nbf":2,"scope":["a"," b"],"x":{"y":null}'):
+            seeds.append(header + b'\xff{"sub":"a\\u00e9","iss":"issuer","iat":1.5,"exp":1e3,' + claims + b"}")
+    return [seed + hashlib.sha256(seed).digest() for seed in seeds]
 
 
 def main():
