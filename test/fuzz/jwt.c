@@ -1,6 +1,6 @@
 /* jwt.c - an OAUTHBEARER login with a signed JWT: header, claims, JWKS and signature, separated by
  * 0xff, then 32 bytes. The JWKS and the signature default to those of a fixed Ed25519 key, so that
- * mutated claims get past the signature.
+ * mutated claims get past the signature. Without claims, the first part is the encoded token.
  *
  * Checked beside the sanitizers: a seed, which ends in its own SHA-256, logs in; the fixed key
  * accepts no other signature; all memory is freed. */
@@ -81,17 +81,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct view rest = view_of(data, (uint32_t)size - DIGEST_BYTES);
     bool seed = sasl_secrets_equal(sasl_hash(&arena, SASL_SCRAM_SHA_256, rest),
                                    view_of(data + rest.size, DIGEST_BYTES));
-    struct view header = sasl_base64url(&arena, sasl_until(&rest, '\xff'));
+    struct view first = sasl_until(&rest, '\xff'), header = sasl_base64url(&arena, first);
     struct view claims = sasl_base64url(&arena, sasl_until(&rest, '\xff'));
     struct view text = sasl_format(&arena, "%.*s.%.*s", SASL_ARG(header), SASL_ARG(claims));
     struct view jwks = sasl_until(&rest, '\xff');
-    struct view signature = rest.null ? sign(&arena, text) : rest;
-    struct view response =
-        sasl_format(&arena, "n,,\001auth=Bearer %s.%s\001\001", sasl_string(text),
-                    sasl_string(sasl_base64url(&arena, signature)));
+    bool encoded = claims.size == 0;
+    struct view signature = rest.null && !encoded ? sign(&arena, text) : rest;
+    struct view token = encoded ? first
+                                : sasl_format(&arena, "%s.%s", sasl_string(text),
+                                              sasl_string(sasl_base64url(&arena, signature)));
+    struct view response = sasl_format(&arena, "n,,\001auth=Bearer %.*s\001\001", SASL_ARG(token));
     bool complete = logs_in(&arena, jwks.size > 0 ? jwks : VIEW(FIXED_JWKS), response);
     assert(complete || !seed);
-    assert(!complete || jwks.size > 0 || view_equal(signature, sign(&arena, text)));
+    assert(!complete || encoded || jwks.size > 0 || view_equal(signature, sign(&arena, text)));
     arena_free(&arena);
     assert(mem.used_bytes == 0);
     return 0;

@@ -122,6 +122,7 @@ def seed_jwt():
         vector = json.loads(line)
         key = vector["key"]
         token = [base64.urlsafe_b64decode(part + "==") for part in vector["token"].split(".")]
+        seeds.append(vector["token"].encode() + b"\xff\xff" + json.dumps({"keys": [key]}).encode())
         for keys in ([key], [{"kty": "oct", "k": "AA"}, {**key, "use": "sig", "key_ops": ["verify"]}]):
             seeds.append(b"\xff".join([*token[:2], json.dumps({"keys": keys}).encode(), token[2]]))
     for header in (b'{"alg":"EdDSA"}', b'{"alg":"EdDSA","kid":"k","crib":[]}'):

@@ -59,6 +59,21 @@ static void release_keys(const struct jwks *jwks, const struct key_set *set)
     json_object_put(set->document);
 }
 
+/* cjose 0.6.2 aborts on base64 with a misplaced "=". For tokens, jwt_parse() rejects that. */
+static bool numbers_valid(json_object *key)
+{
+    static const char *const names[] = {"n", "e", "x", "y", "d", "p", "q", "dp", "dq", "qi"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        struct view padding = jwt_string(key, names[i]);
+        if (padding.size == 0) continue;
+        struct view digits = sasl_until(&padding, '=');
+        if (digits.size == 0 || digits.size % 4 == 1 ||
+            (padding.size > 0 && !view_is(padding, "=")))
+            return false;
+    }
+    return true;
+}
+
 /* Symmetric keys are never imported, so no token can select HMAC. */
 static bool key_usable(json_object *key)
 {
@@ -66,6 +81,7 @@ static bool key_usable(json_object *key)
         return false;
     if (json_object_object_get(key, "key_ops") != NULL && !jwt_has(key, "key_ops", VIEW("verify")))
         return false;
+    if (!numbers_valid(key)) return false;
     if (eddsa_is_key(key)) return true;
     if (view_is(jwt_string(key, "kty"), "EC"))
         return jwt_string(key, "x").size > 0 && jwt_string(key, "y").size > 0;
