@@ -2,6 +2,7 @@
 #include "core/consumer_group/consumer_group_internal.h"
 
 #include "base/bytes.h"
+#include "base/view_sort.h"
 #include "core/config.h"
 #include "core/metadata/image.h"
 #include "gen/consumer_group_describe_response.h"
@@ -205,28 +206,13 @@ struct view consumer_group_state(const struct consumer_group *group)
     return VIEW("Stable");
 }
 
-static bool names_have(const struct view *names, uint32_t count, struct view name)
-{
-    uint32_t low = 0, high = count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        int order = view_compare(names[middle], name);
-        if (order == 0) return true;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
-}
-
 bool consumer_group_subscribes(const struct consumer_group *group,
                                const struct consumer_said *said,
                                struct view topic)
 {
-    if (names_have(said->topics, said->topic_count, topic)) return true;
+    if (view_sort_contains(said->topics, said->topic_count, topic)) return true;
     const struct consumer_regex *regex = consumer_group_regex(group, said->regex);
-    return regex != NULL && names_have(regex->topics, regex->topic_count, topic);
+    return regex != NULL && view_sort_contains(regex->topics, regex->topic_count, topic);
 }
 
 bool consumer_group_wants(const struct consumer_group *group, struct view topic)
