@@ -111,6 +111,9 @@ static void serve_versions(struct api_versions_response *out)
 {
     static struct api_versions_response_supported_feature_key kraft = {
         .name = VIEW("kraft.version"), .max_version = 1};
+    static struct api_versions_response_api_version vote = {.api_key = API_VOTE, .max_version = 2};
+    out->api_keys.items = &vote;
+    out->api_keys.count = 1;
     out->supported_features.items = &kraft;
     out->supported_features.count = 1;
 }

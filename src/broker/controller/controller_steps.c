@@ -8,6 +8,8 @@
 #include "broker/controller/controller_inside.h"
 #include "broker/security/api_checks.h"
 #include "core/raft/quorum_answer.h"
+#include "gen/add_raft_voter_request.h"
+#include "gen/add_raft_voter_response.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"
 
@@ -56,13 +58,32 @@ enum step_result controller_step_describe_quorum(struct controller *c,
                : STEP_E_MEMORY;
 }
 
+/* Before metadata.version 3.7 no controller registers, not even this one. */
+static bool is_only_a_broker(const struct controller *c, int32_t id)
+{
+    const struct image *image = cluster_image(c->cluster);
+    return image_broker(image, id) != NULL && image_controller(image, id) == NULL &&
+           image_controller(image, c->node->options.node_id) != NULL;
+}
+
+/* A broker fetches like any observer, so it would count as a healthy voter, but never vote. The
+ * error is retriable because a combined node may register as a broker first. */
 enum step_result controller_step_add_voter(struct controller *c,
                                            struct step *step,
                                            const void *in,
                                            void *out)
 {
+    const struct add_raft_voter_request *request = in;
+    struct add_raft_voter_response *response = out;
+    struct quorum *quorum = raft_quorum(controller_raft(c));
     (void)step;
-    quorum_add_voter(raft_quorum(controller_raft(c)), in, out);
+    quorum_add_voter(quorum, request, response);
+    if (response->error_code != KAFKA_NONE || !is_only_a_broker(c, request->voter_id))
+        return STEP_DONE;
+    response->error_code = KAFKA_REQUEST_TIMED_OUT;
+    response->error_message = VIEW(
+        "the node is registered only as a broker; a voter needs controller in its process.roles");
+    quorum_change_end(quorum, response->error_code, response->error_message);
     return STEP_DONE;
 }
 

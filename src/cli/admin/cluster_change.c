@@ -135,6 +135,13 @@ static int add_controller(struct change *change)
     if (directory == NULL)
         return cli_fail(talk->cli, CLI_FAILED, "node %d is not an observer; start it first",
                         change->id);
+    /* A Kafka leader does not check this. */
+    for (int32_t i = 0; i < talk->metadata->brokers.count; i++)
+        if (talk->metadata->brokers.items[i].port == change->address.port &&
+            view_is(talk->metadata->brokers.items[i].host, change->address.name))
+            return cli_fail(talk->cli, CLI_FAILED,
+                            "%s is a broker listener; use the controller listener of node %d",
+                            talk->cli->words[1], change->id);
     const char *name = cli_value(talk->cli, "listener");
     struct add_raft_voter_request_listener listener = {
         .name = view_of_string(name != NULL ? name : "CONTROLLER"),

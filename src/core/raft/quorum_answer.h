@@ -101,6 +101,9 @@ void quorum_update_voter(struct quorum *quorum,
                          const struct update_raft_voter_request *in,
                          struct update_raft_voter_response *out);
 
+/* End the change in progress, if there is one. `message` is a literal or null. */
+void quorum_change_end(struct quorum *q, int16_t error, struct view message);
+
 /* False while the last added or removed voter is in progress. `message` is a literal or null. */
 bool quorum_change_result(const struct quorum *quorum, int16_t *error, struct view *message);
 

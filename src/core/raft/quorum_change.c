@@ -14,6 +14,7 @@
 #include "gen/remove_raft_voter_response.h"
 #include "gen/update_raft_voter_request.h"
 #include "gen/update_raft_voter_response.h"
+#include "gen/vote_request.h"
 
 #define LISTENERS_MAX 16
 #define RETRY_LATER   "the voter set cannot be changed yet; retry later"
@@ -145,12 +146,22 @@ static bool supports(const struct quorum_voter *voter, int16_t kraft_version)
     return voter->kraft_min <= kraft_version && kraft_version <= voter->kraft_max;
 }
 
+static bool serves_vote(const struct api_versions_response *response)
+{
+    for (int32_t i = 0; i < response->api_keys.count; i++)
+        if (response->api_keys.items[i].api_key == wire_vote_request.api_key) return true;
+    return false;
+}
+
 static struct verdict check_probe(const struct quorum *q,
                                   const struct api_versions_response *response,
                                   struct quorum_voter *voter)
 {
     if (response == NULL || response->error_code != KAFKA_NONE)
         return REJECT(REQUEST_TIMED_OUT, "the leader cannot reach the new voter at its endpoint");
+    if (!serves_vote(response))
+        return REJECT(INVALID_REQUEST,
+                      "the endpoint is a broker listener; use the new voter's controller listener");
     for (int32_t i = 0; i < response->supported_features.count; i++) {
         if (!view_is(response->supported_features.items[i].name, "kraft.version")) continue;
         voter->kraft_min = response->supported_features.items[i].min_version;

@@ -2,6 +2,7 @@
  *
  * Invariants: the epoch never falls; within an epoch a known leader never changes, and neither does
  * the vote while no leader is known. */
+#include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_internal.h"
 #include "gen/errors.h"
 #include "gen/vote_request.h"

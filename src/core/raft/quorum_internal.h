@@ -202,9 +202,6 @@ void quorum_leader_tick(struct quorum *q, const struct quorum_event *event);
 
 void quorum_change_tick(struct quorum *q, const struct quorum_event *event);
 
-/* End the change in progress, if there is one. `message` is a literal or null. */
-void quorum_change_end(struct quorum *q, int16_t error, struct view message);
-
 /* `response` is NULL if the new voter could not be reached. */
 struct api_versions_response;
 void quorum_change_probed(struct quorum *q, const struct api_versions_response *response);
