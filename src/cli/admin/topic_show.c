@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cli/admin/topic.h"
+#include "cli/records/consume.h"
 
 rd_kafka_event_t *topic_configs(struct client *client,
                                 const char *name,
@@ -137,13 +138,10 @@ static void put_ids(struct out *out, const int32_t *ids, int count)
 }
 
 static void describe_partition(struct client *client,
-                               const char *topic,
                                const rd_kafka_metadata_partition_t *partition,
-                               uint64_t *records)
+                               struct ends ends)
 {
     struct out *out = &client->cli->out;
-    struct ends ends = ends_of(client, topic, partition->id);
-    if (ends.next >= 0) *records += (uint64_t)(ends.next - ends.first);
     if (cli_has(client->cli, "json")) {
         out_format(out, "{\"partition\":%d,\"leader\":%d,\"replicas\":[", partition->id,
                    partition->leader);
@@ -179,6 +177,35 @@ static void describe_partition(struct client *client,
             out_format(out, "  offsets unavailable: %s", client->rd.err2str(ends.error));
     }
     out_char(out, '\n');
+}
+
+/* Returns the retained offsets. If the batched query fails, each partition is queried by itself,
+ * so that the others still show their offsets. */
+static uint64_t describe_partitions(struct client *client, const rd_kafka_metadata_topic_t *topic)
+{
+    struct cli *cli = client->cli;
+    size_t size_bytes = ((size_t)topic->partition_cnt + 1) * sizeof(struct consume_part);
+    struct consume_part *online = mem_get(cli->mem, size_bytes), *next = online;
+    uint32_t count = 0;
+    uint64_t records = 0;
+    for (int i = 0; online != NULL && i < topic->partition_cnt; i++)
+        if (topic->partitions[i].leader >= 0) online[count++].id = topic->partitions[i].id;
+    bool batched = count > 1 && consume_watermarks(client, topic->topic, online, count);
+    for (int i = 0; i < topic->partition_cnt; i++) {
+        const rd_kafka_metadata_partition_t *partition = &topic->partitions[i];
+        struct ends ends = {-1, -1, RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE};
+        if (partition->leader >= 0 && batched) {
+            ends = (struct ends){next->low, next->next, RD_KAFKA_RESP_ERR_NO_ERROR};
+            next++;
+        } else if (partition->leader >= 0) {
+            ends = ends_of(client, topic->topic, partition->id);
+        }
+        if (ends.next >= 0) records += (uint64_t)(ends.next - ends.first);
+        if (i > 0 && cli_has(cli, "json")) out_char(&cli->out, ',');
+        describe_partition(client, partition, ends);
+    }
+    mem_put(cli->mem, online, size_bytes);
+    return records;
 }
 
 static void describe_settings(struct client *client, const char *topic)
@@ -218,7 +245,6 @@ static void describe(struct client *client, const rd_kafka_metadata_topic_t *top
     struct out *out = &client->cli->out;
     bool json = cli_has(client->cli, "json");
     char number[CLIENT_NUMBER_BYTES];
-    uint64_t records = 0;
 
     qsort(topic->partitions, (size_t)topic->partition_cnt, sizeof(*topic->partitions), by_id);
     if (json) {
@@ -232,10 +258,7 @@ static void describe(struct client *client, const rd_kafka_metadata_topic_t *top
                    topic->partition_cnt > 0 && topic->partitions[0].replica_cnt == 1 ? "" : "s");
         out_text(out, "  partition  leader  replicas  in sync    first offset   next offset\n");
     }
-    for (int i = 0; i < topic->partition_cnt; i++) {
-        if (json && i > 0) out_char(out, ',');
-        describe_partition(client, topic->topic, &topic->partitions[i], &records);
-    }
+    uint64_t records = describe_partitions(client, topic);
     if (json) {
         out_format(out, "],\"offsets\":%" PRIu64, records);
     } else {

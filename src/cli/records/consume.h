@@ -29,6 +29,13 @@ struct consume_part {
     int64_t at;        /* The next offset to come. */
 };
 
+/* Sets `low` and `next`, with two requests per leader. False if any partition failed; no error is
+ * printed. */
+MUST_USE bool consume_watermarks(struct client *client,
+                                 const char *topic,
+                                 struct consume_part *parts,
+                                 uint32_t count);
+
 /* Set `at` of all parts. CLI_OK, or it was said. */
 MUST_USE enum cli_exit consume_where(struct client *client,
                                      const char *topic,

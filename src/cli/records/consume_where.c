@@ -77,15 +77,22 @@ static bool list_offsets(struct client *client,
     return complete;
 }
 
+bool consume_watermarks(struct client *client,
+                        const char *topic,
+                        struct consume_part *parts,
+                        uint32_t count)
+{
+    return list_offsets(client, topic, RD_KAFKA_OFFSET_BEGINNING, parts, count) &&
+           list_offsets(client, topic, RD_KAFKA_OFFSET_END, parts, count);
+}
+
 /* After a failure each partition is queried by itself, so that the error names it. */
 static enum cli_exit find_watermarks(struct client *client,
                                      const char *topic,
                                      struct consume_part *parts,
                                      uint32_t count)
 {
-    if (count > 1 && list_offsets(client, topic, RD_KAFKA_OFFSET_BEGINNING, parts, count) &&
-        list_offsets(client, topic, RD_KAFKA_OFFSET_END, parts, count))
-        return CLI_OK;
+    if (count > 1 && consume_watermarks(client, topic, parts, count)) return CLI_OK;
     for (uint32_t i = 0; i < count; i++) {
         struct consume_part *part = &parts[i];
         char what[320];
