@@ -1,4 +1,5 @@
 /* json_read.c - JSON into the C struct of a message, by the schema's tables. See json.h. */
+#include "base/view_sort.h"
 #include "text/json.h"
 #include "text/nearest.h"
 
@@ -431,6 +432,86 @@ static bool has_integer_below_int64(struct view text)
     return false;
 }
 
+static uint32_t line_at(struct view text, size_t offset)
+{
+    uint32_t line = 1;
+    for (size_t i = 0; i < MIN(offset, (size_t)text.size); i++)
+        line += text.data[i] == '\n';
+    return line;
+}
+
+/* The string, comment or single byte at `start`. json-c accepts comments and single quotes. */
+static struct view token_at(struct view text, uint32_t start)
+{
+    const uint8_t *at = text.data + start;
+    uint32_t left = text.size - start, last = 0;
+    if (at[0] == '"' || at[0] == '\'') {
+        for (last = 1; last < left && at[last] != at[0]; last++)
+            last += at[last] == '\\';
+    } else if (at[0] == '/' && left > 2) {
+        struct view close = at[1] == '*' ? VIEW("*/") : VIEW("\n");
+        const uint8_t *end = memmem(at + 2, left - 2, close.data, close.size);
+        last = end == NULL ? left : (uint32_t)(end - at) + close.size - 1;
+    }
+    return view_of(at, MIN(last + 1, left));
+}
+
+static struct view unquote_key(struct json_reader *r, struct view quoted)
+{
+    if (memchr(quoted.data, '\\', quoted.size) == NULL)
+        return view_of(quoted.data + 1, quoted.size - 2);
+    json_object *key =
+        json_tokener_parse(node_format(&r->memory, "%.*s", (int)quoted.size, quoted.data));
+    struct view copy =
+        key == NULL ? quoted
+                    : view_of_string(node_format(&r->memory, "%s", json_object_get_string(key)));
+    json_object_put(key);
+    return copy;
+}
+
+/* Pops the keys of the innermost object and the null view below them. Returns a duplicate or null.
+ */
+static struct view pop_keys(struct out *stack)
+{
+    struct view *keys = (struct view *)(void *)stack->text;
+    uint32_t end = (uint32_t)(stack->size_bytes / sizeof(*keys)), first = end;
+    while (first > 0 && !keys[first - 1].null)
+        first--;
+    if (first == 0) return VIEW_NULL;
+    stack->size_bytes = (first - 1) * sizeof(*keys);
+    view_sort(keys + first, end - first);
+    for (uint32_t i = first + 1; i < end; i++)
+        if (view_equal(keys[i - 1], keys[i])) return keys[i];
+    return VIEW_NULL;
+}
+
+/* json-c keeps the last value of a key, and has no option to report the others. */
+static void reject_duplicate_keys(struct json_reader *r, struct view text)
+{
+    struct out stack;
+    struct view token, quoted = VIEW("''");
+    out_init(&stack, r->arena->mem);
+    for (uint32_t at = 0; at < text.size && !r->failed; at += token.size) {
+        uint8_t byte = text.data[at];
+        token = token_at(text, at);
+        if (byte == '"' || byte == '\'') quoted = token;
+        if (byte == '{' || byte == ':') {
+            struct view key = byte == ':' ? unquote_key(r, quoted) : VIEW_NULL;
+            out_bytes(&stack, &key, sizeof(key));
+            quoted = VIEW("''");
+        }
+        if (stack.failed) (void)fail(r, "", "could not be read: out of memory");
+        struct view twice = byte == '}' ? pop_keys(&stack) : VIEW_NULL;
+        if (!twice.null)
+            (void)fail(
+                r, "",
+                node_format(&r->memory,
+                            "has the duplicate key \"%.*s\" in the object that ends on line %u",
+                            (int)MIN(twice.size, 100u), twice.data, line_at(text, at)));
+    }
+    out_free(&stack);
+}
+
 /* Parse the text; NULL and a fault if it is no JSON or there is more behind it. */
 static json_object *parse(struct json_reader *r, struct view text)
 {
@@ -449,11 +530,8 @@ static json_object *parse(struct json_reader *r, struct view text)
         parsed = text.size;
     }
     if (error != json_tokener_success) {
-        uint32_t line = 1;
-        for (size_t i = 0; i < MIN(parsed, (size_t)text.size); i++)
-            line += text.data[i] == '\n';
         (void)fail(r, "",
-                   node_format(&r->memory, "is not valid JSON: line %u: %s", line,
+                   node_format(&r->memory, "is not valid JSON: line %u: %s", line_at(text, parsed),
                                json_tokener_error_desc(error)));
     } else {
         for (; parsed < text.size; parsed++)
@@ -461,6 +539,7 @@ static json_object *parse(struct json_reader *r, struct view text)
         if (parsed < text.size) (void)fail(r, "", "has trailing text after its JSON value");
     }
     json_tokener_free(tokener);
+    reject_duplicate_keys(r, text);
     r->clamped = has_integer_below_int64(text);
     if (!r->failed) return json;
     json_object_put(json);

@@ -94,7 +94,7 @@ const struct cli_command command_wire_encode = {
         "Reads the message body as JSON from FILE or standard input and writes the frame with "
         "its size and header; a record is prefixed with its type and version. The JSON is that "
         "of Apache Kafka's converters: camelCase field names, and base64 for bytes, records "
-        "and UUIDs. Omitted fields have their default values.\n\n"
+        "and UUIDs. Omitted fields have their default values; duplicate keys are errors.\n\n"
         "  dohle wire show HeartbeatRequest -f json | dohle wire encode HeartbeatRequest -f hex",
     .options = options,
     .words_min = 1,

@@ -181,10 +181,32 @@ static bool has_frames(const struct out *out)
     return !out->failed && out->size_bytes > 0 && is_whole_frames(out_so_far(out));
 }
 
+/* Whole frames in the little-endian words of `od -An -x`, which pads an odd size with zero. */
+static bool read_words(const char *text, struct out *out)
+{
+    if (strspn(text + strspn(text, HEX_SEPARATORS), HEX_DIGITS) != 4) return false;
+    if (!read_as(HEX, text, out) || out->size_bytes < 8 || out->size_bytes % 2 != 0) return false;
+    /* A size such as 0x0202 fits both byte orders. Then od's indentation decides, and that the API
+     * key, version and correlation id are small numbers. */
+    bool ambiguous = has_frames(out);
+    uint32_t unswapped = load_be32(out_so_far(out).data + 4);
+    for (size_t i = 0; i < out->size_bytes; i += 2) {
+        char high = out->text[i];
+        out->text[i] = out->text[i + 1];
+        out->text[i + 1] = high;
+    }
+    if (ambiguous &&
+        (text[strspn(text, "\r\n")] != ' ' || load_be32(out_so_far(out).data + 4) >= unswapped))
+        return false;
+    if (!has_frames(out) && out->text[out->size_bytes - 1] == 0) out->size_bytes--;
+    return has_frames(out);
+}
+
 /* True only for whole frames, which makes it safe to guess. */
 static bool read_frames(const char *text, struct out *out)
 {
     static const int radixes[] = {16, 8, 10};
+    if (!wire_paste_has_rows(text) && read_words(text, out)) return true;
     for (enum notation n = first_notation(text); n <= BASE64; n++)
         if (read_as(n, text, out) && has_frames(out)) return true;
     for (enum wire_paste_cells cells = WIRE_PASTE_SWAPPED; cells <= WIRE_PASTE_DECIMAL; cells++)
@@ -231,6 +253,8 @@ static const char *read_any(char *text, struct out *out)
     if (rows)
         return "the rows of this dump do not match its offsets: a row is missing or not in hex";
     if (hex) return "an odd number of hex digits: the last byte is incomplete";
+    if (strstr(text, "\n*\n") != NULL || strstr(text, "\n*\r") != NULL)
+        return "a \"*\" hides repeated rows, and there are no offsets to count them; use od -v";
     if (strstr(text, "...") != NULL)
         return "the printout is shortened with \"...\"; print all bytes, for example as hex";
     return "the input is text, but not hex, a hex dump, base64, a byte array or a string literal";
