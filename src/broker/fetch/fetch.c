@@ -487,6 +487,7 @@ static void fetch_read_some(struct request *request)
     }
     fetch_release(fetch);
     fetch->phase = FETCH_WAITING;
+    fetch->waited = true;
     shard_timer_set(request->shard, &fetch->timeout, at_ms);
     if (fetch->pass.stale) fetch_make_due(fetch);
     request_rest(request);

@@ -72,6 +72,7 @@ struct fetch {
     struct fetch_spread *spread; /* NULL: all items are this shard's. */
     struct fetch_old *old;       /* Below version 4: who turned the items' bytes. */
     enum fetch_phase phase;
+    bool waited; /* It has been in FETCH_WAITING. */
     struct fetch_pass pass;
     struct fetch_output output;
     int64_t until_ms;      /* End of the wait for min_bytes. */

@@ -88,6 +88,7 @@ int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct
         .log_start = item->wanted.log_start_offset,
         .now_ms = io_now_ms(fetch->node->io),
         .image = fetch->node->image,
+        .repeated = fetch->waited,
     };
     /* The follower has abandoned this request, and may have reported later offsets since. */
     if (fetch->session != NULL && fetch->session->closed) return KAFKA_NOT_LEADER_OR_FOLLOWER;

@@ -325,6 +325,7 @@ bool rebalance_run(struct cli *cli, const struct rebalance_plan *plan, long long
     bool ok = talk_open(cli, &talk) == CLI_OK;
     (void)signal(SIGINT, interrupt);
     (void)signal(SIGTERM, interrupt);
+    if (signal(SIGHUP, interrupt) == SIG_IGN) (void)signal(SIGHUP, SIG_IGN); /* Under nohup. */
     for (int32_t done = 0; ok && done < plan->partition_count; done += BATCH_PARTITIONS) {
         struct batch batch = {plan->partitions + done,
                               plan->partitions +

@@ -10,7 +10,7 @@ MUST_USE int32_t rebalance_in_progress(struct talk *talk);
 
 /* Moves the plan's partitions in batches, elects their preferred leaders and prints progress.
  * `throttle_bytes` is per second and broker; 0 leaves the throttle configs alone.
- * SIGINT and SIGTERM cancel the current batch. */
+ * SIGINT, SIGTERM and SIGHUP cancel the current batch. */
 MUST_USE bool rebalance_run(struct cli *cli,
                             const struct rebalance_plan *plan,
                             long long throttle_bytes);

@@ -280,7 +280,7 @@ enum partition_fetched partition_fetched(struct partition *partition,
     member->log_start = fetch->log_start;
     member->last_end = p->end;
     member->last_ms = fetch->now_ms;
-    if (!member->in_isr)
+    if (!member->in_isr && (member->joining || !fetch->repeated))
         member->joining = (has_committed(p, member) || (keeps_up && progressed)) &&
                           !lags(p, member, fetch->now_ms) && is_eligible(member, fetch->image);
     if (high_watermark_move(p, ends, min_insync)) return PARTITION_HW_ROSE;

@@ -98,6 +98,7 @@ struct partition_fetch {
     int64_t log_start; /* Its own, for DeleteRecords. */
     int64_t now_ms;
     const struct image *image; /* Read only for a replica outside the ISR. */
+    bool repeated; /* A waiting request is read again; the replica may have failed since. */
 };
 
 enum partition_fetched {
