@@ -105,8 +105,12 @@ static void identify_peer(struct console_call *call)
                           address->sa_family == AF_INET ? sizeof(struct sockaddr_in)
                                                         : sizeof(struct sockaddr_in6),
                           request->peer, sizeof(request->peer), NULL, 0, NI_NUMERICHOST);
-    request->remote = !is_loopback(request->peer) || header(call, "Forwarded")[0] != '\0' ||
-                      header(call, "X-Forwarded-For")[0] != '\0';
+    request->remote = !is_loopback(request->peer);
+    static const char *const proxy_headers[] = {"Forwarded",        "X-Forwarded-For",
+                                                "X-Forwarded-Host", "X-Forwarded-Proto",
+                                                "X-Real-IP",        "Via"};
+    for (size_t i = 0; i < ARRAY_SIZE(proxy_headers); i++)
+        if (header(call, proxy_headers[i])[0] != '\0') request->remote = true;
 }
 
 static bool is_api(const struct console_request *request)
