@@ -133,6 +133,9 @@ static void warn_if_ineffective(struct cli *cli, const struct access_control_ent
         cli_warn(
             cli,
             "* is a wildcard only as a whole literal name; for a prefix, omit it and use --prefixed");
+    if ((acl->resource_type == ACL_TOPIC && memchr(name.data, ',', name.size) != NULL) ||
+        memmem(acl->principal.data, acl->principal.size, ",User:", 6) != NULL)
+        cli_warn(cli, "a comma is part of the name; add one ACL for each principal and topic");
     if (authorizer_network(acl->host).family == ACL_NO_HOST)
         cli_warn(cli, "the host is not an IP address or CIDR block, so this ACL matches no client");
     if (acl->principal.size < 5 || memcmp(acl->principal.data, "User:", 5) != 0)

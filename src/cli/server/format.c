@@ -240,6 +240,8 @@ static int format_directories(struct cli *cli, struct io *io)
     for (uint32_t i = 0; code == CLI_OK && i < node_dir_count(node); i++)
         out_format(&cli->out, "%s: %sformatted for node %d of cluster %s\n", node->log_dirs[i],
                    formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
+    if (code == CLI_OK && cli_has(cli, "add-scram") && !formatted[node->metadata_dir])
+        cli_warn(cli, "--add-scram has no effect on a formatted node; use `dohle user set`");
     arena_free(&format.arena);
     return code;
 }

@@ -1,5 +1,6 @@
 /* settings_test.c - server.properties and --set become a node's options, or are refused with a
  * place and a reason. */
+#include "broker/security/authorizer.h"
 #include "cli/server/settings.h"
 
 #include <setjmp.h>
@@ -351,6 +352,10 @@ static void unsafe_settings(void **state)
     expect(true, "listener.name.plaintext.socket.request.max.bytes=9",
            "cannot be set per listener");
     expect(true, "listener.name.PLAINTEXT.max.connections=9", "matches no listener");
+    expect(true, "super.users=User:a,User:b\nauthorizer.class.name=" AUTHORIZER_CLASS,
+           "matches no client");
+    expect(true, "super.users=\"User:a\"\nauthorizer.class.name=" AUTHORIZER_CLASS,
+           "matches no client");
     expect(true, "max.connections.per.ip.overrides=db:0", "host names are not resolved");
     expect(true, "log.flush.interval.messages=1", "warn config: s.properties:1:");
     expect(true, "queued.max.requests=1000", "limit is not enforced");
