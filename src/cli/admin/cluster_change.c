@@ -1,6 +1,7 @@
 /* cluster_change.c - the commands that change a cluster's voters, brokers, leaders, features and
  * defaults.
  */
+#include <ctype.h>
 #include <unistd.h>
 
 #include "cli/admin/cluster_state.h"
@@ -11,6 +12,8 @@
 #include "gen/add_raft_voter_request.h"
 #include "gen/add_raft_voter_response.h"
 #include "gen/api_versions_response.h"
+#include "gen/describe_configs_request.h"
+#include "gen/describe_configs_response.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
 #include "gen/incremental_alter_configs_request.h"
@@ -22,9 +25,9 @@
 #include "gen/unregister_broker_response.h"
 #include "gen/update_features_request.h"
 #include "gen/update_features_response.h"
-#include "sys/say.h"
 
-#define RETRY_US 200000
+#define RETRY_US         200000
+#define OPERATION_DELETE 1 /* Of IncrementalAlterConfigs. */
 
 /* The words of a command, validated before anything is sent. */
 struct change {
@@ -42,11 +45,10 @@ static const void *send_request(struct talk *talk, const struct wire_message *ty
 
 static int finish(struct talk *talk, int16_t error, struct view message, const char *done)
 {
-    char text[1024];
     if (error != KAFKA_NONE)
-        return cli_fail(talk->cli, CLI_FAILED, "%s%s%s", kafka_error_name(error),
-                        message.size > 0 ? ": " : "",
-                        message.size > 0 ? say_bytes(message, text, sizeof(text)) : "");
+        return cli_fail(talk->cli, CLI_FAILED, "%s%s%.*s", kafka_error_name(error),
+                        message.size > 0 ? ": " : "", (int)message.size,
+                        message.size > 0 ? (const char *)message.data : "");
     out_format(&talk->cli->out, "%s\n", cli_has(talk->cli, "json") ? "{\"ok\":true}" : done);
     return CLI_OK;
 }
@@ -127,11 +129,16 @@ static int add_controller(struct change *change)
     struct talk *talk = &change->talk;
     const struct describe_quorum_response_partition_data *quorum = cluster_state_quorum(talk);
     if (quorum == NULL) return CLI_FAILED;
-    if (directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id) !=
-        NULL)
-        return cli_fail(talk->cli, CLI_FAILED, "node %d is already a voter", change->id);
+    const struct uuid *voter =
+        directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
     const struct uuid *directory =
         directory_of(quorum->observers.items, quorum->observers.count, change->id);
+    if (voter != NULL)
+        return cli_fail(
+            talk->cli, CLI_FAILED, "node %d is already a voter%s", change->id,
+            directory == NULL || uuid_equal(*voter, *directory)
+                ? ""
+                : ", and an observer with another directory id; if the voter's disk was replaced, run `dohle cluster remove-controller` first");
     if (directory == NULL)
         return cli_fail(talk->cli, CLI_FAILED, "node %d is not an observer; start it first",
                         change->id);
@@ -166,6 +173,37 @@ static int add_controller(struct change *change)
     }
 }
 
+/* A removal applies before it is committed, and only the remaining voters can undo it. So wait
+ * until a majority of them has fetched since `quorum` was described. */
+static int await_remaining_voters(struct change *change,
+                                  const struct describe_quorum_response_partition_data *quorum)
+{
+    struct talk *talk = &change->talk;
+    int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;
+    int64_t since_ms = 0; /* The leader reports its own clock. */
+    for (int32_t i = 0; i < quorum->current_voters.count; i++)
+        since_ms = MAX(since_ms, quorum->current_voters.items[i].last_caught_up_timestamp);
+    for (; quorum != NULL; quorum = cluster_state_quorum(talk)) {
+        int32_t remaining = quorum->current_voters.count - 1, running = 0;
+        for (int32_t i = 0; i < quorum->current_voters.count; i++) {
+            const struct describe_quorum_response_replica_state *voter =
+                &quorum->current_voters.items[i];
+            if (voter->replica_id == change->id) continue;
+            running +=
+                voter->replica_id == quorum->leader_id || voter->last_fetch_timestamp > since_ms;
+        }
+        /* The leader itself refuses to remove the last voter. */
+        if (remaining == 0 || running > remaining / 2) return CLI_OK;
+        if (clock_now_ms() >= deadline_ms)
+            return cli_fail(
+                talk->cli, CLI_FAILED,
+                "without node %d the quorum would have no majority (running: %d of %d voters); see `dohle cluster quorum`, and start or remove the stopped voters first",
+                change->id, running, remaining);
+        (void)usleep(RETRY_US);
+    }
+    return CLI_FAILED;
+}
+
 static int remove_controller(struct change *change)
 {
     struct talk *talk = &change->talk;
@@ -179,6 +217,7 @@ static int remove_controller(struct change *change)
         return cli_fail(
             talk->cli, CLI_FAILED,
             "the quorum is static, so its voters cannot change; `dohle cluster features kraft.version=1` makes it dynamic");
+    if (await_remaining_voters(change, quorum) != CLI_OK) return CLI_FAILED;
     struct remove_raft_voter_request in = {.cluster_id = talk->metadata->cluster_id,
                                            .voter_id = change->id,
                                            .voter_directory_id = *directory};
@@ -298,6 +337,51 @@ static int run_features(struct cli *cli)
     return run_change(cli, &change, cli->word_count == 0 ? list_features : raise_features);
 }
 
+/* Whether a list of NAME or NAME://HOST:PORT has a NAME that is `wanted` in lower case. */
+static bool has_listener(struct view list, struct view wanted)
+{
+    struct view rest = config_list(list), item;
+    while (config_list_next(&rest, &item)) {
+        uint32_t at = 0;
+        while (at < MIN(item.size, wanted.size) && tolower(item.data[at]) == wanted.data[at])
+            at++;
+        if (at == wanted.size && (at == item.size || item.data[at] == ':')) return true;
+    }
+    return false;
+}
+
+/* Brokers accept any listener prefix, so a certificate renewal with a wrong one seems to work. */
+static void warn_if_unknown_listener(struct talk *talk,
+                                     struct dial *broker,
+                                     struct view id,
+                                     struct view config)
+{
+    uint32_t start = sizeof("listener.name.") - 1,
+             end = config.size - config_without_listener(config).size;
+    if (end <= start) return;
+    struct view listener = view_of(config.data + start, end - start - 1);
+    struct view keys[] = {VIEW("listeners"), VIEW("controller.listener.names")};
+    struct describe_configs_request_describe_configs_resource resource = {
+        .resource_type = IMAGE_RESOURCE_BROKER,
+        .resource_name = id,
+        .configuration_keys.items = keys,
+        .configuration_keys.count = ARRAY_SIZE(keys)};
+    struct describe_configs_request in = {.resources.items = &resource, .resources.count = 1};
+    const struct describe_configs_response *out =
+        talk_ask(talk, broker,
+                 &(struct talk_question){&wire_describe_configs_request, &in, INT16_MAX, NULL});
+    if (out == NULL || out->results.count != 1 || out->results.items->error_code != KAFKA_NONE)
+        return;
+    for (int32_t i = 0; i < out->results.items->configs.count; i++) {
+        struct view value = out->results.items->configs.items[i].value;
+        if (!value.null && has_listener(value, listener)) return;
+    }
+    cli_warn(
+        talk->cli,
+        "%.*s matches no current listener; the prefix needs a name from the broker's listeners, in lower case",
+        (int)config.size, config.data);
+}
+
 /* A negative id selects the defaults. A broker validates its own configs, so it gets the request.
  */
 static int set_configs(struct change *change)
@@ -308,6 +392,9 @@ static int set_configs(struct change *change)
     if (broker == NULL) return CLI_FAILED;
     char name[12] = "";
     if (!defaults) (void)snprintf(name, sizeof(name), "%d", change->id);
+    for (int i = 0; !defaults && i < talk->cli->word_count; i++)
+        if (change->configs[i].config_operation != OPERATION_DELETE)
+            warn_if_unknown_listener(talk, broker, view_of_string(name), change->configs[i].name);
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = IMAGE_RESOURCE_BROKER,
         .resource_name = view_of_string(name),
@@ -333,8 +420,16 @@ static int run_set(struct cli *cli)
         return CLI_USAGE;
     struct change change = {.id = (int32_t)id};
     for (int i = 0; i < cli->word_count; i++) {
-        if (!split_assignment(cli->words[i], &change.configs[i].name, &change.configs[i].value))
+        if (cli_has(cli, "unset")) {
+            if (strchr(cli->words[i], '=') != NULL || strlen(cli->words[i]) > INT16_MAX)
+                return cli_fail(cli, CLI_USAGE, "with --unset, argument %d must be a NAME", i + 1);
+            change.configs[i].name = view_of_string(cli->words[i]);
+            change.configs[i].value = VIEW_NULL;
+            change.configs[i].config_operation = OPERATION_DELETE;
+        } else if (!split_assignment(cli->words[i], &change.configs[i].name,
+                                     &change.configs[i].value)) {
             return cli_fail(cli, CLI_USAGE, "argument %d is not NAME=VALUE", i + 1);
+        }
         /* Brokers store unknown names without complaint. */
         if (config_resolve(CONFIG_BROKER, change.configs[i].name) == NULL)
             return cli_fail(cli, CLI_USAGE, "unknown broker config %.*s; see `dohle config list`",
@@ -373,6 +468,7 @@ static const struct cli_option unregister_options[] = {
 };
 static const struct cli_option set_options[] = {
     CLI_OPTION("broker", 0, "ID", "Only for this broker; required for keystores and listeners."),
+    CLI_FLAG("unset", 0, "Remove these dynamic configs; the arguments are names."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -417,7 +513,8 @@ const struct cli_command command_cluster_remove_controller = {
     .group = CLI_TALK,
     .summary = "remove a voter from the quorum",
     .arguments = "ID [-b HOST:PORT]",
-    .about = "Remove it before you stop it. A majority of the remaining voters must be running.",
+    .about =
+        "Remove it before you stop it. The command fails unless a majority of the remaining voters is running.",
     .options = options,
     .words_min = 1,
     .words_max = 1,
@@ -457,7 +554,7 @@ const struct cli_command command_cluster_set = {
     .name = "cluster set",
     .group = CLI_TALK,
     .summary = "set dynamic configs for all brokers, or for one",
-    .arguments = "NAME=VALUE... [--broker ID] [-b HOST:PORT]",
+    .arguments = "NAME=VALUE... | --unset NAME... [--broker ID] [-b HOST:PORT]",
     .about = "The values override server.properties, and are overridden by topic configs.",
     .options = set_options,
     .words_min = 1,
