@@ -53,6 +53,16 @@ def produce(cluster, topic, records, *options, code=0):
     return dohle(cluster, "produce", topic, "-f", "json", *options, data="\n".join(map(json.dumps, records)).encode(), code=code)
 
 
+def create(cluster, topic, partitions, configs=None):
+    """Returns when the leaders serve the topic, which on Kafka is later than its Metadata names them."""
+    def served(partition):
+        request = {"Topics": [{"Topic": topic, "Partitions": [{"Partition": partition}]}]}
+        return cluster.leader(topic, partition).request("Fetch", 12, request)["Responses"][0]["Partitions"][0]["ErrorCode"] == 0
+
+    cluster.create_topic(topic, partitions, 1, configs)
+    wait_for(f"the leaders of {topic}", lambda: all(map(served, range(partitions))))
+
+
 def write(cluster, topic, partition, records, compress=None):
     encoded = [batches.record(value, key, i, ms, headers) for i, (ms, key, value, headers) in enumerate(records)]
     data = {"Index": partition, "Records": batches.batch(encoded, first_ms=0, compress=compress)}
@@ -83,11 +93,11 @@ def every_byte_is_copied_in_order(cluster):
     times = (1700000000000, -1, 2**63 - 1, -2, 1, -2**63, 2**53 + 1)
     records = [(ms, *rest) for ms, rest in zip(itertools.cycle(times), itertools.product(FIELDS, FIELDS, HEADERS))]
     records = [*records, (0, None, None, []), *records, (0, b"k", b"v", HEADERS[2])]
-    cluster.create_topic("source", 2, 1)
+    create(cluster, "source", 2)
     write(cluster, "source", 0, records)
     write(cluster, "source", 1, records[::-1], "gzip")
     for topic, reading, writing in (("copy", (), ()), ("grouped", ("--group", "g"), ("-z", "gzip"))):
-        cluster.create_topic(topic, 2, 1)
+        create(cluster, topic, 2)
         lines = dohle(cluster, "consume", "source", "--json", *reading).stdout.splitlines()
         lines.sort(key=lambda line: json.loads(line)["partition"], reverse=bool(reading))
         dohle(cluster, "produce", topic, "-f", "json", *writing, data=b"\n".join(lines))
@@ -97,12 +107,13 @@ def every_byte_is_copied_in_order(cluster):
 
 def more_headers_than_librdkafka_reads(cluster):
     headers = [{"name": "", "value": None}] * 100001
-    cluster.create_topic("many", 1, 1)
+    create(cluster, "many", 1)
     produce(cluster, "many", [{"headers": headers}])
     assert json.loads(dohle(cluster, "consume", "many", "--json").stdout).get("headers") == headers
 
 
 def settings_apply_after_timestamp_0(cluster):
+    create(cluster, "acks-0", 1)  # With acks=0, records that reach a leader too early are lost.
     for acks in "all", "1", "0":
         topic = f"acks-{acks}"
         produce(cluster, topic, [{"timestamp": "1970-01-01T00:00Z"}] * 3, "--create", "--acks", acks, "-z", "gzip", "-k", "k", "-H", "h=v",
@@ -111,14 +122,14 @@ def settings_apply_after_timestamp_0(cluster):
         assert [(codec, producer >= 0, len(records)) for codec, producer, records in read_batches(cluster, topic)] == [
             (1, acks == "all", 2), (1, acks == "all", 1)]
     for name in "murmur2_random", "consistent", "fnv1a":
-        cluster.create_topic(name, 3, 1)
+        create(cluster, name, 3)
         produce(cluster, name, [{"timestamp": ms, "key": "k" * i} for ms in (1, 0) for i in range(20)], "-X", f"partitioner={name}")
         stored = [json.loads(line) for line in dohle(cluster, "consume", name, "--json").stdout.splitlines()]
         assert len(stored) == 40 and len({(record["key"], record["partition"]) for record in stored}) == 20, name
 
 
 def failures_are_counted(cluster):
-    cluster.create_topic("small", 1, 1, {"max.message.bytes": 1000})
+    create(cluster, "small", 1, {"max.message.bytes": 1000})
     for record, error in ({"value": "x" * 2000}, b"MESSAGE_TOO_LARGE"), ({"partition": 1}, b"Unknown partition"):
         done = produce(cluster, "small", [{"timestamp": 0}, record, {}], "--json", "-X", "batch.num.messages=1", code=1)
         assert json.loads(done.stdout)["records"] == 1 and error in done.stderr, done
