@@ -36,6 +36,20 @@ static void put_name(struct writer *w, const struct wire_event *event)
     out_text(w->out, "\":");
 }
 
+/* Most values are integers, and printf costs several times as much. */
+static void put_integer(struct out *out, int64_t value)
+{
+    char text[20];
+    size_t at = sizeof(text);
+    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
+    do {
+        text[--at] = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (value < 0) text[--at] = '-';
+    out_bytes(out, text + at, sizeof(text) - at);
+}
+
 static void put_value(struct out *out, const struct wire_event *event)
 {
     if (event->null) {
@@ -49,7 +63,7 @@ static void put_value(struct out *out, const struct wire_event *event)
     case WIRE_UINT16:
     case WIRE_INT32:
     case WIRE_UINT32:
-    case WIRE_INT64: out_format(out, "%lld", (long long)event->integer); break;
+    case WIRE_INT64: put_integer(out, event->integer); break;
     case WIRE_FLOAT64: out_double(out, event->real); break;
     case WIRE_UUID:
         out_char(out, '"');

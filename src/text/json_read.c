@@ -19,6 +19,7 @@ struct json_reader {
     int16_t version;
     const struct wire_message *message;
     bool failed;
+    bool paths;   /* Only a fault needs its path, so they are formatted in a second pass. */
     bool clamped; /* json-c has read an integer below INT64_MIN as INT64_MIN. */
 };
 
@@ -225,7 +226,7 @@ static bool read_array(struct json_reader *r,
     if (out->items == NULL) return false;
     for (size_t i = 0; i < count; i++) {
         json_object *element = json_object_array_get_idx(json, i);
-        const char *place = node_format(&r->memory, "%s[%zu]", path, i);
+        const char *place = r->paths ? node_format(&r->memory, "%s[%zu]", path, i) : "";
         if (element == NULL) return fail(r, place, "may not be null");
         if (!read_one(r, element, field, (uint8_t *)out->items + i * size, place)) return false;
     }
@@ -398,7 +399,8 @@ static bool read_struct(struct json_reader *r,
         const char *key = json_object_iter_peek_name(&at);
         json_object *value = json_object_iter_peek_value(&at);
         const char *place =
-            node_format(&r->memory, "%s%s%s", path, path[0] == '\0' ? "" : ".", key);
+            r->paths ? node_format(&r->memory, "%s%s%s", path, path[0] == '\0' ? "" : ".", key)
+                     : "";
         const struct wire_field *field = field_of(shape, key);
         bool fine;
         if (field != NULL) {
@@ -565,7 +567,11 @@ void *json_read(struct view text,
     json_object *json = parse(&r, text);
     if (r.failed) return NULL;
     void *out = take(&r, message->size_bytes, "");
-    if (out != NULL) (void)read_struct(&r, json, message->shape, out, "");
+    if (out != NULL && !read_struct(&r, json, message->shape, out, "") && !arena->failed) {
+        r.failed = false;
+        r.paths = true;
+        (void)read_struct(&r, json, message->shape, out, "");
+    }
     json_object_put(json);
     if (r.failed) return NULL;
     const struct wire_field *unsupported = wire_unsupported(form, out);

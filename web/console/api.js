@@ -112,10 +112,16 @@ export async function offsets(partitions, timestamp, isolationLevel = 0) {
       ({ name, partitions: list.map(({ partitionIndex }) => ({ partitionIndex, timestamp })) }));
     const response = Promise.resolve(last.get(leader)).then(() => kafka("ListOffsets", { replicaId: -1, isolationLevel, topics }, leader));
     last.set(leader, response);
-    return flatten((await response).topics);
+    return /** @type {Message[]} */ ((await response).topics);
   }));
-  const index = new Map(found.filter((p) => !p.errorCode).map((p) => [`${p.topic}/${p.partitionIndex}`, p.offset]));
-  return (p) => index.get(`${p.topic}/${p.partitionIndex}`) ?? NaN;
+  /** @type {Map<string, number[]>} */
+  const index = new Map();
+  for (const topic of found) {
+    const known = index.get(topic.name) ?? [];
+    for (const p of topic.partitions) if (!p.errorCode) known[p.partitionIndex] = p.offset;
+    index.set(topic.name, known);
+  }
+  return (p) => index.get(p.topic)?.[p.partitionIndex] ?? NaN;
 }
 
 /** @param {string} base64 */

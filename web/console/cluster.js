@@ -63,13 +63,16 @@ export async function overview(page) {
     watched = cluster.topics.filter((topic) => !topic.isInternal).flatMap((topic) => topic.partitions);
   });
   const intervalMs = watched.length > 1000 ? 5000 : 1000;
-  let before = await offsets([], LATEST);
+  /** @type {ReturnType<typeof offsets> | undefined} */
+  let latest;
   let produced = 0;
   await Promise.all([
     ratePlot(plots, { title: "Records in the cluster", labels: ["Produced"], format: count, intervalMs }, async () => {
-      const end = await offsets(watched, LATEST);
+      const before = await latest;
+      latest = offsets(watched, LATEST);
+      if (!before) return [0]; // The first offsets are only a baseline, so the page is drawn without them.
+      const end = await latest;
       produced += sum(watched.map((p) => Math.max(0, end(p) - before(p)) || 0));
-      before = end;
       return [produced];
     }),
     ratePlot(plots, { title: `Listener traffic of node ${page.node}`, labels: ["Received", "Sent"], format: size, intervalMs }, async () => {

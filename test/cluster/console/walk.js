@@ -36,6 +36,20 @@ async function login(user, address) {
   await see("3 of 3");
 }
 
+async function overviewBeforeOffsets() {
+  let release;
+  const drawn = new Promise((resolve) => { release = resolve; });
+  await page.route("**/api/kafka", async (route) => {
+    if (route.request().postDataJSON().api === "ListOffsets") await drawn;
+    await route.continue();
+  });
+  await open("");
+  await see("Produced", ".u-legend");
+  release();
+  await see(/Produced[1-9]/, ".u-legend");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+}
+
 async function cluster() {
   await open("");
   await submit({ user: "admin", password: "wrong" }, "Log in");
@@ -47,6 +61,7 @@ async function cluster() {
   await see(/Received[1-9]/, ".u-legend");
   await page.waitForTimeout(1000 * Number(process.env.DOHLE_PLOT_SECONDS ?? 0));
   await shot("overview");
+  await overviewBeforeOffsets();
   await open("broker", { id: 2, q: "jaas" });
   await see("Online");
   await see("(hidden)");
