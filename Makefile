@@ -137,6 +137,8 @@ $(B)/%.o: %.cc | $(GEN_STAMP)
 # It holds these files as they are.
 $(B)/src/text/page_assets.o: web/wire.css web/wire.js
 $(B)/src/cli/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
+# In its depend mode, ccache does not notice that an embedded file has changed.
+$(B)/src/text/page_assets.o $(B)/src/cli/web/web_file.o: private export CCACHE_DISABLE = 1
 
 $(B)/libdohle.a: $(SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o)
 	@rm -f $@
