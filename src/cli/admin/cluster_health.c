@@ -5,6 +5,7 @@
 
 #include "cli/admin/cluster_state.h"
 #include "cli/clock.h"
+#include "core/metadata/image.h"
 #include "gen/metadata_response.h"
 
 #define PROBLEMS_SHOWN   50
@@ -66,6 +67,17 @@ static void check_quorum(struct health *health)
                     voters[i].replica_id);
 }
 
+/* An offline replica can stay in the ISR of an idle partition, because it does not lag. */
+static int32_t count_in_sync(const struct metadata_response_metadata_response_partition *p)
+{
+    struct image_ids offline = {p->offline_replicas.items,
+                                (uint32_t)MAX(p->offline_replicas.count, 0)};
+    int32_t count = 0;
+    for (int32_t i = 0; i < p->isr_nodes.count; i++)
+        count += !image_ids_have(offline, p->isr_nodes.items[i]);
+    return count;
+}
+
 static void check_topic(struct health *health,
                         const struct metadata_response_metadata_response_topic *topic)
 {
@@ -74,14 +86,17 @@ static void check_topic(struct health *health,
     health->partitions += topic->partitions.count;
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const struct metadata_response_metadata_response_partition *p = &topic->partitions.items[i];
+        int32_t in_sync = count_in_sync(p);
         if (p->leader_id < 0) {
             health->offline++;
             problem(health, "%.*s-%d is offline: it has no leader", size, name, p->partition_index);
-        } else if (p->isr_nodes.count < p->replica_nodes.count) {
+        } else if (in_sync < p->replica_nodes.count) {
             health->under_replicated++;
-            problem(health, "%.*s-%d is under-replicated: %d of %d replicas in sync, leader %d",
-                    size, name, p->partition_index, p->isr_nodes.count, p->replica_nodes.count,
-                    p->leader_id);
+            problem(health, "%.*s-%d is under-replicated: %d of %d replicas in sync, leader %d%s",
+                    size, name, p->partition_index, in_sync, p->replica_nodes.count, p->leader_id,
+                    in_sync < p->isr_nodes.count
+                        ? "; an ISR member has an offline log directory or lacks this listener"
+                        : "");
         }
     }
 }
@@ -161,7 +176,7 @@ const struct cli_command command_cluster_health = {
     .arguments = "[-b HOST:PORT] [--wait SECONDS] [--json]",
     .about =
         "The exit code is 0 if every registered broker is unfenced and reachable, every voter follows the quorum leader, "
-        "and every partition has a leader and a full ISR. With ACLs, it checks the topics that the user may describe.",
+        "and every partition has a leader and a full ISR without offline replicas. With ACLs, it checks the topics that the user may describe.",
     .options = options,
     .run = run,
 };
