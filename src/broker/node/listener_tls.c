@@ -14,6 +14,7 @@
 #include "net/transport.h"
 #include "security/providers.h"
 
+#define CONFIG_NAME_BYTES (NODE_NAME_BYTES + 64)
 #define EXPIRY_WARNING_MS (30 * INT64_C(86400000))
 
 static const char self_check_failed[] =
@@ -65,20 +66,29 @@ struct entry_settings {
     bool variable[TLS_SETTING_COUNT]; /* A dynamic config with a config provider variable. */
 };
 
+/* The config that applies to the entry: with the listener prefix, in `full`, or without it. */
+static const char *effective_name(const struct source *source,
+                                  const struct entry *entry,
+                                  int setting,
+                                  char full[CONFIG_NAME_BYTES])
+{
+    (void)snprintf(full, CONFIG_NAME_BYTES, "listener.name.%s.%s", entry->name,
+                   tls_setting_name(setting));
+    for (char *c = full; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    /* On SASL_SSL, Kafka reads ssl.client.auth only with the listener prefix. */
+    if (entry->sasl && setting == TLS_CLIENT_AUTH) return full;
+    return lookup(source, full).null ? tls_setting_name(setting) : full;
+}
+
 static struct entry_settings settings_of(const struct source *source, const struct entry *entry)
 {
     struct entry_settings settings = {
         .tls = {.io = source->node->io, .server = entry->server, .client = entry->client}
     };
     for (int i = 0; i < TLS_SETTING_COUNT; i++) {
-        char full[NODE_NAME_BYTES + 64];
-        const char *name = full;
-        (void)snprintf(full, sizeof(full), "listener.name.%s.%s", entry->name, tls_setting_name(i));
-        for (char *c = full; *c != '\0'; c++)
-            *c = (char)tolower((unsigned char)*c);
-        /* On SASL_SSL, Kafka reads ssl.client.auth only with the listener prefix. */
-        if (lookup(source, full).null && !(entry->sasl && i == TLS_CLIENT_AUTH))
-            name = tls_setting_name(i);
+        char full[CONFIG_NAME_BYTES];
+        const char *name = effective_name(source, entry, i, full);
         settings.tls.values[i] = lookup(source, name);
         settings.variable[i] = providers_has_variable(dynamic_value(source, view_of_string(name)));
     }
@@ -231,6 +241,20 @@ static void log_loaded(const struct source *source, const struct entry *entry)
         about.issuer, about.serial, left_ms < 0 ? "expired" : "expires", about.expires);
 }
 
+/* A location from the metadata log cannot be found or fixed in the configuration file. */
+static void log_dynamic_locations(const struct source *source, const struct entry *entry)
+{
+    static const int locations[] = {TLS_KEYSTORE_LOCATION, TLS_TRUSTSTORE_LOCATION};
+    for (size_t i = 0; i < ARRAY_SIZE(locations); i++) {
+        char full[CONFIG_NAME_BYTES];
+        const char *name = effective_name(source, entry, locations[i], full);
+        if (dynamic_value(source, view_of_string(name)).null) continue;
+        say(source->node->say, SAY_ERROR, SAY_IN_CONFIG,
+            "%s is a dynamic config, which overrides the configuration file; put a valid store at that path and start again; `dohle cluster set --broker %d --unset %s` then removes the config",
+            name, source->node->options.node_id, name);
+    }
+}
+
 static void replace_table(struct listener_tls *tls, const struct table *next)
 {
     struct table old = tls->table;
@@ -256,6 +280,7 @@ static bool load_all(struct node *first)
                 old != NULL && first->process->state >= PROCESS_SERVING
                     ? "; the previous stores stay in use"
                     : "");
+            if (first->process->state == PROCESS_ELECTING) log_dynamic_locations(&source, entry);
             entry->context = old;
             ok = false;
             continue;
