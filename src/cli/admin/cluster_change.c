@@ -70,6 +70,11 @@ static int run_on_node(struct cli *cli, int (*action)(struct change *change))
     if (cli->word_count > 1 &&
         (strchr(cli->words[1], ':') == NULL || !dial_host_parse(cli->words[1], &change.address)))
         return cli_fail(cli, CLI_USAGE, "\"%s\" is not HOST:PORT", cli->words[1]);
+    const char *separator = strstr(change.address.name, "://");
+    if (separator != NULL)
+        return cli_fail(cli, CLI_USAGE, "\"%s\" is not HOST:PORT; use `%s --listener %.*s`",
+                        cli->words[1], separator + 3, (int)(separator - change.address.name),
+                        change.address.name);
     change.id = (int32_t)id;
     return run_change(cli, &change, action);
 }

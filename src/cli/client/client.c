@@ -279,6 +279,9 @@ const struct rd_kafka_metadata *client_metadata(struct client *client)
     }
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) return metadata;
     (void)client_fail(client, "could not fetch metadata", error, NULL);
+    if (error == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE)
+        cli_hint(client->cli, "%s may be a controller listener; give a broker's address with -b",
+                 client->bootstrap);
     return NULL;
 }
 
