@@ -17,7 +17,7 @@
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
     PROCESS_ELECTING,      /* The metadata has not caught up with the quorum yet. */
-    PROCESS_REGISTERING,   /* Listeners are open; the broker is not unfenced yet. */
+    PROCESS_REGISTERING,   /* The broker is not unfenced yet and refuses connections. */
     PROCESS_SERVING,       /* The node has been ready. */
     PROCESS_DRAINING,      /* No new connections; requests in progress may complete. */
     PROCESS_DISCONNECTING, /* Connections are closed; jobs and cross-shard messages complete. */

@@ -296,8 +296,8 @@ struct io_accept_events {
     void (*accepted)(void *context, struct io_stream *stream, const struct io_address *peer);
 };
 
-/* Listen; `bound` tells the real port. -EADDRINUSE and the like as they come. While sockets use
- * their whole share of the descriptor limit, new connections wait in the backlog. */
+/* 0 or -errno; `bound` gets the real port. At the sockets' descriptor limit, connections wait in
+ * the backlog. With NULL `events` it only binds: call io_unlisten before the next io_turn. */
 int io_listen(struct io *io,
               const struct io_address *address,
               const struct io_accept_events *events,

@@ -113,6 +113,7 @@ struct net_peer {
 struct shard_listener {
     struct list link;
     struct listener listener;
+    uint32_t deferred_count; /* Addresses in listener.bound that listener_start() will open. */
 };
 
 enum net_limited {

@@ -12,6 +12,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "net/listener_deferred.h"
+
 /* ---- connections of one address -------------------------------------------------------------- */
 
 struct net_peer *listener_peer(struct shard *shard, const char *host)
@@ -130,21 +132,25 @@ static void accepted(void *context, struct io_stream *stream, const struct io_ad
 
 static const struct io_accept_events accept_events = {.accepted = accepted};
 
-static int listen_socket(struct listener *listener, const struct io_address *address)
+static int listen_socket(struct listener *listener,
+                         const struct io_address *address,
+                         const struct io_accept_events *events)
 {
     uint32_t i = listener->socket_count;
     struct io_address wanted = *address;
     if (i > 0 && wanted.port == 0) wanted.port = listener->bound[0].port;
-    int result = io_listen(listener->shard->io, &wanted, &accept_events, listener,
-                           &listener->sockets[i], &listener->bound[i]);
+    int result = io_listen(listener->shard->io, &wanted, events, listener, &listener->sockets[i],
+                           &listener->bound[i]);
     if (result == 0) listener->socket_count++;
     return result;
 }
 
-static int listen_all(struct listener *listener, const struct listener_options *options)
+static int listen_all(struct listener *listener,
+                      const struct listener_options *options,
+                      const struct io_accept_events *events)
 {
     for (uint32_t i = 0; i < options->address_count; i++) {
-        int result = listen_socket(listener, &options->addresses[i]);
+        int result = listen_socket(listener, &options->addresses[i], events);
         if (result == 0) continue;
         if (i == 0 || (result != -EADDRNOTAVAIL && result != -EAFNOSUPPORT)) return result;
         say(listener->shard->say, SAY_INFO, SAY_IN_NET,
@@ -160,9 +166,10 @@ void listener_unlisten(struct listener *listener)
     listener->socket_count = 0;
 }
 
-int listener_open(struct shard *shard,
-                  const struct listener_options *options,
-                  struct listener **out)
+static int listener_new(struct shard *shard,
+                        const struct listener_options *options,
+                        const struct io_accept_events *events,
+                        struct listener **out)
 {
     assert(options->address_count >= 1);
     assert(options->address_count <= LISTENER_SOCKETS_MAX);
@@ -176,7 +183,7 @@ int listener_open(struct shard *shard,
     listener->inter_broker = options->inter_broker;
     listener->connections_max = options->connections_max;
     listener->shard = shard;
-    int result = listen_all(listener, options);
+    int result = listen_all(listener, options, events);
     if (result != 0) {
         listener_unlisten(listener);
         mem_put(shard->mem, entry, sizeof(*entry));
@@ -185,6 +192,34 @@ int listener_open(struct shard *shard,
     list_append(&shard->state->listeners, &entry->link);
     *out = listener;
     return 0;
+}
+
+int listener_open(struct shard *shard,
+                  const struct listener_options *options,
+                  struct listener **out)
+{
+    return listener_new(shard, options, &accept_events, out);
+}
+
+int listener_defer(struct shard *shard,
+                   const struct listener_options *options,
+                   struct listener **out)
+{
+    assert(options->addresses[0].port != 0);
+    int result = listener_new(shard, options, NULL, out);
+    if (result != 0) return result;
+    container_of(*out, struct shard_listener, listener)->deferred_count = (*out)->socket_count;
+    listener_unlisten(*out);
+    return 0;
+}
+
+int listener_start(struct listener *listener)
+{
+    uint32_t count = container_of(listener, struct shard_listener, listener)->deferred_count;
+    int result = 0;
+    while (result == 0 && listener->socket_count < count)
+        result = listen_socket(listener, &listener->bound[listener->socket_count], &accept_events);
+    return result;
 }
 
 /* ---- the end of one -------------------------------------------------------------------------- */

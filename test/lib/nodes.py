@@ -120,7 +120,7 @@ class Member:
         assert self.running, f"node {self.id} exited with status {self.process.returncode}:\n{self.output()}"
         if not self.is_broker:
             return self.request("DescribeCluster", 1, {"EndpointType": 2})["ErrorCode"] == 0
-        # Until it has registered again, a restarted broker can list the registration of its previous run.
+        # The ready line also covers the HTTP listener, which a single node opens last.
         if self.kind == "dohle" and b"dohle is ready" not in self.log.read_bytes().rpartition(b" starting dohle\n")[2]:
             return False
         return any(broker["NodeId"] == self.id for broker in self.request("Metadata", 12, {"Topics": []})["Brokers"])

@@ -17,6 +17,7 @@ void stats_fill(struct shard *shard, struct stats *out)
 {
     const struct node *node = node_of(shard);
     const char *missing = node_not_ready(node->process);
+    if (missing == NULL && node->process->state < PROCESS_SERVING) missing = "the node is starting";
     *out = (struct stats){.node_id = node->options.node_id};
     if (missing != NULL) (void)snprintf(out->missing, sizeof(out->missing), "%s", missing);
     (void)snprintf(out->cluster_id, sizeof(out->cluster_id), "%s", node->process->cluster_id);

@@ -14,7 +14,7 @@
 #include "broker/node/node_inside.h"
 #include "broker/security/sasl_node.h"
 #include "core/step.h"
-#include "net/listener.h"
+#include "net/listener_deferred.h"
 
 /* ---- what the settings say ------------------------------------------------------------------- */
 
@@ -216,7 +216,11 @@ static int open_one(struct node *first, uint32_t place)
     };
     int result = sasl_node_listen(first, in);
     if (result != 0) return result;
-    result = shard_listen(first->shard, &options, &first->listeners[place]);
+    /* Port 0 opens at once, as in Kafka: the registration needs its number. */
+    if (first->process->state < PROCESS_SERVING && !in->controller && in->port != 0)
+        result = listener_defer(first->shard, &options, &first->listeners[place]);
+    else
+        result = shard_listen(first->shard, &options, &first->listeners[place]);
     if (result != 0) say_failed(first, in, addresses[0].host, result);
     return result;
 }
@@ -373,6 +377,18 @@ int listening_open(struct node *first)
         /* Who set one that does not go any more can only change it while the node runs. */
         bool needed = !back || in->inter_broker || find_in(given, in->name) != NULL;
         if (result != 0 && needed) return result;
+    }
+    return 0;
+}
+
+int listening_start(struct node *first)
+{
+    for (uint32_t i = 0; i < first->options.listener_count; i++) {
+        struct listener *listener = first->listeners[i];
+        int result = listener == NULL ? 0 : listener_start(listener);
+        if (result == 0) continue;
+        say_failed(first, &first->options.listeners[i], listener->bound[0].host, result);
+        return result;
     }
     return 0;
 }

@@ -22,6 +22,9 @@ MUST_USE int listening_open(struct node *first);
 /* The same for the controller listeners alone, which an election needs earlier. */
 MUST_USE int listening_open_controller(struct node *first);
 
+/* Broker listeners with a fixed port refuse connections until this call. 0, or -errno (logged). */
+MUST_USE int listening_start(struct node *first);
+
 void listening_close(struct node *first);
 
 /* The enum listener_protocol of one of the node's listeners or of a name in the static

@@ -305,6 +305,8 @@ static int advance_registering(struct process *process)
     }
     if (reason == NULL && elections_pending(first)) reason = "leader elections are not applied yet";
     if (reason != NULL) return check_deadline(process, reason);
+    int result = listening_start(first);
+    if (result != 0) return result;
     for (uint32_t i = 0; i < process->shard_count && !first->options.controller_only; i++)
         replicas_settle(process->peers[i]);
     process->deadline_ms = INT64_MAX;

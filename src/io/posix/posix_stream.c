@@ -92,7 +92,7 @@ static void unregister(struct io *io, int fd)
 
 /* ---- listeners ------------------------------------------------------------------------------- */
 
-static int socket_bound(const struct io_address *address, struct io_address *bound)
+static int socket_bound(const struct io_address *address, bool listens, struct io_address *bound)
 {
     union address a;
     socklen_t size = address_in(address, &a);
@@ -112,7 +112,7 @@ static int socket_bound(const struct io_address *address, struct io_address *bou
             setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof(only));
     }
     socklen_t bound_size = sizeof(a);
-    if (bind(fd, &a.any, size) != 0 || listen(fd, POSIX_BACKLOG) != 0 ||
+    if (bind(fd, &a.any, size) != 0 || (listens && listen(fd, POSIX_BACKLOG) != 0) ||
         getsockname(fd, &a.any, &bound_size) != 0) {
         int reason = -errno;
         close(fd);
@@ -135,7 +135,7 @@ int posix_listen(struct io *io,
     listener->events = events;
     listener->context = context;
     list_init(&listener->grave);
-    listener->fd = socket_bound(address, bound);
+    listener->fd = socket_bound(address, events != NULL, bound);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = listener};
     int result = listener->fd < 0 ? listener->fd : 0;
     if (result == 0 &&
