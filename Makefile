@@ -58,6 +58,12 @@ ifdef SAN
 SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer -DDOHLE_SLOW_ASSERTS
 # Most test files take longer to optimize than to run. The log's crash and damage matrices are the exception.
 $(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
+ifndef FUZZ
+# So do the layers that no test spends much time in.
+$(patsubst %,$(B)/src/%/%.o,broker check cli console core security): private OPT = -O0 -g1
+# Over a hundred test programs are linked, and mold takes a quarter of the time.
+LDFLAGS += $(if $(shell command -v mold),-fuse-ld=mold -Xlinker --no-fork)
+endif
 endif
 ifdef TSAN
 SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
