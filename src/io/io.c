@@ -229,6 +229,20 @@ int64_t io_disk_read_cached(struct io *io,
     return counted(io, io->backend->read_cached(io, file, out, size, offset));
 }
 
+int64_t io_disk_prefetch(struct io *io, struct io_file *file, uint64_t offset, uint32_t size)
+{
+    uint8_t discarded[64u * 1024u];
+    uint32_t done = 0;
+    while (done < size) {
+        size_t want = MIN((size_t)(size - done), sizeof(discarded));
+        int64_t got = io_disk_read(io, file, discarded, want, offset + done);
+        if (got < 0 && done == 0) return got;
+        if (got <= 0) break;
+        done += (uint32_t)got;
+    }
+    return done;
+}
+
 size_t io_disk_cached(struct io *io, struct io_file *file, uint64_t offset, size_t size)
 {
     return io->backend->cached(io, file, offset, MIN(size, (size_t)IO_PROBE_BYTES));

@@ -274,6 +274,10 @@ int64_t io_disk_read_cached(struct io *io,
 #define IO_PROBE_BYTES (1024u * 1024u)
 size_t io_disk_cached(struct io *io, struct io_file *file, uint64_t offset, size_t size);
 
+/* Read a range in order, only to bring it into the page cache. Blocks. Bytes read before the end
+ * of the file or an error, or -errno if the first read fails. */
+int64_t io_disk_prefetch(struct io *io, struct io_file *file, uint64_t offset, uint32_t size);
+
 /* ---- byte streams ---------------------------------------------------------------------------- */
 
 struct io_address {

@@ -12,6 +12,14 @@
 /* A walk needs only batch headers, normally within one index interval. */
 #define READ_WINDOW_BYTES 2048u
 
+/* A read that ends within this distance after a cache miss probably belongs to the same consumer.
+ */
+#define READ_SEQUENTIAL_BYTES (8u * 1024u * 1024u)
+
+/* Limits on prefetching, so that a Fetch of many partitions does not evict its own data. */
+#define READ_PREFETCH_BYTES (2u * 1024u * 1024u)
+#define READ_PREFETCH_JOBS  16u
+
 void log_range_release(struct log_range *range)
 {
     if (range->hold != NULL) {
@@ -194,6 +202,19 @@ static int read_end(struct log *log,
     return result == LOG_NOT_FOUND ? LOG_OK : result;
 }
 
+/* Reading the end of a cold range before its start defeats the kernel's readahead, even with a read
+ * that does not wait. The retry after a prefetch is not past the last miss, so this cannot loop. */
+static bool read_should_prefetch(const struct segment *segment,
+                                 uint32_t from_bytes,
+                                 uint32_t to_bytes)
+{
+    const struct logs *logs = segment->log->logs;
+    return segment->missed_bytes != 0 && to_bytes > segment->missed_bytes &&
+           to_bytes - segment->missed_bytes <= READ_SEQUENTIAL_BYTES &&
+           to_bytes - from_bytes <= READ_PREFETCH_BYTES && logs->in_flight < READ_PREFETCH_JOBS &&
+           io_disk_cached(logs->io, segment->file->file, to_bytes, 1) == 0;
+}
+
 /* Lower the limit so that [from, limit) has at most max_bytes and ends between two batches. */
 static int read_cut(struct log *log,
                     struct segment *segment,
@@ -208,7 +229,13 @@ static int read_cut(struct log *log,
     struct log_hint from = read_floor_position(log, segment, (uint32_t)cut);
     if (from.at_bytes < from_bytes)
         from = (struct log_hint){.at_bytes = from_bytes, .last_offset = -1};
+    if (read_should_prefetch(segment, from_bytes, from.at_bytes)) {
+        segment->missed_bytes = find.at_bytes = from.at_bytes;
+        find.prefetch_bytes = from.at_bytes - from_bytes;
+        return look_start(log, segment, &find);
+    }
     int result = read_walk_cached(segment, &from, &find);
+    if (result == LOG_LATER) segment->missed_bytes = from.at_bytes;
     if (result != LOG_OK) return result == LOG_NOT_FOUND ? LOG_E_DAMAGED : result;
     *limit = (struct read_limit){find.at_bytes, find.base_offset};
     read_remember(log, segment, &find);

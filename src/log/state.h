@@ -67,6 +67,7 @@ struct segment {
     int64_t modified_wall_ms;
     int64_t jitter_ms;
     uint32_t since_index_bytes;
+    uint32_t missed_bytes;  /* Where the end of a read was last not in the page cache; 0: never. */
     uint32_t resume_bytes;  /* So far its files have what a recovery needs (resume.c), */
     uint32_t resume_count;  /* and so many snapshots above its base. */
     uint32_t txns_unproved; /* Of `txns`, so many are a file's word: proved at their first use. */
@@ -532,6 +533,7 @@ struct read_find {
     uint32_t batch_bytes;
     int64_t base_offset;
     int64_t last_offset;
+    uint32_t prefetch_bytes; /* A job first reads this much in front of `at_bytes`. */
 };
 #define READ_BAD_INDEX 1000 /* Of read_walk(): the first batch is not the index entry's. */
 MUST_USE int read_walk(struct scan *scan, struct read_find *find);

@@ -5,8 +5,6 @@
 
 #include <errno.h>
 
-#define WARM_READ_BYTES (64u * 1024u)
-
 struct warm {
     struct io_op op;
     struct shard *shard;
@@ -15,23 +13,13 @@ struct warm {
     struct list pieces; /* Of a connection that is gone. */
     uint64_t offset;
     uint32_t size_bytes;
-    uint8_t bytes[WARM_READ_BYTES]; /* Read for the page cache's sake, and not looked at. */
 };
 
 /* Job: bytes that are there now, or -errno of the first read. */
 static int64_t warm_run(struct io *io, void *argument)
 {
     struct warm *warm = argument;
-    struct io_file *file = warm->piece->file;
-    uint32_t done = 0;
-    while (done < warm->size_bytes) {
-        uint32_t size = MIN(warm->size_bytes - done, WARM_READ_BYTES);
-        int64_t got = io_disk_read(io, file, warm->bytes, size, warm->offset + done);
-        if (got < 0 && done == 0) return got;
-        if (got <= 0) break;
-        done += (uint32_t)got;
-    }
-    return done;
+    return io_disk_prefetch(io, warm->piece->file, warm->offset, warm->size_bytes);
 }
 
 static void warm_done(struct io_op *op)
@@ -59,7 +47,7 @@ bool warm_start(struct connection *connection, struct output_piece *piece)
 {
     struct shard *shard = connection->shard;
     assert(connection->warm == NULL);
-    struct warm *warm = mem_take(shard->mem, sizeof(*warm)); /* Not to zero what is read into. */
+    struct warm *warm = mem_take(shard->mem, sizeof(*warm));
     if (warm == NULL) return false;
     warm->op = (struct io_op){.done = warm_done};
     warm->shard = shard;

@@ -85,6 +85,10 @@ static int64_t look_run(struct io *io, void *argument)
     int error = look->load ? look_index_load(&look->index, &scan) : 0;
     if (error == 0) {
         uint32_t from = look_floor(look);
+        uint32_t prefetch = look->find.prefetch_bytes;
+        assert(prefetch <= from);
+        /* A read error is reported when those bytes are sent. */
+        (void)io_disk_prefetch(io, look->index.file->file, from - prefetch, prefetch);
         look->find.least = look->index.base;
         scan_seek(&scan, look->index.file->file, from, look->index.bytes);
         int result = read_walk(&scan, &look->find);
