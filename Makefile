@@ -61,7 +61,8 @@ $(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
 ifndef FUZZ
 # So do the layers that no test spends much time in.
 $(patsubst %,$(B)/src/%/%.o,broker check cli console core security): private OPT = -O0 -g1
-# Over a hundred test programs are linked, and mold takes a quarter of the time.
+# Over a hundred test programs are linked, and mold takes a quarter of the time. glibc rejects the
+# packed relocations of mold 1.10, so sanitized builds have none.
 LDFLAGS += $(if $(shell command -v mold),-fuse-ld=mold -Xlinker --no-fork)
 endif
 endif
@@ -78,7 +79,7 @@ CFLAGS  += $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
-LDFLAGS += $(SANFLAGS) -static-libgcc -Wl,-z,pack-relative-relocs -Wl,-z,now -Wl,--gc-sections
+LDFLAGS += $(SANFLAGS) -static-libgcc $(if $(SAN),,-z pack-relative-relocs) -Wl,-z,now -Wl,--gc-sections
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
 FOLDERS  = base wire core record text sys io log security net broker console check
