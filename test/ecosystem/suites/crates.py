@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/test-suites"
 SYS = ("rdkafka-sys", "4.10.0+2.12.1")  # The crate with librdkafka's source: the one of SUITES' rdkafka.
 LIBRDKAFKA = BUILD / f"librdkafka-{SYS[1].partition('+')[2]}"
+HANDSHAKE_RACE = BUILD / "handshake_race.so"
 
 
 class Unbuilt(Exception):
@@ -152,6 +153,9 @@ class LibrdkafkaSuite:
             raise Unbuilt(reason)
         folder = librdkafka() / "tests"
         must(["make", f"-j{os.cpu_count() or 1}", "build"], folder)
+        if self.secured:
+            must([os.environ.get("CC", "cc"), "-shared", "-fPIC", "handshake_race.c", "-o", HANDSHAKE_RACE, "-lssl", "-lcrypto"], Path(__file__).parent)
+            self.environment["LD_PRELOAD"] = str(HANDSHAKE_RACE)
         return folder / "test-runner", folder
 
     def run(self, address, program, folder, names):
