@@ -312,8 +312,9 @@ int listener_tls_start(struct node *first)
         struct tls_error error;
         if (!entry->inter_broker || tls_context_can_connect(entry->context, entry->context, &error))
             continue;
-        say(first->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s%s", entry->name,
-            self_check_failed, error.text);
+        say(first->say, SAY_ERROR, SAY_IN_CONFIG,
+            "listener %s: %s%s; check ssl.truststore.location and ssl.keystore.location",
+            entry->name, self_check_failed, error.text);
         return -EINVAL;
     }
     return 0;

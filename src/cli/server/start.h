@@ -5,7 +5,13 @@
 #include "cli/cli.h"
 #include "cli/server/settings.h"
 
-/* Read `source.file`, if any, and load the settings. Errors are printed. */
+/* With TLS, SASL or ACLs: removes the permissions of other users from all files that the process
+ * creates, and warns if they can enter an existing metadata log. Call it before any thread starts.
+ */
+void start_restrict_permissions(const struct settings *settings);
+
+/* Read `source.file`, if any, load the settings and call start_restrict_permissions(). Errors are
+ * printed. */
 MUST_USE enum cli_exit start_load_settings(struct cli *cli,
                                            struct settings_source source,
                                            struct settings *settings,

@@ -22,9 +22,12 @@ enum cli_exit start_load_settings(struct cli *cli,
     char *text;
     memcpy(&text, &source.text.data, sizeof(text)); /* Ours to give back. */
     mem_put(cli->mem, text, room);
-    if (fine) return CLI_OK;
-    cli_hint(cli, "run `dohle config explain NAME` for the valid values");
-    return CLI_FAILED;
+    if (!fine) {
+        cli_hint(cli, "run `dohle config explain NAME` for the valid values");
+        return CLI_FAILED;
+    }
+    start_restrict_permissions(settings);
+    return CLI_OK;
 }
 
 /* The node's id: as set, else as a directory has it, else 1. */

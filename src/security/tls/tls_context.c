@@ -104,11 +104,12 @@ static bool set_identity(struct tls_context *context,
     bool ok = tls_store_load_keys(settings, &store, error);
     if (ok && settings->server && store.key_count == 0)
         ok = tls_fail(error, "a TLS listener needs a certificate; set ssl.keystore.location");
-    enum tls_setting source =
-        settings->values[TLS_KEYSTORE_KEY].size > 0 ? TLS_KEYSTORE_KEY : TLS_KEYSTORE_LOCATION;
     for (uint32_t i = store.key_count; ok && i > 0; i--) {
         const char *problem = use_key(context, &store, store.keys[i - 1]);
-        if (problem != NULL) ok = tls_fail(error, "%s: %s", tls_setting_name(source), problem);
+        if (problem == NULL) continue;
+        ok = settings->values[TLS_KEYSTORE_KEY].size > 0
+                 ? tls_fail(error, "%s: %s", tls_setting_name(TLS_KEYSTORE_KEY), problem)
+                 : tls_store_fail(settings, TLS_KEYSTORE_LOCATION, problem, error);
     }
     tls_store_free(&store);
     return ok;

@@ -55,6 +55,11 @@ bool tls_store_load_keys(const struct tls_settings *settings,
 bool tls_store_load_trust(const struct tls_settings *settings,
                           struct tls_store *out,
                           struct tls_error *error);
+/* Describes a problem of the file that the setting `location` names. Returns false. */
+bool tls_store_fail(const struct tls_settings *settings,
+                    enum tls_setting location,
+                    const char *problem,
+                    struct tls_error *error);
 bool tls_store_digest(const struct tls_settings *settings, uint8_t out[TLS_DIGEST_BYTES]);
 /* Takes the key, which may be NULL. Returns NULL or the problem. */
 const char *tls_store_add_key(struct tls_store *store, EVP_PKEY *key);

@@ -21,6 +21,19 @@ struct contents {
     size_t size;
 };
 
+bool tls_store_fail(const struct tls_settings *settings,
+                    enum tls_setting location,
+                    const char *problem,
+                    struct tls_error *error)
+{
+    char path[256];
+    return tls_fail(error, "%s: %s: %s", tls_setting_name(location),
+                    settings->hide_locations
+                        ? "[hidden]"
+                        : say_bytes(settings->values[location], path, sizeof(path)),
+                    problem);
+}
+
 bool tls_store_init(struct tls_store *store)
 {
     *store = (struct tls_store){.chains = sk_X509_new_null(), .trusted = sk_X509_new_null()};
@@ -190,11 +203,7 @@ static bool load(const struct tls_settings *settings,
                     : parse_file(settings, kind, view_of(file.bytes, (uint32_t)file.size), out);
     OPENSSL_clear_free(file.bytes, file.size);
     if (problem == NULL) problem = check_contents(out, kind);
-    char path[256];
-    return problem == NULL ||
-           tls_fail(error, "%s: %s: %s", tls_setting_name(kind->location),
-                    settings->hide_locations ? "[hidden]" : say_bytes(location, path, sizeof(path)),
-                    problem);
+    return problem == NULL || tls_store_fail(settings, kind->location, problem, error);
 }
 
 bool tls_store_load_keys(const struct tls_settings *settings,
