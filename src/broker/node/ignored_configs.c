@@ -12,6 +12,7 @@
 struct ignored_configs {
     struct image_watch watch;
     struct node *node;
+    bool changing; /* The configs that were stored at startup have been reported. */
     /* By table row, so that a flood of one config hides no other. The last is for unknown names. */
     struct say_limit limits[CONFIG_COUNT + 1];
 };
@@ -45,7 +46,7 @@ static void report_config(struct ignored_configs *state,
         reason = dynamic_host_limits_warning(config->value);
         effect = reason == NULL ? CONFIG_EFFECT_NORMAL : CONFIG_EFFECT_UNSAFE;
     }
-    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && config_is_sasl(def)) {
+    if (effect == CONFIG_EFFECT_NORMAL && def != NULL && config_is_sasl(def) && state->changing) {
         verdict = "";
         reason = "a change takes effect only when its listener next opens";
         effect = CONFIG_EFFECT_UNSAFE;
@@ -128,6 +129,7 @@ void ignored_configs_open(struct node *node)
     const struct image_object *object = NULL;
     while ((object = image_next(node->image, IMAGE_CONFIGS, object)) != NULL)
         report_resource(state, NULL, (const struct image_configs *)object);
+    state->changing = true;
 }
 
 void ignored_configs_close(struct node *node)

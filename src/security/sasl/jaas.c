@@ -106,6 +106,15 @@ static bool in_word(int c)
     return c > 0 && (isalnum(c) || c >= 0x80 || strchr(".-_$*", c) != NULL);
 }
 
+/* Java reads these as letters, so text pasted from a document would set another password. */
+static void reject_typography(struct parser *p, struct view bare)
+{
+    static const char *const quotes[] = {"\u2018", "\u2019", "\u201c", "\u201d", "\u201e"};
+    for (size_t i = 0; i < ARRAY_SIZE(quotes); i++)
+        if (sasl_contains(bare, quotes[i])) fail(p, "typographic quotation mark; use \" instead");
+    if (sasl_contains(bare, "\u00a0")) fail(p, "no-break space; use a plain space instead");
+}
+
 /* A bare word or quoted text. */
 static struct view word(struct parser *p, const char *error)
 {
@@ -114,6 +123,7 @@ static struct view word(struct parser *p, const char *error)
     for (; in_word(peek(p)); text.size++)
         (void)take(p);
     if (text.size == 0) fail(p, peek(p) == '#' ? "unexpected '#'; comments start with //" : error);
+    reject_typography(p, text);
     return sasl_copy(p->arena, text);
 }
 
