@@ -688,7 +688,7 @@ static void say_closed(const struct connection *connection, const char *why)
 {
     struct shard *shard = connection->shard;
     uint32_t dropped;
-    char note[NET_DROPPED_NOTE_BYTES];
+    char note[SAY_DROPPED_NOTE_BYTES];
     if (why == NULL) {
         say(shard->say, SAY_DEBUG, SAY_IN_NET, "connection from %s:%u on %s ended",
             connection->peer->host, connection->port, connection->listener->name);
@@ -698,7 +698,7 @@ static void say_closed(const struct connection *connection, const char *why)
         return;
     say(shard->say, SAY_WARN, SAY_IN_NET, "connection from %s:%u on %s closed: %s%s",
         connection->peer->host, connection->port, connection->listener->name, why,
-        net_dropped_note(dropped, note));
+        say_dropped_note(dropped, note));
 }
 
 void connection_close(struct connection *connection, const char *why)

@@ -6,7 +6,7 @@ static void log_failure(const struct connection *connection,
 {
     struct shard *shard = connection->shard;
     uint32_t dropped = 0;
-    char note[NET_DROPPED_NOTE_BYTES];
+    char note[SAY_DROPPED_NOTE_BYTES];
     if (result->rejected &&
         !say_allowed(&shard->state->limits[NET_LIMITED_TLS], io_now_ms(shard->io), &dropped))
         return;
@@ -14,7 +14,7 @@ static void log_failure(const struct connection *connection,
     say(shard->say, result->rejected ? SAY_INFO : SAY_DEBUG, SAY_IN_NET,
         "failed authentication with %s:%u on %s: TLS handshake failed: %s%s",
         connection->peer->host, connection->port, connection->listener->name, result->error,
-        net_dropped_note(dropped, note));
+        say_dropped_note(dropped, note));
 }
 
 static void established(void *owner, const struct transport_handshake *result)

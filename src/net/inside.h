@@ -339,9 +339,6 @@ struct net_peer *listener_peer(struct shard *shard, const char *host);
 void listener_peer_drop(struct shard *shard, struct net_peer *peer);
 
 /* shard.c */
-/* The end of a rate-limited log line: " (3 more not shown)", or "". */
-#define NET_DROPPED_NOTE_BYTES 32u
-const char *net_dropped_note(uint32_t dropped, char out[NET_DROPPED_NOTE_BYTES]);
 /* Open what other shards have posted. */
 void shard_open_letters(struct shard *shard);
 void shard_budget_charge(struct shard *shard, uint64_t bytes);

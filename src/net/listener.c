@@ -122,10 +122,10 @@ static void accepted(void *context, struct io_stream *stream, const struct io_ad
     io_stream_close(shard->io, stream);
     metric_add(&shard->metrics, METRIC_CONNECTIONS_REFUSED, 1);
     uint32_t dropped;
-    char note[NET_DROPPED_NOTE_BYTES];
+    char note[SAY_DROPPED_NOTE_BYTES];
     if (say_allowed(&shard->state->limits[NET_LIMITED_REFUSED], io_now_ms(shard->io), &dropped))
         say(shard->say, SAY_WARN, SAY_IN_NET, "connection from %s refused: %s%s", peer->host, why,
-            net_dropped_note(dropped, note));
+            say_dropped_note(dropped, note));
 }
 
 /* ---- listening ------------------------------------------------------------------------------- */

@@ -15,12 +15,6 @@
 #define SHARD_EVENTS_FULL 256u
 #define SHARD_LONG_US     5000
 
-const char *net_dropped_note(uint32_t dropped, char out[NET_DROPPED_NOTE_BYTES])
-{
-    (void)snprintf(out, NET_DROPPED_NOTE_BYTES, " (%u more not shown)", dropped);
-    return dropped == 0 ? "" : out;
-}
-
 /* ---- timers ---------------------------------------------------------------------------------- */
 
 void shard_timer_init(struct shard_timer *timer,

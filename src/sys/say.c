@@ -198,6 +198,12 @@ const char *say_errno(int error)
     return text == NULL ? "unknown error" : text;
 }
 
+const char *say_dropped_note(uint32_t dropped, char out[SAY_DROPPED_NOTE_BYTES])
+{
+    (void)snprintf(out, SAY_DROPPED_NOTE_BYTES, " (%u more not shown)", dropped);
+    return dropped == 0 ? "" : out;
+}
+
 bool say_allowed(struct say_limit *limit, int64_t now_ms, uint32_t *dropped)
 {
     *dropped = 0;

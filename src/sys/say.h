@@ -103,6 +103,10 @@ struct say_limit {
  * since the last one: put it into the line if it is not 0. */
 MUST_USE bool say_allowed(struct say_limit *limit, int64_t now_ms, uint32_t *dropped);
 
+/* The end of a rate-limited log line: " (3 more not shown)" in `out`, or "". */
+#define SAY_DROPPED_NOTE_BYTES 32u
+const char *say_dropped_note(uint32_t dropped, char out[SAY_DROPPED_NOTE_BYTES]);
+
 /* The bytes of a view as printable text: controls, quotes and what is not UTF-8 as \xNN, cut to
  * what fits. Returns `out`, always terminated. `size` >= 8. "null" for the null view. */
 const char *say_bytes(struct view bytes, char *out, size_t size);

@@ -51,13 +51,13 @@ void share_partition_warn(const struct share_partition *p,
                           struct view why)
 {
     const struct image_topic *topic = image_topic_by_id(p->node->image, p->key.topic_id);
-    char group[128], reason[256];
+    char group[128], reason[256], note[SAY_DROPPED_NOTE_BYTES];
     uint32_t dropped;
     if (topic == NULL || !say_allowed(limit, io_now_ms(p->node->io), &dropped)) return;
-    say(p->node->say, SAY_WARN, SAY_IN_GROUP,
-        "share group \"%s\", partition %.*s-%d: %s: %s (%u more not shown)",
+    say(p->node->say, SAY_WARN, SAY_IN_GROUP, "share group \"%s\", partition %.*s-%d: %s: %s%s",
         say_bytes(p->cache->by_id.key, group, sizeof(group)), (int)topic->name.size,
-        topic->name.data, p->key.partition, what, say_bytes(why, reason, sizeof(reason)), dropped);
+        topic->name.data, p->key.partition, what, say_bytes(why, reason, sizeof(reason)),
+        say_dropped_note(dropped, note));
 }
 
 /* ---- dropping -------------------------------------------------------------------------------- */

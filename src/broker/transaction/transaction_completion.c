@@ -97,14 +97,14 @@ static void complete(struct completion *c)
 
 static void report(const struct completion *c, struct view key, int16_t error, const char *outcome)
 {
-    char id[128], topic[TOPIC_NAME_MAX + 8];
+    char id[128], topic[TOPIC_NAME_MAX + 8], note[SAY_DROPPED_NOTE_BYTES];
     uint32_t dropped;
     if (!say_allowed(&c->machine->shared->marker_log, io_now_ms(c->node->io), &dropped)) return;
     say(c->node->say, SAY_WARN, SAY_IN_BROKER,
-        "could not write the marker of transaction \"%s\" to %s-%d: %s; %s (%u more not shown)",
+        "could not write the marker of transaction \"%s\" to %s-%d: %s; %s%s",
         say_bytes(c->transaction->by_id.key, id, sizeof(id)),
         say_bytes(transaction_key_topic(key), topic, sizeof(topic)), transaction_key_partition(key),
-        kafka_error_name(error), outcome, dropped);
+        kafka_error_name(error), outcome, say_dropped_note(dropped, note));
 }
 
 static void note_result(struct completion *c, struct view key, int16_t error)

@@ -135,13 +135,14 @@ static enum step_result maintain(void *machine, struct step *step)
 
 static void report_timeout(struct transaction_machine *m, const struct transaction *transaction)
 {
-    char id[128];
+    char id[128], note[SAY_DROPPED_NOTE_BYTES];
     uint32_t dropped;
     m->shared->totals.timed_out++;
     if (!say_allowed(&m->shared->timeout_log, io_now_ms(m->node->io), &dropped)) return;
     say(m->node->say, SAY_INFO, SAY_IN_BROKER,
-        "aborting the transaction of \"%s\": it exceeded the producer's transaction.timeout.ms of %d (%u more not shown)",
-        say_bytes(transaction->by_id.key, id, sizeof(id)), transaction->now.timeout_ms, dropped);
+        "aborting the transaction of \"%s\": it exceeded the producer's transaction.timeout.ms of %d%s",
+        say_bytes(transaction->by_id.key, id, sizeof(id)), transaction->now.timeout_ms,
+        say_dropped_note(dropped, note));
 }
 
 static void step_ended(void *machine, const struct step *step, enum kafka_error error)
