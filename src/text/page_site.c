@@ -200,7 +200,7 @@ void page_html_index(struct out *out)
         out,
         "<main class=\"index\">\n<h1>All Kafka APIs</h1>\n<p class=\"lead\">The %u requests of "
         "the Kafka protocol and their responses, byte for byte, in every version. Versions in "
-        "grey are those that Apache Kafka 3.9 still knew and 4.4 does not serve any more. Below "
+        "grey are those that Apache Kafka 3.9 supports and 4.4 does not. Below "
         "them: the <a href=\"#metadata\">metadata records</a>, the records of "
         "<a href=\"#coordinator-keys\">coordinators</a>, <a href=\"#data\">other data</a> and "
         "<a href=\"#headers\">headers</a>; on a page of their own the "

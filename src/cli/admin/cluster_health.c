@@ -54,7 +54,9 @@ static void check_quorum(struct health *health)
     const struct describe_quorum_response_partition_data *quorum =
         cluster_state_quorum(&health->talk);
     if (quorum == NULL) {
-        problem(health, "no active controller described the quorum");
+        problem(
+            health,
+            "could not check the quorum: it has no leader, or the user may not describe the cluster");
         return;
     }
     const struct describe_quorum_response_replica_state *voters = quorum->current_voters.items;

@@ -9,6 +9,7 @@
 #include "gen/metadata_response.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
+#include "gen/offset_fetch_request.h"
 
 /* One of the ways to say where to; CLI_USAGE: none, or several, said. */
 struct where {
@@ -46,20 +47,26 @@ static bool has_topic(const struct group_offsets *offsets, const char *name)
     return false;
 }
 
-/* Partitions of the topics that were named; of none, those that the group has committed. */
-static bool choose(struct talk *talk,
-                   struct dial *coordinator,
-                   const char *group,
-                   bool share,
-                   struct group_offsets *out)
+static int64_t committed_of(const struct group_offsets *committed,
+                            struct view topic,
+                            int32_t partition)
+{
+    for (uint32_t i = 0; i < committed->count; i++)
+        if (committed->items[i].partition == partition &&
+            view_equal(committed->items[i].topic, topic))
+            return committed->items[i].committed;
+    return -1;
+}
+
+/* All partitions of the topics that --topic names. False: an error was printed. */
+static bool named_partitions(struct talk *talk,
+                             const struct group_offsets *committed,
+                             struct group_offsets *out)
 {
     const struct metadata_response *metadata = talk->metadata;
     const char *name;
     int at = 0;
     uint32_t room = 0;
-    if (!cli_has(talk->cli, "topic"))
-        return share ? group_share_offsets_fetch(talk, coordinator, group, out, NULL)
-                     : talk_offsets_fetch(talk, coordinator, group, out);
     for (int32_t i = 0; i < metadata->topics.count; i++)
         room += (uint32_t)MAX(metadata->topics.items[i].partitions.count, 0);
     *out = (struct group_offsets){.items = talk_get(talk, room * sizeof(*out->items))};
@@ -74,14 +81,40 @@ static bool choose(struct talk *talk,
                 out->items[out->count++] = (struct group_offset){
                     .topic = topic->name,
                     .partition = topic->partitions.items[j].partition_index,
-                    .committed = -1,
+                    .committed = committed_of(committed, topic->name,
+                                              topic->partitions.items[j].partition_index),
                     .found = -1,
                 };
         }
         if (has_topic(out, name)) continue;
         (void)cli_fail(talk->cli, CLI_FAILED, "topic \"%s\" does not exist", name);
+        if (strchr(name, ':') != NULL)
+            cli_hint(talk->cli,
+                     "--topic takes no partition list; all partitions of a topic are reset");
         return false;
     }
+    return true;
+}
+
+/* Partitions of the topics that were named; of none, those that the group has committed. */
+static bool choose(struct talk *talk,
+                   struct dial *coordinator,
+                   const char *group,
+                   bool share,
+                   struct group_offsets *out)
+{
+    struct group_offsets committed = {0};
+    bool named = cli_has(talk->cli, "topic");
+    /* With --topic, the previous offsets are only printed, so an older broker may lack them. */
+    bool fetch = share || !named || coordinator->apis[wire_offset_fetch_request.api_key].max >= 8;
+    if (fetch && !(share ? group_share_offsets_fetch(talk, coordinator, group, &committed, NULL)
+                         : talk_offsets_fetch(talk, coordinator, group, &committed)))
+        return false;
+    *out = committed;
+    if (!named) return true;
+    if (!named_partitions(talk, &committed, out)) return false;
+    if (fetch && committed.count == 0)
+        cli_warn(talk->cli, "group \"%s\" has no committed offsets yet; check its name", group);
     return true;
 }
 
@@ -138,8 +171,9 @@ static void tell(struct cli *cli, const struct group_offset *offset)
     out_escaped(out, offset->topic);
     out_format(out, "-%d", offset->partition);
     out_column(out, 40);
-    out_format(out, " %lld%s\n", (long long)offset->found,
-               cli_has(cli, "dry-run") ? " (dry run)" : "");
+    out_format(out, " %lld", (long long)offset->found);
+    if (offset->committed >= 0) out_format(out, " (was %lld)", (long long)offset->committed);
+    out_text(out, cli_has(cli, "dry-run") ? " (dry run)\n" : "\n");
 }
 
 static int reset_to(struct talk *talk,
@@ -169,6 +203,8 @@ static int reset_to(struct talk *talk,
         else
             code = talk_fail(talk, what, error);
     }
+    if (answer != NULL && commit_error(answer) == KAFKA_UNKNOWN_MEMBER_ID)
+        cli_hint(talk->cli, "the group has active members; stop them first");
     return code;
 }
 
@@ -261,8 +297,9 @@ const struct cli_command command_group_reset_offsets = {
     .summary = "reset the committed offsets of an inactive group",
     .arguments = "GROUP --to-earliest|--to-latest|--to-offset N|--to-time TIME [--topic TOPIC]... "
                  "[--dry-run]",
-    .about = "The group must have no active members. Without --topic, all partitions with "
-             "committed offsets are reset.",
+    .about =
+        "The group must have no active members. Without --topic, all partitions with "
+        "committed offsets are reset. Prints the new and the previous offset of each partition.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

@@ -206,6 +206,15 @@ void doctor_why_answer(struct doctor *doctor,
                        "hangs or is still starting, or a proxy or port mapping accepts "
                        "connections with no broker behind it.";
         change(found, "check the broker's log, and try connecting from the broker's machine");
+    } else if (doctor->security->tls != NULL) {
+        found->cause = doctor_text(
+            doctor,
+            "The server %s, after the TLS handshake. It may have rejected the client certificate or its principal, or use another protocol.",
+            dial_result_text(dial, result));
+        change(
+            found,
+            "check the broker's log, and that one of its ssl.principal.mapping.rules matches the subject of the client certificate");
+        change(found, "use the port of a client listener of the broker");
     } else {
         found->cause = doctor_text(doctor,
                                    "The server %s. It may be an inter-broker or controller "

@@ -216,6 +216,10 @@ static enum cli_exit read_format(struct consume *consume, struct cli *cli)
                               : format[0] == 'j'   ? CONSUME_JSON
                               : format[0] == 'h'   ? CONSUME_HEX
                                                    : CONSUME_VALUE;
+    if (pattern != NULL && (format != NULL || cli_has(cli, "json")))
+        cli_warn(cli, "--print overrides --format and --json");
+    else if (cli_has(cli, "json") && format != NULL && format[0] != 'j')
+        cli_warn(cli, "--json overrides --format %s", format);
     if (pattern == NULL) return CLI_OK;
     consume->printer.format = CONSUME_TEMPLATE;
     return consume_template_check(cli, pattern) ? CLI_OK : CLI_USAGE;

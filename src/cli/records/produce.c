@@ -176,6 +176,13 @@ static bool trim_line(struct produce *produce, struct produce_bytes *line)
 static void warn_about_line(struct produce *produce, struct produce_bytes line)
 {
     struct cli *cli = produce->client.cli;
+    static const char envelope[] = "{\"topic\":\"";
+    if (produce->line_number == 1 && !cli_has(cli, "format") &&
+        strncmp(line.ptr, envelope, strlen(envelope)) == 0 &&
+        strstr(line.ptr, ",\"offset\":") != NULL)
+        cli_warn(
+            cli,
+            "line 1 looks like the output of `dohle consume --json` and is stored whole as the value; --format json copies the records");
     if (produce->raw) return;
     if (line.size == 0 && !produce->null_empty && !produce->warned_blank) {
         cli_warn(cli, "line %" PRIu64 " is blank; such lines are stored as empty records",
@@ -403,6 +410,20 @@ static enum cli_exit read_input(struct produce *produce)
     return code;
 }
 
+/* librdkafka does not pass on the broker's error message. NULL: no hint. */
+static const char *hint_for(rd_kafka_resp_err_t error)
+{
+    switch (error) {
+    case RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION:
+        return "--partition or a record's \"partition\" names one that the topic lacks; `dohle topic describe` lists them";
+    case RD_KAFKA_RESP_ERR_INVALID_RECORD:
+        return "a compacted topic needs a key in every record, and one invalid record fails its whole batch";
+    case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
+        return "see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; one invalid record fails its whole batch";
+    default: return NULL;
+    }
+}
+
 static int finish(struct produce *produce)
 {
     struct cli *cli = produce->client.cli;
@@ -425,7 +446,10 @@ static int finish(struct produce *produce)
     if (produce->failed == 0) return CLI_OK;
     (void)snprintf(what, sizeof(what), "%" PRIu64 " record%s not written to \"%s\"",
                    produce->failed, produce->failed == 1 ? " was" : "s were", produce->topic);
-    return client_fail(&produce->client, what, produce->first_error, NULL);
+    int code = client_fail(&produce->client, what, produce->first_error, NULL);
+    const char *hint = hint_for(produce->first_error);
+    if (hint != NULL) cli_hint(cli, "%s", hint);
+    return code;
 }
 
 static int run(struct cli *cli)
@@ -462,7 +486,10 @@ static const struct cli_option options[] = {
                "TEXT",
                "Split each line into key and value at the first TEXT; \\t and "
                "\\xNN are escapes."),
-    CLI_OPTION("key", 'k', "KEY", "Key for records that have none."),
+    CLI_OPTION("key",
+               'k',
+               "KEY",
+               "Key for records that have none. In JSON, \"key\": null stays null."),
     CLI_OPTION("header", 'H', "NAME=VALUE", "Add a header to every record; may be repeated."),
     CLI_OPTION("partition",
                'p',
@@ -489,7 +516,7 @@ const struct cli_command command_produce = {
     .arguments = "TOPIC [FILE] [--format lines|json|whole] [--key-separator TEXT] [-b HOST:PORT]",
     .about =
         "Reads FILE or standard input and prints the number of acknowledged records. The exit code is 1 if a record failed or the input was not read completely.\n\n"
-        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\" and \"valueBase64\" for binary data.\n\n"
+        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data.\n\n"
         "    dohle produce words /usr/share/dict/words\n"
         "    printf 'de:Dohle\\ncs:kavka\\n' | dohle produce words -K :\n"
         "    dohle consume words --json | dohle produce copy --format json",

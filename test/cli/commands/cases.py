@@ -279,7 +279,7 @@ def test_groups():
         dohle("group", "delete", "g-read", code=1)
         assert "NON_EMPTY_GROUP" in dohle.errors, dohle.errors
         dohle("group", "reset-offsets", "g-read", "--to-earliest", "--topic", "g-words", code=1)
-        assert "UNKNOWN_MEMBER_ID" in dohle.errors, dohle.errors
+        assert "UNKNOWN_MEMBER_ID" in dohle.errors and "has active members" in dohle.errors, dohle.errors
     finally:
         reader.terminate()
         reader.wait()
