@@ -13,6 +13,10 @@ const PAGE_ROWS = 50;
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const collator = new Intl.Collator("en", { numeric: true });
 
+/** Escapes characters that are invisible or reorder their neighbours, as the command line does. @param {string} text */
+const visible = (text) => text.replace(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, (character) =>
+  ({ "\t": "\\t", "\n": "\\n", "\r": "\\r" })[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
 /**
  * @template {keyof HTMLElementTagNameMap} K
  * @param {K} tag @param {string | Partial<HTMLElementTagNameMap[K]>} properties A string is the class. @param {Child[]} children
@@ -20,7 +24,7 @@ const collator = new Intl.Collator("en", { numeric: true });
 export function h(tag, properties = {}, ...children) {
   const element = document.createElement(tag);
   Object.assign(element, typeof properties === "string" ? { className: properties } : properties);
-  element.append(...children);
+  element.append(...children.map((child) => (typeof child === "string" && tag !== "pre" ? visible(child) : child)));
   return element;
 }
 
@@ -34,7 +38,12 @@ export function size(bytes) {
 }
 
 /** Local time; the tooltip has UTC. @param {number} ms */
-export const time = (ms) => (ms < 0 ? "–" : h("time", { title: new Date(ms).toJSON() ?? String(ms) }, new Date(ms).toLocaleString("sv")));
+export function time(ms) {
+  const date = new Date(ms);
+  if (ms < 0) return "–";
+  return Number.isNaN(date.getTime()) ? `${ms} ms` : h("time", { title: date.toJSON() }, date.toLocaleString("sv"));
+}
+
 /** @param {number} byte */
 export const hex = (byte) => byte.toString(16).padStart(2, "0");
 /** @param {string} path @param {Record<string, string>} query */

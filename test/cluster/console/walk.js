@@ -106,8 +106,8 @@ async function topics() {
   await click("Create topic");
   await submit({ topic: "scratch", partitions: "4" }, "Create");
   await click("Produce a record");
-  await submit({ key: "abc", value: `grüße ${markup}`, headers: "a=b" }, "Produce");
-  await see(`grüße ${markup}`, "td");
+  await submit({ key: "abc", value: `grüße\u202e ${markup}`, headers: "a=b" }, "Produce");
+  await see(`grüße\\u202e ${markup}`, "td");
   assert.deepEqual(await column(2), ["3"]); // murmur2("abc") is 0x1c94221b.
   await open("topic", { id: "scratch", tab: "Partitions" });
   assert.deepEqual(await column(7), ["0", "0", "0", "1"]);
