@@ -7,6 +7,7 @@
 
 #include "cli/clock.h"
 
+#include "gen/describe_quorum_request.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
 #include "gen/list_offsets_request.h"
@@ -58,6 +59,9 @@ static const void *ask_once(struct talk *talk,
                    dial_result_text(dial, result));
     if (result == DIAL_LACKING && question->request == &wire_metadata_request)
         fputs("hint: this may be a controller listener; give a broker's address with -b\n",
+              talk->cli->errors);
+    if (result == DIAL_SILENT && question->request == &wire_describe_quorum_request)
+        fputs("hint: the quorum may have no leader; run `dohle explain quorum` on a controller\n",
               talk->cli->errors);
     return NULL;
 }

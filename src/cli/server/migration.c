@@ -237,6 +237,12 @@ static int check(struct migration *m, const char *file)
         REPORT(
             m, INFO,
             "acks=all will wait for the disk; dohle.ack.durability=replicated keeps Kafka's behaviour");
+    bool migrating = false;
+    struct view zookeeper = settings_given(settings, VIEW("zookeeper.metadata.migration.enable"));
+    if (!zookeeper.null && config_parse_bool(zookeeper, &migrating) && migrating)
+        REPORT(
+            m, ERROR,
+            "zookeeper.metadata.migration.enable=true: finalize the migration from ZooKeeper with Kafka first, and remove the setting");
     bool possible = loaded == CLI_OK && m->errors == 0;
     out_format(&m->cli->out, "Dohle %s replace this node (errors: %u, warnings: %u)\n",
                possible ? "can" : "cannot", m->errors, m->warnings);
