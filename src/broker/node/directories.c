@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
+#include "broker/node/reused_id.h"
 #include "broker/raft/raft.h"
 #include "broker/raft/raft_format.h"
 #include "core/config.h"
@@ -86,7 +87,13 @@ static int directories_format(struct node *node, uint32_t index, struct uuid id)
             (int)sizeof(dir.text))
             return -ENAMETOOLONG;
         result = raft_format(node, dir.text, meta.directory_id, &checkpoint);
-        if (result != 0) return result;
+        if (result == 0 && node->options.quorum == NODE_QUORUM_INITIAL &&
+            !node->options.controller_only)
+            result = reused_id_mark(node);
+        if (result != 0) {
+            io_disk_close(node->io, checkpoint);
+            return result;
+        }
         parts[needed.count++] = (struct io_sync){.file = checkpoint};
         parts[needed.count++] = (struct io_sync){.folder = dir.text};
         parts[needed.count++] = (struct io_sync){.folder = path};

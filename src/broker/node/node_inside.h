@@ -19,6 +19,7 @@ struct node_private {
     bool started;              /* The replicas are loaded and clients are accepted. */
     bool shutdown_pending;     /* First shard: node_shutdown() waits for the hand-over. */
     bool resigning;            /* First shard: raft_hand_over() was called. */
+    bool has_reused_id;        /* First shard: the registration waits; see reused_id.h. */
     int64_t catch_up_offset;   /* First shard: image_offset when the startup deadline was set. */
     uint32_t new_directories;  /* First shard: see directories_open(). */
     bool listeners_due;        /* Configs have changed: see listening.h. */

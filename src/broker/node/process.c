@@ -19,6 +19,7 @@
 #include "broker/node/listening.h"
 #include "broker/node/node.h"
 #include "broker/node/node_inside.h"
+#include "broker/node/reused_id.h"
 #include "broker/node/tiered_topics.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
@@ -272,7 +273,10 @@ static int advance_electing(struct process *process)
         return check_deadline(process, node_not_ready(process));
     }
     if (!tiered_topics_check(first)) return -ENOTSUP;
-    int result = listening_open(first);
+    int result = reused_id_check(first, !private_of(first)->has_reused_id);
+    private_of(first)->has_reused_id = result == REUSED_ID_WAIT;
+    if (result == REUSED_ID_WAIT) return 0;
+    if (result == 0) result = listening_open(first);
     if (result != 0) return result;
     for (uint32_t i = 0; i < process->shard_count; i++)
         dynamic_apply(process->peers[i]);
@@ -502,6 +506,9 @@ const char *node_not_ready(const struct process *process)
     const char *reason = raft_not_ready(process->raft);
     if (reason == NULL && process->controller != NULL) reason = controller_not_ready(first);
     if (reason == NULL) reason = subscribers_not_following(first);
+    if (reason == NULL && private_of(first)->has_reused_id)
+        reason =
+            "the directory was formatted again with its former id; waiting for other brokers to lead its partitions";
     if (reason != NULL || first->options.controller_only) return reason;
     return lifecycle_not_ready(first);
 }

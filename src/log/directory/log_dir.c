@@ -234,3 +234,17 @@ int log_dir_stranger(struct io *io, const char *path, char name[256])
     int error = io_disk_list(io, path, stranger_look, &look);
     return error < 0 ? error : look.result;
 }
+
+static bool note_partition(void *context, const char *name)
+{
+    bool *found = context;
+    *found = names_parse(name).kind == NAMES_PARTITION;
+    return !*found;
+}
+
+int log_dir_has_partitions(struct io *io, const char *path)
+{
+    bool found = false;
+    int error = io_disk_list(io, path, note_partition, &found);
+    return error < 0 ? error : found;
+}

@@ -32,6 +32,9 @@ MUST_USE int log_meta_read(struct io *io, const char *path, struct log_meta *out
 #define LOG_DIR_STRANGER 1
 MUST_USE int log_dir_stranger(struct io *io, const char *path, char name[256]);
 
+/* Is there a partition directory other than the metadata log? 1, 0 or -errno. Blocks. */
+MUST_USE int log_dir_has_partitions(struct io *io, const char *path);
+
 /* Write it (through a .tmp file, durable at return): format a directory. Creates `path` if it is
  * not there. 0 or -errno. Blocks. */
 MUST_USE int log_meta_write(struct io *io, const char *path, const struct log_meta *meta);
