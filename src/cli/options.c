@@ -311,7 +311,9 @@ enum cli_exit cli_parse(struct cli *cli, int argc, char **argv)
         } else if (cli->word_count < MIN(command->words_max, CLI_WORDS_MAX)) {
             cli->words[cli->word_count++] = argv[i];
         } else {
-            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "unexpected argument \"%s\"", argv[i]);
+            return (enum cli_exit)cli_fail(
+                cli, CLI_USAGE, "unexpected argument \"%s\"%s", argv[i],
+                command->words_max > 0 ? "; put an argument with spaces in quotes" : "");
         }
     }
     return cli->word_count < command->words_min ? (enum cli_exit)cli_missing(cli) : CLI_OK;

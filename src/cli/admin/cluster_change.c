@@ -117,16 +117,17 @@ static int run_elect(struct cli *cli)
 /* ---- voters ---------------------------------------------------------------------------------- */
 
 /* A node whose disk was replaced is listed twice for a while; the latest fetch counts. */
-static const struct uuid *directory_of(const struct describe_quorum_response_replica_state *items,
-                                       int32_t count,
-                                       int32_t id)
+static const struct describe_quorum_response_replica_state *state_of(
+    const struct describe_quorum_response_replica_state *items,
+    int32_t count,
+    int32_t id)
 {
     const struct describe_quorum_response_replica_state *found = NULL;
     for (int32_t i = 0; i < count; i++)
         if (items[i].replica_id == id &&
             (found == NULL || items[i].last_fetch_timestamp > found->last_fetch_timestamp))
             found = &items[i];
-    return found != NULL ? &found->replica_directory_id : NULL;
+    return found;
 }
 
 static int add_controller(struct change *change)
@@ -134,17 +135,18 @@ static int add_controller(struct change *change)
     struct talk *talk = &change->talk;
     const struct describe_quorum_response_partition_data *quorum = cluster_state_quorum(talk);
     if (quorum == NULL) return CLI_FAILED;
-    const struct uuid *voter =
-        directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
-    const struct uuid *directory =
-        directory_of(quorum->observers.items, quorum->observers.count, change->id);
+    const struct describe_quorum_response_replica_state *voter =
+        state_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
+    const struct describe_quorum_response_replica_state *observer =
+        state_of(quorum->observers.items, quorum->observers.count, change->id);
     if (voter != NULL)
         return cli_fail(
             talk->cli, CLI_FAILED, "node %d is already a voter%s", change->id,
-            directory == NULL || uuid_equal(*voter, *directory)
+            observer == NULL || observer->last_fetch_timestamp <= voter->last_fetch_timestamp ||
+                    uuid_equal(voter->replica_directory_id, observer->replica_directory_id)
                 ? ""
                 : ", and an observer with another directory id; if the voter's disk was replaced, run `dohle cluster remove-controller` first");
-    if (directory == NULL)
+    if (observer == NULL)
         return cli_fail(talk->cli, CLI_FAILED, "node %d is not an observer; start it first",
                         change->id);
     /* A Kafka leader does not check this. */
@@ -164,7 +166,7 @@ static int add_controller(struct change *change)
         .cluster_id = talk->metadata->cluster_id,
         .timeout_ms = talk->timeout_ms / 2,
         .voter_id = change->id,
-        .voter_directory_id = *directory,
+        .voter_directory_id = observer->replica_directory_id,
         .listeners = {&listener, 1},
         .ack_when_committed = true,
     };
@@ -214,18 +216,17 @@ static int remove_controller(struct change *change)
     struct talk *talk = &change->talk;
     const struct describe_quorum_response_partition_data *quorum = cluster_state_quorum(talk);
     if (quorum == NULL) return CLI_FAILED;
-    const struct uuid *directory =
-        directory_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
-    if (directory == NULL)
-        return cli_fail(talk->cli, CLI_FAILED, "node %d is not a voter", change->id);
-    if (uuid_is_zero(*directory))
+    const struct describe_quorum_response_replica_state *voter =
+        state_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
+    if (voter == NULL) return cli_fail(talk->cli, CLI_FAILED, "node %d is not a voter", change->id);
+    if (uuid_is_zero(voter->replica_directory_id))
         return cli_fail(
             talk->cli, CLI_FAILED,
             "the quorum is static, so its voters cannot change; `dohle cluster features kraft.version=1` makes it dynamic");
     if (await_remaining_voters(change, quorum) != CLI_OK) return CLI_FAILED;
     struct remove_raft_voter_request in = {.cluster_id = talk->metadata->cluster_id,
                                            .voter_id = change->id,
-                                           .voter_directory_id = *directory};
+                                           .voter_directory_id = voter->replica_directory_id};
     const struct remove_raft_voter_response *out =
         send_request(talk, &wire_remove_raft_voter_request, &in);
     if (out == NULL) return CLI_FAILED;

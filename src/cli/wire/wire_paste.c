@@ -209,6 +209,8 @@ static bool read_frames(const char *text, struct out *out)
     if (!wire_paste_has_rows(text) && read_words(text, out)) return true;
     for (enum notation n = first_notation(text); n <= BASE64; n++)
         if (read_as(n, text, out) && has_frames(out)) return true;
+    out_reset(out);
+    if (read_list(text, 8, out) && has_frames(out)) return true; /* od -An -b */
     for (enum wire_paste_cells cells = WIRE_PASTE_SWAPPED; cells <= WIRE_PASTE_DECIMAL; cells++)
         for (size_t i = 0; i < ARRAY_SIZE(radixes); i++) {
             out_reset(out);
