@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
 
 #define SHARD_EVENTS_FULL 256u
 #define SHARD_LONG_US     5000
