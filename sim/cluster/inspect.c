@@ -286,7 +286,8 @@ bool inspect_converged(struct world *world, bool required)
 
 bool inspect_dispensable(const struct world *world, const struct server *server)
 {
-    if (inspect_quorum(world) == NULL) return false;
+    if (inspect_quorum(world) == NULL || sim_node_has_bytes_in_flight(server->base.machine))
+        return false;
     const struct node *leader = world->servers[world->metadata.leader - 1].base.node->peers[0];
     const struct image_node *broker = image_broker(leader->image, server->id);
     if (leader->image_offset < raft_log(leader->process->raft)->end ||

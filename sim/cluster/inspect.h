@@ -20,7 +20,8 @@ void inspect_forget(struct world *world, struct server *server);
  * their end and no transaction is open. If not and `required`, the reason is a violation. */
 bool inspect_converged(struct world *world, bool required);
 
-/* Whether the broker is fenced and in no ISR or ELR, and no ISR is empty. */
+/* Whether the broker is fenced and in no ISR or ELR, no ISR is empty, and no request of the broker
+ * is in flight: a late heartbeat and a late fetch would return it to the ISR. */
 bool inspect_dispensable(const struct world *world, const struct server *server);
 
 /* Whether the node has applied the metadata log up to `offset`. One that has not may be a deposed

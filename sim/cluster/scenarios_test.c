@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "broker/broker.h"
 #include "sim/cluster/actor.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
@@ -78,11 +79,31 @@ static void all_shards_stop_when_the_disk_fails_during_the_startup(void **state)
     world_free(world);
 }
 
+static void a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight(void **state)
+{
+    struct world *world = quiet_cluster(1);
+    struct server *controller = &world->servers[0];
+    struct server *broker = &world->servers[world->server_count - 1];
+    world->closing = true;
+    sim_link(broker->base.machine, controller->base.machine, false);
+    run_for(world, 250);
+    servers_crash(world, broker, SIM_CRASH_KILL);
+    while (!image_broker(controller->base.node->peers[0]->image, broker->id)->fenced)
+        run_for(world, 10);
+    run_for(world, 50);
+    assert_false(inspect_dispensable(world, broker));
+    sim_link(broker->base.machine, controller->base.machine, true);
+    run_for(world, 5000);
+    assert_true(inspect_dispensable(world, broker));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shard_retries_metadata_during_the_startup),
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
+        cmocka_unit_test(a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -219,3 +219,7 @@ bool sim_node_reset_stream(struct sim_node *node);
 /* Cut one connection half open, the seed says which: nothing arrives any more either way, and
  * nobody is told; who sends gives it up after `break_after_ms`. False: it has none. */
 bool sim_node_sever_stream(struct sim_node *node);
+
+/* Whether another node can still read bytes that this node has sent, even if the sending process
+ * has ended. */
+bool sim_node_has_bytes_in_flight(const struct sim_node *node);

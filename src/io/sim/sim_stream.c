@@ -635,6 +635,21 @@ bool sim_node_sever_stream(struct sim_node *node)
     return true;
 }
 
+bool sim_node_has_bytes_in_flight(const struct sim_node *node)
+{
+    list_foreach (at, &node->world->connections) {
+        const struct connection *connection = container_of(at, struct connection, link);
+        for (uint32_t side = 0; side < 2; side++) {
+            const struct pipe *pipe = &connection->pipe[side];
+            bool can_arrive = !connection->severed && connection->packets > 0;
+            if (connection->node[side] == node && connection->end[!side].state == END_OPEN &&
+                (can_arrive ? pipe->sent : pipe->delivered) > pipe->consumed)
+                return true;
+        }
+    }
+    return false;
+}
+
 /* ---- turns ----------------------------------------------------------------------------------- */
 
 bool sim_streams_pending(struct sim_shard *shard)
