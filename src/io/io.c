@@ -415,11 +415,6 @@ int64_t io_stream_send(struct io *io,
     return sent;
 }
 
-void io_stream_cork(struct io *io, struct io_stream *stream, bool corked)
-{
-    if (io->backend->cork != NULL) io->backend->cork(stream, corked);
-}
-
 int64_t io_stream_send_file(struct io *io,
                             struct io_stream *stream,
                             struct io_file *file,

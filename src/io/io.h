@@ -341,10 +341,6 @@ int64_t io_stream_send_file(struct io *io,
                             uint64_t offset,
                             size_t size);
 
-/* While a stream is corked, it sends only full packets (TCP_CORK). Only a hint, so it cannot fail.
- */
-void io_stream_cork(struct io *io, struct io_stream *stream, bool corked);
-
 /* Somebody who is shown every byte of every stream of a handle as it passes (`dohle start --tap`):
  * what was received, what was sent (bytes of files are read again for it), and the end. Called on
  * the handle's thread, within the call that moved the bytes; a view lives for the call. */

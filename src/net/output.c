@@ -192,7 +192,7 @@ static int64_t send_gathered(struct connection *connection, bool *any)
 }
 
 /* One send. Bytes, or -errno; -EAGAIN also when the bytes have to be read first. */
-static int64_t send_some(struct connection *connection, bool *file, bool *corked)
+static int64_t send_some(struct connection *connection, bool *file)
 {
     struct output_piece *piece = container_of(connection->output.next, struct output_piece, link);
     struct io *io = connection->shard->io;
@@ -205,9 +205,6 @@ static int64_t send_some(struct connection *connection, bool *file, bool *corked
         piece->proved_bytes =
             (uint32_t)io_disk_cached(io, piece->file, piece->offset, piece->size_bytes);
     if (piece->proved_bytes == 0) return warm_start(connection, piece) ? -EAGAIN : -ENOMEM;
-    /* sendfile has no MSG_MORE, so the few bytes after the records would get their own packet. */
-    if (!*corked) io_stream_cork(io, connection->transport.stream, true);
-    *corked = true;
     sent = transport_send_file(io, &connection->transport, piece->file, piece->offset,
                                MIN(piece->proved_bytes, piece->size_bytes));
     /* The file is shorter than it was: the bytes that were promised are gone. */
@@ -218,10 +215,9 @@ static void flush_all(struct connection *connection)
 {
     struct metrics *metrics = &connection->shard->metrics;
     uint64_t total = 0;
-    bool corked = false;
     while (!list_empty(&connection->output) && total < OUTPUT_FLUSH_BYTES) {
         bool file;
-        int64_t sent = send_some(connection, &file, &corked);
+        int64_t sent = send_some(connection, &file);
         if (sent == -EAGAIN) {
             connection->write_blocked = connection->warm == NULL;
             break;
@@ -240,7 +236,6 @@ static void flush_all(struct connection *connection)
         total += (uint64_t)sent;
         advance(connection, (uint64_t)sent);
     }
-    if (corked) io_stream_cork(connection->shard->io, connection->transport.stream, false);
     if (total > 0) connection->active_ms = io_now_ms(connection->shard->io);
     if (!list_empty(&connection->output) && !connection->write_blocked) output_later(connection);
 }

@@ -471,7 +471,6 @@ const struct io_backend posix_backend = {
     .recv = posix_recv,
     .send = posix_send,
     .send_file = posix_send_file,
-    .cork = posix_cork,
     .local = posix_local,
     .peer = posix_peer,
     .close_stream = posix_close_stream,

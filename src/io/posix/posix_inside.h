@@ -221,7 +221,6 @@ int64_t posix_send_file(struct io *io,
                         struct io_file *file,
                         uint64_t offset,
                         size_t size);
-void posix_cork(struct io_stream *stream, bool corked);
 void posix_local(struct io *io, struct io_stream *stream, struct io_address *out);
 void posix_peer(struct io *io, struct io_stream *stream, struct io_address *out);
 void posix_close_stream(struct io *io, struct io_stream *stream);

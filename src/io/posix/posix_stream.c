@@ -375,11 +375,6 @@ int64_t posix_send_file(struct io *io,
     return put < 0 ? -errno : put;
 }
 
-void posix_cork(struct io_stream *stream, bool corked)
-{
-    (void)setsockopt(stream->fd, IPPROTO_TCP, TCP_CORK, &(int){corked}, sizeof(int));
-}
-
 void posix_local(struct io *io, struct io_stream *stream, struct io_address *out)
 {
     (void)io;
