@@ -18,9 +18,10 @@ import tables
 import workloads
 from catalog import PUBLISHED, SHORT, WORKLOADS
 from dohle import ROOT
-from warmup import Plan
+from warmup import Plan, RetryBudget
 
 BUDGET_S, SHORT_BUDGET_S = 29 * 60, 14 * 60
+RETRY_MINUTES = 15
 SOURCES = ("src", "schema", "Makefile")
 SHARED_JVM_WARMUP_S, NEW_JVM_WARMUP_S, MAX_WARMUP_S = 12, 40, 300
 DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (3, 6)  # Least and most.
@@ -29,12 +30,13 @@ DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (3, 6)  # Least and most.
 class Schedule:
     """Reserves the expected time of every pending measurement, and shares the rest of the budget as warm-up for Kafka."""
 
-    def __init__(self, names: list[str], budget_s: float) -> None:
-        self.started, self.budget_s = time.monotonic(), budget_s
+    def __init__(self, names: list[str], budget_s: float, retry_s: float = 0) -> None:
+        self.started, self.budget_s, self.retries = time.monotonic(), budget_s, RetryBudget(retry_s)
         self.pending = [(name, server) for name in names for server in WORKLOADS[name].servers]
 
     def elapsed_s(self) -> float:
-        return time.monotonic() - self.started
+        """Without discarded rounds, which must not shorten Kafka's warm-up."""
+        return time.monotonic() - self.started - self.retries.spent_s
 
     @staticmethod
     def fixed_warmup_s(name: str, server: str) -> tuple[float, float]:
@@ -54,7 +56,7 @@ class Schedule:
             least_s = max(workload.warmup_s / 3, SHARED_JVM_WARMUP_S if server.nodes else NEW_JVM_WARMUP_S)  # A JIT compiler has plateaus.
             most_s = max(min(share * (self.budget_s - self.elapsed_s() - self.reserved_s()), MAX_WARMUP_S), least_s)
         self.pending.remove((name, server.name))
-        return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True)
+        return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True, retries=self.retries)
 
 
 def output(*command: str) -> str:
@@ -76,13 +78,13 @@ def environment() -> dict[str, str]:
             "kafka": f"Apache Kafka {kafka_version} on Java {java_version}"}
 
 
-def run_and_publish(names: list[str], results: measure.Json, budget_s: float) -> int:
+def run_and_publish(names: list[str], results: measure.Json, budget_s: float, retry_s: float = 0) -> int:
     """Adds the workloads to `results`, in place of earlier measurements."""
-    schedule = Schedule(names, budget_s)
+    schedule = Schedule(names, budget_s, retry_s)
     for name, server, result in measure.run(names, {name: servers.Server(name) for name in servers.NAMES}, schedule.plan):
         results["workloads"].setdefault(name, {})[server] = result
         tables.save(results)
-        print(f"{schedule.elapsed_s():4.0f} s  {name} {server}: warm-up {result.get('warmup_s', 0)} s;",
+        print(f"{schedule.elapsed_s():4.0f} s  {name} {server}: warm-up {result.get('warmup_s', 0)} s; discarded rounds: {result.get('discarded', 0)};",
               *(f"{key}={tables.cell(results, name, key, server)}" for key in WORKLOADS[name].rows), *tables.problems(result), flush=True)
     print("\n" + tables.comparison(results))
     tables.write(results)
@@ -96,6 +98,8 @@ def main(words: list[str]) -> int:
     parser.add_argument("names", nargs="*", metavar="WORKLOAD", help="repeat these and keep the other results: " + " ".join(PUBLISHED))
     parser.add_argument("--short", action="store_true", help="only " + " ".join(SHORT))
     parser.add_argument("--minutes", type=float, help="another time budget; more of it lets Kafka warm up for longer")
+    parser.add_argument("--retry-minutes", type=float, default=RETRY_MINUTES, metavar="MINUTES",
+                        help=f"extra time to repeat rounds that other processes or the hypervisor disturbed (default: {RETRY_MINUTES})")
     options = parser.parse_intermixed_args(words)
     if unknown := set(options.names) - set(PUBLISHED):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(PUBLISHED)}")
@@ -114,4 +118,5 @@ def main(words: list[str]) -> int:
     subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build", *workloads.PROGRAMS], cwd=ROOT, check=True)
     tables.install_matplotlib()
     with guard.Guard():
-        return run_and_publish(names, results, options.minutes * 60 if options.minutes else SHORT_BUDGET_S if options.short else BUDGET_S)
+        budget_s = options.minutes * 60 if options.minutes else SHORT_BUDGET_S if options.short else BUDGET_S
+        return run_and_publish(names, results, budget_s, options.retry_minutes * 60)

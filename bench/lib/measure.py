@@ -56,14 +56,16 @@ def steps(workload: Workload, server: Server, plan: warmup.Plan, result: Json) -
                 raise RuntimeError("the JVM's compiler threads were not found; use a HotSpot JVM")
             run_round, started = partial(warmup.metered, load, meter), time.monotonic()
             history, rounds = warmup.warm_up(run_round, meter.compilers, plan), []
-            warmup_s = round(time.monotonic() - started)
+            warmup_s, discarded = round(time.monotonic() - started), 0
             for _ in range(plan.rounds):
                 yield
                 if plan.sync and workload.alternate:
                     os.sync()
-                rounds.append(run_round(plan.round_s))
+                figures, repeats = warmup.quiet_round(run_round, plan)
+                rounds.append(figures)
+                discarded += repeats
             yield
-        result.update(rounds=by_figure(rounds), warm=warmup.stayed_warm(history, rounds), warmup_s=warmup_s,
+        result.update(rounds=by_figure(rounds), warm=warmup.stayed_warm(history, rounds), warmup_s=warmup_s, discarded=discarded,
                       warmup={key: values for key, values in by_figure(history).items() if key == "cpu_us" or "jit" in key})
     except Exception as error:  # Whatever failed, the other measurements are still worth making.
         traceback.print_exc()

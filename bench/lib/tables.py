@@ -13,11 +13,11 @@ from pathlib import Path
 from catalog import DOHLE, PUBLISHED, WORKLOADS, Target
 from dohle import ROOT
 from measure import Json
+from warmup import MAX_FOREIGN_CORES
 
 RESULTS = ROOT / "bench/results/latest.json"
 PAGE, PLOT, README = ROOT / "docs/performance.md", ROOT / "docs/performance.svg", ROOT / "README.md"
 VENV, REQUIREMENTS = ROOT / "build/plot-venv", ROOT / "bench/requirements.txt"
-MAX_FOREIGN_CORES = 0.25
 NOISY = 1.25  # The range is shown if the largest round exceeds the smallest by this factor.
 SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka", "floor": "Floor"}
 SHORT_TITLES = {"default": "default", "replicated": "`replicated`", "kafka": "Kafka", "floor": "floor"}
@@ -115,6 +115,8 @@ def notes(results: Json) -> str:
     lines = ["Measured on {date} at revision {revision}; {kafka}; {machine}.".format(**results)]
     if shares := [share for name in PUBLISHED if (share := median(results, name, "jit_share", "kafka")) is not None]:
         lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of its CPU while it was measured; that time is not counted.")
+    if discarded := sum(result.get("discarded", 0) for name in PUBLISHED for result in measurements(results, name).values()):
+        lines.append(f"Rounds that were repeated because other processes or the hypervisor took over {MAX_FOREIGN_CORES} cores: {discarded}.")
     for label, names in (("Measured separately", results["repeated"]), ("Not run", [n for n in PUBLISHED if not measurements(results, n)])):
         if names:
             lines.append(f"{label}: {', '.join(f'`{name}`' for name in names)}.")

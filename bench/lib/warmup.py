@@ -2,7 +2,7 @@
 import statistics
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import cpu
 
@@ -10,9 +10,17 @@ WINDOW = 3  # Rounds.
 MAX_JIT_SHARE = 0.03  # Of a server's CPU time.
 MAX_CLIENT_JIT_CORES = 0.05
 MAX_DECLINE = 0.05
+MAX_FOREIGN_CORES = 0.25
 
 Figures = dict[str, float]
 Round = Callable[[float], Figures]  # Applies the load for the given seconds.
+
+
+@dataclass
+class RetryBudget:
+    """The time that a whole run may spend in rounds that it discards."""
+    limit_s: float = 0
+    spent_s: float = 0
 
 
 @dataclass(frozen=True)
@@ -22,6 +30,7 @@ class Plan:
     round_s: float
     rounds: int
     sync: bool = False  # Write back what one server left in the page cache before another is measured.
+    retries: RetryBudget = field(default_factory=RetryBudget)
 
 
 def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
@@ -33,6 +42,18 @@ def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
     if "jit_cores" in usage:
         usage["jit_share"] = usage.pop("jit_cores") / usage["server_cores"]
     return {key: value * (1 - usage.get("jit_share", 0)) if key.startswith("cpu_") else value for key, value in figures.items()} | usage
+
+
+def quiet_round(run_round: Round, plan: Plan) -> tuple[Figures, int]:
+    """Repeats a round that others took CPU from, while the budget lasts. Returns the last round and the number discarded."""
+    discarded = 0
+    while True:
+        started = time.monotonic()
+        figures = run_round(plan.round_s)
+        if figures["foreign_cores"] <= MAX_FOREIGN_CORES or plan.retries.spent_s >= plan.retries.limit_s:
+            return figures, discarded
+        plan.retries.spent_s += time.monotonic() - started
+        discarded += 1
 
 
 def is_warm(history: list[Figures]) -> bool:
