@@ -77,7 +77,6 @@ static int open_name(struct log_directory *directory, const struct log_meta *met
 {
     struct logs *logs = directory->logs;
     struct log_meta named = *meta;
-    named.version = 1;
     named.directory_id = io_random_uuid(logs->io);
     int error = log_meta_write(logs->io, directory->path, &named);
     directory->id = named.directory_id;

@@ -247,11 +247,24 @@ static int directories_check_voter(struct node *node, bool missing)
     return -ENOENT;
 }
 
+bool directories_use_zookeeper(struct io *io, const char *metadata_dir)
+{
+    struct log_meta meta;
+    struct io_stat stat;
+    return log_meta_read(io, metadata_dir, &meta) == LOG_META_OK && meta.version == 0 &&
+           io_disk_stat(io, disk_join(metadata_dir, QUORUM_TOPIC "-0").text, &stat) == -ENOENT;
+}
+
 /* New, empty metadata would turn every partition of the other directories into a stray. A node
  * that fetches the metadata from others can do without its copy. */
 static int directories_check_metadata(struct node *node, bool missing)
 {
     const struct node_options *options = &node->options;
+    const char *path = options->log_dirs[options->metadata_dir];
+    if (!options->broker_only && directories_use_zookeeper(node->io, path)) {
+        say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_ZOOKEEPER, path);
+        return -EINVAL;
+    }
     for (uint32_t i = 0; options->metadata_dir > 0 && i < options->log_dir_count; i++) {
         if (i == options->metadata_dir ||
             !directories_has(node, options->log_dirs[i], QUORUM_TOPIC "-0"))

@@ -6,8 +6,16 @@
 
 #include "base/base.h"
 
+struct io;
 struct node;
 struct node_options;
+
+#define DIRECTORIES_ZOOKEEPER                                                                      \
+    "\"%s\" belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first"
+
+/* Whether `metadata_dir` has a meta.properties of version 0 and no metadata log. The version alone
+ * says nothing: Kafka keeps it after a migration to KRaft. False after a read error. Blocks. */
+bool directories_use_zookeeper(struct io *io, const char *metadata_dir);
 
 /* `dohle format`: format the directories that are new or have lost a metadata log that other
  * controllers have, and set `missing[i]` for those. Nothing is written unless all are valid.

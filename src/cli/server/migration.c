@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "broker/node/directories.h"
 #include "broker/node/ignored_configs.h"
 #include "broker/node/listener_security.h"
 #include "broker/node/tiered_topics.h"
@@ -68,10 +69,7 @@ static void check_directory(struct migration *m, const char *path)
     }
     if (*id < 0) *id = meta.node_id;
     if (cluster[0] == '\0') memcpy(cluster, meta.cluster_id, sizeof(meta.cluster_id));
-    if (meta.version == 0)
-        REPORT(m, ERROR, "%s belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first",
-               path);
-    else if (meta.node_id != *id || strcmp(meta.cluster_id, cluster) != 0)
+    if (meta.node_id != *id || strcmp(meta.cluster_id, cluster) != 0)
         REPORT(m, ERROR, "%s belongs to node %d of cluster %s, not to node %d of cluster %s", path,
                meta.node_id, meta.cluster_id, *id, cluster);
     if (access(path, W_OK) != 0)
@@ -225,6 +223,8 @@ static int check(struct migration *m, const char *file)
     m->node.options.controller_only = settings->controller_only;
     for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++)
         check_directory(m, settings->log_dirs[i]);
+    if (directories_use_zookeeper(m->node.io, settings->log_dirs[settings->metadata_dir]))
+        REPORT(m, ERROR, DIRECTORIES_ZOOKEEPER, settings->log_dirs[settings->metadata_dir]);
     m->node.options.setting = settings_given;
     m->node.options.setting_context = settings;
     m->node.options.listener_count = settings->listener_count;

@@ -148,8 +148,9 @@ int log_meta_write_after(struct io *io,
     log_uuid_print(meta->directory_id, id);
     char text[512];
     int length =
-        snprintf(text, sizeof(text), "#\ncluster.id=%s\ndirectory.id=%s\nnode.id=%d\nversion=1\n",
-                 meta->cluster_id, id, meta->node_id);
+        snprintf(text, sizeof(text), "#\ncluster.id=%s\ndirectory.id=%s\n%s=%d\nversion=%d\n",
+                 meta->cluster_id, id, meta->version == 0 ? "broker.id" : "node.id", meta->node_id,
+                 meta->version);
     assert(length > 0);
     assert((size_t)length < sizeof(text));
     return disk_replace_after(io, path, META_NAME, view_of(text, (uint32_t)length), needed);

@@ -15,7 +15,7 @@ struct log_meta {
     char cluster_id[LOG_CLUSTER_ID_MAX]; /* NUL-terminated. */
     int32_t node_id;                     /* -1: the file has none. */
     struct uuid directory_id;            /* All zero: the file has none. */
-    int32_t version;                     /* 1; 0 is of ZooKeeper times and has no directory.id. */
+    int32_t version;                     /* 1, or 0 if it was first used with ZooKeeper. */
 };
 
 enum log_meta_result {
