@@ -98,12 +98,22 @@ static void a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight(vo
     world_free(world);
 }
 
+/* In this seed the leader removes itself, and rejects the registration of the last voter's broker
+ * as a duplicate. That broker must retry. */
+static void a_node_becomes_the_sole_voter_while_it_registers(void **state)
+{
+    struct run_result result;
+    world_run(&(struct run_options){.seed = 8623}, &result);
+    assert_string_equal(result.violation, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shard_retries_metadata_during_the_startup),
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
         cmocka_unit_test(a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight),
+        cmocka_unit_test(a_node_becomes_the_sole_voter_while_it_registers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,6 +35,7 @@ struct lifecycle {
     struct uuid directories[LOG_DIRS_MAX], offline[LOG_DIRS_MAX], cordoned[LOG_DIRS_MAX];
     uint32_t online_at_start;
     int16_t registered_level; /* The metadata.version at the last registration. */
+    bool began_as_sole_voter; /* If it became one later, the previous leader may still respond. */
     bool ready;
     bool replication_checked;
     const char *failed;
@@ -145,7 +146,8 @@ static void on_registered(struct controller_call *call, int16_t error)
     if (process_closing(node->process)) return;
     if (error == KAFKA_NONE) error = life->registered.error_code;
     const char *reason = registration_error(error);
-    if (error != KAFKA_NONE && life->machine.epoch < 0 && raft_sole_voter(node->process->raft)) {
+    if (error != KAFKA_NONE && life->machine.epoch < 0 && life->began_as_sole_voter &&
+        raft_sole_voter(node->process->raft)) {
         /* Its own controller will not decide otherwise. */
         if (life->arena.failed || error == KAFKA_REQUEST_TIMED_OUT)
             reason = "not enough memory to register the broker (raise dohle.memory.max)";
@@ -341,6 +343,7 @@ bool lifecycle_start(struct node *node)
     };
     node->process->lifecycle = life;
     life->node = node;
+    life->began_as_sole_voter = raft_sole_voter(node->process->raft);
     broker_lifecycle_init(&life->machine, &options);
     arena_init(&life->arena, node->mem, 0);
     wire_defaults(&wire_broker_registration_request, &life->registration);
