@@ -125,10 +125,11 @@ static void test_cold_read(void **state)
 
     assert_int_equal(io_disk_sync(rig->io, file), 0);
     assert_int_equal(posix_fadvise(posix_fd(file), 0, 0, POSIX_FADV_DONTNEED), 0);
+    size_t resident = io_disk_cached(rig->io, file, 4096, SIZE); /* A read starts readahead. */
     int64_t cached = io_disk_read_cached(rig->io, file, back, SIZE, 0);
     bool cold = cached == -EAGAIN; /* A file system in memory is never cold. */
     if (!cold) assert_int_equal(cached, SIZE);
-    if (cold) assert_int_equal(io_disk_cached(rig->io, file, 4096, SIZE), 0);
+    if (cold) assert_int_equal(resident, 0);
     assert_int_equal(posix_fadvise(posix_fd(file), 0, 0, POSIX_FADV_DONTNEED), 0);
     int before = thread_count();
 
