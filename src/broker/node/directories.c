@@ -255,16 +255,19 @@ bool directories_use_zookeeper(struct io *io, const char *metadata_dir)
            io_disk_stat(io, disk_join(metadata_dir, QUORUM_TOPIC "-0").text, &stat) == -ENOENT;
 }
 
+static int directories_check_kraft(struct node *node)
+{
+    const char *path = node->options.log_dirs[node->options.metadata_dir];
+    if (!directories_use_zookeeper(node->io, path)) return 0;
+    say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_ZOOKEEPER, path);
+    return -EINVAL;
+}
+
 /* New, empty metadata would turn every partition of the other directories into a stray. A node
  * that fetches the metadata from others can do without its copy. */
 static int directories_check_metadata(struct node *node, bool missing)
 {
     const struct node_options *options = &node->options;
-    const char *path = options->log_dirs[options->metadata_dir];
-    if (!options->broker_only && directories_use_zookeeper(node->io, path)) {
-        say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_ZOOKEEPER, path);
-        return -EINVAL;
-    }
     for (uint32_t i = 0; options->metadata_dir > 0 && i < options->log_dir_count; i++) {
         if (i == options->metadata_dir ||
             !directories_has(node, options->log_dirs[i], QUORUM_TOPIC "-0"))
@@ -337,6 +340,7 @@ int directories_format_all(const struct node_options *options, bool ignore_forma
                         .io = options->io,
                         .mem = io_mem(options->io),
                         .say = options->say};
+    if (directories_check_kraft(&node) != 0) return -EINVAL;
     for (uint32_t i = 0; i < node_dir_count(options); i++) {
         int result = directories_read(&node, options->log_dirs[i], false, &missing[i]);
         if (result == 0 && !missing[i]) result = directories_check(&node, options->log_dirs[i]);
@@ -432,7 +436,7 @@ int directories_open(struct node *node, uint32_t *were_empty)
     const struct node_options *options = &node->options;
     uint32_t metadata = options->metadata_dir;
     bool missing[LOG_DIRS_MAX] = {false};
-    int result = 0;
+    int result = directories_check_kraft(node);
     for (uint32_t step = 0; step < node_dir_count(options) && result == 0; step++) {
         uint32_t i = directories_index(options, step);
         result = directories_read(node, options->log_dirs[i], step > 0 && !missing[metadata],

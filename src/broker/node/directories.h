@@ -11,7 +11,7 @@ struct node;
 struct node_options;
 
 #define DIRECTORIES_ZOOKEEPER                                                                      \
-    "\"%s\" belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first"
+    "\"%s\" belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first. If that is done and this broker lost its metadata log, create an empty directory __cluster_metadata-0 in it"
 
 /* Whether `metadata_dir` has a meta.properties of version 0 and no metadata log. The version alone
  * says nothing: Kafka keeps it after a migration to KRaft. False after a read error. Blocks. */

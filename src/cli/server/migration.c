@@ -195,6 +195,11 @@ static void check_replicas(struct migration *m)
 
 static void check_metadata(struct migration *m)
 {
+    const char *path = m->settings.log_dirs[m->settings.metadata_dir];
+    if (directories_use_zookeeper(m->node.io, path)) {
+        REPORT(m, ERROR, DIRECTORIES_ZOOKEEPER, path);
+        return;
+    }
     if (!load_metadata(m)) return;
     if (image_metadata_version(m->node.image) == 0)
         REPORT(m, WARN, "%s is empty, so no topics or dynamic configs were checked", m->log);
@@ -223,8 +228,6 @@ static int check(struct migration *m, const char *file)
     m->node.options.controller_only = settings->controller_only;
     for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++)
         check_directory(m, settings->log_dirs[i]);
-    if (directories_use_zookeeper(m->node.io, settings->log_dirs[settings->metadata_dir]))
-        REPORT(m, ERROR, DIRECTORIES_ZOOKEEPER, settings->log_dirs[settings->metadata_dir]);
     m->node.options.setting = settings_given;
     m->node.options.setting_context = settings;
     m->node.options.listener_count = settings->listener_count;
