@@ -1,6 +1,7 @@
 """The published run: shares its time among the workloads, and saves after each measurement."""
 import argparse
 import hashlib
+import math
 import os
 import platform
 import shutil
@@ -101,6 +102,8 @@ def main(words: list[str]) -> int:
     parser.add_argument("--retry-minutes", type=float, default=RETRY_MINUTES, metavar="MINUTES",
                         help=f"extra time to repeat rounds that other processes or the hypervisor disturbed (default: {RETRY_MINUTES})")
     options = parser.parse_intermixed_args(words)
+    if not (0 <= options.retry_minutes < math.inf and (options.minutes is None or 0 < options.minutes < math.inf)):
+        parser.error("--minutes must be a positive number, and --retry-minutes a positive number or 0")
     if unknown := set(options.names) - set(PUBLISHED):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(PUBLISHED)}")
     if variables := {"DOHLE", "DOHLE_SHARDS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} & set(os.environ):
@@ -115,6 +118,7 @@ def main(words: list[str]) -> int:
         if differing := [key for key in ("sources", "machine", "kafka") if earlier[key] != results[key]]:
             parser.error(f"the recorded run of {earlier['revision']} differs in: {', '.join(differing)}; run all workloads, or use ./dev bench try")
         results = {**earlier, "repeated": sorted({*earlier["repeated"], *names})}
+    print("Building and installing the plotting library.", flush=True)
     subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build", *workloads.PROGRAMS], cwd=ROOT, check=True)
     tables.install_matplotlib()
     with guard.Guard():

@@ -139,8 +139,10 @@ def headlines(results: Json) -> str:
     servers = (*DOHLE, "kafka")
     text = table(["Figure", *(SERVER_TITLES[server] for server in servers)],
                  ([title(*row), *(cell(results, *row, server) for server in servers)] for row in HEADLINES if row in rows(results)))
-    return (f"{text}\n\nMedians, with the range where rounds differ. {results['kafka']} with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
-            "Only Dohle's default mode syncs to disk before it acknowledges. [Method and all figures](docs/performance.md)"
+    return (f"{text}\n\nOnly Dohle's default mode syncs to disk before it acknowledges; `dohle.ack.durability=replicated` is the like-for-like column.\n"
+            "The CPU of three nodes is their sum, at 10,000 records/s. RSS excludes the page cache, and Kafka's mostly reflects its heap.\n"
+            f"{results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
+            "Medians, with the range where rounds differ by over 25%. [Method and all figures](docs/performance.md)"
             + (", with the caveats marked †." if "†" in text else "."))
 
 

@@ -1,5 +1,6 @@
 """Runs workloads briefly and prints all their figures. Builds and publishes nothing. DOHLE=PATH selects the binary."""
 import argparse
+import subprocess
 from pathlib import Path
 
 import guard
@@ -36,8 +37,8 @@ def main(words: list[str]) -> int:
     options = parser.parse_intermixed_args(words)
     names = [name for name in WORKLOADS if name in options.names]
     named_servers = [name for name in servers.NAMES if name in options.names]
-    if not names or options.rounds < 1 or options.seconds <= 0 or not all("=" in setting for setting in options.set):
-        parser.error("expected a workload, positive --rounds and --seconds, and settings as KEY=VALUE")
+    if not names or options.rounds < 1 or options.seconds <= 0 or options.warmup < 0 or not all("=" in setting for setting in options.set):
+        parser.error("expected a workload, positive --rounds and --seconds, a --warmup of 0 or more, and settings as KEY=VALUE")
     if unused := [server for server in named_servers if not measure.jobs(names, [server])]:
         parser.error(f"none of these workloads runs on {unused[0]}")
     if not Path(DOHLE).exists() or not all((ROOT / program).exists() for program in PROGRAMS):
@@ -50,6 +51,9 @@ def main(words: list[str]) -> int:
         return Plan(warmup_s, warmup_s, options.seconds, options.rounds)
 
     settings, failed = dict(setting.split("=", 1) for setting in options.set), False
+    for key in (key for key in settings if not key.startswith("listener.name.")):  # A server only warns of an unknown setting.
+        if subprocess.run([DOHLE, "config", "explain", key], capture_output=True, check=False).returncode != 0:
+            parser.error(f"unknown setting {key}; see dohle config list")
     chosen = {name: servers.Server(name, settings, options.small) for name in named_servers or ("default", "replicated", "floor")}
     with guard.Guard():
         for name, server, result in measure.run(names, chosen, plan):
