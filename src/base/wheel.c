@@ -132,6 +132,10 @@ static struct wheel_entry *wheel_take(struct wheel *wheel, int64_t now_ms)
 
 struct wheel_entry *wheel_expired(struct wheel *wheel, int64_t now_ms)
 {
+    if (now_ms < wheel->at_ms) { /* wheel_take() would relink a later deadline to the same slot. */
+        wheel->floor_ms = INT64_MIN;
+        return NULL;
+    }
     for (;;) {
         struct wheel_entry *entry = wheel_take(wheel, now_ms);
         if (entry != NULL) {

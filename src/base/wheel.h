@@ -62,7 +62,8 @@ void wheel_cancel(struct wheel *wheel, struct wheel_entry *entry);
 
 /* The next entry whose deadline is at or before `now_ms`, taken out; NULL: no more, the round is
  * over. A round may be broken off: what is left comes up in the next one. Entries of one
- * millisecond come in the order they were linked. */
+ * millisecond come in the order they were linked. Nothing expires while `now_ms` is before a time
+ * that the wheel has reached, such as that of wheel_init(). */
 struct wheel_entry *wheel_expired(struct wheel *wheel, int64_t now_ms);
 
 /* wheel_expired has just given this entry, and it was not done with: it comes up again in the same

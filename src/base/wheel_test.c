@@ -136,10 +136,26 @@ static void test_put_back(void **state)
     free(wheel);
 }
 
+/* Sessions expire by the input horizon, which can be behind the clock that started the wheel. */
+static void test_time_behind_the_wheel(void **state)
+{
+    (void)state;
+    struct wheel *wheel = malloc(sizeof(*wheel));
+    struct wheel_entry entry;
+    wheel_init(wheel, 1000);
+    wheel_entry_init(&entry);
+    wheel_set(wheel, &entry, 900);
+    assert_null(wheel_expired(wheel, 800));
+    assert_int_equal(wheel_next_ms(wheel), 1000);
+    assert_ptr_equal(wheel_expired(wheel, 1000), &entry);
+    free(wheel);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_against_list),
                                        cmocka_unit_test(test_defer), cmocka_unit_test(test_round),
-                                       cmocka_unit_test(test_put_back)};
+                                       cmocka_unit_test(test_put_back),
+                                       cmocka_unit_test(test_time_behind_the_wheel)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
