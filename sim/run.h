@@ -70,6 +70,8 @@ struct run_options {
     uint32_t shards; /* Of the node; 0: one for odd seeds, three for even ones. */
     uint32_t voters; /* Of the cluster world; 0: the seed chooses. */
     bool lax;        /* The node keeps less than it is held to, so that violations must be found. */
+    /* Features of the cluster world that are forced on and off; see features_draw(). Borrowed. */
+    const char *with, *without;
 };
 
 void run_print_event(const struct sim_trace *trace);

@@ -1,5 +1,6 @@
 /* seeds.c - `seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax]
- * [--shards=1|3] [--voters=1|3|5] [--jobs=N] [--stop]`: run seeds and tell what they found. Without
+ * [--shards=1|3] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N]
+ * [--stop]`: run seeds and tell what they found. Without
  * --world: a broker and its clients.
  *
  * Each seed runs in a process of its own, so that one that stops at an assertion or never ends is a
@@ -89,7 +90,8 @@ static void seed_start(struct seed *seed, bool twice)
         seed_compute(&seed->options, twice, &seed->result);
         fflush(stdout);
         const ssize_t size = sizeof(seed->result);
-        _exit(write(ends[1], &seed->result, sizeof(seed->result)) == size ? 0 : 1);
+        /* Not _exit(): a coverage build writes its counters at exit. */
+        exit(write(ends[1], &seed->result, sizeof(seed->result)) == size ? 0 : 1);
     }
     close(ends[1]);
     seed->end = ends[0];
@@ -176,6 +178,8 @@ static void seed_tell(const struct seed *seed)
            result->violation, number, worlds[options->world]);
     if (options->shards != 0) printf(" --shards=%u", options->shards);
     if (options->voters != 0) printf(" --voters=%u", options->voters);
+    if (options->with != NULL) printf(" --with=%s", options->with);
+    if (options->without != NULL) printf(" --without=%s", options->without);
     printf("%s\"\n", options->lax ? " --lax" : "");
 }
 
@@ -320,11 +324,26 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
         seeds->twice = true;
     else if (strcmp(flag, "--shards=1") == 0 || strcmp(flag, "--shards=3") == 0)
         seeds->options.shards = (uint32_t)(flag[9] - '0');
+    else if (strncmp(flag, "--with=", 7) == 0 && features_valid(flag + 7))
+        seeds->options.with = flag + 7;
+    else if (strncmp(flag, "--without=", 10) == 0 && features_valid(flag + 10))
+        seeds->options.without = flag + 10;
     else if (strncmp(flag, "--jobs=", 7) == 0)
         seeds->jobs = (uint32_t)strtoul(flag + 7, &end, 10);
     else
         return false;
     return true;
+}
+
+static void print_usage(void)
+{
+    fputs("usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
+          "[--shards=1|3] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N] "
+          "[--stop]\nfeatures of the cluster world:",
+          stderr);
+    for (uint32_t i = 0; i < FEATURES; i++)
+        fprintf(stderr, " %s", features_name(i));
+    fputs("\n", stderr);
 }
 
 int main(int argc, char **argv)
@@ -341,9 +360,7 @@ int main(int argc, char **argv)
         count = end != argv[i] && *end == '\0' ? count + 1 : 3;
     }
     if (count > 2) {
-        fprintf(stderr,
-                "usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
-                "[--shards=1|3] [--voters=1|3|5] [--jobs=N] [--stop]\n");
+        print_usage();
         return 2;
     }
     seeds.first = numbers[0];

@@ -19,8 +19,7 @@
 
 struct admin {
     struct actor actor;
-    uint32_t created;    /* Topics that exist. */
-    uint32_t operations; /* Bit i: operation i is used in this run. */
+    uint32_t created; /* Topics that exist. */
 };
 
 static void send_to_any(struct actor *actor, int16_t api, int16_t version, const void *request)
@@ -135,8 +134,17 @@ static void delete_records(struct actor *actor)
 
 static void step(struct actor *actor)
 {
-    static void (*const operations[])(struct actor *) = {
-        reassign, reassign, elect_leaders, delete_records, delete_topic, throttle};
+    static const struct {
+        enum feature feature;
+        void (*send)(struct actor *actor);
+    } operations[] = {
+        {FEATURE_REASSIGNMENTS,       reassign      },
+        {FEATURE_REASSIGNMENTS,       reassign      },
+        {FEATURE_PREFERRED_ELECTIONS, elect_leaders },
+        {FEATURE_DELETE_RECORDS,      delete_records},
+        {FEATURE_TOPIC_DELETION,      delete_topic  },
+        {FEATURE_THROTTLES,           throttle      },
+    };
     struct admin *admin = container_of(actor, struct admin, actor);
     if (admin->created < actor->world->history.topic_count) {
         create_topic(actor, admin->created);
@@ -144,7 +152,8 @@ static void step(struct actor *actor)
     }
     uint32_t pick = chance_below(&actor->chance, ARRAY_SIZE(operations));
     actor->finished = !actor->world->storm;
-    if (!actor->finished && admin->operations & 1U << pick) operations[pick](actor);
+    if (!actor->finished && actor->world->features[operations[pick].feature])
+        operations[pick].send(actor);
     actor_pause(actor, 300);
 }
 
@@ -215,6 +224,5 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
 void actor_admin_add(struct world *world)
 {
     static const struct actor_kind kind = {"admin", sizeof(struct admin), step, on_response, NULL};
-    struct admin *admin = actor_new(world, &kind);
-    admin->operations = (uint32_t)chance_next(&admin->actor.chance);
+    (void)actor_new(world, &kind);
 }

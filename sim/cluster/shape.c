@@ -80,10 +80,10 @@ static void choose_roles(struct world *world, struct chance *chance, uint32_t vo
     world->controller_count = layout->controllers;
     world->first_broker = layout->first_broker;
     world->replication_factor = (int16_t)MIN(layout->nodes - layout->first_broker, 3U);
-    world->dynamic_quorum = chance_percent(chance, 60);
-    world->removes_voters = chance_percent(chance, 60);
-    world->unclean = chance_percent(chance, 50);
-    world->unsynced = chance_percent(chance, 15);
+    world->dynamic_quorum = world->features[FEATURE_DYNAMIC_QUORUM];
+    world->removes_voters = world->features[FEATURE_VOTER_REMOVAL];
+    world->unclean = world->features[FEATURE_UNCLEAN_ELECTIONS];
+    world->unsynced = world->features[FEATURE_REPLICATED_DURABILITY];
 }
 
 static void add_server(struct world *world, uint32_t index, uint32_t shards, bool lax)
@@ -127,8 +127,9 @@ static void choose_initial_voters(struct world *world, struct chance *chance)
     }
 }
 
-static void configure(const struct world *world, struct cluster *base, uint64_t choices)
+static void configure(const struct world *world, struct cluster *base)
 {
+    struct chance choices = chance_of(world->seed, 3);
     char list[CLUSTER_VALUE_BYTES];
     size_t size = 0;
     for (uint32_t i = 0; i < world->controller_count; i++) {
@@ -149,7 +150,7 @@ static void configure(const struct world *world, struct cluster *base, uint64_t 
     cluster_set(base, "transaction.state.log.replication.factor",
                 (uint32_t)world->replication_factor);
     for (uint32_t i = 0; i < ARRAY_SIZE(settings); i++) {
-        uint32_t value = settings[i].values[choices >> i & 1];
+        uint32_t value = settings[i].values[chance_below(&choices, 2)];
         cluster_set(base, settings[i].name, value);
         if (base->shape.node_id == 1) world_trace(world, "%s=%u", settings[i].name, value);
     }
@@ -158,8 +159,8 @@ static void configure(const struct world *world, struct cluster *base, uint64_t 
 static void add_clients(struct world *world, struct chance *chance)
 {
     struct history *history = &world->history;
-    bool transactions = chance_percent(chance, 60);
-    history->topic_count = chance_percent(chance, 25) ? WORLD_TOPICS : 1;
+    bool transactions = world->features[FEATURE_TRANSACTIONS];
+    history->topic_count = world->features[FEATURE_SCRATCH_TOPIC] ? WORLD_TOPICS : 1;
     history->topics[WORLD_DATA_TOPIC] = (struct history_topic){
         .name = "topic", .partitions = transactions ? 2 : 1 + (int32_t)chance_below(chance, 3)};
     history->topics[WORLD_SCRATCH_TOPIC] =
@@ -169,11 +170,12 @@ static void add_clients(struct world *world, struct chance *chance)
     actor_reader_add(world, transactions);
     if (!transactions || chance_percent(chance, 30)) actor_producer_add(world, true);
     if (history->topic_count == WORLD_TOPICS) actor_producer_add(world, false);
-    if (chance_percent(chance, 35)) actor_committer_add(world);
+    if (world->features[FEATURE_OFFSET_COMMITS]) actor_committer_add(world);
     if (transactions) actor_transactor_add(world, 0);
     if (transactions && chance_percent(chance, 50))
         actor_transactor_add(world, chance_below(chance, 2));
     if (world->dynamic_quorum && world->controller_count > 1) actor_voters_add(world);
+    if (world->features[FEATURE_SHARE_GROUPS]) actor_sharer_add(world);
 }
 
 /* Half of the kinds are off in a seed, because some bugs need calm. */
@@ -185,11 +187,20 @@ static void choose_faults(struct world *world, struct chance *chance)
     world->fault_interval_ms = 150 + chance_below(chance, 500);
 }
 
+static void trace_choices(const struct world *world)
+{
+    for (uint32_t i = 0; i < FEATURES; i++)
+        if (world->features[i]) world_trace(world, "feature: %s", features_name(i));
+    for (uint32_t i = COUNT_FIRST_FAULT; i < COUNTS; i++)
+        if (world->enabled[i]) world_trace(world, "possible fault: %s", counts_name(i));
+}
+
 void shape_world(struct world *world, const struct run_options *options)
 {
     struct chance chance = chance_of(world->seed, 1);
+    features_draw(world->features, world->seed, options->with, options->without);
     choose_roles(world, &chance, options->voters);
-    bool sharded = chance_percent(&chance, 30);
+    bool sharded = world->features[FEATURE_SHARDS];
     for (uint32_t i = 0; i < world->server_count; i++) {
         uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_MAX) : 1;
         add_server(world, i, options->shards != 0 ? options->shards : shards, options->lax);
@@ -199,10 +210,9 @@ void shape_world(struct world *world, const struct run_options *options)
                 world->controller_count, world->dynamic_quorum ? "dynamic" : "static",
                 world->first_broker + 1, world->server_count,
                 world->unsynced ? "replicated" : "sync");
-    uint64_t choices = chance_next(&chance);
     for (uint32_t i = 0; i < world->server_count; i++)
-        configure(world, &world->servers[i].base, choices);
+        configure(world, &world->servers[i].base);
     add_clients(world, &chance);
     choose_faults(world, &chance);
-    if (chance_percent(&chance, 30)) actor_sharer_add(world);
+    trace_choices(world);
 }

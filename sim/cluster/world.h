@@ -10,6 +10,7 @@
 #include "broker/raft/raft_format.h"
 #include "sim/cluster.h"
 #include "sim/cluster/counts.h"
+#include "sim/cluster/features.h"
 #include "sim/cluster/ledger.h"
 #include "sim/run.h"
 
@@ -65,6 +66,7 @@ struct world {
     struct outcomes outcomes;
     uint64_t counts[COUNTS], events;
     bool trace;
+    bool features[FEATURES];
 
     /* The first `controller_count` servers are controllers; from `first_broker` on, brokers. */
     struct server servers[WORLD_SERVERS_MAX];

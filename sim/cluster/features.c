@@ -1,0 +1,74 @@
+/* features.c - see features.h. */
+#include "sim/cluster/features.h"
+
+#include <string.h>
+
+#include "sim/chance.h"
+
+static const struct {
+    const char *name;
+    uint32_t percent; /* Of the seeds. */
+} table[FEATURES] = {
+    [FEATURE_SHARDS] = {"shards",                30},
+    [FEATURE_DYNAMIC_QUORUM] = {"dynamic-quorum",        60},
+    [FEATURE_VOTER_REMOVAL] = {"voter-removal",         60},
+    [FEATURE_REPLICATED_DURABILITY] = {"replicated-durability", 20},
+
+    [FEATURE_TRANSACTIONS] = {"transactions",          60},
+    [FEATURE_OFFSET_COMMITS] = {"offset-commits",        35},
+    [FEATURE_SHARE_GROUPS] = {"share-groups",          30},
+
+    [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         25},
+    [FEATURE_UNCLEAN_ELECTIONS] = {"unclean-elections",     50},
+
+    [FEATURE_REASSIGNMENTS] = {"reassignments",         70},
+    [FEATURE_THROTTLES] = {"throttles",             50},
+    [FEATURE_PREFERRED_ELECTIONS] = {"preferred-elections",   50},
+    [FEATURE_DELETE_RECORDS] = {"delete-records",        50},
+    [FEATURE_TOPIC_DELETION] = {"topic-deletion",        50},
+};
+
+const char *features_name(enum feature feature)
+{
+    return table[feature].name;
+}
+
+/* The feature that the list starts with, or FEATURES. Advances past it; NULL after the last. */
+static enum feature next_in_list(const char **list)
+{
+    const char *name = *list;
+    size_t size = strcspn(name, ",");
+    *list = name[size] == ',' ? name + size + 1 : NULL;
+    for (uint32_t i = 0; i < FEATURES; i++)
+        if (strlen(table[i].name) == size && memcmp(table[i].name, name, size) == 0) return i;
+    return FEATURES;
+}
+
+bool features_valid(const char *list)
+{
+    while (list != NULL)
+        if (next_in_list(&list) == FEATURES) return false;
+    return true;
+}
+
+static void force(bool features[FEATURES], const char *list, bool on)
+{
+    while (list != NULL) {
+        enum feature feature = next_in_list(&list);
+        assert(feature < FEATURES);
+        features[feature] = on;
+    }
+}
+
+void features_draw(bool features[FEATURES], uint64_t seed, const char *with, const char *without)
+{
+    for (uint32_t i = 0; i < FEATURES; i++) {
+        uint64_t stream = 0;
+        for (const char *at = table[i].name; *at != '\0'; at++)
+            stream = chance_mixed(stream + (uint8_t)*at);
+        struct chance chance = chance_of(seed, stream);
+        features[i] = chance_percent(&chance, table[i].percent);
+    }
+    force(features, with, true);
+    force(features, without, false);
+}

@@ -1,0 +1,44 @@
+/* features.h - the subset of features that one seed of the cluster world uses (swarm testing).
+ *
+ * A seed that used everything would do each thing rarely, and some features hide the faults of
+ * others. Each feature is drawn from a random stream of its own, named after it, so adding one
+ * does not change which others a seed has. */
+#pragma once
+
+#include "base/base.h"
+
+enum feature {
+    /* Nodes. */
+    FEATURE_SHARDS,
+    FEATURE_DYNAMIC_QUORUM,
+    FEATURE_VOTER_REMOVAL, /* Without it, one voter of a dynamic quorum may be wiped. */
+    FEATURE_REPLICATED_DURABILITY,
+
+    /* Clients. */
+    FEATURE_TRANSACTIONS,
+    FEATURE_OFFSET_COMMITS,
+    FEATURE_SHARE_GROUPS,
+
+    /* Topics and storage. */
+    FEATURE_SCRATCH_TOPIC,
+    FEATURE_UNCLEAN_ELECTIONS,
+
+    /* Administration. */
+    FEATURE_REASSIGNMENTS,
+    FEATURE_THROTTLES,
+    FEATURE_PREFERRED_ELECTIONS,
+    FEATURE_DELETE_RECORDS,
+    FEATURE_TOPIC_DELETION,
+
+    FEATURES
+};
+
+/* Draw a seed's features. `with` and `without` are NULL or comma-separated names of features that
+ * are on or off whatever the seed says. */
+void features_draw(bool features[FEATURES], uint64_t seed, const char *with, const char *without);
+
+/* Whether a comma-separated list holds only names of features. */
+bool features_valid(const char *list);
+
+/* A literal. */
+const char *features_name(enum feature feature);
