@@ -69,6 +69,12 @@ endif
 ifdef TSAN
 SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
 endif
+# For tools/sim_coverage.py: gcov counters in the two folders that it reports on.
+ifdef COVERAGE
+OPT = -O1
+$(B)/src/log/%.o $(B)/src/broker/%.o: private OPT = -O0 --coverage
+LDFLAGS += --coverage
+endif
 ifdef FUZZ
 SANFLAGS += -fsanitize=fuzzer-no-link
 endif
