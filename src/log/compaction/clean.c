@@ -1,6 +1,6 @@
-/* clean.c - compaction in the shard: which log, what of it, and taking the result.
+/* clean.c - compaction in the shard: starting a pass, and taking the result.
  *
- * One log at a time, the dirtiest first. Its segments up to the first uncleanable one are given to
+ * One log at a time (clean_select.h). Its segments up to the first uncleanable one are given to
  * jobs (clean_job.c) as immutable facts; retention, truncation and sealing leave them alone
  * meanwhile. When a group has been put in place, its sources are replaced in memory. Readers that
  * hold a source's file go on with it. */
@@ -9,105 +9,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "log/compaction/clean_select.h"
+
 #define CLEAN_RETRY_MS INT64_C(250)
-
-/* ---- which log --------------------------------------------------------------------------------
- */
-
-struct clean_range {
-    int64_t dirty_from;
-    int64_t dirty_end;
-    uint64_t clean_bytes;
-    uint64_t dirty_bytes;
-    bool overdue; /* max.compaction.lag.ms. */
-};
-
-/* May this segment be cleaned: sealed, below the stable offset, old enough? */
-static bool clean_may(const struct log *log, uint32_t i, int64_t wall_ms)
-{
-    const struct segment *segment = log->segments[i];
-    if (i + 1 >= log->segment_count || !segment->sealed || segment->sealing) return false;
-    if (log->segments[i + 1]->base > log_last_stable(log)) return false;
-    int64_t lag_ms = log->config.min_compaction_lag_ms;
-    if (lag_ms <= 0) return true;
-    int64_t largest = segment->most.max_timestamp_ms >= 0 ? segment->most.max_timestamp_ms
-                                                          : segment->modified_wall_ms;
-    return wall_ms - largest >= lag_ms;
-}
-
-static bool clean_overdue(const struct log *log, uint32_t i, int64_t wall_ms)
-{
-    const struct segment *segment = log->segments[i];
-    int64_t lag_ms = log->config.max_compaction_lag_ms;
-    if (lag_ms == INT64_MAX || !segment->first_known) return false;
-    return segment->first_timestamp_ms > 0 && wall_ms - segment->first_timestamp_ms > lag_ms;
-}
-
-static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
-{
-    struct clean_range range = {.dirty_from = log->checkpoint_cleaner};
-    if (range.dirty_from < log->start || range.dirty_from > log->end) range.dirty_from = log->start;
-    range.dirty_end = range.dirty_from;
-    for (uint32_t i = 0; i < log->segment_count; i++) {
-        const struct segment *segment = log->segments[i];
-        bool dirty = i + 1 == log->segment_count || log->segments[i + 1]->base > range.dirty_from;
-        if (!dirty) {
-            if (!segment->sealed || segment->sealing) break;
-            range.clean_bytes += segment->size_bytes;
-            continue;
-        }
-        if (!clean_may(log, i, wall_ms)) break;
-        range.dirty_bytes += segment->size_bytes;
-        range.dirty_end = log->segments[i + 1]->base;
-        range.overdue |= clean_overdue(log, i, wall_ms);
-    }
-    return range;
-}
-
-static bool clean_worth(const struct log *log, const struct clean_range *range)
-{
-    uint64_t all = range->clean_bytes + range->dirty_bytes;
-    if (range->dirty_bytes == 0 || range->dirty_end <= range->dirty_from) return false;
-    return range->overdue ||
-           range->dirty_bytes * 1000 > all * log->config.min_cleanable_dirty_permil;
-}
-
-static bool clean_eligible(const struct log *log)
-{
-    return log->configured && log->config.cleanup_compact && log->state == LOG_READY &&
-           !log->unclean && log->cleaning == NULL && log->directory->error == 0 &&
-           !log->directory->full && log->has_folder && log->change_task == NULL &&
-           !log->times_loading && !log->future && !log->frozen;
-}
-
-/* The dirtiest of the logs that are worth it; one whose timestamps are not known yet has them
- * loaded, and is looked at the next time. */
-static void clean_consider(void *context, struct map_node *node)
-{
-    struct logs *logs = context;
-    struct log *log = container_of(node, struct log, node);
-    if (!clean_eligible(log)) return;
-    if (log->config.min_compaction_lag_ms > 0 || log->config.max_compaction_lag_ms < INT64_MAX)
-        if (log_times_load(log) != LOG_OK) return;
-    struct clean_range range = clean_look(log, io_wall_ms(logs->io));
-    if (!clean_worth(log, &range)) return;
-    uint64_t permil = range.dirty_bytes * 1000 / (range.clean_bytes + range.dirty_bytes);
-    if (logs->clean_best != NULL && permil <= logs->clean_best_permil) return;
-    logs->clean_best = log;
-    logs->clean_best_permil = permil;
-}
-
-/* The result of the sweep, checked again because the log may have changed since it was visited. */
-static struct log *clean_choose(struct logs *logs, struct clean_range *range)
-{
-    struct log *log = logs->clean_best;
-    logs->clean_best = NULL;
-    if (log != NULL) clean_consider(logs, &log->node);
-    log = logs->clean_best;
-    logs->clean_best = NULL;
-    if (log != NULL) *range = clean_look(log, io_wall_ms(logs->io));
-    return log;
-}
 
 /* ---- what the job is told ----------------------------------------------------------------------
  */
@@ -488,10 +392,9 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     }
     if (logs->options.cleaner_off || logs->cleaning != NULL || logs->stopping) return INT64_MAX;
     if (now_ms < logs->next_clean_ms) return logs->next_clean_ms;
-    if (!logs->clean_sweep.active) logs->clean_sweep = LOG_SWEEP_START;
-    if (log_sweep_step(&logs->clean_sweep, &logs->map, clean_consider, logs)) return now_ms;
+    if (clean_select_step(logs)) return now_ms;
     struct clean_range range;
-    struct log *log = clean_choose(logs, &range);
+    struct log *log = clean_select_result(logs, &range);
     struct clean *clean = log == NULL ? NULL : clean_new(log, &range);
     if (clean == NULL) {
         logs->next_clean_ms = now_ms + logs->options.cleaner_backoff_ms;

@@ -1,0 +1,95 @@
+/* clean_select.c - see clean_select.h. */
+#include "log/compaction/clean_select.h"
+
+/* May this segment be cleaned: sealed, below the stable offset, old enough? */
+static bool clean_may(const struct log *log, uint32_t i, int64_t wall_ms)
+{
+    const struct segment *segment = log->segments[i];
+    if (i + 1 >= log->segment_count || !segment->sealed || segment->sealing) return false;
+    if (log->segments[i + 1]->base > log_last_stable(log)) return false;
+    int64_t lag_ms = log->config.min_compaction_lag_ms;
+    if (lag_ms <= 0) return true;
+    int64_t largest = segment->most.max_timestamp_ms >= 0 ? segment->most.max_timestamp_ms
+                                                          : segment->modified_wall_ms;
+    return wall_ms - largest >= lag_ms;
+}
+
+static bool clean_overdue(const struct log *log, uint32_t i, int64_t wall_ms)
+{
+    const struct segment *segment = log->segments[i];
+    int64_t lag_ms = log->config.max_compaction_lag_ms;
+    if (lag_ms == INT64_MAX || !segment->first_known) return false;
+    return segment->first_timestamp_ms > 0 && wall_ms - segment->first_timestamp_ms > lag_ms;
+}
+
+static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
+{
+    struct clean_range range = {.dirty_from = log->checkpoint_cleaner};
+    if (range.dirty_from < log->start || range.dirty_from > log->end) range.dirty_from = log->start;
+    range.dirty_end = range.dirty_from;
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        const struct segment *segment = log->segments[i];
+        bool dirty = i + 1 == log->segment_count || log->segments[i + 1]->base > range.dirty_from;
+        if (!dirty) {
+            if (!segment->sealed || segment->sealing) break;
+            range.clean_bytes += segment->size_bytes;
+            continue;
+        }
+        if (!clean_may(log, i, wall_ms)) break;
+        range.dirty_bytes += segment->size_bytes;
+        range.dirty_end = log->segments[i + 1]->base;
+        range.overdue |= clean_overdue(log, i, wall_ms);
+    }
+    return range;
+}
+
+static bool clean_worth(const struct log *log, const struct clean_range *range)
+{
+    uint64_t all = range->clean_bytes + range->dirty_bytes;
+    if (range->dirty_bytes == 0 || range->dirty_end <= range->dirty_from) return false;
+    return range->overdue ||
+           range->dirty_bytes * 1000 > all * log->config.min_cleanable_dirty_permil;
+}
+
+static bool clean_eligible(const struct log *log)
+{
+    return log->configured && log->config.cleanup_compact && log->state == LOG_READY &&
+           !log->unclean && log->cleaning == NULL && log->directory->error == 0 &&
+           !log->directory->full && log->has_folder && log->change_task == NULL &&
+           !log->times_loading && !log->future && !log->frozen;
+}
+
+/* The dirtiest of the logs that are worth it; one whose timestamps are not known yet has them
+ * loaded, and is looked at the next time. */
+static void clean_consider(void *context, struct map_node *node)
+{
+    struct logs *logs = context;
+    struct log *log = container_of(node, struct log, node);
+    if (!clean_eligible(log)) return;
+    if (log->config.min_compaction_lag_ms > 0 || log->config.max_compaction_lag_ms < INT64_MAX)
+        if (log_times_load(log) != LOG_OK) return;
+    struct clean_range range = clean_look(log, io_wall_ms(logs->io));
+    if (!clean_worth(log, &range)) return;
+    uint64_t permil = range.dirty_bytes * 1000 / (range.clean_bytes + range.dirty_bytes);
+    if (logs->clean_best != NULL && permil <= logs->clean_best_permil) return;
+    logs->clean_best = log;
+    logs->clean_best_permil = permil;
+}
+
+bool clean_select_step(struct logs *logs)
+{
+    if (!logs->clean_sweep.active) logs->clean_sweep = LOG_SWEEP_START;
+    return log_sweep_step(&logs->clean_sweep, &logs->map, clean_consider, logs);
+}
+
+/* Checked again, because the log may have changed since it was visited. */
+struct log *clean_select_result(struct logs *logs, struct clean_range *range)
+{
+    struct log *log = logs->clean_best;
+    logs->clean_best = NULL;
+    if (log != NULL) clean_consider(logs, &log->node);
+    log = logs->clean_best;
+    logs->clean_best = NULL;
+    if (log != NULL) *range = clean_look(log, io_wall_ms(logs->io));
+    return log;
+}
