@@ -101,5 +101,6 @@ void clean_free(struct clean *clean);
  * `*kept`: something was written, with this header. */
 MUST_USE int clean_filter_batch(struct clean *clean, struct batch_header *header, bool *kept);
 
-/* Take a dirty batch's keys into the map. 0, -errno, or LOG_E_FULL: the map is full before it. */
+/* Take a dirty batch's keys into the map. 0, -errno, or LOG_E_FULL: the map is full, and
+ * its offset_end is the first record that did not fit. */
 MUST_USE int clean_filter_map(struct clean *clean);

@@ -277,6 +277,7 @@ static void filter_map(struct filter *filter, const struct record *record, void 
     struct clean *clean = filter->clean;
     if (mapping->full || record->key.null || record->offset < clean->dirty_from) return;
     mapping->full = !clean_map_put(&clean->map, record->key, record->offset);
+    if (mapping->full) clean->map.offset_end = record->offset;
 }
 
 int clean_filter_map(struct clean *clean)
@@ -289,7 +290,7 @@ int clean_filter_map(struct clean *clean)
     const struct batch_header *header = &filter.header;
     filter.control = header->magic == 2 && (header->attributes & BATCH_CONTROL) != 0;
     int error = filter_transaction(&filter);
-    if (error < 0) return error;
+    if (error < 0 || batch_last_offset(header) < clean->dirty_from) return error;
     if (!filter.control && !filter.discard && (header->magic < 2 || header->record_count > 0))
         error = filter_error(filter_records(&filter, filter_map, &mapping));
     if (error < 0) return error;
