@@ -235,7 +235,9 @@ static int filter_write(struct filter *filter, bool *kept)
     }
     bool has_horizon = v2 && (filter->header.attributes & BATCH_DELETE_HORIZON) != 0;
     filter->horizon_ms = has_horizon ? filter->header.base_timestamp : -1;
-    bool new_horizon = !has_horizon && (filter->tombstones || filter->empty_marker);
+    /* A tombstone's time starts only when the records that it deletes are gone. */
+    bool mapped = batch_last_offset(&filter->header) < clean->map.offset_end;
+    bool new_horizon = !has_horizon && mapped && (filter->tombstones || filter->empty_marker);
     if (new_horizon) filter->horizon_ms = clean->wall_ms + clean->config.delete_retention_ms;
     if (v2 && filter->dropped == 0 && !new_horizon) return filter_write_as_it_is(filter);
     return filter_rebuild(filter);
