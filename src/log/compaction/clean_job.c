@@ -73,22 +73,11 @@ static int clean_map_first(struct clean *clean)
     if (clean->active_count > 0)
         qsort(clean->active, clean->active_count, sizeof(clean->active[0]), clean_compare_active);
     struct mem *mem = &clean->memory.mem;
-    uint64_t dirty_bytes = 0;
-    clean->source = clean->source_count;
-    for (uint32_t i = clean->source_count; i > 0 && clean->sources[i - 1].base >= clean->dirty_from;
-         i--) {
-        dirty_bytes += clean->sources[i - 1].bytes;
-        clean->source = i - 1;
-    }
-    /* The first dirty offset may lie inside a segment. */
-    if (clean->source > 0 && (clean->source == clean->source_count ||
-                              clean->sources[clean->source].base > clean->dirty_from)) {
-        clean->source--;
-        dirty_bytes += clean->sources[clean->source].bytes;
-    }
-    /* A record with a key has at least ten bytes; compressed ones may be more to the byte, and what
-     * does not fit waits for the next pass. */
-    if (!clean_map_begin(&clean->map, mem, dirty_bytes / 10, clean->map_bytes)) return -ENOMEM;
+    clean->source = 0; /* The first dirty offset may lie inside a segment. */
+    while (clean->source + 1 < clean->source_count &&
+           clean->sources[clean->source + 1].base <= clean->dirty_from)
+        clean->source++;
+    if (!clean_map_begin(&clean->map, mem, clean->map_bytes)) return -ENOMEM;
     clean->map.offset_end = clean->dirty_from;
     clean_txns_begin(&clean->txns, mem, clean->aborted, clean->aborted_count);
     scan_begin(&clean->scan, clean->io, mem, SCAN_WINDOW_LARGE);

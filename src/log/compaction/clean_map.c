@@ -3,6 +3,9 @@
 
 #include <openssl/evp.h>
 
+#define SLOTS_MIN   16U
+#define SLOTS_FIRST 1024U
+
 bool clean_map_hash_begin(struct clean_map *map)
 {
     /* The hash protects no data, so a system-wide FIPS preference does not apply. */
@@ -28,20 +31,7 @@ static void hash_key(const struct clean_map *map, struct view key, uint64_t hash
         EVP_MAC_final(map->hash, (uint8_t *)hash, &size, 2 * sizeof(hash[0])) == 1;
     assert(hashed);
     assert(size == 2 * sizeof(hash[0]));
-}
-
-bool clean_map_begin(struct clean_map *map, struct mem *mem, uint64_t keys, uint64_t max_bytes)
-{
-    uint64_t slots = 1024;
-    uint64_t wanted = keys + keys / 8 + 1;
-    while (slots < wanted && slots * 2 * sizeof(struct clean_slot) <= max_bytes &&
-           slots < (1u << 30))
-        slots *= 2;
-    map->slots = mem_get(mem, slots * sizeof(map->slots[0]));
-    map->slot_count = map->slots == NULL ? 0 : (uint32_t)slots;
-    map->used = 0;
-    map->used_max = (uint32_t)(slots / 10 * 9);
-    return map->slots != NULL;
+    if (hash[1] == 0) hash[1] = 1; /* Zero marks an empty slot. */
 }
 
 void clean_map_end(struct clean_map *map, struct mem *mem)
@@ -50,26 +40,61 @@ void clean_map_end(struct clean_map *map, struct mem *mem)
     map->slot_count = 0;
 }
 
-/* The slot of this key, or the empty one where it would go. */
-static struct clean_slot *clean_slot(const struct clean_map *map, struct view key, uint64_t hash[2])
+/* The slot with this hash, or the empty one where it would go. */
+static struct clean_slot *clean_slot(const struct clean_map *map, uint64_t low, uint64_t high)
 {
-    hash_key(map, key, hash);
-    if (hash[1] == 0) hash[1] = 1; /* Never the empty slot's zeros. */
-    uint32_t at = (uint32_t)hash[0] & (map->slot_count - 1);
+    uint32_t at = (uint32_t)((low >> 32) * map->slot_count >> 32);
     for (;;) {
         struct clean_slot *slot = &map->slots[at];
         if (slot->hash_high == 0) return slot;
-        if (slot->hash_low == hash[0] && slot->hash_high == hash[1]) return slot;
-        at = (at + 1) & (map->slot_count - 1);
+        if (slot->hash_low == low && slot->hash_high == high) return slot;
+        if (++at == map->slot_count) at = 0;
     }
+}
+
+static bool clean_map_resize(struct clean_map *map, uint32_t count)
+{
+    struct clean_slot *old = map->slots;
+    uint32_t old_count = map->slot_count;
+    struct clean_slot *slots = mem_get(map->mem, (size_t)count * sizeof(slots[0]));
+    if (slots == NULL) return false;
+    map->slots = slots;
+    map->slot_count = count;
+    map->used_max = (uint32_t)((uint64_t)count * 9 / 10);
+    for (uint32_t i = 0; i < old_count; i++)
+        if (old[i].hash_high != 0) *clean_slot(map, old[i].hash_low, old[i].hash_high) = old[i];
+    mem_put(map->mem, old, (size_t)old_count * sizeof(old[0]));
+    return true;
+}
+
+/* The old and the new table together stay within the limit. The last step takes all that the old
+ * table leaves, which is at least four fifths. */
+static bool clean_map_grow(struct clean_map *map)
+{
+    uint64_t count = MAX((uint64_t)map->slot_count * 4, SLOTS_FIRST);
+    if (count * 5 > map->slots_max) count = map->slots_max - map->slot_count;
+    return count > map->slot_count && clean_map_resize(map, (uint32_t)count);
+}
+
+bool clean_map_begin(struct clean_map *map, struct mem *mem, uint64_t max_bytes)
+{
+    assert(map->slots == NULL);
+    map->mem = mem;
+    map->used = 0;
+    map->slots_max = (uint32_t)MAX(MIN(max_bytes, INT32_MAX) / sizeof(map->slots[0]), SLOTS_MIN);
+    return clean_map_grow(map);
 }
 
 bool clean_map_put(struct clean_map *map, struct view key, int64_t offset)
 {
     uint64_t hash[2];
-    struct clean_slot *slot = clean_slot(map, key, hash);
+    hash_key(map, key, hash);
+    struct clean_slot *slot = clean_slot(map, hash[0], hash[1]);
     if (slot->hash_high == 0) {
-        if (map->used >= map->used_max) return false;
+        if (map->used >= map->used_max) {
+            if (!clean_map_grow(map)) return false;
+            slot = clean_slot(map, hash[0], hash[1]);
+        }
         map->used++;
     }
     *slot = (struct clean_slot){hash[0], hash[1], offset};
@@ -79,7 +104,8 @@ bool clean_map_put(struct clean_map *map, struct view key, int64_t offset)
 int64_t clean_map_get(const struct clean_map *map, struct view key)
 {
     uint64_t hash[2];
-    const struct clean_slot *slot = clean_slot(map, key, hash);
+    hash_key(map, key, hash);
+    const struct clean_slot *slot = clean_slot(map, hash[0], hash[1]);
     return slot->hash_high == 0 ? -1 : slot->offset;
 }
 

@@ -18,7 +18,9 @@ struct clean_slot {
 
 struct clean_map {
     struct clean_slot *slots;
-    uint32_t slot_count; /* A power of two. */
+    struct mem *mem;
+    uint32_t slot_count;
+    uint32_t slots_max;
     uint32_t used;
     uint32_t used_max; /* Kafka's load factor, 0.9. */
     uint64_t hash_key[2];
@@ -26,11 +28,9 @@ struct clean_map {
     int64_t offset_end; /* All records below have been taken in. */
 };
 
-/* Room for about `keys` keys, at most `max_bytes`. False: no memory. */
-MUST_USE bool clean_map_begin(struct clean_map *map,
-                              struct mem *mem,
-                              uint64_t keys,
-                              uint64_t max_bytes);
+/* A small map that grows with its keys, using at most `max_bytes` but at least 16 slots. `mem` must
+ * outlive it. False: no memory. */
+MUST_USE bool clean_map_begin(struct clean_map *map, struct mem *mem, uint64_t max_bytes);
 void clean_map_end(struct clean_map *map, struct mem *mem);
 
 /* Bracket the calls below within one job, so that no uncounted memory outlives it. False: OpenSSL
@@ -38,7 +38,8 @@ void clean_map_end(struct clean_map *map, struct mem *mem);
 MUST_USE bool clean_map_hash_begin(struct clean_map *map);
 void clean_map_hash_end(struct clean_map *map);
 
-/* This key's newest offset is `offset` (they rise). False: the map is full, nothing changed. */
+/* This key's newest offset is `offset` (they rise). False: the map is full and cannot grow; nothing
+ * changed. */
 MUST_USE bool clean_map_put(struct clean_map *map, struct view key, int64_t offset);
 
 /* The key's newest offset, -1 if it has none here. */

@@ -440,7 +440,7 @@ static void small_map(void **state)
 {
     struct rig *rig = *state;
     rig_stop(rig);
-    rig->options.cleaner_map_bytes = 1; /* The smallest: 1,024 slots. */
+    rig->options.cleaner_map_bytes = 1024 * sizeof(struct clean_slot);
     rig->config.segment_bytes = 100000;
     rig_start(rig);
     struct log *log = rig_log(rig);
