@@ -93,7 +93,10 @@ enum request_state {
 /* Answer with this response struct (of request->api->response). Encoded before this returns; ranges
  * are sent later. Ends the request: it must not be touched any more. If there is no memory for the
  * answer, or was none for a part of it (the request's arena has failed), or the connection is gone,
- * ranges are released and the connection is closed. */
+ * ranges are released and the connection is closed.
+ *
+ * The response to a subrequest (errand.h) is read later, on another shard: it must be in the
+ * request's arena, never on the stack. */
 void request_reply(struct request *request, void *response);
 
 /* As request_reply, for a response that lies in the request's arena and points only to that arena,

@@ -28,11 +28,12 @@ static void refuse_follower(struct request *request)
 {
     struct api_error error = {node_api(node_of(request->shard), API_FETCH), request->version,
                               KAFKA_TOPIC_AUTHORIZATION_FAILED, &request->arena};
-    struct fetch_response response;
-    bool made = api_error_build(&error, request->message, &response);
-    response.error_code = KAFKA_NONE; /* As in Kafka, only the partitions have it. */
+    struct fetch_response *response = broker_response(request);
+    if (response == NULL) return;
+    bool made = api_error_build(&error, request->message, response);
+    response->error_code = KAFKA_NONE; /* As in Kafka, only the partitions have it. */
     request_error(request, error.code);
-    broker_answer(request, &response, made);
+    broker_answer(request, response, made);
 }
 
 static uint64_t principal_hash(const struct fetch *fetch)

@@ -253,7 +253,6 @@ static bool move_topic(struct request *request,
     const struct node *node = node_of(request->shard);
     for (int32_t p = 0; p < in->partitions.count; p++) {
         int32_t index = in->partitions.items[p];
-        if (shards_owner(node, in->name, index) != node->index) continue; /* Its shard answers. */
         struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result *topic =
             result_topic(request, out,
                          container_of(map_find(topics, in->name), struct requested_topic, node));
@@ -264,6 +263,7 @@ static bool move_topic(struct request *request,
             &wire_alter_replica_log_dirs_response_alter_replica_log_dir_partition_result_shape,
             part);
         part->partition_index = index;
+        if (shards_owner(node, in->name, index) != node->index) continue; /* Its shard decides. */
         part->error_code = move_one(request, path, in->name, index);
         if (part->error_code != KAFKA_NONE) request_error(request, part->error_code);
     }

@@ -8,6 +8,7 @@
  */
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
+#include "gen/alter_replica_log_dirs_response.h"
 #include "gen/describe_log_dirs_response.h"
 #include "gen/list_groups_response.h"
 #include "gen/list_transactions_response.h"
@@ -508,12 +509,20 @@ void *spread_join_markers(struct spread *spread)
     return all;
 }
 
-/* An entry each of a topic's partitions at several shards is as good for every client. */
+/* Every shard reports all partitions in the same order, and errors only for its own. */
 void *spread_join_moves(struct spread *spread)
 {
-    uint8_t *frame = response_frame(spread);
-    bool whole = frame != NULL && concatenate(spread, &spread->rule->response, frame);
-    return whole ? frame : NULL;
+    struct alter_replica_log_dirs_response *all = spread->errands[0]->response;
+    for (uint32_t i = 1; i < spread->node->count; i++) {
+        const struct alter_replica_log_dirs_response *one = spread->errands[i]->response;
+        assert(one->results.count == all->results.count);
+        for (int32_t t = 0; t < one->results.count; t++)
+            for (int32_t p = 0; p < one->results.items[t].partitions.count; p++)
+                if (one->results.items[t].partitions.items[p].error_code != KAFKA_NONE)
+                    all->results.items[t].partitions.items[p] =
+                        one->results.items[t].partitions.items[p];
+    }
+    return all;
 }
 
 /* Each shard tells of every directory, with its own partitions in it. */
