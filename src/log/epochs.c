@@ -122,6 +122,11 @@ void epochs_write(const struct epochs *epochs, int64_t end, struct sink *out)
     }
 }
 
+void epochs_written(struct epochs *epochs, int64_t end)
+{
+    epochs->dirty = epochs->count > 0 && epochs->entries[epochs->count - 1].start >= end;
+}
+
 int epochs_read(struct mem *mem, struct epochs *epochs, struct view text)
 {
     struct checkpoint_reader reader = checkpoint_read(text, false);

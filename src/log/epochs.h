@@ -52,6 +52,9 @@ void epochs_end(const struct epochs *epochs,
 /* The checkpoint's text of all entries that start below `end` (or all, with INT64_MAX). */
 void epochs_write(const struct epochs *epochs, int64_t end, struct sink *out);
 
+/* That text is going to the file. An entry that it leaves out keeps `dirty` set. */
+void epochs_written(struct epochs *epochs, int64_t end);
+
 /* Read such a text. LOG_OK; LOG_E_DAMAGED: it is not valid; LOG_E_MEMORY. `epochs` is empty but
  * after LOG_OK. */
 MUST_USE int epochs_read(struct mem *mem, struct epochs *epochs, struct view text);

@@ -48,7 +48,7 @@ static void epochs_begin(struct log_work *work)
     flush->end = log->end;
     if (log->state != LOG_READY) return;
     epochs_write(&log->epochs, log->end, &flush->text);
-    if (flush->text.fault == SINK_OK) log->epochs.dirty = false;
+    if (flush->text.fault == SINK_OK) epochs_written(&log->epochs, log->end);
 }
 
 static int64_t epochs_run(struct io *io, void *argument)

@@ -209,7 +209,7 @@ static void swap_take(struct log_move *move)
         old->partitions--;
     log->has_folder = log->touched = log->metadata_checked = true;
     log->retain_failed = future->retain_failed;
-    log->epochs.dirty = false;
+    epochs_written(&log->epochs, log->end);
     log->epochs_flushed_end = log->end;
     log->producers.snapshot_end = log->end;
     log->aside_id = io_random_uuid(logs->io); /* It may come back while the old folder is there. */
