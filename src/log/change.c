@@ -313,6 +313,25 @@ static void change_start(struct log *log)
     log_work_add(log, &change->work);
 }
 
+/* The log has no directory, so it is empty and starts at 0. Another offset must be in a file. */
+static void change_without_directory(struct log *log)
+{
+    int result = LOG_OK;
+    if (log->change_task->kind == CHANGE_TRUNCATE || log->change_task->offset == 0) {
+        epochs_clear(&log->epochs);
+    } else if (log->making) {
+        return;
+    } else if (log->logs->stopping || log->directory->full) {
+        result = log->logs->stopping ? LOG_E_BUSY : LOG_E_FULL;
+    } else {
+        log_make_start(log);
+        return;
+    }
+    list_remove(&log->changing);
+    log->state = LOG_READY;
+    log_change_done(log, result);
+}
+
 void logs_changes_turn(struct logs *logs)
 {
     list_foreach (node, &logs->changing) {
@@ -323,18 +342,7 @@ void logs_changes_turn(struct logs *logs)
             if (log->state == LOG_CHANGING) log->state = LOG_READY;
             log_change_done(log, error != 0 ? error : LOG_E_DELETED);
         } else if (!log->has_folder && log->end == log->segments[0]->base) {
-            /* Nothing was ever written: only the place where it begins changes. */
-            list_remove(node);
-            int64_t offset = log->change_task->offset;
-            bool restart = log->change_task->kind == CHANGE_RESTART;
-            log->state = LOG_READY;
-            if (restart) {
-                log_unload(log);
-                log->state = LOG_CLOSED;
-                log->checkpoint_start = offset;
-            }
-            int result = restart ? log_load_start(log) : LOG_OK;
-            log_change_done(log, result);
+            change_without_directory(log);
         } else if (change_may_start(log) && change_checkpointed(log)) {
             change_start(log);
         } else if (logs->stopping) { /* No more checkpoints are written. */

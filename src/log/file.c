@@ -179,7 +179,8 @@ void log_files_turn(struct logs *logs)
         log->write_queued = false;
         logs->write_granted = log;
         log_writes_submit(log);
-        if (log->future) log_make_start(log); /* It gets its directory before any write. */
+        /* These need their directory before any write. */
+        if (log->future || log->change_task != NULL) log_make_start(log);
         logs->write_granted = NULL;
     }
     bool room = files_trim(logs, logs->files_max - !list_empty(&logs->read_queue));
