@@ -22,12 +22,15 @@ struct seal {
     struct disk_path producers;
     int64_t next_base;
     bool skip;
+    bool create; /* The segment is empty and has no file: the log's offsets jumped. */
 };
 
 /* Until the log has created its directory, one of that name may belong to a deleted topic. */
 static void seal_begin(struct log_work *work)
 {
-    container_of(work, struct seal, work)->skip = !work->log->has_folder;
+    struct seal *seal = container_of(work, struct seal, work);
+    seal->skip = !work->log->has_folder;
+    seal->create = seal->segment->size_bytes == 0 && !seal->segment->made;
 }
 
 static int64_t seal_run(struct io *io, void *argument)
@@ -35,7 +38,8 @@ static int64_t seal_run(struct io *io, void *argument)
     struct seal *seal = argument;
     const struct segment *segment = seal->segment;
     if (seal->skip) return -ECANCELED;
-    int error = index_store(io, seal->offsets.text, &segment->offsets);
+    int error = seal->create ? segment_create_empty(io, segment->log, segment->base) : 0;
+    if (error == 0) error = index_store(io, seal->offsets.text, &segment->offsets);
     if (error == 0) error = index_store(io, seal->times.text, &segment->times);
     if (error == 0 && segment->txns.count > 0)
         error = index_store(io, seal->txns.text, &segment->txns);
@@ -55,6 +59,7 @@ static void seal_finish(struct log_work *work, int64_t result)
     struct logs *logs = log->logs;
     segment->sealing = false;
     if (result == 0) {
+        segment->made |= seal->create;
         segment->sealed = true;
         segment->offsets.stored = segment->offsets.count;
         segment->times.stored = segment->times.count;
@@ -92,17 +97,16 @@ static struct seal *seal_new(struct log *log, struct segment *segment, int64_t n
     return seal;
 }
 
-int log_seal_again(struct log *log, uint32_t at)
+void log_seal_remaining(struct log *log)
 {
-    struct segment *segment = log->segments[at];
-    assert(at + 1 < log->segment_count);
-    assert(!segment->sealed);
-    if (segment->sealing || log->directory->error != 0) return LOG_OK;
-    struct seal *seal = seal_new(log, segment, log->segments[at + 1]->base);
-    if (seal == NULL) return LOG_E_MEMORY;
-    segment->sealing = true;
-    log_work_add(log, &seal->work);
-    return LOG_OK;
+    for (uint32_t i = 0; i + 1 < log->segment_count && log->directory->error == 0; i++) {
+        struct segment *segment = log->segments[i];
+        if (segment->sealed || segment->sealing) continue;
+        struct seal *seal = seal_new(log, segment, log->segments[i + 1]->base);
+        if (seal == NULL) return;
+        segment->sealing = true;
+        log_work_add(log, &seal->work);
+    }
 }
 
 /* ---- rolling --------------------------------------------------------------------------------- */
@@ -212,6 +216,7 @@ static void make_finish(struct log_work *work, int64_t result)
         log->metadata_file = make->file; /* The next commit makes it durable. */
         if (log->directory->error != 0) log_metadata_close(log);
         log_names_dirty(log);
+        if (log->state == LOG_READY || log->state == LOG_CHANGING) log_seal_remaining(log);
         log_writes_submit(log);
     } else { /* On a full disk the ballast submits the write again. */
         log_error(log, result, "create", NULL);

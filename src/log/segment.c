@@ -90,6 +90,13 @@ struct disk_path segment_path(const struct segment *segment)
     return log_path(segment->log, segment_file_name(segment->base, ".log").text);
 }
 
+int segment_create_empty(struct io *io, const struct log *log, int64_t base)
+{
+    struct disk_path path = log_path(log, segment_file_name(base, ".log").text);
+    int error = disk_write_synced(io, path.text, VIEW_EMPTY);
+    return error < 0 ? error : io_disk_sync_dir(io, log_folder(log).text);
+}
+
 int segment_file_now(struct segment *segment, bool create)
 {
     if (segment->file != NULL) {

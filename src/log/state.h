@@ -452,6 +452,9 @@ MUST_USE struct segment *segment_new(struct mem *mem, struct log *log, int64_t b
 void segment_free(struct mem *mem, struct segment *segment); /* Also drops its file. */
 MUST_USE bool segment_push(struct mem *mem, struct log *log, struct segment *segment);
 struct disk_path segment_path(const struct segment *segment); /* Of its .log file. */
+/* Create the .log file of a segment that nothing writes to, and sync its name. 0 or -errno. Blocks.
+ */
+MUST_USE int segment_create_empty(struct io *io, const struct log *log, int64_t base);
 /* Open the segment's file. LOG_OK, LOG_E_MEMORY, -errno, or LOG_LATER: jobs hold the whole file
  * cache, and LOG_EVENT_READY follows. */
 MUST_USE int segment_file(struct segment *segment, bool create);
@@ -581,8 +584,8 @@ MUST_USE int log_times_load(struct log *log); /* Know the largest timestamp of e
 
 /* roll.c */
 MUST_USE int log_roll_to(struct log *log, int64_t base);
-MUST_USE int log_seal_again(struct log *log, uint32_t at); /* A segment whose sealing failed. */
-void log_make_start(struct log *log);                      /* The folder and partition.metadata. */
+void log_seal_remaining(struct log *log); /* Segments whose sealing failed or was skipped. */
+void log_make_start(struct log *log);     /* The folder and partition.metadata. */
 #define LOG_METADATA_BYTES 64u
 uint32_t log_metadata_print(struct uuid topic_id, char text[LOG_METADATA_BYTES]); /* Its size. */
 

@@ -94,8 +94,7 @@ static void flush_log(struct log *log)
     int32_t latest = epochs_latest(&log->epochs);
     bool used = latest >= 0 && log->epochs.entries[log->epochs.count - 1].start < log->end;
     if (log->epochs.dirty && used) log_epochs_flush(log);
-    for (uint32_t i = 0; i + 1 < log->segment_count; i++)
-        if (!log->segments[i]->sealed && log_seal_again(log, i) != LOG_OK) break;
+    log_seal_remaining(log);
 }
 
 static void flush_visit(void *context, struct map_node *node)

@@ -156,6 +156,8 @@ static bool write_must_wait(const struct log_write *write)
     if (write->segment->made) return false;
     uint32_t at = log_segment_floor(log, write->segment->base);
     assert(log->segments[at] == write->segment);
+    while (at > 0 && log->segments[at - 1]->size_bytes == 0)
+        at--;
     return at > 0 && log->segments[at - 1]->durable_bytes < log->segments[at - 1]->size_bytes;
 }
 
