@@ -65,6 +65,7 @@ static void commit_segment(struct log_directory *directory, struct segment *segm
     segment->durable_bytes = segment->commit_bytes;
     segment->durable_end = segment->commit_end;
     commit_release(segment);
+    log_seal_if_synced(segment);
     if (segment->written_bytes > segment->durable_bytes)
         list_prepend(&directory->dirty, &segment->dirty);
     if (segment->durable_end > log->durable && !log->unsyncable) {

@@ -2,8 +2,9 @@
  *
  * Rolling makes no system call: the new file is created when its first bytes are written. *Sealing*
  * is the job that writes the old segment's indexes and the producers' snapshot at the new base, and
- * makes them durable. Until then the recovery point stays below the unsealed segment's end, so that
- * after a crash it is scanned and its indexes are made anew. */
+ * makes them durable; it ends when the segment's batches are durable too. Until then the recovery
+ * point stays below the unsealed segment's end, so that after a crash it is scanned and its indexes
+ * are made anew. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -51,25 +52,40 @@ static int64_t seal_run(struct io *io, void *argument)
     return error;
 }
 
+/* Retention and compaction take only sealed segments, so neither removes one that a write or a
+ * commit still needs. */
+void log_seal_if_synced(struct segment *segment)
+{
+    struct log *log = segment->log;
+    if (!segment->seal_awaits_sync) return;
+    if (segment->durable_bytes < segment->size_bytes) {
+        log->directory->commit_wanted = true;
+        return;
+    }
+    segment->seal_awaits_sync = segment->sealing = false;
+    segment->sealed = true;
+    list_append(&log->logs->indexed, &segment->indexed);
+    log->logs->indexed_bytes += look_bytes(segment);
+    look_trim(log->logs);
+    log_tell(log, LOG_EVENT_READY);
+}
+
 static void seal_finish(struct log_work *work, int64_t result)
 {
     struct seal *seal = container_of(work, struct seal, work);
     struct segment *segment = seal->segment;
     struct log *log = work->log;
     struct logs *logs = log->logs;
-    segment->sealing = false;
+    segment->sealing = segment->seal_awaits_sync = result == 0;
     if (result == 0) {
         segment->made |= seal->create;
-        segment->sealed = true;
         segment->offsets.stored = segment->offsets.count;
         segment->times.stored = segment->times.count;
         segment->txns.stored = segment->txns.count;
         if (seal->snapshot.bytes.size_bytes > 0)
             log->producers.snapshot_end = MAX(log->producers.snapshot_end, seal->next_base);
         log_names_dirty(log);
-        list_append(&logs->indexed, &segment->indexed);
-        logs->indexed_bytes += look_bytes(segment);
-        look_trim(logs);
+        log_seal_if_synced(segment);
     } else if (!seal->skip) { /* It stays unsealed; the next checkpoint tries again. */
         log_error(log, result, "write the indexes of", segment_path(segment).text);
     }

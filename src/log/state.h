@@ -77,8 +77,9 @@ struct segment {
     bool swapping;          /* A compaction replaces it: its files may not be opened by name. */
     bool index_bad;         /* Its index files do not bear out: to be made anew. */
     bool made;              /* Its file exists. */
-    bool sealed;            /* Not the last any more, and its indexes are in files, durable. */
+    bool sealed;            /* Not the last any more; its batches and index files are durable. */
     bool sealing;           /* A job reads its indexes: they do not change and are not unloaded. */
+    bool seal_awaits_sync;  /* `sealing` only until its last bytes are durable. */
 };
 
 /* ---- writes ---------------------------------------------------------------------------------- */
@@ -584,6 +585,7 @@ MUST_USE int log_times_load(struct log *log); /* Know the largest timestamp of e
 
 /* roll.c */
 MUST_USE int log_roll_to(struct log *log, int64_t base);
+void log_seal_if_synced(struct segment *segment); /* After its indexes or its bytes were synced. */
 void log_seal_remaining(struct log *log); /* Segments whose sealing failed or was skipped. */
 void log_make_start(struct log *log);     /* The folder and partition.metadata. */
 #define LOG_METADATA_BYTES 64u
