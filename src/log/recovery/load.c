@@ -262,8 +262,7 @@ static int load_state(struct load *load)
     epochs_cut_start(&log->epochs, log->start);
     if (load->recover_from == INT64_MAX) {
         error = load_producers_snapshot(load, log->end);
-        int64_t from = MAX(log->producers.offset_end, log->start);
-        if (error == 0) error = load_producers_replay(load, from, log->end);
+        if (error == 0) error = load_producers_replay(load, log->producers.offset_end, log->end);
     }
     log->producers.offset_end = log->end;
     if (load->recover_from == INT64_MAX)
