@@ -180,7 +180,7 @@ static int load_drop_snapshots(struct load *load)
         if ((at->kinds & LOAD_SNAPSHOT) == 0) continue;
         uint32_t floor = log_segment_floor(log, at->base);
         bool of_segment = floor != UINT32_MAX && log->segments[floor]->base == at->base;
-        bool keep = at->base <= load->end && (of_segment || others < most);
+        bool keep = floor != UINT32_MAX && at->base <= load->end && (of_segment || others < most);
         if (keep && !of_segment) others++;
         if (keep && at->base > log_active(log)->base) log_active(log)->resume_count++;
         if (keep) continue;

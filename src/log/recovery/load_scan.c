@@ -358,6 +358,7 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
     for (uint32_t i = load->base_count; i > 0; i--) {
         struct load_base *at = &load->bases[i - 1];
         if (at->base > at_most || (at->kinds & LOAD_SNAPSHOT) == 0) continue;
+        if (at->base < log->segments[0]->base) break; /* The batches that follow it are deleted. */
         struct segment_name name = segment_file_name(at->base, ".snapshot");
         struct disk_path path = log_path(log, name.text);
         load->path = path;
