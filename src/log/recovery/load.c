@@ -204,7 +204,9 @@ static int load_begin_at(struct load *load, int64_t base)
     }
     segment->created_wall_ms = segment->modified_wall_ms = load->wall_ms;
     load->end = base;
-    return 0;
+    if (!load->folder || base == 0) return 0;
+    segment->made = true; /* The checkpoint has no log start offset that equals a base offset. */
+    return segment_create_empty(load->io, log, base);
 }
 
 static int load_ends(struct load *load)
@@ -216,6 +218,7 @@ static int load_ends(struct load *load)
         error = load_drop_segments(load, 0);
         epochs_clear(&log->epochs);
         producers_clear(&log->producers, start);
+        log->producers.snapshot_end = -1;
     }
     if (error == 0 && log->segment_count == 0) error = load_begin_at(load, start);
     if (error < 0) return error;
@@ -260,7 +263,8 @@ static int load_state(struct load *load)
     if (error < 0) return error;
     epochs_cut_end(&log->epochs, log->end);
     epochs_cut_start(&log->epochs, log->start);
-    if (load->recover_from == INT64_MAX) {
+    if (load->recover_from == INT64_MAX || log->size_bytes == 0) {
+        producers_clear(&log->producers, 0);
         error = load_producers_snapshot(load, log->end);
         if (error == 0) error = load_producers_replay(load, log->producers.offset_end, log->end);
     }
