@@ -265,12 +265,12 @@ struct log_move {
     struct io_op op; /* A read, or a job. */
     bool busy;       /* That is in flight: the struct stays. */
     bool dropped;    /* And the move is over. */
+    bool resumed;    /* The future replica was found at startup. */
     bool skips;      /* Behind the copied end there are offsets but no batches. */
     struct log_range range;
     struct buf *buf; /* A slice that was read, or is being read. */
     struct iovec iov;
     int64_t pause_until_ms;   /* For the rate, or after something that may get better. */
-    int64_t cleaner_from;     /* What was compacted when the copy began; -1: not known. */
     uint32_t next_directory;  /* What was asked for meanwhile; LOG_DIRECTORY_ANY: nothing. */
     int64_t checkpoint_start; /* The future replica's log start offset that `barrier` covers. */
     uint64_t barrier;         /* Checkpoint barrier in the target directory; 0: none. */
@@ -279,6 +279,13 @@ struct log_move {
     struct sink epochs;
     struct move_paths *paths;
 };
+
+/* Whether a move has begun to copy the log. Compaction must then wait: it could remove a tombstone
+ * or a marker that is not copied yet, whose records are. */
+static inline bool log_is_being_copied(const struct log *log)
+{
+    return log->move != NULL && log->move->state != MOVE_OPENING;
+}
 
 /* ---- directories ----------------------------------------------------------------------------- */
 

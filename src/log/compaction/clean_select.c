@@ -56,7 +56,7 @@ static bool clean_eligible(const struct log *log)
     return log->configured && log->config.cleanup_compact && log->state == LOG_READY &&
            !log->unclean && log->cleaning == NULL && log->directory->error == 0 &&
            !log->directory->full && log->has_folder && log->change_task == NULL &&
-           !log->times_loading && !log->future && !log->frozen;
+           !log->times_loading && !log->future && !log_is_being_copied(log);
 }
 
 /* The dirtiest of the logs that are worth it; one whose timestamps are not known yet has them

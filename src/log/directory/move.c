@@ -4,9 +4,9 @@
  *
  * OPENING  the copy, a log of its own in the target (FOLDER.UUID-future), is made or recovered.
  * COPYING  what is durable in the log is read a slice at a time and appended to the copy as a
- *          follower would; the copy's start follows the log's. Appends, reads, retention and
- *          compaction of the log go on.
- * FROZEN   the copy has all that was durable: no more appends, retention, compaction. What is on
+ *          follower would; the copy's start follows the log's. Appends, reads and retention of
+ *          the log go on; compaction waits.
+ * FROZEN   the copy has all that was durable: no more appends or retention. What is on
  *          its way becomes durable and is copied; then the copy is made whole (move_swap.c).
  * TELLING  the owner has the new directory recorded in the metadata.
  * GOING    no reads either: the folders are renamed, the log's segments are the copy's now.
@@ -14,8 +14,8 @@
  * Only durable bytes are copied: whatever a power cut takes from the log, the copy has no other
  * bytes at the same offsets. So a copy that is found at a start is gone on with. The log is the
  * truth until the rename: the copy alone counts only where the metadata names its directory, and
- * that is written while the log is frozen and both are the same. A log that ended below its copy
- * (it was cut) has its copy made anew. */
+ * that is written while the log is frozen and both are the same. A log that may have been
+ * truncated or compacted since has its copy made anew. */
 #include <errno.h>
 
 #include "log/state.h"
@@ -105,7 +105,6 @@ static struct log_move *move_new(struct log *log, struct log *future)
     move->log = log;
     move->future = future;
     move->next_directory = LOG_DIRECTORY_ANY;
-    move->cleaner_from = -1;
     sink_init(&move->epochs, logs->mem, UINT32_MAX);
     list_init(&move->link);
     list_append(&logs->moves, &move->link);
@@ -134,7 +133,6 @@ static struct log_move *move_begin(struct log *log, struct log_directory *direct
         if (future != NULL) logs_delete(log->logs, future, NULL);
         return NULL;
     }
-    move->cleaner_from = log->checkpoint_cleaner;
     return move;
 }
 
@@ -181,6 +179,7 @@ void log_move_resume(struct log *log, struct log *future)
         return;
     }
     if (future->state != LOG_CLOSED || move_new(log, future) == NULL) return;
+    log->move->resumed = true;
     log_recover_later(future);
     move_tell(log, LOG_MOVE_BEGUN, future->directory->index);
 }
@@ -267,9 +266,26 @@ static void move_anew(struct log_move *move)
     }
     future->config = move->log->config;
     move->future = future;
-    move->cleaner_from = move->log->checkpoint_cleaner;
     future->move_target = true;
     move->state = MOVE_OPENING;
+    move->resumed = false;
+    move->checkpoint_start = 0;
+    move->barrier = 0;
+}
+
+static bool move_is_compacted(const struct log *log, int64_t offset)
+{
+    return log->config.cleanup_compact || log->checkpoint_cleaner > offset;
+}
+
+/* May a copy from before the restart be continued? The log may have been truncated or compacted
+ * since its move failed. Equal leader epochs at one offset mean equal records up to it. */
+static bool move_can_resume(const struct log *log, const struct log *future)
+{
+    int64_t last = future->end - 1;
+    if (future->size_bytes == 0 || future->start > log->start) return false;
+    if (last < log->start || last >= log->durable || move_is_compacted(log, last)) return false;
+    return log_epoch_at(future, last) == log_epoch_at(log, last);
 }
 
 static void move_open(struct log_move *move)
@@ -289,7 +305,8 @@ static void move_open(struct log_move *move)
     if (future->state == LOG_CLOSED && future->checkpoint_start < 0 && !future->recover)
         future->checkpoint_start = log->segments[0]->base;
     result = log_open(future);
-    if (result == LOG_E_DAMAGED || (result == LOG_OK && future->end > log->durable)) {
+    bool stale = result == LOG_OK && move->resumed && !move_can_resume(log, future);
+    if (result == LOG_E_DAMAGED || stale) {
         move_anew(move);
         return;
     }
@@ -496,6 +513,7 @@ static void move_copy(struct log_move *move)
         return;
     }
     if (log->state == LOG_CHANGING) return; /* Being cut: log_move_abort() has been called. */
+    if (log->cleaning != NULL) return;      /* It stops after its current step. */
     if (move->buf != NULL) {
         move_append(move);
         return;

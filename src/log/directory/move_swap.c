@@ -213,8 +213,6 @@ static void swap_take(struct log_move *move)
     log->epochs_flushed_end = log->end;
     log->producers.snapshot_end = log->end;
     log->aside_id = io_random_uuid(logs->io); /* It may come back while the old folder is there. */
-    log->checkpoint_cleaner =
-        move->cleaner_from < 0 ? -1 : MIN(move->cleaner_from, log->checkpoint_cleaner);
     logs->starts_moved = logs->watermarks_moved = logs->cleaner_moved = true;
     logs->recovery_moved = true;
     map_remove(&logs->map, &future->node);
