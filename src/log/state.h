@@ -270,7 +270,9 @@ struct log_move {
     struct log_range range;
     struct buf *buf; /* A slice that was read, or is being read. */
     struct iovec iov;
-    int64_t pause_until_ms;   /* For the rate, or after something that may get better. */
+    int64_t pause_until_ms;   /* After something that may get better. */
+    int64_t read_ms;          /* Monotonic: when the last throttled slice was read, */
+    uint32_t read_bytes;      /* and its size; 0: the throttle allows the next one. */
     uint32_t next_directory;  /* What was asked for meanwhile; LOG_DIRECTORY_ANY: nothing. */
     int64_t checkpoint_start; /* The future replica's log start offset that `barrier` covers. */
     uint64_t barrier;         /* Checkpoint barrier in the target directory; 0: none. */

@@ -21,10 +21,11 @@
 #include "log/state.h"
 #include "sys/say.h"
 
-#define MOVE_SLICE_BYTES (1024u * 1024u)
-#define MOVE_SLICE_MIN   (16u * 1024u)
-#define MOVE_AGAIN_MS    10   /* After what a turn or two will change. */
-#define MOVE_PAUSE_MS    1000 /* After what may get better: a full disk, no memory. */
+#define MOVE_SLICE_BYTES   (1024u * 1024u)
+#define MOVE_SLICE_MIN     (16u * 1024u)
+#define MOVE_AGAIN_MS      10   /* After what a turn or two will change. */
+#define MOVE_RATE_CHECK_MS 100  /* A changed throttle takes effect within this time. */
+#define MOVE_PAUSE_MS      1000 /* After what may get better: a full disk, no memory. */
 
 /* ---- the struct ------------------------------------------------------------------------------ */
 
@@ -375,14 +376,23 @@ static void move_read_done(struct io_op *op)
                   op->result < 0 ? say_errno((int)op->result) : "a segment file is truncated");
 }
 
-static uint32_t move_slice(const struct log_move *move, int64_t *rate)
+static int64_t move_rate(const struct log_move *move)
 {
-    const struct logs_moves *mover = move->log->logs->mover;
+    const struct logs_moves *mover = move->logs->mover;
+    if (mover == NULL || mover->bytes_per_second == NULL) return INT64_MAX;
+    return MAX(mover->bytes_per_second(mover->context), 1);
+}
+
+/* When the last slice is paid for at the current rate. */
+static int64_t move_throttled_until_ms(const struct log_move *move)
+{
+    return move->read_ms + (int64_t)move->read_bytes * 1000 / move_rate(move);
+}
+
+static uint32_t move_slice(const struct log_move *move)
+{
     uint32_t bytes = MIN(MOVE_SLICE_BYTES, move->log->config.segment_bytes);
-    *rate = mover == NULL || mover->bytes_per_second == NULL
-                ? INT64_MAX
-                : MAX(mover->bytes_per_second(mover->context), 1);
-    return (uint32_t)MIN((int64_t)bytes, MAX(*rate / 10, (int64_t)MOVE_SLICE_MIN));
+    return (uint32_t)MIN((int64_t)bytes, MAX(move_rate(move) / 10, (int64_t)MOVE_SLICE_MIN));
 }
 
 /* dohle.disk.max.bytes counts the copy, too: it waits until there is room. */
@@ -396,8 +406,7 @@ static bool move_has_room(const struct log_move *move, uint32_t bytes)
 static int move_read(struct log_move *move)
 {
     struct log *log = move->log;
-    int64_t rate;
-    uint32_t slice = move_slice(move, &rate);
+    uint32_t slice = move_slice(move);
     if (!move_has_room(move, slice)) return LOG_E_FULL;
     struct log_read read = {MAX(move->future->end, log->start), log->durable, slice, true};
     int result = log_read(log, &read, &move->range);
@@ -416,9 +425,8 @@ static int move_read(struct log_move *move)
     move->busy = true;
     log->logs->in_flight++;
     io_read(log->logs->io, &move->op, move->range.file, &move->iov, 1, move->range.at_bytes);
-    if (rate < INT64_MAX / 1000 &&
-        !log->frozen) /* What it takes at this rate comes before the next. */
-        move_pause(move, (int64_t)move->range.size_bytes * 1000 / rate);
+    move->read_ms = io_now_ms(log->logs->io);
+    move->read_bytes = log->frozen ? 0 : move->range.size_bytes;
     return LOG_OK;
 }
 
@@ -569,6 +577,9 @@ int64_t logs_moves_turn(struct logs *logs, int64_t now_ms)
         return INT64_MAX;
     }
     if (move->pause_until_ms > now_ms) return move->pause_until_ms;
+    int64_t until_ms = move_throttled_until_ms(move);
+    if (until_ms > now_ms) return MIN(until_ms, now_ms + MOVE_RATE_CHECK_MS);
+    move->read_bytes = 0;
     move_step(move);
     if (list_empty(&logs->moves)) return INT64_MAX;
     const struct log_move *next = container_of(logs->moves.next, struct log_move, link);
