@@ -274,6 +274,7 @@ static void append_apply(struct append *append, struct log_write *write)
         log_hint_add(log, &hint);
     }
     active->size_bytes += append->size_bytes;
+    active->modified_wall_ms = io_wall_ms(log->logs->io);
     log->size_bytes += append->size_bytes;
     log->logs->space_used += append->size_bytes;
     log->directory->unsynced_bytes += append->size_bytes;

@@ -277,6 +277,7 @@ static void abandon_directory(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
     log_removal_free(directory);
+    log_outdated_free(directory);
     log_missing_free(directory);
     log_checkpoint_free(directory);
     struct log_commit *commit = &directory->commit;

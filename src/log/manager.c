@@ -250,6 +250,10 @@ static bool list_name(void *context, const char *name)
         listing->result = LOGS_E_MEMORY;
         return false;
     }
+    if (folder.kind == NAMES_STRAY && !log_outdated_add(directory, name)) {
+        listing->result = LOGS_E_MEMORY;
+        return false;
+    }
     if (!parts_first(logs) && !replica) return true;
     switch (folder.kind) {
     case NAMES_PARTITION:
@@ -389,6 +393,7 @@ static void open_directory(struct logs *logs, uint32_t index, const char *path)
     log_missing_init(directory);
     struct list *const lists[] = {&directory->dirty,
                                   &directory->names,
+                                  &directory->outdated,
                                   &directory->removals.delayed,
                                   &directory->removals.emptied,
                                   &directory->commit.segments,

@@ -286,6 +286,8 @@ bool log_put_aside_doom(const struct log *log, const struct log_put_aside *aside
     bool stray = aside->stand_in.text[0] != '\0';
     const char *name = strrchr(stray ? aside->stand_in.text : aside->to.text, '/') + 1;
     int64_t delay_ms = stray ? 0 : log->config.file_delete_delay_ms;
+    /* Without memory, the next start finds it. */
+    if (stray) (void)!log_outdated_add(log->directory, strrchr(aside->to.text, '/') + 1);
     (void)log_missing_removed(log->directory, log->topic, log->partition);
     return log_removal_add(log->directory, name, io_now_ms(log->logs->io) + delay_ms);
 }
@@ -294,11 +296,15 @@ struct gone {
     struct log_work work;
     struct log_put_aside aside;
     bool rename;
+    bool started; /* A repeated job keeps the name that it chose. */
 };
 
 static int64_t gone_run(struct io *io, void *argument)
 {
     struct gone *gone = argument;
+    if (gone->rename && !gone->started && log_outdated_lacks_room(io, gone->work.log))
+        log_put_aside_fill(&gone->aside, gone->work.log, false);
+    gone->started = true;
     return gone->rename ? log_put_aside_run(io, &gone->aside) : 0;
 }
 

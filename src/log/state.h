@@ -12,6 +12,7 @@
 #include "log/commit.h"
 #include "log/directory/checkpointer.h"
 #include "log/directory/missing.h"
+#include "log/directory/outdated.h"
 #include "log/directory/removal.h"
 #include "log/disk.h"
 #include "log/epochs.h"
@@ -230,6 +231,7 @@ struct log {
     struct log_task *change_task;  /* Being truncated or restarted; or NULL. */
     uint64_t change_barrier;       /* The checkpoint barrier that `change_task` waits for, or 0. */
     int64_t lost_end;              /* The end of synced records that a load found missing, or 0. */
+    int64_t keep_deletions_ms;     /* See log_keep_deletions(). */
     int64_t recovery_cap;          /* The recovery point is told no higher. */
     struct list gone;              /* On logs->gone. */
     struct log_task *gone_task;    /* Who waits for the deletion; or NULL. */
@@ -356,6 +358,7 @@ struct log_directory {
     uint32_t others_clean; /* and have closed it cleanly. */
     bool closed;           /* Not of the first part: by logs_close_part(), cleanly. */
     struct log_removals removals;
+    struct list outdated; /* See directory/outdated.h. */
 };
 
 struct logs {

@@ -122,6 +122,7 @@ static void add_partition(struct fetch_request *request,
     struct fetch_request_fetch_topic *topics = request->topics.items;
     int64_t end = log_end_assigned(replica->log);
     assert(replica_stored_end(replica) == end);
+    end = MIN(end, follower->verified_end);
     follower->fetch_offset = MAX(end, follower->min_offset);
     wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, part);
     part->partition = replica->partition;
@@ -191,6 +192,7 @@ static const void *build_fetch(struct net_call *call, int16_t version, struct ar
     while (!list_empty(&fetcher->syncing))
         list_remove(fetcher->syncing.next);
     fetcher->long_poll = request->max_wait_ms > 0;
+    fetcher->sent_ms = io_now_ms(node->io);
     fetcher->interrupted = false;
     fetcher->interrupt_ms = INT64_MAX;
     fetcher->received_bytes = net_client_status(fetcher->client).received_bytes;

@@ -1,6 +1,9 @@
 /* follower.c - the states of one followed partition; the diagram is in follower_inside.h. */
 #include "broker/follower/follower_inside.h"
+#include "broker/follower/verify.h"
 #include "broker/replica/placed.h"
+#include "broker/replica/recopy.h"
+#include "log/compaction/deletions.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -14,6 +17,7 @@ struct truncation {
     struct log_task task;
     struct mem *mem;
     struct follower *follower; /* NULL once it has stopped. */
+    bool restarts;
 };
 
 static void enter(struct follower *follower, enum follower_state state)
@@ -107,6 +111,7 @@ static void adopt_offsets(const struct follower *follower)
     struct log *log = follower->wait.replica->log;
     int64_t high_watermark =
         MIN(follower->high_watermark, replica_stored_end(follower->wait.replica));
+    high_watermark = MIN(high_watermark, follower->verified_end);
     if (high_watermark > log_high_watermark(log)) {
         log_set_high_watermark(log, high_watermark);
         log_nudge(log);
@@ -115,13 +120,33 @@ static void adopt_offsets(const struct follower *follower)
     if (start > log_start(log)) (void)!log_delete_records(log, start);
 }
 
+/* A candidate needs no verification: the high watermark has waited for it, so nothing that it lacks
+ * has been compacted or deleted. */
+static void update_verified_end(struct follower *follower)
+{
+    struct replica *replica = follower->wait.replica;
+    int64_t end = log_end_assigned(replica->log);
+    if (!follower->opened) {
+        bool trusted = replica_is_candidate(replica) ||
+                       log_epoch_at(replica->log, end - 1) == follower->leader_epoch;
+        follower->verified_end = trusted ? end : log_high_watermark(replica->log);
+        follower->opened = true;
+        replica->catch_up.continuous = false;
+        replica->catch_up.empty &= log_size_bytes(replica->log) == 0; /* It may have led since. */
+    }
+    if (follower->verified_end < end) return;
+    follower->verified_end = FOLLOWER_VERIFIED;
+    follower->start_unverified = false;
+}
+
 void follower_resume(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
-    if (!log_is_ready(replica->log)) {
+    if (!log_is_ready(replica->log) || replica->outdated) {
         enter(follower, FOLLOWER_LOADING);
         return;
     }
+    update_verified_end(follower);
     adopt_offsets(follower);
     if (replica_stored_end(replica) < log_end_assigned(replica->log)) {
         enter(follower, FOLLOWER_SYNCING);
@@ -187,6 +212,8 @@ static void truncated(struct log_task *task)
     struct truncation *truncation = container_of(task, struct truncation, task);
     struct follower *follower = truncation->follower;
     if (follower != NULL) follower->truncation = NULL;
+    if (follower != NULL && task->result == LOG_OK && truncation->restarts)
+        follower->wait.replica->catch_up.empty = true;
     if (follower != NULL && task->result != LOG_OK)
         follower_fail(follower, log_problem(task->result));
     mem_put(truncation->mem, truncation, sizeof(*truncation));
@@ -213,14 +240,40 @@ static void change_log(struct follower *follower,
         change == log_truncate ? "truncating to" : "restarting at", (long long)offset,
         follower->fetcher->leader, (long long)log_end_assigned(replica->log),
         loses ? ", and committed records are lost, as after an unclean leader election" : "");
-    *truncation =
-        (struct truncation){.task.done = truncated, .mem = node->mem, .follower = follower};
+    *truncation = (struct truncation){.task.done = truncated,
+                                      .mem = node->mem,
+                                      .follower = follower,
+                                      .restarts = change == log_restart};
     follower->truncation = truncation;
     follower->min_offset = follower->high_watermark = follower->log_start = 0;
     follower->fetcher->session_stale = true; /* Or the leader would not send its offsets again. */
     follower->fetcher->all->truncations++;
     enter(follower, FOLLOWER_LOADING);
     change(replica->log, offset, &truncation->task);
+}
+
+static void recopy(struct follower *follower, const char *reason)
+{
+    struct replica *replica = follower->wait.replica;
+    struct view topic = log_topic(replica->log);
+    say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
+        "partition %.*s-%d: fetching the whole log again from broker %d: %s", (int)topic.size,
+        (const char *)topic.data, replica->partition, follower->fetcher->leader, reason);
+    enter(follower, FOLLOWER_LOADING);
+    replica_recopy(replica);
+}
+
+static void truncate_to(struct follower *follower, int64_t offset)
+{
+    struct replica *replica = follower->wait.replica;
+    if (offset < log_high_watermark(replica->log) && log_config_of(replica->log)->cleanup_compact &&
+        !replica_is_candidate(replica))
+        recopy(follower, "an unclean leader election has removed committed records, and compaction "
+                         "may have removed the older values of their keys");
+    else if (follower->start_unverified && offset <= follower->verified_end)
+        change_log(follower, log_restart, offset); /* The producer state may be wrong too. */
+    else
+        change_log(follower, log_truncate, offset);
 }
 
 /* The logs agree at most up to where the leader's epoch ends in either of them. The next fetch
@@ -232,7 +285,7 @@ static void diverged(struct follower *follower,
     int64_t own_end = log_epoch_end(log, leader->epoch).end;
     int64_t offset = own_end < 0 ? leader->end_offset : MIN(own_end, leader->end_offset);
     if (offset >= 0 && offset < log_end_assigned(log))
-        change_log(follower, log_truncate, offset);
+        truncate_to(follower, offset);
     else
         follower_fail(follower, "the leader sent an invalid diverging epoch");
 }
@@ -241,17 +294,82 @@ void follower_listed(struct follower *follower, int64_t offset)
 {
     int64_t end = log_end_assigned(follower->wait.replica->log);
     assert(follower->state == FOLLOWER_FIND_START || follower->state == FOLLOWER_FIND_END);
-    if (follower->state == FOLLOWER_FIND_START && offset > end)
-        change_log(follower, log_restart, offset);
-    else if (follower->state == FOLLOWER_FIND_START)
+    if (follower->state == FOLLOWER_FIND_END) {
+        if (offset >= 0 && offset < end)
+            truncate_to(follower, offset);
+        else
+            follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
+    } else if (offset <= MIN(end, follower->verified_end)) {
         enter(follower, FOLLOWER_FIND_END);
-    else if (offset >= 0 && offset < end)
-        change_log(follower, log_truncate, offset);
-    else
-        follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
+    } else if (offset >= end) {
+        change_log(follower, log_restart, offset);
+    } else {
+        follower->verified_end = offset;
+        follower->start_unverified = true;
+        follower_resume(follower);
+    }
 }
 
 /* ---- fetched records ------------------------------------------------------------------------- */
+
+/* A fetch session repeats no offsets, so each response's must be kept. */
+static void note_offsets(struct follower *follower,
+                         const struct fetch_response_partition_data *data)
+{
+    struct replica *replica = follower->wait.replica;
+    int64_t end = log_end_assigned(replica->log);
+    follower->problem = NULL;
+    follower->high_watermark = data->high_watermark;
+    follower->log_start = data->log_start_offset;
+    if (follower->verified_end >= end) follower->lag = MAX(data->high_watermark, end) - end;
+    if (follower->lag == 0) replica->catch_up.continuous = false;
+}
+
+/* Above the leader's high watermark, no further response may come. */
+static void verify(struct follower *follower, const struct fetch_response_partition_data *data)
+{
+    struct replica *replica = follower->wait.replica;
+    struct verify_result result = verify_tail(replica->log, follower->verified_end, data->records);
+    throttle_record(replica, THROTTLE_FOLLOWER, data->records.size, is_in_sync(follower));
+    follower->fetcher->all->fetched_bytes += data->records.size;
+    follower->start_unverified &= result.end == follower->verified_end;
+    follower->verified_end = result.end;
+    note_offsets(follower, data);
+    if (result.end < log_end_assigned(replica->log) &&
+        (result.differs || result.end >= data->high_watermark))
+        truncate_to(follower, result.end);
+    else
+        follower_resume(follower);
+}
+
+/* False: the records must not be appended to this log, and the follower has left READY. */
+static bool has_all_deletions(struct follower *follower,
+                              const struct fetch_response_partition_data *data)
+{
+    struct replica *replica = follower->wait.replica;
+    struct catch_up_limits limits = recopy_limits(replica);
+    int64_t now_ms = io_now_ms(replica->node->io);
+    int64_t end = log_end_assigned(replica->log);
+    replica->catch_up.empty |= end == 0;
+    catch_up_received(&replica->catch_up, limits, follower->fetcher->sent_ms, now_ms);
+    if (data->high_watermark <= end && replica_is_candidate(replica)) return true;
+    if (catch_up_is_recent(&replica->catch_up, limits, now_ms)) return true;
+    if (!verify_has_gap(follower->fetch_offset, data->records)) return true;
+    int64_t written_ms;
+    int result = log_last_write(replica->log, &written_ms);
+    if (result == LOG_OK && written_ms >= 0 &&
+        catch_up_age_is_safe(limits, io_wall_ms(replica->node->io) - written_ms))
+        return true;
+    if (result != LOG_OK)
+        follower_fail(follower, log_problem(result));
+    else if (replica_is_candidate(replica))
+        follower_fail(follower,
+                      "it is behind the leader, but its metadata has it in the ISR or ELR");
+    else
+        recopy(follower, "tombstones and transaction markers may have expired while this replica "
+                         "was behind (delete.retention.ms)");
+    return false;
+}
 
 /* False: nothing was appended, and the follower has left READY. */
 static bool append(struct follower *follower, struct view records, struct buf *buf)
@@ -272,6 +390,7 @@ static bool append(struct follower *follower, struct view records, struct buf *b
     follower->fetcher->all->fetched_bytes += records.size;
     list_remove(&follower->member);
     list_append(&follower->fetcher->members, &follower->member);
+    replica->catch_up.empty &= result != LOG_OK || log_size_bytes(replica->log) == 0;
     if (result == LOG_OK && appended.offset_end > follower->fetch_offset) return true;
     int64_t base = result == LOG_E_ORDER ? (int64_t)load_be64(records.data) : -1;
     /* DeleteRecords can put the leader's log start offset inside a batch. */
@@ -291,7 +410,8 @@ void follower_fetched(struct follower *follower,
                       struct buf *buf)
 {
     struct log *log = follower->wait.replica->log;
-    assert(follower->state == FOLLOWER_READY && follower->fetch_offset >= log_end_assigned(log));
+    assert(follower->state == FOLLOWER_READY);
+    assert(follower->fetch_offset >= MIN(log_end_assigned(log), follower->verified_end));
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
         enter(follower, FOLLOWER_FIND_START);
         return;
@@ -304,11 +424,14 @@ void follower_fetched(struct follower *follower,
         diverged(follower, &data->diverging_epoch);
         return;
     }
-    if (data->records.size > 0 && !append(follower, data->records, buf)) return;
-    follower->problem = NULL;
-    follower->lag = MAX(data->high_watermark, log_end_assigned(log)) - log_end_assigned(log);
-    follower->high_watermark = data->high_watermark;
-    follower->log_start = data->log_start_offset;
+    if (follower->verified_end != FOLLOWER_VERIFIED) {
+        verify(follower, data);
+        return;
+    }
+    if (data->records.size > 0 &&
+        !(has_all_deletions(follower, data) && append(follower, data->records, buf)))
+        return;
+    note_offsets(follower, data);
     if (data->records.size > 0 || !follower->wait.replica->caught_up)
         follower_resume(follower);
     else

@@ -5,13 +5,19 @@
  *                            `----error, throttle--> DELAYED -> SYNCING
  *
  * The fetch offset tells the leader what this replica has stored, so only READY partitions are in
- * a request's session. A follower lives for one leader epoch. */
+ * a request's session. A follower lives for one leader epoch.
+ *
+ * A replica that starts to follow outside the ISR and ELR first verifies its log: it fetches from
+ * its high watermark and compares the batches (verify.h) instead of appending them. It never
+ * truncates below an offset that it has fetched at, with which the leader may add it to the ISR. */
 #pragma once
 
 #include "broker/broker.h"
 #include "broker/follower/followers.h"
 #include "gen/fetch_response.h"
 #include "net/client.h"
+
+#define FOLLOWER_VERIFIED INT64_MAX
 
 enum follower_state {
     FOLLOWER_LOADING, /* The log is being opened or truncated, or has failed. */
@@ -32,10 +38,13 @@ struct follower {
     enum follower_state state;
     int32_t leader_epoch;
     bool in_session;
-    bool listing;         /* It is in fetcher.listing. */
-    bool warned;          /* About the current run of failures. */
-    int64_t fetch_offset; /* As last sent. */
-    int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
+    bool listing;          /* It is in fetcher.listing. */
+    bool warned;           /* About the current run of failures. */
+    bool opened;           /* `verified_end` is set. */
+    bool start_unverified; /* The leader has deleted records that were still to be verified. */
+    int64_t verified_end;  /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
+    int64_t fetch_offset;  /* As last sent. */
+    int64_t min_offset;    /* The leader's log start offset, if that is inside the first batch. */
     int64_t high_watermark, log_start; /* The leader's, as of the last response that matched. */
     int64_t lag;
     int64_t retry_ms, backoff_ms;
@@ -62,6 +71,7 @@ struct fetcher {
     bool long_poll;                    /* The leader may hold the request in flight. */
     bool interrupted;                  /* The last long poll was cancelled. */
     uint64_t received_bytes;           /* The client's total when the request was sent. */
+    int64_t sent_ms;                   /* When the last Fetch was built. */
     int64_t send_ms;                   /* No request is sent earlier. */
     int64_t sync_until_ms;             /* End of the wait for `syncing`. */
     int64_t retry_ms;                  /* The earliest of `delayed`; INT64_MAX: none. */

@@ -100,6 +100,8 @@ bool follower_status(const struct replica *replica, struct follower_status *out)
     if (follower == NULL) return false;
     *out =
         (struct follower_status){activities[follower->state], problem_of(follower), follower->lag};
+    if (follower->state == FOLLOWER_READY && follower->verified_end != FOLLOWER_VERIFIED)
+        out->activity = "comparing its log with the leader's";
     if (out->problem != NULL) out->activity = "retrying";
     return true;
 }

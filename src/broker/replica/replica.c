@@ -4,8 +4,10 @@
 #include "broker/broker.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/placed.h"
+#include "broker/replica/recopy.h"
 #include "broker/replica/repair.h"
 #include "broker/shard/shards.h"
+#include "log/directory/outdated.h"
 
 /* Costs in slice units (net/slice.h). */
 #define CONFIG_LOOKUP_UNITS 15u
@@ -157,6 +159,7 @@ enum partition_fetched replica_fetched(struct replica *replica, const struct par
         log_set_high_watermark(replica->log, partition_high_watermark(replica->state));
     if (result == PARTITION_HW_ROSE || result == PARTITION_MOVED) log_nudge(replica->log);
     isr_schedule(replica);
+    recopy_protect(replica);
     return result;
 }
 
@@ -170,6 +173,14 @@ const struct image_partition *replica_metadata(const struct replica *replica)
 {
     const struct image_topic *topic = image_topic_by_id(replica->node->image, replica->topic_id);
     return topic == NULL ? NULL : image_partition(topic, replica->partition);
+}
+
+bool replica_is_candidate(const struct replica *replica)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    int32_t id = replica->node->options.node_id;
+    return state != NULL && (image_ids_have(image_list(state, IMAGE_ISR), id) ||
+                             image_ids_have(image_list(state, IMAGE_ELR), id));
 }
 
 bool replicas_registered(struct node *node)
@@ -347,6 +358,7 @@ static bool replica_take_role(struct replica *replica)
         replica->began = true;
     }
     replica->current = true;
+    recopy_protect(replica);
     replica_advance(replica);
     isr_note_recovered(replica);
     return true;
@@ -359,6 +371,12 @@ static void replica_review_soon(struct replica *replica)
     list_append(&replica->node->replicas->to_review, &replica->review);
 }
 
+void replica_recopy(struct replica *replica)
+{
+    replica->outdated = true;
+    replica_review_soon(replica);
+}
+
 /* Leadership ends at once, even if the next role must wait for the log or for memory. */
 static void replica_update(struct replica *replica, const struct image_partition *state)
 {
@@ -367,6 +385,7 @@ static void replica_update(struct replica *replica, const struct image_partition
     if (state->leader_epoch > partition_leader_epoch(replica->state)) {
         partition_resign(replica->state);
         replica->began = false;
+        replica->outdated = false; /* The next leader decides it again. */
     }
     if (replica->began) isr_report(replica, state);
     replica_review_soon(replica);
@@ -561,7 +580,7 @@ static int64_t replicas_create_some(struct node *node)
     return INT64_MAX;
 }
 
-/* Set a damaged replica's files aside and start again with an empty log. */
+/* Set a damaged or outdated replica's files aside and start again with an empty log. */
 static void replica_replace(struct replica *replica)
 {
     struct node *node = replica->node;
@@ -571,7 +590,13 @@ static void replica_replace(struct replica *replica)
         .partition = replica->partition,
         .now = (const struct image_object *)replica_metadata(replica),
     };
+    bool outdated = replica->outdated && log_is_ready(replica->log);
     struct log *log = replica_remove(replica, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    if (outdated) {
+        logs_outdate(node->logs, log);
+        replica_apply(node, &change);
+        return;
+    }
     say(node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d is fetched again from its leader%s",
         (int)change.topic->name.size, (const char *)change.topic->name.data, change.partition,
         log == NULL ? "" : "; the damaged copy is kept as *-stray");
@@ -586,7 +611,12 @@ static void replica_review(struct replica *replica)
 {
     struct replicas *replicas = replica->node->replicas;
     int result = replica_open(replica);
-    if (result == LOG_E_DAMAGED && repair_may_replace(replica)) {
+    if (replica->outdated && replica_is_candidate(replica)) {
+        replica->outdated = false;
+        log_nudge(replica->log); /* Its follower resumes. */
+    }
+    if (result == LOG_E_DAMAGED ? repair_may_replace(replica)
+                                : result == LOG_OK && replica->outdated) {
         replica_replace(replica);
         return;
     }
@@ -615,6 +645,7 @@ int64_t replicas_turn(struct node *node)
 {
     int64_t next_ms = replicas_create_some(node);
     next_ms = sooner_ms(next_ms, replicas_review_some(node));
+    next_ms = sooner_ms(next_ms, recopy_turn(node));
     return sooner_ms(next_ms, isr_turn(node));
 }
 

@@ -14,6 +14,7 @@
 #include "broker/replica/isr.h"
 #include "broker/replica/throttle.h"
 #include "broker/replica/traffic.h"
+#include "core/replication/catch_up.h"
 #include "core/replication/partition.h"
 #include "log/log_manager.h"
 
@@ -73,12 +74,14 @@ struct replica {
     bool replicated;           /* The partition has other replicas. */
     bool had_files;            /* Its partition directory existed when the replica was created. */
     bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
+    bool outdated;             /* See replica_recopy(). */
     bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
     uint32_t throttled_seen;        /* config_changes was this. */
     int32_t min_insync;             /* min.insync.replicas, looked up when the node's */
     uint32_t min_insync_seen;       /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
+    struct catch_up catch_up;       /* Owned by follower/. */
 };
 
 struct replicas {
@@ -95,6 +98,8 @@ struct replicas {
     struct list reviewed;  /* For follower/, which starts and stops their fetching. */
     int64_t retry_ms;
     uint64_t repair_count; /* Damaged replicas replaced since startup. */
+    int64_t outdated_ms;   /* When recopy_turn() looks at the previous copies again, */
+    bool has_outdated;     /* and whether there were any. */
     struct isr_changes isr;
     struct throttles throttles;
     struct traffic traffic;
@@ -180,6 +185,13 @@ bool replicas_registered(struct node *node);
 
 /* The offset below which this node's copy counts as stored, by dohle.ack.durability. */
 int64_t replica_stored_end(const struct replica *replica);
+
+/* Whether the metadata has this replica in the ISR or ELR, so that it may be elected. */
+bool replica_is_candidate(const struct replica *replica);
+
+/* Replace a follower's log by an empty one in the next replicas_turn(), unless it has become a
+ * candidate or the leader has changed by then. It must not fetch while `outdated` is set. */
+void replica_recopy(struct replica *replica);
 
 /* The leader has received a follower's fetch: move the high watermark and the ISR. */
 MUST_USE enum partition_fetched replica_fetched(struct replica *replica,

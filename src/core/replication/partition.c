@@ -86,6 +86,7 @@ static bool members_take(struct partition *p,
         if (old == NULL || (in_isr && !old->in_isr)) member->caught_up_ms = now_ms;
         member->in_isr = in_isr;
         member->joining = member->joining && !in_isr;
+        member->copying = member->copying && !in_isr;
         member->proposed = false;
     }
     mem_put(p->mem, p->members, p->member_count * sizeof(members[0]));
@@ -280,11 +281,27 @@ enum partition_fetched partition_fetched(struct partition *partition,
     member->log_start = fetch->log_start;
     member->last_end = p->end;
     member->last_ms = fetch->now_ms;
+    if (!member->in_isr && fetch->fetch_offset <= MAX(fetch->log_start, ends->start))
+        member->copying = true;
     if (!member->in_isr && (member->joining || !fetch->repeated))
         member->joining = (has_committed(p, member) || (keeps_up && progressed)) &&
                           !lags(p, member, fetch->now_ms) && is_eligible(member, fetch->image);
     if (high_watermark_move(p, ends, min_insync)) return PARTITION_HW_ROSE;
     return moved ? PARTITION_MOVED : PARTITION_FETCHED;
+}
+
+int64_t partition_last_copy_ms(const struct partition *partition)
+{
+    int64_t last_ms = -1;
+    if (partition->role != PARTITION_LEADER) return last_ms;
+    for (uint32_t i = 0; i < partition->member_count; i++)
+        if (partition->members[i].copying) last_ms = MAX(last_ms, partition->members[i].last_ms);
+    return last_ms;
+}
+
+int64_t partition_replica_lag_ms(const struct partition *partition)
+{
+    return partition->options.replica_lag_ms;
 }
 
 int64_t partition_low_watermark(const struct partition *partition,

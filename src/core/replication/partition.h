@@ -114,6 +114,12 @@ MUST_USE enum partition_fetched partition_fetched(struct partition *partition,
                                                   const struct partition_ends *ends,
                                                   int32_t min_insync);
 
+/* When a follower that is copying the whole log last fetched. -1: none is, or this replica does not
+ * lead. */
+int64_t partition_last_copy_ms(const struct partition *partition);
+
+int64_t partition_replica_lag_ms(const struct partition *partition); /* From the options. */
+
 /* The smallest log start offset among the replicas on unfenced brokers, which DeleteRecords waits
  * for. -1: one of them has not fetched yet. */
 int64_t partition_low_watermark(const struct partition *partition,
@@ -157,6 +163,7 @@ struct partition_member {
     bool in_isr;
     bool proposed;
     bool joining;           /* Outside the ISR but keeping up: the high watermark waits for it. */
+    bool copying;           /* Outside the ISR, and has fetched with an empty log. */
     int64_t end;            /* Its fetch offset. -1: it has not fetched in this leader epoch. */
     int64_t log_start;      /* -1: as above. */
     int64_t epoch;          /* The broker epoch of its fetches. -1: none. */

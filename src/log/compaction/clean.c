@@ -115,6 +115,7 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     compress_work_init(&clean->compress, &clean->memory.mem);
     clean->config = log->config;
     clean->wall_ms = io_wall_ms(logs->io);
+    clean->keep_deletions = io_now_ms(logs->io) < log->keep_deletions_ms;
     clean->watermark = log->watermark;
     clean->dirty_from = range->dirty_from;
     clean->dirty_end = range->dirty_end;

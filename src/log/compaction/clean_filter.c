@@ -59,7 +59,7 @@ static int filter_transaction(struct filter *filter)
         bool over =
             (header->attributes & BATCH_DELETE_HORIZON) && header->base_timestamp <= clean->wall_ms;
         filter->empty_marker = seen.discardable;
-        filter->discard = seen.discardable && over;
+        filter->discard = seen.discardable && over && !clean->keep_deletions;
         return 0;
     }
     if ((header->attributes & BATCH_TRANSACTIONAL) == 0) return 0;
@@ -95,6 +95,7 @@ static bool filter_is_last_of_producer(const struct filter *filter)
 static bool filter_tombstone_stays(const struct filter *filter)
 {
     const struct clean *clean = filter->clean;
+    if (clean->keep_deletions) return true;
     if (filter->header.magic < 2) {
         const struct clean_source *source = &clean->sources[clean->source];
         return source->modified_wall_ms >

@@ -1,0 +1,19 @@
+/* verify.h - compares the batches of a Fetch response with a follower's own log.
+ *
+ * Leader epochs alone do not show where a follower diverges once compaction or DeleteRecords has
+ * removed the first batches of an epoch from the leader. A batch does: if both logs have the same
+ * epoch at one offset, they have the same history up to it. Thread: the shard's. */
+#pragma once
+
+#include "log/log.h"
+
+struct verify_result {
+    int64_t end;  /* The logs agree below this offset. */
+    bool differs; /* The leader's next batch is not in the local log. */
+};
+
+/* `records` were fetched at `offset`, below which the logs are known to agree. O(batches). */
+struct verify_result verify_tail(const struct log *log, int64_t offset, struct view records);
+
+/* Whether compaction may have removed a record from `records`, fetched at `offset`. O(batches). */
+bool verify_has_gap(int64_t offset, struct view records);

@@ -1,0 +1,49 @@
+/* recopy.c - see recopy.h. */
+#include "broker/replica/recopy.h"
+
+#include "broker/broker.h"
+#include "log/compaction/deletions.h"
+#include "log/directory/outdated.h"
+
+#define REVIEW_MS 1000
+
+struct catch_up_limits recopy_limits(const struct replica *replica)
+{
+    return (struct catch_up_limits){
+        .delete_retention_ms = log_config_of(replica->log)->delete_retention_ms,
+        .replica_lag_ms = partition_replica_lag_ms(replica->state),
+    };
+}
+
+void recopy_protect(struct replica *replica)
+{
+    int64_t fetched_ms = partition_last_copy_ms(replica->state);
+    log_keep_deletions(replica->log,
+                       fetched_ms < 0 ? 0 : fetched_ms + catch_up_pause_ms(recopy_limits(replica)));
+}
+
+/* After an unclean election the replica is in the ISR with less than it had. */
+static bool is_needed(void *context, const struct log_outdated *copy)
+{
+    const struct node *node = context;
+    const struct image_topic *topic = image_topic(node->image, copy->topic);
+    const struct image_partition *state =
+        topic == NULL ? NULL : image_partition(topic, copy->partition);
+    int32_t id = node->options.node_id;
+    if (state == NULL || !image_ids_have(image_list(state, IMAGE_REPLICAS), id)) return false;
+    const struct replica *replica = replica_find(node, topic->id, copy->partition);
+    if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log)) return true;
+    return !image_ids_have(image_list(state, IMAGE_ISR), id) ||
+           log_high_watermark(replica->log) < copy->high_watermark;
+}
+
+int64_t recopy_turn(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    int64_t now_ms = io_now_ms(node->io);
+    if (now_ms >= replicas->outdated_ms && replicas_registered(node)) {
+        replicas->has_outdated = logs_outdated_review(node->logs, is_needed, node);
+        replicas->outdated_ms = now_ms + REVIEW_MS;
+    }
+    return replicas->has_outdated ? replicas->outdated_ms : INT64_MAX;
+}

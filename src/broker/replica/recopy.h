@@ -1,0 +1,16 @@
+/* recopy.h - both sides of fetching a compacted log from its start (core/replication/catch_up.h).
+ * Thread: the shard's. */
+#pragma once
+
+#include "broker/replica/replica.h"
+
+/* The replica has a log. */
+struct catch_up_limits recopy_limits(const struct replica *replica);
+
+/* On the leader, after a fetch or a metadata change: keep tombstones and markers while a follower
+ * copies. The replica has a log. */
+void recopy_protect(struct replica *replica);
+
+/* Delete previous copies that are no longer needed. Returns when to be called next, on the
+ * monotonic clock. */
+int64_t recopy_turn(struct node *node);
