@@ -127,6 +127,25 @@ void history_topic(struct history *history, uint32_t topic, struct uuid id, int3
     known->known = true;
 }
 
+int32_t history_find_topic(const struct history *history, struct view name, struct uuid id)
+{
+    for (uint32_t i = 0; i < HISTORY_TOPICS_MAX; i++) {
+        const struct history_topic *topic = &history->topics[i];
+        if (name.size > 0 ? view_is(name, topic->name) : topic->known && uuid_equal(topic->id, id))
+            return (int32_t)i;
+    }
+    return -1;
+}
+
+int32_t history_find_log(struct history *history, struct view name, struct uuid id, int32_t index)
+{
+    int32_t topic = history_find_topic(history, name, id);
+    if (topic >= 0 && index >= 0 && index < history->topics[topic].partitions)
+        return (int32_t)history_log_of((uint32_t)topic, index);
+    history_violation(history, "a response names a partition that does not exist");
+    return -1;
+}
+
 int64_t history_firm_end(const struct history *history, uint32_t log)
 {
     const struct history_log *at = &history->logs[log];

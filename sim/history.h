@@ -130,6 +130,17 @@ static inline bool history_topic_name(struct view name)
 /* A topic was acknowledged or listed with this id. */
 void history_topic(struct history *history, uint32_t topic, struct uuid id, int32_t partitions);
 
+static inline uint32_t history_log_of(uint32_t topic, int32_t partition)
+{
+    return topic * HISTORY_PARTITIONS_MAX + (uint32_t)partition;
+}
+
+/* The topic with this name or, if the name is empty, this id; or -1. */
+int32_t history_find_topic(const struct history *history, struct view name, struct uuid id);
+
+/* The log of a partition that a response names. If there is none, a violation and -1. */
+int32_t history_find_log(struct history *history, struct view name, struct uuid id, int32_t index);
+
 /* One past the last record that a client was told firmly. */
 int64_t history_firm_end(const struct history *history, uint32_t log);
 

@@ -241,8 +241,7 @@ bool membership_settled(const struct membership *group)
         uint32_t owners = 0;
         for (uint32_t i = 0; i < group->seat_count; i++)
             owners += group->seats[i].in && group->seats[i].owns[log];
-        bool exists = log / HISTORY_PARTITIONS_MAX < group->history->topic_count &&
-                      (int32_t)(log % HISTORY_PARTITIONS_MAX) < topic->partitions;
+        bool exists = (int32_t)(log % HISTORY_PARTITIONS_MAX) < topic->partitions;
         if (exists && wanted[log / HISTORY_PARTITIONS_MAX] && owners != 1) return false;
     }
     return true;

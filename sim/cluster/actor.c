@@ -22,6 +22,8 @@ void *actor_new(struct world *world, const struct actor_kind *kind)
     actor->chance = chance_of(world->seed, 100 + world->actor_count);
     actor->node_id = world_any_broker(world, &actor->chance);
     (void)snprintf(actor->name, sizeof(actor->name), "%s%u", kind->name, world->actor_count);
+    actor->client_id = actor->name;
+    actor->timeout_ms = ACTOR_TIMEOUT_MS + 100;
     world->actors[world->actor_count++] = actor;
     actor_pause(actor, BACKOFF_MAX_MS);
     return actor;
@@ -35,6 +37,16 @@ void actor_pause(struct actor *actor, uint32_t max_ms)
 static struct wire_link *current_link(struct actor *actor)
 {
     return &actor->links[actor->node_id - 1].wire;
+}
+
+void actor_disconnect(struct actor *actor)
+{
+    wire_link_drop(current_link(actor));
+}
+
+struct arena *actor_arena(struct actor *actor)
+{
+    return &current_link(actor)->reply;
 }
 
 static void back_off(struct actor *actor)
@@ -65,7 +77,7 @@ bool actor_succeeded(struct actor *actor, int16_t error)
         history_violation(&world->history, "I24: %s: %s from node%d for a valid request",
                           actor->name, kafka_error_name(error), actor->node_id);
     actor->last_error = error;
-    if (current_link(actor)->wait_count > 0) wire_link_drop(current_link(actor));
+    if (actor->in_flight > 0) actor_disconnect(actor);
     if (error != KAFKA_CONCURRENT_TRANSACTIONS) forget_node(actor, actor->node_id);
     back_off(actor);
     return false;
@@ -97,15 +109,20 @@ static void on_metadata(struct actor *actor, const struct metadata_response *res
 
 static void on_coordinator(struct actor *actor, const struct find_coordinator_response *response)
 {
-    if (response->error_code == KAFKA_NONE)
-        actor->coordinators[actor->finding] = response->node_id;
+    const struct find_coordinator_response_coordinator *listed = response->coordinators.items;
+    bool batched = response->coordinators.count > 0;
+    int16_t error = batched ? listed->error_code : response->error_code;
+    if (error == KAFKA_NONE)
+        actor->coordinators[actor->finding] = batched ? listed->node_id : response->node_id;
     else
-        (void)actor_succeeded(actor, response->error_code);
+        (void)actor_succeeded(actor, error);
 }
 
 static void on_response(struct wire_link *link, const struct wire_link_wait *wait, void *response)
 {
     struct actor *actor = container_of(link, struct actor_link, wire)->actor;
+    actor->in_flight--;
+    actor->deadline_ms = actor_now_ms(actor) + actor->timeout_ms;
     if (wait->api == API_METADATA)
         on_metadata(actor, response);
     else if (wait->api == API_FIND_COORDINATOR)
@@ -119,7 +136,14 @@ static void on_disconnect(struct wire_link *wire)
     struct actor_link *link = container_of(wire, struct actor_link, wire);
     struct actor *actor = link->actor;
     forget_node(actor, (int32_t)(link - actor->links) + 1);
-    if (wire == current_link(actor)) back_off(actor);
+    if (wire != current_link(actor)) return;
+    actor->unanswered += actor->in_flight;
+    actor->in_flight = 0;
+    /* A client that is stalling on purpose does not resume early. */
+    int64_t next_ms = actor->next_ms;
+    back_off(actor);
+    if (actor->pipelines) actor->next_ms = MAX(actor->next_ms, next_ms);
+    if (actor->disconnected != NULL) actor->disconnected(actor);
 }
 
 void actor_send(struct actor *actor,
@@ -130,21 +154,21 @@ void actor_send(struct actor *actor,
 {
     struct world *world = actor->world;
     assert(node_id >= 1 && node_id <= (int32_t)world->server_count);
-    assert(node_id == actor->node_id || current_link(actor)->wait_count == 0);
+    assert(node_id == actor->node_id || actor->in_flight == 0);
     struct actor_link *link = &actor->links[node_id - 1];
     if (link->actor == NULL) {
         wire_link_init(&link->wire, world->client_io,
                        sim_node_host(world->servers[node_id - 1].base.machine), WORLD_BROKER_PORT);
         link->actor = actor;
         link->wire.history = &world->history;
-        link->wire.client_id = actor->name;
+        link->wire.client_id = actor->client_id;
         link->wire.answered = on_response;
         link->wire.lost = on_disconnect;
     }
     link->wire.again_ms = 0;
-    wire_link_turn(&link->wire);
+    if (link->wire.stream == NULL) wire_link_turn(&link->wire);
     actor->node_id = node_id;
-    actor->deadline_ms = io_now_ms(world->client_io) + ACTOR_TIMEOUT_MS + 100;
+    if (actor->in_flight++ == 0) actor->deadline_ms = actor_now_ms(actor) + actor->timeout_ms;
     world_trace(world, "%s: %s to node%d", actor->name, wire_api(api)->name, node_id);
     wire_link_send(&link->wire, api, version, request);
 }
@@ -163,22 +187,47 @@ int32_t actor_leader(struct actor *actor, uint32_t log)
 int32_t actor_coordinator(struct actor *actor, enum actor_coordinator type, const char *key)
 {
     if (actor->coordinators[type] > 0) return actor->coordinators[type];
-    struct find_coordinator_request request = {.key = view_of_string(key),
-                                               .key_type = (int8_t)type};
+    struct view name = view_of_string(key);
+    struct find_coordinator_request request = {.key_type = (int8_t)type};
+    int16_t version = actor_version(actor, type == ACTOR_GROUP ? 0 : 1, 6);
+    if (version < 4) {
+        request.key = name;
+    } else {
+        request.coordinator_keys.items = &name;
+        request.coordinator_keys.count = 1;
+    }
     actor->finding = type;
-    actor_send(actor, world_any_broker(actor->world, &actor->chance), API_FIND_COORDINATOR, 3,
+    actor_send(actor, world_any_broker(actor->world, &actor->chance), API_FIND_COORDINATOR, version,
                &request);
     return 0;
 }
 
 static int64_t due_ms(struct actor *actor)
 {
-    if (current_link(actor)->wait_count > 0) return actor->deadline_ms;
-    return actor->finished ? INT64_MAX : actor->next_ms;
+    bool idle = actor->background ? actor->world->closing : actor->finished;
+    int64_t step_ms = idle ? INT64_MAX : actor->next_ms;
+    if (actor->in_flight == 0) return step_ms;
+    return actor->pipelines ? MIN(step_ms, actor->deadline_ms) : actor->deadline_ms;
+}
+
+/* Checkers excuse what a node does while its disk or its memory fails. */
+static void note_troubles(struct world *world)
+{
+    struct history *history = &world->history;
+    bool troubled = false;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct server *server = &world->servers[i];
+        troubled |= server->impaired && (server->repair_us != 0 || server->stopping);
+    }
+    bool ended = history->trouble_us == INT64_MAX || history->troubles != world->troubles_noted;
+    if (troubled || ended) history->trouble_us = troubled ? INT64_MAX : sim_now_us(world->sim);
+    if (!troubled && ended) history->troubles++;
+    world->troubles_noted = history->troubles;
 }
 
 void actor_turn_all(struct world *world)
 {
+    note_troubles(world);
     int64_t until_ms = INT64_MAX;
     for (uint32_t i = 0; i < world->actor_count; i++)
         until_ms = MIN(until_ms, due_ms(world->actors[i]));
@@ -187,8 +236,8 @@ void actor_turn_all(struct world *world)
     for (uint32_t i = 0; i < world->actor_count; i++) {
         struct actor *actor = world->actors[i];
         if (due_ms(actor) > now_ms) continue;
-        if (current_link(actor)->wait_count > 0)
-            wire_link_drop(current_link(actor));
+        if (actor->in_flight > 0 && actor->deadline_ms <= now_ms)
+            actor_disconnect(actor);
         else
             actor->kind->step(actor);
     }

@@ -48,6 +48,15 @@ struct actor {
     int32_t coordinators[ACTOR_COORDINATORS];
     enum actor_coordinator finding;
     uint32_t wanted_log;
+    uint32_t in_flight;  /* Requests, lookups included. */
+    uint32_t unanswered; /* Requests whose connection was lost. They may still take effect. */
+
+    /* A kind may change these after actor_new(). */
+    const char *client_id; /* Borrowed. */
+    uint32_t timeout_ms;   /* After it, a request's connection is closed. */
+    bool background;       /* It goes on although it has finished. */
+    bool pipelines;        /* `step` is also called while requests are in flight. */
+    void (*disconnected)(struct actor *actor); /* Optional. Nothing is in flight any more. */
 };
 
 /* Add a client. Returns its zeroed struct, which the world owns. */
@@ -71,6 +80,28 @@ bool actor_succeeded(struct actor *actor, int16_t error);
 
 /* Delay the next step by a random time below `max_ms`. */
 void actor_pause(struct actor *actor, uint32_t max_ms);
+
+/* Close the connection of the last request, and give up the requests in flight. */
+void actor_disconnect(struct actor *actor);
+
+/* Holds the current response, and is reset before the next one. */
+struct arena *actor_arena(struct actor *actor);
+
+static inline int16_t actor_version(struct actor *actor, int16_t oldest, int16_t newest)
+{
+    return (int16_t)(oldest +
+                     (int16_t)chance_below(&actor->chance, (uint32_t)(newest - oldest + 1)));
+}
+
+static inline int64_t actor_now_ms(const struct actor *actor)
+{
+    return io_now_ms(actor->world->client_io);
+}
+
+static inline int64_t actor_now_us(const struct actor *actor)
+{
+    return sim_now_us(actor->world->sim);
+}
 
 /* For the world. */
 void actor_turn_all(struct world *world);

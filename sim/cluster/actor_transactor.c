@@ -1,10 +1,18 @@
-/* actor_transactor.c - a transactional producer at transaction.version 2.
+/* actor_transactor.c - a transactional producer.
  *
  * It writes records and an offset, then commits, aborts or abandons the transaction. In between it
  * replays an earlier EndTxn or Produce, as a slow network would deliver it. After the faults it
- * must commit once more, and may leave a last transaction to the coordinator's timeout. */
+ * must commit once more, and may leave a last transaction to the coordinator's timeout.
+ *
+ * Before transaction version 2, a producer adds partitions and its group explicitly and keeps its
+ * epoch. A late request would then count for the next transaction, in Kafka too, so the producer
+ * bumps its epoch after any request whose fate it does not know. */
 #include <stdio.h>
 
+#include "gen/add_offsets_to_txn_request.h"
+#include "gen/add_offsets_to_txn_response.h"
+#include "gen/add_partitions_to_txn_request.h"
+#include "gen/add_partitions_to_txn_response.h"
 #include "gen/end_txn_request.h"
 #include "gen/end_txn_response.h"
 #include "gen/init_producer_id_request.h"
@@ -35,6 +43,15 @@ struct transactor {
     bool recovered; /* It has committed since the faults ended. */
     bool auditing;
     int64_t offset_at_least;
+
+    /* The protocol before transaction version 2. */
+    bool explicit_adds;
+    bool bumping;   /* InitProducerId names the current epoch. */
+    bool uncertain; /* A Produce of this epoch has failed, and may have used its sequence. */
+    bool adding;    /* An addition is unanswered. */
+    bool lost_add;  /* One was sent twice in this epoch, and may begin a transaction later. */
+    bool group_added, added[HISTORY_LOGS_MAX];
+    int32_t sequences[HISTORY_LOGS_MAX]; /* Of this epoch. */
 };
 
 static void prepare_batch(struct transactor *self)
@@ -49,7 +66,8 @@ static void prepare_batch(struct transactor *self)
                              .count = 1 + chance_below(chance, 3),
                              .producer_id = self->producer_id,
                              .epoch = self->epoch,
-                             .sequence = (int32_t)sequence,
+                             .sequence = self->sequences[log],
+                             .explicit_add = self->explicit_adds,
                              .transactional_id = self->id};
     self->state = PRODUCE;
 }
@@ -77,7 +95,8 @@ static void conclude(struct transactor *self)
         self->state = INIT;
         actor_pause(actor, 500);
     } else if (storm && chance_percent(&actor->chance, 30)) {
-        prepare_batch(self); /* It arrives only after the abort, as a replay. */
+        if (!self->lost_add)
+            prepare_batch(self); /* It arrives only after the abort, as a replay. */
         prepare_end(self, false);
     } else {
         prepare_end(self, true);
@@ -91,6 +110,13 @@ static void begin(struct transactor *self)
     struct actor *actor = &self->actor;
     actor->finished = self->recovered && chance_percent(&actor->chance, 80);
     if (actor->finished) return;
+    if (self->explicit_adds && (self->uncertain || actor->unanswered > 0)) {
+        self->bumping = true;
+        self->state = INIT;
+        return;
+    }
+    memset(self->added, 0, sizeof(self->added));
+    self->group_added = false;
     self->stale_batch = self->batch;
     self->stale_end = self->end;
     self->current =
@@ -103,7 +129,44 @@ static void begin(struct transactor *self)
 static void send_to_coordinator(struct transactor *self, int16_t api, const void *request)
 {
     int32_t node_id = actor_coordinator(&self->actor, ACTOR_TRANSACTION, self->id);
-    if (node_id != 0) actor_send(&self->actor, node_id, api, 5, request);
+    int16_t newest = api == API_ADD_PARTITIONS_TO_TXN ? 3 : 4;
+    int16_t oldest = api == API_INIT_PRODUCER_ID && self->bumping ? 3 : 0;
+    if (node_id == 0) return;
+    if (api == API_ADD_PARTITIONS_TO_TXN || api == API_ADD_OFFSETS_TO_TXN) {
+        self->lost_add |= self->adding;
+        self->adding = true;
+    }
+    int16_t version = actor_version(&self->actor, oldest, newest);
+    actor_send(&self->actor, node_id, api, (int16_t)(self->explicit_adds ? version : 5), request);
+}
+
+static void send_batch(struct transactor *self)
+{
+    if (!self->explicit_adds || self->added[self->batch.log]) {
+        (void)calls_produce(&self->actor, &self->batch);
+        return;
+    }
+    int32_t partition = (int32_t)self->batch.log;
+    struct add_partitions_to_txn_request_add_partitions_to_txn_topic topic = {
+        .name = calls_data_topic(&self->actor),
+        .partitions.items = &partition,
+        .partitions.count = 1};
+    struct add_partitions_to_txn_request request = {.v3_and_below_transactional_id =
+                                                        view_of_string(self->id),
+                                                    .v3_and_below_producer_id = self->producer_id,
+                                                    .v3_and_below_producer_epoch = self->epoch,
+                                                    .v3_and_below_topics.items = &topic,
+                                                    .v3_and_below_topics.count = 1};
+    send_to_coordinator(self, API_ADD_PARTITIONS_TO_TXN, &request);
+}
+
+static void send_add_offsets(struct transactor *self)
+{
+    struct add_offsets_to_txn_request request = {.transactional_id = view_of_string(self->id),
+                                                 .producer_id = self->producer_id,
+                                                 .producer_epoch = self->epoch,
+                                                 .group_id = view_of_string(self->id)};
+    send_to_coordinator(self, API_ADD_OFFSETS_TO_TXN, &request);
 }
 
 static void send_init(struct transactor *self)
@@ -112,11 +175,19 @@ static void send_init(struct transactor *self)
                                                .transaction_timeout_ms = TRANSACTION_TIMEOUT_MS,
                                                .producer_id = -1,
                                                .producer_epoch = -1};
+    if (self->bumping) {
+        request.producer_id = self->producer_id;
+        request.producer_epoch = self->epoch;
+    }
     send_to_coordinator(self, API_INIT_PRODUCER_ID, &request);
 }
 
 static void send_offset(struct transactor *self)
 {
+    if (self->explicit_adds && !self->group_added) {
+        send_add_offsets(self);
+        return;
+    }
     int32_t node_id = actor_coordinator(&self->actor, ACTOR_GROUP, self->id);
     if (node_id == 0) return;
     struct txn_offset_commit_request_txn_offset_commit_request_partition partition = {
@@ -134,7 +205,8 @@ static void send_offset(struct transactor *self)
                                                 .topics.items = &topic,
                                                 .topics.count = 1};
     self->current->has_offset = true;
-    actor_send(&self->actor, node_id, API_TXN_OFFSET_COMMIT, 5, &request);
+    actor_send(&self->actor, node_id, API_TXN_OFFSET_COMMIT,
+               (int16_t)(self->explicit_adds ? actor_version(&self->actor, 0, 4) : 5), &request);
 }
 
 static void send_offset_fetch(struct transactor *self)
@@ -148,27 +220,33 @@ static void send_offset_fetch(struct transactor *self)
     calls_fetch_offset(&self->actor, node_id, self->id);
 }
 
-static void replay(struct transactor *self)
+/* Returns whether it has sent anything. Without a new epoch, a request is stale only between two
+ * transactions. */
+static bool replay(struct transactor *self)
 {
-    if (self->stale_end.transactional_id.size > 0 && chance_percent(&self->actor.chance, 50))
-        send_to_coordinator(self, API_END_TXN, &self->stale_end);
+    bool between = self->explicit_adds && self->state == BEGIN && !self->lost_add;
+    const struct calls_batch *batch = between ? &self->batch : &self->stale_batch;
+    const struct end_txn_request *end = between ? &self->end : &self->stale_end;
+    bool ends = end->transactional_id.size > 0 && chance_percent(&self->actor.chance, 50);
+    int16_t epoch = (int16_t)(ends ? end->producer_epoch : batch->epoch);
+    if (batch->count == 0 || (self->explicit_adds && !between && epoch >= self->epoch))
+        return false;
+    if (ends)
+        send_to_coordinator(self, API_END_TXN, end);
     else
-        (void)calls_produce(&self->actor, &self->stale_batch);
+        (void)calls_produce(&self->actor, batch);
+    return true;
 }
 
 static void step(struct actor *actor)
 {
     struct transactor *self = container_of(actor, struct transactor, actor);
-    self->replaying =
-        actor->world->storm && self->stale_batch.count > 0 && chance_percent(&actor->chance, 20);
-    if (self->replaying) {
-        replay(self);
-        return;
-    }
+    self->replaying = actor->world->storm && chance_percent(&actor->chance, 20) && replay(self);
+    if (self->replaying) return;
     switch (self->state) {
     case INIT: send_init(self); break;
     case BEGIN: begin(self); break;
-    case PRODUCE: (void)calls_produce(actor, &self->batch); break;
+    case PRODUCE: send_batch(self); break;
     case COMMIT_OFFSET: send_offset(self); break;
     case END: send_to_coordinator(self, API_END_TXN, &self->end); break;
     case FETCH_OFFSET: send_offset_fetch(self); break;
@@ -186,13 +264,20 @@ static bool succeeded(struct transactor *self, int16_t error)
     actor->world->counts[COUNT_TXN_FENCED]++;
     actor->last_error = error;
     self->state = INIT;
+    self->bumping = false;
     actor_pause(actor, 1000);
     return false;
 }
 
 static void on_init(struct transactor *self, const struct init_producer_id_response *in)
 {
-    if (!actor_succeeded(&self->actor, in->error_code)) return;
+    if (!(self->bumping ? succeeded(self, in->error_code)
+                        : actor_succeeded(&self->actor, in->error_code)))
+        return;
+    self->actor.world->counts[COUNT_TXN_EPOCH_BUMPS] += self->bumping;
+    self->bumping = self->uncertain = self->adding = self->lost_add = false;
+    self->actor.unanswered = 0;
+    memset(self->sequences, 0, sizeof(self->sequences));
     if (in->producer_id == self->producer_id && in->producer_epoch <= self->epoch)
         history_violation(&self->actor.world->history, "I15: %s gets epoch %d after %d", self->id,
                           in->producer_epoch, self->epoch);
@@ -202,15 +287,40 @@ static void on_init(struct transactor *self, const struct init_producer_id_respo
     outcomes_fence(&self->actor.world->outcomes, self->producer_id, self->epoch);
 }
 
+static void on_added(struct transactor *self, int16_t error, bool *added)
+{
+    self->adding = false;
+    *added = succeeded(self, error);
+    self->actor.world->counts[COUNT_TXN_ADDITIONS] += *added;
+}
+
+static void on_add_partitions(struct transactor *self,
+                              const struct add_partitions_to_txn_response *in)
+{
+    const struct add_partitions_to_txn_response_add_partitions_to_txn_topic_result *topic =
+        in->results_by_topic_v3_and_below.items;
+    assert(in->results_by_topic_v3_and_below.count == 1 && topic->results_by_partition.count == 1);
+    on_added(self, topic->results_by_partition.items[0].partition_error_code,
+             &self->added[self->batch.log]);
+}
+
+static void on_add_offsets(struct transactor *self, const struct add_offsets_to_txn_response *in)
+{
+    on_added(self, in->error_code, &self->group_added);
+}
+
 static void on_produce(struct transactor *self, const void *response)
 {
     struct actor *actor = &self->actor;
     if (!succeeded(self, calls_produced(actor, &self->batch, response))) {
-        if (self->state == PRODUCE && actor->world->storm && chance_percent(&actor->chance, 15))
+        self->uncertain = true;
+        if (self->state == PRODUCE && actor->world->storm && !self->lost_add &&
+            chance_percent(&actor->chance, 15))
             prepare_end(self, false);
         return;
     }
     self->current->acknowledged[self->batch.log] += self->batch.count;
+    self->sequences[self->batch.log] += (int32_t)self->batch.count;
     if (--self->writes_left > 0)
         prepare_batch(self);
     else if (chance_percent(&actor->chance, 40))
@@ -234,8 +344,11 @@ static void on_end(struct transactor *self, const struct end_txn_response *in)
     outcomes_decide(&world->outcomes, self->current, self->end.committed, "EndTxn");
     world->counts[self->end.committed ? COUNT_TXN_COMMITS : COUNT_TXN_ABORTS]++;
     self->recovered |= self->end.committed && !world->storm;
-    self->producer_id = in->producer_id;
-    self->epoch = in->producer_epoch;
+    if (!self->explicit_adds) {
+        self->producer_id = in->producer_id;
+        self->epoch = in->producer_epoch;
+        memset(self->sequences, 0, sizeof(self->sequences));
+    }
     self->state = self->current->has_offset ? FETCH_OFFSET : BEGIN;
     if (world->storm && chance_percent(&self->actor.chance, 60)) actor_pause(&self->actor, 500);
 }
@@ -259,6 +372,8 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     }
     switch (api) {
     case API_INIT_PRODUCER_ID: on_init(self, response); break;
+    case API_ADD_PARTITIONS_TO_TXN: on_add_partitions(self, response); break;
+    case API_ADD_OFFSETS_TO_TXN: on_add_offsets(self, response); break;
     case API_PRODUCE: on_produce(self, response); break;
     case API_TXN_OFFSET_COMMIT: on_offset(self, response); break;
     case API_END_TXN: on_end(self, response); break;
@@ -281,6 +396,8 @@ void actor_transactor_add(struct world *world, uint32_t owner)
     self->number = world->producer_count++;
     self->owner = owner;
     self->producer_id = -1;
+    self->explicit_adds =
+        world->transaction_version.level < 2 || chance_percent(&self->actor.chance, 15);
     world->history.idempotent[self->number] = true;
     (void)snprintf(self->id, sizeof(self->id), "txn%u", owner);
 }

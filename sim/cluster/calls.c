@@ -56,11 +56,13 @@ bool calls_produce(struct actor *actor, const struct calls_batch *batch)
                                       .topic_data.count = 1};
     if (batch->transactional_id != NULL)
         request.transactional_id = view_of_string(batch->transactional_id);
-    bool by_id = known->known && chance_percent(&actor->chance, 50);
+    bool adds = batch->transactional_id != NULL && !batch->explicit_add;
+    int16_t newest = (int16_t)(batch->explicit_add ? 11 : 12 + known->known);
+    int16_t version = actor_version(actor, adds ? 12 : 3, newest);
     world_trace(actor->world, "%s: log %u, producer %lld, epoch %d, sequence %d, %u records",
                 actor->name, batch->log, (long long)batch->producer_id, batch->epoch,
                 batch->sequence, batch->count);
-    actor_send(actor, leader, API_PRODUCE, by_id ? 13 : 12, &request);
+    actor_send(actor, leader, API_PRODUCE, version, &request);
     sink_free(&sink);
     return true;
 }

@@ -11,6 +11,7 @@ struct calls_batch {
     int16_t epoch;
     int32_t sequence;
     const char *transactional_id; /* Borrowed; NULL: none. */
+    bool explicit_add; /* Sent in a version that does not add the partition to the transaction. */
 };
 
 /* Send the batch to its leader. False: the leader is being looked up instead. */

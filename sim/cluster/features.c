@@ -16,6 +16,10 @@ static const struct {
 
     [FEATURE_TRANSACTIONS] = {"transactions",          60},
     [FEATURE_OFFSET_COMMITS] = {"offset-commits",        35},
+    [FEATURE_TRANSACTION_VERSION_0] = {"transaction-version-0", 15},
+    [FEATURE_TRANSACTION_VERSION_1] = {"transaction-version-1", 20},
+    [FEATURE_CLASSIC_GROUPS] = {"classic-groups",        15},
+    [FEATURE_CONSUMER_GROUPS] = {"consumer-groups",       15},
     [FEATURE_SHARE_GROUPS] = {"share-groups",          30},
 
     [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         25},

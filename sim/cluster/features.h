@@ -16,7 +16,11 @@ enum feature {
 
     /* Clients. */
     FEATURE_TRANSACTIONS,
+    FEATURE_TRANSACTION_VERSION_0, /* Wins over the next one. With neither, the version is 2. */
+    FEATURE_TRANSACTION_VERSION_1,
     FEATURE_OFFSET_COMMITS,
+    FEATURE_CLASSIC_GROUPS,
+    FEATURE_CONSUMER_GROUPS, /* With classic groups too, a group has members of both kinds. */
     FEATURE_SHARE_GROUPS,
 
     /* Topics and storage. */

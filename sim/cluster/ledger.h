@@ -50,6 +50,12 @@ void ledger_batch(struct ledger *ledger,
 /* The node acts as the leader of this epoch. Returns whether the epoch is new. */
 bool ledger_leader(struct ledger *ledger, int32_t epoch, int32_t node_id);
 
+/* Whether the node has led the newest epoch that any node has led. */
+static inline bool ledger_is_leader(const struct ledger *ledger, int32_t node_id)
+{
+    return ledger->leaders[ledger->leader_epoch] == node_id;
+}
+
 /* The offset below which records can be deleted without weakening idempotence. */
 int64_t ledger_deletable(const struct ledger *ledger);
 

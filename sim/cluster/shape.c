@@ -2,6 +2,7 @@
  * that a few simulated seconds hold several failovers. */
 #include <stdio.h>
 
+#include "sim/clients/workload.h"
 #include "sim/cluster/actor.h"
 
 /* A setting has one of two values, the same on all nodes. */
@@ -86,9 +87,19 @@ static void choose_roles(struct world *world, struct chance *chance, uint32_t vo
     world->unsynced = world->features[FEATURE_REPLICATED_DURABILITY];
 }
 
+static void choose_transaction_version(struct world *world)
+{
+    world->transaction_version = (struct node_feature){VIEW("transaction.version"), 2};
+    if (world->features[FEATURE_TRANSACTION_VERSION_1]) world->transaction_version.level = 1;
+    if (world->features[FEATURE_TRANSACTION_VERSION_0]) world->transaction_version.level = 0;
+    world->format.features = &world->transaction_version;
+    world->format.feature_count = 1;
+    world->first_start = world->format;
+    world->first_start.new_cluster = true;
+}
+
 static void add_server(struct world *world, uint32_t index, uint32_t shards, bool lax)
 {
-    static const struct node_format first_start = {.new_cluster = true};
     struct server *server = &world->servers[index];
     server->id = (int32_t)index + 1;
     (void)snprintf(server->name, sizeof(server->name), "node%u", index + 1);
@@ -101,7 +112,7 @@ static void add_server(struct world *world, uint32_t index, uint32_t shards, boo
         .controller = index < world->controller_count,
         .alone = index < world->first_broker,
         .broker_only = index >= world->controller_count,
-        .format = &first_start,
+        .format = &world->first_start,
         .quorum = world->dynamic_quorum ? NODE_QUORUM_JOIN : NODE_QUORUM_STATIC};
     cluster_init(&server->base, world->sim, &world->history);
 }
@@ -200,6 +211,7 @@ void shape_world(struct world *world, const struct run_options *options)
     struct chance chance = chance_of(world->seed, 1);
     features_draw(world->features, world->seed, options->with, options->without);
     choose_roles(world, &chance, options->voters);
+    choose_transaction_version(world);
     bool sharded = world->features[FEATURE_SHARDS];
     for (uint32_t i = 0; i < world->server_count; i++) {
         uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_MAX) : 1;
@@ -213,6 +225,7 @@ void shape_world(struct world *world, const struct run_options *options)
     for (uint32_t i = 0; i < world->server_count; i++)
         configure(world, &world->servers[i].base);
     add_clients(world, &chance);
+    workload_add(world);
     choose_faults(world, &chance);
     trace_choices(world);
 }

@@ -152,6 +152,7 @@ struct world *world_new(const struct run_options *options)
     if (chance_percent(&world->faults, 30)) sim.net_stall_per_million = 500;
     if (chance_percent(&world->faults, 30)) sim.net_delay = (struct sim_range){50, 30000};
     if (chance_percent(&world->faults, 30)) sim.disk_delay = (struct sim_range){20, 20000};
+    world->network_stalls = sim.net_stall_per_million > 0;
     world->sim = sim_world_new(options->seed, &sim);
     world->seed = options->seed;
     world->trace = options->trace;

@@ -15,7 +15,7 @@
 #include "sim/run.h"
 
 #define WORLD_SERVERS_MAX    5U
-#define WORLD_ACTORS_MAX     16U
+#define WORLD_ACTORS_MAX     40U
 #define WORLD_PARTITIONS_MAX 24U
 #define WORLD_BROKER_PORT    9092
 
@@ -77,13 +77,18 @@ struct world {
     bool unclean;        /* The scratch topic allows unclean elections. */
     bool unsynced;       /* dohle.ack.durability=replicated, with faults that it tolerates. */
 
-    struct node_format format; /* The initial voters of a dynamic quorum. */
+    bool network_stalls; /* Bytes may take two seconds to arrive. */
+
+    struct node_feature transaction_version;
+    struct node_format format;      /* The initial voters of a dynamic quorum. */
+    struct node_format first_start; /* Of the other nodes. */
     struct quorum_voter voters[WORLD_SERVERS_MAX];
     struct quorum_endpoint endpoints[WORLD_SERVERS_MAX];
 
     struct io *client_io; /* All clients share one machine, which reaches every node. */
     struct actor *actors[WORLD_ACTORS_MAX];
     uint32_t actor_count, producer_count;
+    uint32_t troubles_noted; /* Of the history, when the clients last ran. */
 
     struct world_partition metadata;
     struct world_partition partitions[WORLD_PARTITIONS_MAX];
@@ -122,6 +127,30 @@ void world_trace(const struct world *world, const char *format, ...) PRINTF(2, 3
 static inline uint32_t world_data_partitions(const struct world *world)
 {
     return (uint32_t)world->history.topics[WORLD_DATA_TOPIC].partitions;
+}
+
+static inline bool world_is_single(const struct world *world)
+{
+    return world->server_count == 1;
+}
+
+/* Whether the history has this topic, and checks its records. */
+static inline bool world_is_data_topic(const struct world *world, uint32_t topic)
+{
+    return topic != WORLD_SCRATCH_TOPIC &&
+           strncmp(world->history.topics[topic].name, HISTORY_TOPIC_PREFIX,
+                   strlen(HISTORY_TOPIC_PREFIX)) == 0;
+}
+
+/* A partition of a data topic, as a log of the history. */
+static inline uint32_t world_any_log(const struct world *world, struct chance *chance)
+{
+    uint32_t topic;
+    do
+        topic = chance_below(chance, HISTORY_TOPICS_MAX);
+    while (!world_is_data_topic(world, topic));
+    uint32_t partitions = (uint32_t)world->history.topics[topic].partitions;
+    return history_log_of(topic, (int32_t)chance_below(chance, partitions));
 }
 
 static inline int32_t world_any_broker(const struct world *world, struct chance *chance)
