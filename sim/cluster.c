@@ -5,6 +5,8 @@
 
 #define PORT 9092
 
+const char *const cluster_log_dirs[CLUSTER_LOG_DIRS_MAX] = {"/data", "/disk2", "/disk3"};
+
 static void cluster_says(void *context, const char *line, size_t size)
 {
     struct cluster *cluster = context;
@@ -87,15 +89,14 @@ static void cluster_listener(const struct cluster *cluster,
 
 static struct node_options cluster_node_options(struct cluster *cluster)
 {
-    static const char *const dirs[] = {"/data"};
     struct node_options options = {
         .io = cluster->io,
         .ios = cluster->ios,
         .shard_count = cluster->shape.shards,
         .say = &cluster->say,
         .node_id = MAX(cluster->shape.node_id, 1),
-        .log_dirs = dirs,
-        .log_dir_count = 1,
+        .log_dirs = cluster_log_dirs,
+        .log_dir_count = MAX(cluster->shape.log_dir_count, 1u),
         .cluster_id = cluster->shape.controller || cluster->shape.broker_only ? CLUSTER_ID : NULL,
         .quorum = cluster->shape.quorum,
         .format = cluster->shape.format,

@@ -14,6 +14,7 @@
 #define CLUSTER_SAID_MAX     16u
 #define CLUSTER_SHARDS_MAX   3u
 #define CLUSTER_SETTINGS_MAX 128u
+#define CLUSTER_LOG_DIRS_MAX 3u
 #define CLUSTER_VALUE_BYTES  96u
 
 #define CLUSTER_CONTROLLER_PORT 9093
@@ -24,6 +25,9 @@
 #define CLUSTER_WAITS_MS    300000
 #define CLUSTER_WAITS_TURNS 1000000u
 
+/* The first one also has the metadata log. No path is a prefix of another. */
+extern const char *const cluster_log_dirs[CLUSTER_LOG_DIRS_MAX];
+
 struct cluster_shape {
     uint32_t shards; /* dohle.shards */
     bool lax;        /* It promises less: dohle.ack.durability=replicated; see population.c. */
@@ -32,8 +36,9 @@ struct cluster_shape {
     int16_t metadata_version; /* To format with; 0: the newest. */
 
     /* For a node of the cluster world; see node_options. Pointers are borrowed. */
-    const char *name; /* NULL: "broker". */
-    int32_t node_id;  /* 0: 1. */
+    const char *name;       /* NULL: "broker". */
+    int32_t node_id;        /* 0: 1. */
+    uint32_t log_dir_count; /* The first so many of cluster_log_dirs. 0: 1. */
     bool broker_only;
     enum node_quorum quorum;
     const struct node_format *format;

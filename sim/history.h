@@ -18,7 +18,7 @@
 #include "base/base.h"
 #include "base/view.h"
 
-#define HISTORY_TOPICS_MAX     4u
+#define HISTORY_TOPICS_MAX     5u
 #define HISTORY_PARTITIONS_MAX 4u /* Of one topic. */
 #define HISTORY_LOGS_MAX       (HISTORY_TOPICS_MAX * HISTORY_PARTITIONS_MAX)
 #define HISTORY_PRODUCERS_MAX  8u

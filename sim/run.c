@@ -214,7 +214,7 @@ static void run_settings(struct run *run, struct chance *shape)
 /* The world of clients: topics, and who uses them. */
 static void run_shape_clients(struct run *run, struct chance *shape)
 {
-    run->history.topic_count = 1 + chance_below(shape, HISTORY_TOPICS_MAX - 1);
+    run->history.topic_count = 1 + chance_below(shape, 3);
     for (uint32_t i = 0; i < run->history.topic_count; i++) {
         struct history_topic *topic = &run->history.topics[i];
         (void)snprintf(topic->name, sizeof(topic->name), "topic%u", i);

@@ -110,6 +110,7 @@ void actor_free_all(struct world *world);
 
 /* The kinds, each in the file of its name. */
 void actor_admin_add(struct world *world);
+void actor_storage_add(struct world *world);
 void actor_voters_add(struct world *world);
 void actor_producer_add(struct world *world, bool idempotent);
 void actor_reader_add(struct world *world, bool read_committed);

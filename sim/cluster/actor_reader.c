@@ -82,26 +82,6 @@ static void step(struct actor *actor)
         send_fetch(consumer, leader);
 }
 
-/* An entry of the aborted list applies from its first offset to the producer's next marker. */
-static bool is_aborted(const struct fetch_response_partition_data *data,
-                       const struct batch_header *wanted)
-{
-    struct batch_scan scan = batch_scan_of(data->records);
-    struct batch_header header;
-    struct view batch;
-    int64_t marker = -1;
-    while (batch_next(&scan, &header, &batch) && header.base_offset < wanted->base_offset)
-        if (header.attributes & BATCH_CONTROL && header.producer_id == wanted->producer_id)
-            marker = header.base_offset;
-    for (int32_t i = 0; i < data->aborted_transactions.count; i++) {
-        const struct fetch_response_aborted_transaction *one = &data->aborted_transactions.items[i];
-        if (one->producer_id == wanted->producer_id && one->first_offset > marker &&
-            one->first_offset <= batch_last_offset(wanted))
-            return true;
-    }
-    return false;
-}
-
 static void deliver(struct consumer *consumer,
                     const struct fetch_response_partition_data *data,
                     const struct batch_header *header,
@@ -112,7 +92,7 @@ static void deliver(struct consumer *consumer,
     bool aborted = false;
     if (consumer->read_committed && header->attributes & BATCH_TRANSACTIONAL &&
         history_value_read(ledger_first_record(header, batch).value, &value)) {
-        aborted = is_aborted(data, header);
+        aborted = calls_is_aborted(data, header);
         outcomes_decide(&world->outcomes, outcomes_of(&world->outcomes, value), !aborted,
                         "a read_committed consumer");
     }

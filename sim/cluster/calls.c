@@ -86,6 +86,26 @@ int16_t calls_produced(struct actor *actor, const struct calls_batch *batch, con
     return KAFKA_NONE;
 }
 
+/* An entry of the aborted list applies from its first offset to the producer's next marker. */
+bool calls_is_aborted(const struct fetch_response_partition_data *data,
+                      const struct batch_header *wanted)
+{
+    struct batch_scan scan = batch_scan_of(data->records);
+    struct batch_header header;
+    struct view batch;
+    int64_t marker = -1;
+    while (batch_next(&scan, &header, &batch) && header.base_offset < wanted->base_offset)
+        if (header.attributes & BATCH_CONTROL && header.producer_id == wanted->producer_id)
+            marker = header.base_offset;
+    for (int32_t i = 0; i < data->aborted_transactions.count; i++) {
+        const struct fetch_response_aborted_transaction *one = &data->aborted_transactions.items[i];
+        if (one->producer_id == wanted->producer_id && one->first_offset > marker &&
+            one->first_offset <= batch_last_offset(wanted))
+            return true;
+    }
+    return false;
+}
+
 void calls_fetch_offset(struct actor *actor, int32_t node_id, const char *group)
 {
     int32_t partition = 0;

@@ -1,6 +1,7 @@
 /* calls.h - requests that several kinds of client send. */
 #pragma once
 
+#include "gen/fetch_response.h"
 #include "sim/cluster/actor.h"
 
 struct calls_batch {
@@ -19,6 +20,10 @@ bool calls_produce(struct actor *actor, const struct calls_batch *batch);
 
 /* Returns the error of the batch's Produce response, and records an acknowledgement. */
 int16_t calls_produced(struct actor *actor, const struct calls_batch *batch, const void *response);
+
+/* Whether a read_committed consumer skips this transactional batch of a Fetch response. */
+bool calls_is_aborted(const struct fetch_response_partition_data *data,
+                      const struct batch_header *wanted);
 
 /* Request the group's stable offset for the first data partition. */
 void calls_fetch_offset(struct actor *actor, int32_t node_id, const char *group);

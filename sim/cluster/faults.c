@@ -91,7 +91,8 @@ static void cut_links(struct world *world, struct server *server, bool isolate)
 
 static void fail_disk(struct chance *chance, struct sim_node *machine)
 {
-    static const char *const under[] = {NULL, "/data/topic", "/data/__cluster", "/data/__"};
+    static const char *const under[] = {NULL, "/data/topic", "/data/" KEYED_NAME, "/data/__cluster",
+                                        "/data/__"};
     static const uint32_t calls[] = {
         SIM_CALL_READ, SIM_CALL_WRITE | SIM_CALL_TRUNCATE, SIM_CALL_SYNC | SIM_CALL_SYNC_DIR,
         SIM_CALL_RENAME | SIM_CALL_UNLINK | SIM_CALL_MKDIR | SIM_CALL_OPEN};
@@ -103,6 +104,15 @@ static void fail_disk(struct chance *chance, struct sim_node *machine)
     sim_node_fault(machine, &fault);
 }
 
+/* A directory without the metadata log fails for good, and the broker goes on with the others. */
+static void fail_directory(struct world *world, struct server *server)
+{
+    struct sim_fault fault = {.kind = SIM_FAULT_ERROR, .for_good = true};
+    fault.under = cluster_log_dirs[1 + chance_below(&world->faults, world->log_dir_count - 1)];
+    fault.nth = 1 + chance_below(&world->faults, 20);
+    sim_node_fault(server->base.machine, &fault);
+}
+
 static void impair(struct world *world, struct server *server, enum count fault)
 {
     struct chance *chance = &world->faults;
@@ -112,6 +122,9 @@ static void impair(struct world *world, struct server *server, enum count fault)
     if (fault == FAULT_DISK_ERROR) {
         server->needs_restart = true; /* A failed log directory stays offline. */
         fail_disk(chance, server->base.machine);
+    } else if (fault == FAULT_DIRECTORY) {
+        server->needs_restart = true;
+        fail_directory(world, server);
     } else if (fault == FAULT_DISK_FULL) {
         sim_node_space(server->base.machine, 0);
     } else {
@@ -124,9 +137,10 @@ static void impair(struct world *world, struct server *server, enum count fault)
 static void slow_disk(struct world *world, struct server *server)
 {
     static const uint32_t calls[] = {SIM_CALL_ANY, SIM_CALL_WRITE, SIM_CALL_SYNC};
+    static const char *const under[] = {NULL, NULL, "/data/topic", "/data/" KEYED_NAME, "/disk2"};
     struct sim_fault fault = {.kind = SIM_FAULT_STALL};
     fault.calls = calls[chance_below(&world->faults, ARRAY_SIZE(calls))];
-    fault.under = chance_percent(&world->faults, 40) ? "/data/topic" : NULL;
+    fault.under = under[chance_below(&world->faults, ARRAY_SIZE(under))];
     fault.for_good = chance_percent(&world->faults, 40);
     fault.stall_ms = chance_below(&world->faults, fault.for_good ? 200 : LONGEST_MS);
     sim_node_fault(server->base.machine, &fault);
@@ -187,6 +201,22 @@ static struct server *choose_victim(struct world *world)
     return &world->servers[id - 1];
 }
 
+/* A broker stays away for most of the run, while the others compact and delete what it has missed.
+ */
+static void begin_absence(struct world *world)
+{
+    struct server *server = choose_victim(world);
+    if (server->base.node == NULL) return;
+    if (server->base.shape.controller && world->controller_count == 1) return;
+    world->absence_us = 0;
+    note(world, server, FAULT_ABSENCE);
+    server->absent_us = sim_now_us(world->sim) + 1500000 + chance_below(&world->faults, 2000000);
+    if (chance_percent(&world->faults, 50))
+        servers_stop(world, server);
+    else
+        servers_crash(world, server, SIM_CRASH_KILL);
+}
+
 static void repair(struct world *world, struct server *server)
 {
     sim_node_heal(server->base.machine);
@@ -223,6 +253,7 @@ void faults_tick(struct world *world)
     int64_t now_us = sim_now_us(world->sim);
     for (uint32_t i = 0; i < world->server_count; i++)
         tend(world, &world->servers[i]);
+    if (world->storm && is_due(world, world->absence_us)) begin_absence(world);
     if (!world->storm || now_us < world->next_fault_us) return;
     enum count fault = COUNT_FIRST_FAULT + chance_below(&world->faults, COUNTS - COUNT_FIRST_FAULT);
     struct server *server = choose_victim(world);

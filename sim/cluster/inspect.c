@@ -6,6 +6,7 @@
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
 #include "log/state.h"
+#include "sim/cluster/storage.h"
 
 /* The process, while it has its logs and images. */
 static const struct process *running(const struct server *server)
@@ -35,23 +36,41 @@ struct ledger *inspect_ledger(struct world *world, uint32_t log)
 static void verify_segment(struct world *world,
                            const struct server *server,
                            struct world_partition *partition,
-                           const struct segment *segment,
+                           const struct log *log,
+                           int64_t base,
                            int64_t end)
 {
-    char path[128];
     struct ledger *ledger = &partition->ledger;
-    int64_t *verified = &partition->replicas[server->id - 1].verified;
-    (void)snprintf(path, sizeof(path), "/data/%s/%020lld.log", ledger->name,
-                   (long long)segment->base);
-    struct batch_scan scan = batch_scan_of(sim_node_peek(server->base.machine, path));
+    struct world_replica *replica = &partition->replicas[server->id - 1];
+    struct disk_path path = log_path(log, segment_file_name(base, ".log").text);
+    struct batch_scan scan = batch_scan_of(sim_node_peek(server->base.machine, path.text));
     struct batch_header header;
     struct view batch;
+    replica->segment_base = base;
     while (batch_next(&scan, &header, &batch) && header.base_offset < end) {
-        if (batch_last_offset(&header) < *verified) continue;
-        if (header.base_offset > *verified && !ledger->compacted) return;
+        if (batch_last_offset(&header) < replica->verified) continue;
+        if (header.base_offset > replica->verified && !ledger->compacted) return;
         ledger_batch(ledger, server->name, &header, batch);
         world->counts[COUNT_BATCHES_COMPARED]++;
-        *verified = batch_last_offset(&header) + 1;
+        replica->verified = batch_last_offset(&header) + 1;
+    }
+}
+
+/* Records can commit and be deleted in one iteration. Their files are renamed only later. */
+static void verify_deleted(struct world *world,
+                           const struct server *server,
+                           struct world_partition *partition,
+                           const struct log *log)
+{
+    struct world_replica *replica = &partition->replicas[server->id - 1];
+    struct ledger *ledger = &partition->ledger;
+    verify_segment(world, server, partition, log, replica->segment_base, log->start);
+    for (int64_t base = -1; base != ledger->end && ledger->end < log->start;) {
+        base = ledger->end;
+        verify_segment(world, server, partition, log, base, log->start);
+        for (uint32_t i = 0; i < ledger->gap_count; i++)
+            if (ledger->gaps[i].from == ledger->end)
+                verify_segment(world, server, partition, log, ledger->gaps[i].to, log->start);
     }
 }
 
@@ -71,12 +90,17 @@ static void verify_log(struct world *world,
                     (long long)log->durable, (long long)log->end);
     world->counts[COUNT_TRUNCATIONS] += log->end < replica->end;
     replica->end = log->end;
-    replica->verified = MAX(MIN(replica->verified, log->written), log->start);
+    if (partition->keyed && partition->ledger.end < log->segments[0]->base)
+        verify_deleted(world, server, partition, log);
+    int64_t start = partition->keyed ? MIN(log->start, partition->ledger.end) : log->start;
+    replica->verified = MAX(MIN(replica->verified, log->written), start);
     for (uint32_t i = 0; i < log->segment_count && replica->verified < end; i++) {
         if (i + 1 < log->segment_count && log->segments[i + 1]->base <= replica->verified) continue;
         if (log->segments[i]->swapping) return;
-        verify_segment(world, server, partition, log->segments[i], end);
+        verify_segment(world, server, partition, log, log->segments[i]->base, end);
     }
+    if (partition->ledger.compacted && end <= partition->ledger.end)
+        replica->verified = MAX(replica->verified, end);
     if (replica->verified < end && !partition->ledger.compacted)
         history_violation(&world->history, "I4: %s: %s has no batch at the committed offset %lld",
                           partition->ledger.name, server->name, (long long)replica->verified);
@@ -102,6 +126,7 @@ static void inspect_replica(struct world *world,
                           "I8: %s: %s is in the ISR or ELR with offset %lld, but %lld is committed",
                           ledger->name, server->name, (long long)kept, (long long)ledger->end);
     if (ledger->log >= 0) history_log_start(&world->history, (uint32_t)ledger->log, log->start, 0);
+    storage_inspect(world, server, partition, replica);
 }
 
 static void inspect_raft(struct world *world, const struct server *server, const struct node *node)
@@ -137,7 +162,12 @@ static struct world_partition *add_partition(struct world *world,
     ledger->log = view_is(topic->name, world->history.topics[WORLD_DATA_TOPIC].name) ? index : -1;
     partition->scratch = view_is(topic->name, world->history.topics[WORLD_SCRATCH_TOPIC].name);
     partition->may_lose = partition->scratch && world->unclean;
-    ledger->compacted = partition->scratch && !world->unclean;
+    partition->keyed = view_is(topic->name, KEYED_NAME);
+    ledger->compacted = (partition->scratch && !world->unclean) ||
+                        (partition->keyed && world->keyed.compacted) ||
+                        topic_is_internal(topic->name);
+    ledger->contents = &partition->contents;
+    partition->contents = (struct contents){.history = &world->history, .name = ledger->name};
     (void)snprintf(ledger->name, sizeof(ledger->name), "%.*s-%d", (int)topic->name.size,
                    (const char *)topic->name.data, index);
     return partition;
@@ -254,6 +284,9 @@ static const char *partition_problem(const struct world *world,
     }
     if (ledger->log >= 0 && history_firm_end(&world->history, (uint32_t)ledger->log) > ledger->end)
         return "acknowledged records are missing";
+    if (partition->keyed &&
+        world->keyed.partitions[partition->index].acknowledged_end > ledger->end)
+        return "acknowledged records are missing";
     return ledger->open_count > 0 ? "a transaction hangs" : NULL;
 }
 
@@ -280,6 +313,10 @@ bool inspect_converged(struct world *world, bool required)
                 ? "its topic is gone"
                 : partition_problem(world, partition, image_partition(topic, partition->index));
         if (report(world, required, partition->ledger.name, problem)) return false;
+    }
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        const struct server *server = &world->servers[i];
+        if (report(world, required, server->name, storage_problem(server))) return false;
     }
     return true;
 }

@@ -108,16 +108,29 @@ static void append(struct ledger *ledger, const struct ledger_entry *entry)
     ledger->end = entry->end_offset;
 }
 
-static bool contains(const struct ledger *ledger, const struct ledger_entry *entry)
+static bool contains(const struct ledger *ledger, const struct ledger_entry *entry, bool rewritten)
 {
     uint32_t at = ledger->count;
     while (at > 0 && ledger->entries[at - 1].base_offset > entry->base_offset)
         at--;
     if (at == 0) return false;
     const struct ledger_entry *known = &ledger->entries[at - 1];
-    bool cleaned = ledger->compacted && entry->record_count < known->record_count;
+    bool cleaned = ledger->compacted && (rewritten || entry->record_count < known->record_count);
     return known->base_offset == entry->base_offset && known->end_offset == entry->end_offset &&
            known->leader_epoch == entry->leader_epoch && (cleaned || known->crc == entry->crc);
+}
+
+void ledger_allow_gap(struct ledger *ledger, int64_t from, int64_t to)
+{
+    assert(ledger->gap_count < LEDGER_GAPS_MAX);
+    ledger->gaps[ledger->gap_count++] = (struct ledger_gap){from, to};
+}
+
+static bool is_next(const struct ledger *ledger, int64_t offset)
+{
+    for (uint32_t i = 0; i < ledger->gap_count; i++)
+        if (ledger->gaps[i].from == ledger->end && ledger->gaps[i].to == offset) return true;
+    return offset == ledger->end;
 }
 
 void ledger_batch(struct ledger *ledger,
@@ -130,10 +143,11 @@ void ledger_batch(struct ledger *ledger,
     if (!batch_crc_valid(header, batch)) {
         history_violation(ledger->history, "I4: %s: %s has a corrupt batch at offset %lld",
                           ledger->name, witness, (long long)entry.base_offset);
-    } else if (entry.base_offset == ledger->end) {
+    } else if (is_next(ledger, entry.base_offset)) {
         append(ledger, &entry);
         add_content(ledger, header, batch);
-    } else if (!contains(ledger, &entry)) {
+        if (ledger->contents != NULL) contents_add(ledger->contents, header, batch);
+    } else if (!contains(ledger, &entry, (header->attributes & BATCH_DELETE_HORIZON) != 0)) {
         history_violation(
             ledger->history,
             "I4: %s: %s has a batch at offset %lld, epoch %d, that is not in the committed log",

@@ -7,9 +7,11 @@
 #pragma once
 
 #include "record/batch.h"
+#include "sim/cluster/contents.h"
 #include "sim/cluster/outcomes.h"
 
 #define LEDGER_EPOCHS_MAX 1024
+#define LEDGER_GAPS_MAX   16U
 #define LEDGER_OPEN_MAX   16U
 
 struct ledger_entry {
@@ -21,12 +23,17 @@ struct ledger_entry {
 struct ledger {
     struct history *history;
     struct outcomes *outcomes;
-    char name[48];  /* Of the partition's directory. */
-    int32_t log;    /* In the history; -1 if the records are not the workload's. */
-    bool compacted; /* Replicas may lack records. */
+    struct contents *contents; /* Gets each new batch; may be NULL. */
+    char name[48];             /* Of the partition's directory. */
+    int32_t log;               /* In the history; -1 if the records are not the workload's. */
+    bool compacted;            /* Replicas may lack records. */
     struct ledger_entry *entries;
     uint32_t count, capacity;
     int64_t end;
+    struct ledger_gap {
+        int64_t from, to;
+    } gaps[LEDGER_GAPS_MAX];
+    uint32_t gap_count;
     int8_t leaders[LEDGER_EPOCHS_MAX];    /* Node id by epoch; 0: none seen. */
     int32_t leader_epoch;                 /* The highest that had a leader. */
     uint32_t next[HISTORY_PRODUCERS_MAX]; /* Record number, for idempotent producers. */
@@ -46,6 +53,9 @@ void ledger_batch(struct ledger *ledger,
                   const char *witness,
                   const struct batch_header *header,
                   struct view batch);
+
+/* A leader has continued its log at `to` instead of `from`. That batch may or may not commit. */
+void ledger_allow_gap(struct ledger *ledger, int64_t from, int64_t to);
 
 /* The node acts as the leader of this epoch. Returns whether the epoch is new. */
 bool ledger_leader(struct ledger *ledger, int32_t epoch, int32_t node_id);

@@ -10,6 +10,7 @@ static void schedule_start(struct world *world, struct server *server)
 {
     uint32_t longest_us = world->storm && chance_percent(&world->faults, 40) ? 1500000 : 200000;
     server->start_us = sim_now_us(world->sim) + chance_below(&world->faults, longest_us);
+    server->start_us = MAX(server->start_us, server->absent_us);
     server->stopping = false;
     inspect_forget(world, server);
 }
@@ -43,6 +44,7 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     uint32_t shard = 0;
     while (server->base.ios[shard] != io)
         shard++;
+    keyed_jump(world, server, shard);
     (void)node_turn_shard(process, shard, INT64_MAX);
     if (sim_node_crashed(server->base.machine)) return;
     inspect_shard(world, server, shard);
@@ -90,7 +92,8 @@ bool servers_damage(struct world *world, struct server *server)
     if (world->partition_count == 0) return false;
     const char *name =
         world->partitions[chance_below(&world->faults, world->partition_count)].ledger.name;
-    struct disk_path directory = disk_join("/data", name);
+    struct disk_path directory =
+        disk_join(cluster_log_dirs[chance_below(&world->faults, world->log_dir_count)], name);
     sim_node_heal(server->base.machine);
     struct io *io = sim_node_start(server->base.machine);
     bool removes = chance_percent(&world->faults, 40);

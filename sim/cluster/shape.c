@@ -10,50 +10,51 @@ static const struct setting {
     const char *name;
     uint32_t values[2];
 } settings[] = {
-    {"broker.heartbeat.interval.ms",                                {200, 200}     },
-    {"broker.session.timeout.ms",                                   {600, 1000}    },
-    {"controller.quorum.election.backoff.max.ms",                   {200, 200}     },
-    {"controller.quorum.election.timeout.ms",                       {200, 300}     },
-    {"controller.quorum.fetch.snapshot.max.bytes",                  {700, 1048576} },
-    {"controller.quorum.fetch.max.bytes",                           {300, 1048576} },
-    {"controller.quorum.fetch.timeout.ms",                          {600, 900}     },
-    {"controller.quorum.request.timeout.ms",                        {600, 600}     },
-    {"controller.quorum.retry.backoff.ms",                          {50, 50}       },
-    {"controller.socket.timeout.ms",                                {800, 800}     },
-    {"leader.imbalance.check.interval.seconds",                     {2, 300}       },
-    {"log.cleaner.backoff.ms",                                      {700, 700}     },
-    {"log.flush.offset.checkpoint.interval.ms",                     {900, 60000}   },
-    {"log.index.interval.bytes",                                    {128, 4096}    },
-    {"log.retention.check.interval.ms",                             {700, 700}     },
-    {"log.segment.bytes",                                           {4096, 65536}  },
-    {"metadata.log.max.record.bytes.between.snapshots",             {1500, 1000000}},
-    {"metadata.log.segment.ms",                                     {500, 1000000} },
-    {"metadata.max.idle.interval.ms",                               {0, 1000}      },
-    {"metadata.max.retention.bytes",                                {1, 1}         },
-    {"min.insync.replicas",                                         {1, 2}         },
-    {"offsets.commit.timeout.ms",                                   {600, 600}     },
-    {"offsets.topic.num.partitions",                                {1, 2}         },
-    {"replica.fetch.backoff.ms",                                    {50, 150}      },
-    {"replica.fetch.max.bytes",                                     {400, 1048576} },
-    {"replica.fetch.wait.max.ms",                                   {300, 300}     },
-    {"replica.high.watermark.checkpoint.interval.ms",               {600, 5000}    },
-    {"replica.lag.time.max.ms",                                     {450, 1000}    },
-    {"replica.socket.timeout.ms",                                   {800, 800}     },
-    {"request.timeout.ms",                                          {800, 800}     },
-    {"socket.connection.setup.timeout.max.ms",                      {800, 800}     },
-    {"socket.connection.setup.timeout.ms",                          {500, 500}     },
-    {"transaction.abort.timed.out.transaction.cleanup.interval.ms", {300, 300}     },
-    {"transaction.state.log.num.partitions",                        {1, 1}         },
+    {"broker.heartbeat.interval.ms",                                {200, 200}      },
+    {"broker.session.timeout.ms",                                   {600, 1000}     },
+    {"controller.quorum.election.backoff.max.ms",                   {200, 200}      },
+    {"controller.quorum.election.timeout.ms",                       {200, 300}      },
+    {"controller.quorum.fetch.snapshot.max.bytes",                  {700, 1048576}  },
+    {"controller.quorum.fetch.max.bytes",                           {300, 1048576}  },
+    {"controller.quorum.fetch.timeout.ms",                          {600, 900}      },
+    {"controller.quorum.request.timeout.ms",                        {600, 600}      },
+    {"controller.quorum.retry.backoff.ms",                          {50, 50}        },
+    {"controller.socket.timeout.ms",                                {800, 800}      },
+    {"leader.imbalance.check.interval.seconds",                     {2, 300}        },
+    {"log.cleaner.backoff.ms",                                      {150, 500}      },
+    {"log.cleaner.dedupe.buffer.size",                              {400, 134217728}},
+    {"log.flush.offset.checkpoint.interval.ms",                     {900, 60000}    },
+    {"log.index.interval.bytes",                                    {128, 4096}     },
+    {"log.retention.check.interval.ms",                             {200, 700}      },
+    {"log.segment.bytes",                                           {4096, 65536}   },
+    {"metadata.log.max.record.bytes.between.snapshots",             {1500, 1000000} },
+    {"metadata.log.segment.ms",                                     {500, 1000000}  },
+    {"metadata.max.idle.interval.ms",                               {0, 1000}       },
+    {"metadata.max.retention.bytes",                                {1, 1}          },
+    {"min.insync.replicas",                                         {1, 2}          },
+    {"offsets.commit.timeout.ms",                                   {600, 600}      },
+    {"offsets.topic.num.partitions",                                {1, 2}          },
+    {"replica.fetch.backoff.ms",                                    {50, 150}       },
+    {"replica.fetch.max.bytes",                                     {400, 1048576}  },
+    {"replica.fetch.wait.max.ms",                                   {300, 300}      },
+    {"replica.high.watermark.checkpoint.interval.ms",               {600, 5000}     },
+    {"replica.lag.time.max.ms",                                     {450, 1000}     },
+    {"replica.socket.timeout.ms",                                   {800, 800}      },
+    {"request.timeout.ms",                                          {800, 800}      },
+    {"socket.connection.setup.timeout.max.ms",                      {800, 800}      },
+    {"socket.connection.setup.timeout.ms",                          {500, 500}      },
+    {"transaction.abort.timed.out.transaction.cleanup.interval.ms", {300, 300}      },
+    {"transaction.state.log.num.partitions",                        {1, 1}          },
  /* No record reaches this delivery limit, so one that is never accepted is lost. */
-    {"group.share.delivery.count.limit",                            {1000, 1000}   },
-    {"group.share.assignment.interval.ms",                          {0, 0}         },
-    {"group.share.partition.max.record.locks",                      {20, 2000}     },
-    {"group.share.record.lock.duration.ms",                         {1000, 1000}   },
-    {"share.coordinator.cold.partition.snapshot.interval.ms",       {700, 300000}  },
-    {"share.coordinator.snapshot.update.records.per.snapshot",      {3, 500}       },
-    {"share.coordinator.state.topic.num.partitions",                {1, 1}         },
-    {"share.coordinator.state.topic.prune.interval.ms",             {500, 500}     },
-    {"share.coordinator.write.timeout.ms",                          {600, 600}     },
+    {"group.share.delivery.count.limit",                            {1000, 1000}    },
+    {"group.share.assignment.interval.ms",                          {0, 0}          },
+    {"group.share.partition.max.record.locks",                      {20, 2000}      },
+    {"group.share.record.lock.duration.ms",                         {1000, 1000}    },
+    {"share.coordinator.cold.partition.snapshot.interval.ms",       {700, 300000}   },
+    {"share.coordinator.snapshot.update.records.per.snapshot",      {3, 500}        },
+    {"share.coordinator.state.topic.num.partitions",                {1, 1}          },
+    {"share.coordinator.state.topic.prune.interval.ms",             {500, 500}      },
+    {"share.coordinator.write.timeout.ms",                          {600, 600}      },
 };
 
 static void choose_roles(struct world *world, struct chance *chance, uint32_t voters)
@@ -81,6 +82,7 @@ static void choose_roles(struct world *world, struct chance *chance, uint32_t vo
     world->controller_count = layout->controllers;
     world->first_broker = layout->first_broker;
     world->replication_factor = (int16_t)MIN(layout->nodes - layout->first_broker, 3U);
+    world->log_dir_count = world->features[FEATURE_LOG_DIRS] ? 2 + chance_percent(chance, 25) : 1;
     world->dynamic_quorum = world->features[FEATURE_DYNAMIC_QUORUM];
     world->removes_voters = world->features[FEATURE_VOTER_REMOVAL];
     world->unclean = world->features[FEATURE_UNCLEAN_ELECTIONS];
@@ -108,6 +110,7 @@ static void add_server(struct world *world, uint32_t index, uint32_t shards, boo
         .name = server->name,
         .node_id = server->id,
         .shards = shards,
+        .log_dir_count = index < world->first_broker ? 1 : world->log_dir_count,
         .lax = lax || world->unsynced,
         .controller = index < world->controller_count,
         .alone = index < world->first_broker,
@@ -160,6 +163,11 @@ static void configure(const struct world *world, struct cluster *base)
     cluster_set(base, "offsets.topic.replication.factor", (uint32_t)world->replication_factor);
     cluster_set(base, "transaction.state.log.replication.factor",
                 (uint32_t)world->replication_factor);
+    if (world->features[FEATURE_INTERNAL_COMPACTION]) {
+        cluster_set(base, "log.roll.ms", 300);
+        cluster_set(base, "log.cleaner.delete.retention.ms", 500);
+        cluster_set_text(base, "log.cleaner.min.cleanable.ratio", "0.01");
+    }
     for (uint32_t i = 0; i < ARRAY_SIZE(settings); i++) {
         uint32_t value = settings[i].values[chance_below(&choices, 2)];
         cluster_set(base, settings[i].name, value);
@@ -194,7 +202,10 @@ static void choose_faults(struct world *world, struct chance *chance)
 {
     for (uint32_t fault = COUNT_FIRST_FAULT; fault < COUNTS; fault++)
         world->enabled[fault] = chance_percent(chance, 50);
-    if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false; /* It destroys written data. */
+    /* Errors destroy data that is written but not synced. */
+    if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false;
+    if (world->unsynced || world->log_dir_count == 1) world->enabled[FAULT_DIRECTORY] = false;
+    world->enabled[FAULT_ABSENCE] = false; /* It is a feature, and happens once. */
     world->fault_interval_ms = 150 + chance_below(chance, 500);
 }
 
@@ -226,6 +237,8 @@ void shape_world(struct world *world, const struct run_options *options)
         configure(world, &world->servers[i].base);
     add_clients(world, &chance);
     workload_add(world);
+    keyed_plan(world);
+    if (world->keyed.exists || world->log_dir_count > 1) actor_storage_add(world);
     choose_faults(world, &chance);
     trace_choices(world);
 }

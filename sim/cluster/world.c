@@ -10,7 +10,7 @@
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
 
-#define STORM_US       2000000 /* Twice as long in a quarter of the seeds. */
+#define STORM_US       2000000 /* Twice as long in some seeds. */
 #define RECOVERY_US    30000000
 #define TICK_US        5000
 #define TICK_TURNS_MAX 100000U
@@ -116,7 +116,10 @@ static void run_phases(struct world *world)
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
     int64_t end_us = sim_now_us(world->sim) + STORM_US;
-    if (chance_percent(&world->faults, 25)) end_us += STORM_US;
+    if (chance_percent(&world->faults, 25) || world->features[FEATURE_LONG_ABSENCE])
+        end_us += STORM_US;
+    if (world->features[FEATURE_LONG_ABSENCE])
+        world->absence_us = sim_now_us(world->sim) + 200000 + chance_below(&world->faults, 1000000);
     while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us)
         world_tick(world);
     if (history_violated(&world->history)) return;
@@ -168,8 +171,10 @@ struct world *world_new(const struct run_options *options)
 void world_free(struct world *world)
 {
     actor_free_all(world);
-    for (uint32_t i = 0; i < world->partition_count; i++)
+    for (uint32_t i = 0; i < world->partition_count; i++) {
         ledger_free(&world->partitions[i].ledger);
+        contents_free(&world->partitions[i].contents);
+    }
     ledger_free(&world->metadata.ledger);
     sim_world_free(world->sim);
     history_free(&world->history);

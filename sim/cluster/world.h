@@ -11,6 +11,7 @@
 #include "sim/cluster.h"
 #include "sim/cluster/counts.h"
 #include "sim/cluster/features.h"
+#include "sim/cluster/keyed.h"
 #include "sim/cluster/ledger.h"
 #include "sim/run.h"
 
@@ -26,6 +27,7 @@ enum { WORLD_DATA_TOPIC, WORLD_SCRATCH_TOPIC, WORLD_TOPICS };
 #define WORLD_SCRATCH_LOG (WORLD_SCRATCH_TOPIC * HISTORY_PARTITIONS_MAX)
 
 struct actor;
+struct log_directory;
 
 /* A machine that runs a node. Times are world times; 0: not scheduled. */
 struct server {
@@ -33,6 +35,7 @@ struct server {
     int32_t id; /* Its index plus one. */
     char name[16];
     int64_t start_us;  /* While it is down. */
+    int64_t absent_us; /* It is not started before. */
     int64_t repair_us; /* Of its disk or memory. */
     int64_t rejoin_us; /* Its outgoing links are restored. */
     int64_t loss_us;   /* Until then it stays down, waiting for `loss` to become safe. */
@@ -47,15 +50,21 @@ struct server {
 /* A partition, with the newest state that any node has published. */
 struct world_partition {
     struct ledger ledger;
+    struct contents contents;
     struct uuid topic_id;
     int32_t index;
     int32_t partition_epoch, leader;
     uint32_t isr, elr; /* Bit i: node id i. */
-    bool scratch;
+    int64_t start;     /* Of the keyed topic: the highest log start offset of any replica, */
+    int64_t deletable; /* and the highest that DeleteRecords has asked for. */
+    bool scratch, keyed;
     bool may_lose; /* After unclean elections, replicas are compared only once the ISR is full. */
     struct world_replica {
         int64_t verified; /* Its batches below this offset have been compared. */
         int64_t end;
+        int64_t segment_base;                  /* Of the segment that has `verified`. */
+        const struct log_directory *directory; /* Where it was last seen. */
+        bool keys_checked;                     /* Since it last changed; see storage.h. */
     } replicas[WORLD_SERVERS_MAX];
 };
 
@@ -71,6 +80,7 @@ struct world {
     /* The first `controller_count` servers are controllers; from `first_broker` on, brokers. */
     struct server servers[WORLD_SERVERS_MAX];
     uint32_t server_count, controller_count, first_broker;
+    uint32_t log_dir_count; /* Of each broker. */
     int16_t replication_factor;
     bool dynamic_quorum; /* kraft.version 1 */
     bool removes_voters; /* Otherwise one voter of a dynamic quorum may be wiped. */
@@ -90,6 +100,7 @@ struct world {
     uint32_t actor_count, producer_count;
     uint32_t troubles_noted; /* Of the history, when the clients last ran. */
 
+    struct keyed keyed;
     struct world_partition metadata;
     struct world_partition partitions[WORLD_PARTITIONS_MAX];
     uint32_t partition_count;
@@ -100,6 +111,7 @@ struct world {
     bool closing;         /* Nodes that stop are not started again. */
     uint32_t fault_interval_ms;
     int64_t next_fault_us;
+    int64_t absence_us; /* When a broker leaves for long; 0: never. */
 };
 
 /* Run one seed. */

@@ -1,0 +1,128 @@
+/* storage.c - see storage.h. */
+#include "sim/cluster/storage.h"
+
+#include "broker/replica/placed.h"
+#include "log/state.h"
+
+/* Whether a job is replacing the log's files, so that their names do not match its segments. */
+static bool is_swapping(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->segment_count; i++)
+        if (log->segments[i]->swapping) return true;
+    return false;
+}
+
+static void check_keys(struct world *world,
+                       const struct server *server,
+                       struct world_partition *partition,
+                       const struct log *log)
+{
+    contents_pass(&partition->contents);
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        struct view file = sim_node_peek(server->base.machine, segment_path(log->segments[i]).text);
+        struct batch_scan scan = batch_scan_of(file);
+        struct batch_header header;
+        struct view batch;
+        while (batch_next(&scan, &header, &batch) && header.base_offset < partition->ledger.end)
+            if (batch_last_offset(&header) >= log->start)
+                contents_witness(&partition->contents, server->name, &header, batch);
+    }
+    contents_check_replica(&partition->contents, server->name, log->start);
+    world->counts[COUNT_COMPACTED_COMPARED]++;
+}
+
+static void check_last_stable(struct world *world,
+                              const struct server *server,
+                              const struct world_partition *partition,
+                              const struct log *log)
+{
+    int64_t stable = log_last_stable(log);
+    if (stable == log->watermark || log->watermark > partition->ledger.end) return;
+    if (stable < contents_last_stable(&partition->contents, log->watermark))
+        history_violation(
+            &world->history,
+            "I10: %s: a finished transaction holds the last stable offset of %s at %lld",
+            partition->ledger.name, server->name, (long long)stable);
+}
+
+/* Retention by time goes on where that by size has stopped, so only the last record tells. */
+static bool retention_explains_start(const struct world_partition *partition, const struct log *log)
+{
+    const struct contents *contents = &partition->contents;
+    const struct log_config *config = &log->config;
+    uint32_t at = contents_find(contents, log->start);
+    if (at == 0 || contents->records[at - 1].offset < MAX(partition->start, partition->deletable))
+        return true;
+    if (!config->cleanup_delete) return false;
+    if (config->retention_bytes >= 0 && log->size_bytes >= (uint64_t)config->retention_bytes)
+        return true;
+    const struct contents_record *last = &contents->records[at - 1];
+    if (config->cleanup_compact && contents_removable(contents, last)) return true;
+    return config->retention_ms >= 0 &&
+           io_wall_ms(log->logs->io) - last->timestamp_ms > config->retention_ms;
+}
+
+static void check_start(struct world *world,
+                        const struct server *server,
+                        struct world_partition *partition,
+                        const struct log *log)
+{
+    if (log->start <= partition->start) return;
+    if (!retention_explains_start(partition, log))
+        history_violation(&world->history, "I20: %s: %s has deleted offset %lld too early",
+                          partition->ledger.name, server->name, (long long)log->start - 1);
+    world->counts[COUNT_RETENTIONS] += log->start > partition->deletable;
+    partition->start = log->start;
+}
+
+void storage_inspect(struct world *world,
+                     const struct server *server,
+                     struct world_partition *partition,
+                     const struct replica *replica)
+{
+    const struct log *log = replica->log;
+    struct world_replica *known = &partition->replicas[server->id - 1];
+    if (partition->keyed) check_start(world, server, partition, log);
+    if (known->directory != NULL && known->directory != log->directory) {
+        world->counts[COUNT_MOVES]++;
+        known->keys_checked = false;
+    }
+    known->directory = log->directory;
+    bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose;
+    if (!in_sync || is_swapping(log)) {
+        known->keys_checked = false;
+        return;
+    }
+    check_last_stable(world, server, partition, log);
+    /* A failed sync may have dropped written bytes before the log learns of it. */
+    if (known->keys_checked || !partition->ledger.compacted || log->directory->error != 0 ||
+        (server->impaired && log->durable < partition->ledger.end))
+        return;
+    check_keys(world, server, partition, log);
+    known->keys_checked = true;
+}
+
+static const char *replica_problem(const struct replica *replica)
+{
+    const struct log *log = replica->log;
+    const struct image_topic *topic = image_topic_by_id(replica->node->image, replica->topic_id);
+    if (log == NULL || topic == NULL) return NULL;
+    if (log->move != NULL) return "a move between log directories does not finish";
+    if (!uuid_equal(placed_recorded(replica->node, topic, replica->partition), log->directory->id))
+        return "the metadata has another log directory for a replica";
+    if (log->state == LOG_READY && log_last_stable(log) < log->end)
+        return "a last stable offset does not reach the end";
+    return NULL;
+}
+
+const char *storage_problem(const struct server *server)
+{
+    const struct process *process = server->base.node;
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        list_foreach (at, &process->peers[i]->replicas->all) {
+            const char *problem = replica_problem(container_of(at, struct replica, link));
+            if (problem != NULL) return problem;
+        }
+    }
+    return NULL;
+}
