@@ -212,8 +212,10 @@ static void truncated(struct log_task *task)
     struct truncation *truncation = container_of(task, struct truncation, task);
     struct follower *follower = truncation->follower;
     if (follower != NULL) follower->truncation = NULL;
-    if (follower != NULL && task->result == LOG_OK && truncation->restarts)
+    if (follower != NULL && task->result == LOG_OK && truncation->restarts) {
         follower->wait.replica->catch_up.empty = true;
+        follower->verified_end = FOLLOWER_VERIFIED;
+    }
     if (follower != NULL && task->result != LOG_OK)
         follower_fail(follower, log_problem(task->result));
     mem_put(truncation->mem, truncation, sizeof(*truncation));

@@ -1,0 +1,226 @@
+"""A replica returns to a partition that was compacted or shortened meanwhile. The returning broker is always Dohle."""
+import itertools
+import struct
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
+from batches import batch, record
+from nodes import wait_for
+from replicas import BROKER, TOPIC, Partition, batches_of, configure, produced
+
+COMPACTED = {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0}
+EXPIRING = {**COMPACTED, "delete.retention.ms": 0}
+TRANSACTIONAL = 0x10
+REFETCH = "fetching the whole log again"
+counter = itertools.count()
+
+
+def keyed(key, value=b"v", **header):
+    return batch([record(value, key)], first_ms=int(time.time() * 1000), **header)
+
+
+def stored(partition, node):
+    """Compaction renames segments while they are read."""
+    while True:
+        try:
+            return partition.stored(node)
+        except FileNotFoundError:
+            continue
+
+
+def compact_until(partition, node, condition):
+    def step():
+        partition.produce(node, keyed(b"filler", str(next(counter)).encode()))
+        return condition(stored(partition, node))
+    wait_for(f"compaction of {partition.name}", step, 120)
+
+
+def begin_transaction(partition, node, key, acks=-1):
+    request = partition.produce_request(keyed(key, attributes=TRANSACTIONAL, pid=8, producer_epoch=0, sequence=0), acks)
+    assert produced(partition.cluster[node].request("Produce", 11, {**request, "TransactionalId": "t"}))["ErrorCode"] == 0
+
+
+def abort_transaction(partition, node):
+    marker = {"ProducerId": 8, "TransactionResult": False, "Topics": [{"Name": partition.name, "PartitionIndexes": [0]}]}
+    (result,) = partition.cluster[node].request("WriteTxnMarkers", 1, {"Markers": [marker]})["Markers"]
+    assert result["Topics"][0]["Partitions"][0]["ErrorCode"] == 0, result
+
+
+def has_marker(data):
+    return any(struct.unpack_from(">h", found, 21)[0] & 0x20 and struct.unpack_from(">i", found, 57)[0] for found in batches_of(data).values())
+
+
+def kept_copies(partition, node):
+    return list(partition.cluster[node].directory.glob(f"{partition.name}-0.*-stray"))
+
+
+def refetches(partition, node):
+    return partition.cluster[node].output(10**7).count(f"{partition.name}-0: {REFETCH}")
+
+
+def keys(partition, node):
+    partition.lead(node, node)
+    lines = partition.cluster.kcat("-C", "-t", partition.name, "-e", "-q", "-X", "isolation.level=read_committed", "-f", "%k %S\n")
+    return {key for key, size in dict(line.split() for line in lines.decode().splitlines()).items() if size != "-1"} - {"filler"}
+
+
+def miss_a_deletion(cluster, name, away, leader, configs=None):
+    """`away` has the key "deleted" and is stopped; the leader has neither the key nor its tombstone."""
+    partition = Partition(cluster, name, [leader, away], {**EXPIRING, **(configs or {})})
+    partition.produce(leader, keyed(b"kept"))
+    partition.produce(leader, keyed(b"deleted"))
+    assert cluster[away].stop() == 0
+    partition.produce(leader, keyed(b"deleted", None))
+    compact_until(partition, leader, lambda data: b"deleted" not in data)
+    return partition
+
+
+def expired_tombstone_does_not_revive_its_key(cluster, away, leader):
+    partition = miss_a_deletion(cluster, "tombstone", away, leader)
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert keys(partition, away) == {"kept"}
+    assert refetches(partition, away) == 1
+    wait_for("the previous copy to be deleted", lambda: not kept_copies(partition, away))
+
+
+def expired_marker_does_not_revive_its_transaction(cluster, away, leader):
+    partition = Partition(cluster, "marker", [leader, away], EXPIRING)
+    partition.produce(leader, keyed(b"kept"))
+    begin_transaction(partition, leader, b"aborted")
+    assert cluster[away].stop() == 0
+    abort_transaction(partition, leader)
+    partition.produce(leader, keyed(b"later", pid=8, producer_epoch=0, sequence=1))
+    compact_until(partition, leader, lambda data: b"aborted" not in data and not has_marker(data))
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert keys(partition, away) == {"kept", "later"}
+
+
+def short_absence_keeps_the_log(cluster, away, leader):
+    partition = Partition(cluster, "brief", [leader, away], COMPACTED)
+    partition.produce(leader, keyed(b"kept"))
+    assert cluster[away].stop() == 0
+    (cluster[away].directory / "replication-offset-checkpoint").unlink()
+    partition.produce(leader, keyed(b"key", b"superseded"))
+    partition.produce(leader, keyed(b"key"))
+    compact_until(partition, leader, lambda data: b"superseded" not in data)
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert "partition brief-0: " not in cluster[away].output(10**7)
+    assert keys(partition, away) == {"kept", "key"}
+
+
+def write_unacknowledged(partition, former, others, write):
+    """The first record may complete a fetch that was waiting when its follower paused."""
+    cluster = partition.cluster
+    for node in others:
+        cluster[node].pause()
+    try:
+        partition.produce(former, keyed(b"filler", b"x" * 900000), acks=1)
+        write()
+        wait_for("the append", lambda: b"ghost" in stored(partition, former))
+        cluster[former].kill()
+    finally:
+        for node in others:
+            cluster[node].resume()
+
+
+def former_leader_drops_records_in_a_compacted_epoch(cluster, former, second, third):
+    partition = Partition(cluster, "diverged", [former, second], COMPACTED)
+    partition.produce(former, keyed(b"kept"))
+    write_unacknowledged(partition, former, [second], lambda: partition.produce(former, keyed(b"ghost"), acks=1))
+    partition.wait_state(second, second)
+    for _ in range(3):
+        partition.produce(second, keyed(b"key", b"superseded"))
+    partition.produce(second, keyed(b"key"))
+    compact_until(partition, second, lambda data: b"superseded" not in data)
+    partition.reassign(second, [third, second, former])
+    partition.wait_state(third, second, {second, third})
+    partition.lead(third, third)
+    cluster[former].start()
+    partition.wait_state(former, third, {former, second, third})
+    assert keys(partition, former) == {"kept", "key"}
+    assert refetches(partition, former) == 0
+
+
+def former_leader_drops_a_transaction_below_the_log_start(cluster, former, second):
+    partition = Partition(cluster, "deleted-start", [former, second])
+    partition.produce(former, keyed(b"first"))
+
+    def write():
+        begin_transaction(partition, former, b"ghost", acks=1)
+        for _ in range(3):
+            partition.produce(former, keyed(b"filler"), acks=1)
+    write_unacknowledged(partition, former, [second], write)
+    partition.wait_state(second, second)
+    while partition.produce(second, keyed(b"kept")) < 4:
+        pass
+    partition.delete_records(second, 4)
+    cluster[former].start()
+    partition.wait_state(former, second, {former, second})
+    assert keys(partition, former) == {"kept"}
+
+
+def throttle(partition, leader, rate):
+    configure(partition.cluster[leader], BROKER, str(leader), {"leader.replication.throttled.rate": rate})
+
+
+def previous_copy_outlives_the_leader(cluster, away, leader):
+    partition = miss_a_deletion(cluster, "last-copy", away, leader)
+    for index in range(20):
+        partition.produce(leader, keyed(b"large%d" % index, b"x" * 50000))
+    configure(cluster[leader], TOPIC, partition.name, {"leader.replication.throttled.replicas": "*"})
+    throttle(partition, leader, "20000")
+    before = stored(partition, away)
+    cluster[leader].pause()
+    cluster[away].start()
+    assert stored(partition, away) == before and not refetches(partition, away)
+    cluster[leader].resume()
+    (copy,) = wait_for("the previous copy", lambda: kept_copies(partition, away))
+    cluster[away].kill()
+    cluster[away].start()
+    assert kept_copies(partition, away) == [copy]
+    assert b"kept" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
+    throttle(partition, leader, None)
+    partition.wait_state(away, leader, {away, leader})
+    wait_for("the previous copy to be deleted", lambda: not kept_copies(partition, away))
+    assert "deleted" not in keys(partition, away)
+
+
+def leader_keeps_tombstones_for_a_slow_copy(cluster, new, leader):
+    partition = Partition(cluster, "slow", [leader], {**EXPIRING, "leader.replication.throttled.replicas": "*"})
+    partition.produce(leader, keyed(b"deleted"))
+    for index in range(100):
+        partition.produce(leader, keyed(b"large%d" % index, b"x" * 20000))
+    throttle(partition, leader, "20000")
+    partition.reassign(leader, [leader, new])
+    wait_for("the first record", lambda: b"deleted" in stored(partition, new))
+    partition.produce(leader, keyed(b"deleted", None))
+    for _ in range(3):
+        mark = b"mark%d" % next(counter)
+        partition.produce(leader, keyed(b"filler", mark))
+        compact_until(partition, leader, lambda data, mark=mark: mark not in data)
+    assert stored(partition, leader).count(b"deleted") == 1
+    throttle(partition, leader, None)
+    partition.wait_state(new, leader, {new, leader})
+    compact_until(partition, leader, lambda data: b"deleted" not in data)
+    assert "deleted" not in keys(partition, new) and not refetches(partition, new)
+
+
+def unclean_election_restores_compacted_values(cluster, former, second):
+    partition = Partition(cluster, "unclean", [former, second], COMPACTED)
+    partition.produce(former, keyed(b"key", b"older"))
+    assert cluster[second].stop() == 0
+    partition.produce(former, keyed(b"key", b"lost"))
+    compact_until(partition, former, lambda data: b"older" not in data)
+    assert cluster[former].stop() == 0
+    cluster[second].start()
+    assert partition.elect(second, unclean=True) == 0
+    partition.produce(second, keyed(b"new"))
+    cluster[former].start()
+    partition.wait_state(former, second, {former, second})
+    assert keys(partition, former) == {"key", "new"}
