@@ -68,7 +68,7 @@ class Member:
         self.config = self.directory.with_suffix(".properties")
         self.log = self.directory.with_suffix(".log")
         self.directory_id = kafka.new_uuid()
-        self.settings = {}
+        self.settings, self.environment = {}, {}
         self.process = None
 
     @property
@@ -114,7 +114,7 @@ class Member:
             command = self.cluster.network.enter(self.id) + command
         with open(self.log, "a") as log:
             print(f"=== {time.strftime('%T')} starting {self.kind}", file=log, flush=True)
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=os.environ | self.environment)
 
     def ready(self):
         assert self.running, f"node {self.id} exited with status {self.process.returncode}:\n{self.output()}"

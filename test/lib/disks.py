@@ -1,0 +1,106 @@
+"""Disks that fill, hang or become slow, for the nodes of a nodes.Cluster.
+
+    with Cluster(combined=["dohle"] * 3, settings=FAST_DETECTION) as cluster, Disks(cluster) as disks:
+        cluster.start()
+        disks[cluster[1]].hang()
+        disks[cluster[1]].heal()
+
+With `megabytes`, each disk is a tmpfs in a private mount namespace, which needs root. Only such a disk can be filled.
+A hung or slow disk delays syncs (sync_delay.c); its reads and writes still work.
+"""
+import contextlib
+import ctypes
+import os
+import subprocess
+import threading
+from pathlib import Path
+
+from dohle import ROOT, Skip, build_lock
+
+CLONE_NEWNS = 0x20000
+# Thresholds for tests that wait for a sick disk to be detected. Syncs of SLOW_MS are then slow.
+FAST_DETECTION = {"dohle.disk.hung.ms": 2000, "dohle.disk.slow.ms": 200, "dohle.disk.slow.window.ms": 1500, "dohle.disk.recovery.ms": 200}
+SLOW_MS = 400
+
+
+def library():
+    source, built = Path(__file__).with_name("sync_delay.c"), ROOT / "build/test-lib/sync_delay.so"
+    with build_lock(built.name):
+        if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:
+            built.parent.mkdir(exist_ok=True)
+            subprocess.run(["cc", "-O2", "-shared", "-fPIC", source, "-o", built], check=True)
+    return built
+
+
+class Disk:
+    def __init__(self, path, mounted):
+        self.path, self.mounted = path, mounted
+        self.filler, self.delay = path / "filler", path.with_name(f"{path.name}.delay")
+        self.filling, self.healed = None, threading.Event()
+
+    def take_free_space(self):
+        assert self.mounted
+        with open(self.filler, "ab", buffering=0) as file, contextlib.suppress(OSError):
+            while True:
+                file.write(bytes(1 << 20))
+
+    def fill(self):
+        """Like a program that goes on writing: it also takes the space that the node releases."""
+        def keep_full():
+            while not self.healed.wait(0.02):
+                self.take_free_space()
+        self.take_free_space()
+        self.healed.clear()
+        self.filling = threading.Thread(target=keep_full, daemon=True)
+        self.filling.start()
+
+    def slow(self, milliseconds=SLOW_MS):
+        link = self.delay.with_suffix(".new")
+        link.symlink_to(str(milliseconds))
+        link.replace(self.delay)
+
+    def hang(self):
+        self.slow(-1)
+
+    def heal(self):
+        self.healed.set()
+        if self.filling:
+            self.filling.join()
+        self.filler.unlink(missing_ok=True)
+        self.delay.unlink(missing_ok=True)
+
+
+class Disks:
+    """Puts the directory of each of `nodes`, by default all, on a disk of its own. Create it before they start."""
+
+    def __init__(self, cluster, megabytes=None, nodes=None):
+        self.cluster, self.megabytes, self.all, self.first = cluster, megabytes, [], {}
+        if megabytes:
+            if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
+                raise Skip(f"creating a mount namespace needs root: {os.strerror(ctypes.get_errno())}")
+            subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+        for node in cluster.nodes if nodes is None else nodes:
+            self.first[node.id] = self.add(node)
+            node.directory = self.first[node.id].path / "data"
+
+    def add(self, node):
+        """Returns a further disk. Name a directory below its `path` in the node's settings."""
+        path = self.cluster.directory / f"disk-{node.id}-{len(self.all)}"
+        path.mkdir()
+        if self.megabytes:
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={self.megabytes}m", "disk", path], check=True)
+        node.environment.update(LD_PRELOAD=str(library()), ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        self.all.append(Disk(path, bool(self.megabytes)))
+        return self.all[-1]
+
+    def __getitem__(self, node):
+        return self.first[node.id]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *unused):
+        for disk in self.all:
+            disk.heal()
+            if disk.mounted:
+                subprocess.run(["umount", "--lazy", disk.path], check=True)
