@@ -135,7 +135,8 @@ static void inspect_raft(struct world *world, const struct server *server, const
     struct ledger *ledger = &world->metadata.ledger;
     if (raft == NULL || !raft_loaded(raft) || raft_log(raft)->state != LOG_READY) return;
     const struct quorum *quorum = raft_quorum(raft);
-    verify_log(world, server, &world->metadata, raft_log(raft), node->image_offset);
+    verify_log(world, server, &world->metadata, raft_log(raft),
+               MIN(node->image_offset, raft_committed(raft)));
     if (!quorum_leads(quorum)) return;
     world->counts[COUNT_RAFT_EPOCHS] += ledger_leader(ledger, quorum_epoch(quorum), server->id);
     if (quorum_epoch(quorum) < ledger->leader_epoch) return;

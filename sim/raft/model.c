@@ -111,7 +111,10 @@ bool model_settle(struct model *model)
         bool settled = leader != NULL;
         for (const struct model_node *node = model->nodes; node < model->nodes + model->node_count;
              node++)
-            settled = settled && (node->quorum == NULL || node->foreign || node->applied >= end);
+            settled =
+                settled &&
+                (node->quorum == NULL || node->foreign ||
+                 (node->condition == DISK_HUNG ? model_known_end(node) : node->applied) >= end);
         if (settled) return model->violation == NULL;
     }
     return false;
@@ -148,10 +151,16 @@ static void cut_power(struct model *model)
             model_crash(&model->nodes[i], chance_below(&model->chance, MODEL_TIMEOUT_MS));
 }
 
+static void heal_disks(struct model *model)
+{
+    for (int32_t i = 0; i < model->node_count; i++)
+        model->nodes[i].condition = DISK_HEALTHY;
+}
+
 static void inject_fault(struct model *model, struct model_node *node)
 {
     int64_t length_ms = chance_below(&model->chance, 4 * MODEL_TIMEOUT_MS);
-    switch (chance_below(&model->chance, 12)) {
+    switch (chance_below(&model->chance, 14)) {
     case 0: model_crash(node, 0); break;
     case 1: model_crash(node, length_ms); break;
     case 2: node->paused_ms = model->now_ms + length_ms; break;
@@ -163,6 +172,10 @@ static void inject_fault(struct model *model, struct model_node *node)
         node->stopping = true;
         quorum_hand_over(node->quorum, model_event(node));
         break;
+    case 8:
+        node->condition = (enum disk_condition)(1 + chance_below(&model->chance, DISK_HUNG));
+        break;
+    case 9: heal_disks(model); break;
     default: partition(model, 0); break;
     }
 }
@@ -211,6 +224,7 @@ void model_run_faults(struct model *model)
     }
     model->slow_percent = model->ambush_percent = 0;
     partition(model, 0);
+    heal_disks(model);
     model_run(model, 8 * MODEL_TIMEOUT_MS); /* Every node is running again. */
     model_require(model->nodes, model_settle(model), "no progress after the faults ended");
 }

@@ -74,6 +74,9 @@ struct model_node {
     int64_t waiting_end, waiting_high_watermark; /* When they were last tried. */
     int64_t applied;
     uint64_t state;
+    enum disk_condition condition;      /* While it is hung, no disk work ends. */
+    const struct model_batch *bypassed; /* The last batch or snapshot of a bypass, or NULL. */
+    const struct model_batch *bypass_download;
     struct model_disk disk;
 };
 
@@ -88,6 +91,7 @@ struct model_options {
 /* What has happened, so that a test can tell that it is not vacuous. */
 struct model_counts {
     unsigned long long elections, commits, truncations, snapshots_fetched, voter_changes, crashes;
+    unsigned long long bypassed;
 };
 
 struct model {
@@ -152,6 +156,9 @@ void model_turn(struct model_node *node);
 void model_update(struct model_node *node, const struct quorum_update *update);
 void model_write(struct model_node *leader);
 void model_snapshot(struct model_node *node);
+
+/* The end of what the node has applied, from its log or past it. */
+int64_t model_known_end(const struct model_node *node);
 
 /* The node's voter set as bits by id. */
 uint32_t model_voters(const struct model_node *node);

@@ -18,6 +18,19 @@ static void epoch_end(void *context, int32_t epoch, int32_t *found, int64_t *end
     *found = last == NULL ? epoch : MIN(last->epoch, epoch);
 }
 
+static const struct model_batch *last_known(const struct model_node *node)
+{
+    const struct model_disk *disk = &node->disk;
+    if (node->bypassed != NULL && node->bypassed->offset >= node->applied) return node->bypassed;
+    if (node->applied == 0) return NULL;
+    return node->applied > model_log_start(disk) ? disk->log[node->applied - 1] : disk->snapshot;
+}
+
+int64_t model_known_end(const struct model_node *node)
+{
+    return last_known(node) == NULL ? 0 : last_known(node)->offset + 1;
+}
+
 struct quorum_event *model_event(struct model_node *node)
 {
     struct model *model = node->model;
@@ -36,6 +49,11 @@ struct quorum_event *model_event(struct model_node *node)
         .first_snapshot_epoch = snapshot_epoch,
         .epoch_end = epoch_end,
         .context = disk,
+        .disk = node->condition,
+        .disk_text = VIEW("sick"),
+        .may_bypass = last_known(node) != NULL,
+        .applied_end = model_known_end(node),
+        .applied_epoch = last_known(node) == NULL ? 0 : last_known(node)->epoch,
     };
     node->event = (struct quorum_event){.log = &node->log,
                                         .now_ms = model->now_ms,
@@ -129,9 +147,36 @@ static void load_snapshot(struct model_node *node)
     quorum_committed(node->quorum, node->applied);
 }
 
+static void bypass(struct model_node *node, const struct quorum_update *update)
+{
+    const struct model_batch *batch;
+    struct model *model = node->model;
+    if (update->kind == QUORUM_UPDATE_SNAPSHOT) {
+        memcpy((uint8_t *)&node->bypass_download + update->offset, update->bytes.data,
+               update->bytes.size);
+        if (update->offset + update->bytes.size == update->snapshot_bytes)
+            node->bypassed = node->bypass_download;
+        return;
+    }
+    model_require(node, update->kind != QUORUM_UPDATE_TRUNCATE, "a bypass changes the log");
+    for (uint32_t at = 0; at < update->bytes.size; at += sizeof(void *)) {
+        memcpy((void *)&batch, update->bytes.data + at, sizeof(void *));
+        if (batch->offset >= update->offset || batch->offset != model_known_end(node)) return;
+        model_require(
+            node, batch->offset >= model->committed_end || batch == model->committed[batch->offset],
+            "a bypass applies a batch that is not the committed one");
+        node->bypassed = batch;
+        model->counts.bypassed++;
+    }
+}
+
 void model_update(struct model_node *node, const struct quorum_update *update)
 {
     const struct model_batch *batch;
+    if (update->bypass) {
+        bypass(node, update);
+        return;
+    }
     assert(update->kind == QUORUM_UPDATE_NONE || node->rewrite_ms == NOT_DUE);
     switch (update->kind) {
     case QUORUM_UPDATE_NONE: break;
@@ -244,6 +289,8 @@ void model_crash(struct model_node *node, int64_t down_ms)
     disk->end = disk->durable = MAX(disk->durable, model_log_start(disk));
     node->quorum = quorum_free(node->quorum);
     node->stopping = false;
+    node->applied = 0;
+    node->bypassed = NULL;
     node->paused_ms = 0;
     node->wake_ms = node->restart_ms = model->now_ms + down_ms;
     model_disconnect(node);
@@ -255,6 +302,9 @@ void model_crash(struct model_node *node, int64_t down_ms)
 static void finish_disk_work(struct model_node *node)
 {
     struct model *model = node->model;
+    int64_t *ends[] = {&node->rewrite_ms, &node->sync_ms, &node->persist_ms};
+    for (size_t i = 0; i < ARRAY_SIZE(ends) && node->condition == DISK_HUNG; i++)
+        if (*ends[i] <= model->now_ms) *ends[i] = model->now_ms + MODEL_TIMEOUT_MS / 4;
     if (node->rewrite_ms <= model->now_ms) finish_rewrite(node);
     if (node->sync_ms <= model->now_ms) {
         node->disk.durable = node->sync_end;

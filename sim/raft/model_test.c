@@ -177,6 +177,85 @@ static void a_voter_reports_its_new_endpoint(void **state)
     finish(model);
 }
 
+static void a_sick_leader_resigns_and_still_follows(void **state)
+{
+    for (enum disk_condition condition = DISK_SLOW; condition <= DISK_HUNG; condition++) {
+        struct model *model = settled((struct model_options){.voters = 3});
+        struct model_node *sick = model_leader(model);
+        int32_t epoch = quorum_epoch(sick->quorum);
+        sick->condition = condition;
+        model_run(model, LONG_MS);
+        assert_ptr_not_equal(model_leader(model), sick);
+        assert_true(model_settle(model));
+        assert_int_equal(quorum_epoch(model_leader(model)->quorum), epoch + 1);
+        sick->condition = DISK_HEALTHY;
+        finish(model);
+    }
+}
+
+static void a_sick_voter_leaves_an_election_to_the_others(void **state)
+{
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        struct model *model = settled((struct model_options){.voters = 3, .seed = seed});
+        struct model_node *sick = follower(model);
+        sick->condition = DISK_FULL;
+        model_crash(model_leader(model), 10 * LONG_MS);
+        assert_true(model_settle(model));
+        assert_ptr_not_equal(model_leader(model), sick);
+        model_free(model);
+    }
+}
+
+static void a_sick_leader_stays_unless_a_majority_is_better_off(void **state)
+{
+    for (int32_t voters = 1; voters <= 5; voters++) {
+        struct model *model = settled((struct model_options){.voters = voters});
+        struct model_node *leader = model_leader(model);
+        int32_t epoch = quorum_epoch(leader->quorum);
+        for (int32_t i = 1; i <= (voters - 1) / 2; i++)
+            model->nodes[(leader->id + i) % voters].condition = DISK_FULL;
+        model_run(model, MODEL_TIMEOUT_MS);
+        leader->condition = DISK_FULL;
+        model_run(model, LONG_MS);
+        assert_int_equal(quorum_epoch(model_leader(model)->quorum), epoch);
+        finish(model);
+    }
+}
+
+static void sick_voters_elect_one_leader_until_others_recover(void **state)
+{
+    struct model *model = model_new((struct model_options){.voters = 3});
+    for (int32_t i = 0; i < 3; i++)
+        model->nodes[i].condition = DISK_FULL;
+    assert_true(model_settle(model));
+    struct model_node *leader = model_leader(model);
+    model_run(model, LONG_MS);
+    assert_int_equal(model->counts.elections, 1);
+    for (int32_t i = 0; i < 3; i++)
+        if (i != leader->id) model->nodes[i].condition = DISK_HEALTHY;
+    model_run(model, LONG_MS);
+    assert_ptr_not_equal(model_leader(model), leader);
+    finish(model);
+}
+
+static void a_hung_node_follows_a_new_leader_and_its_snapshot(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 3});
+    struct model_node *broker = &model->nodes[4];
+    broker->condition = DISK_HUNG;
+    model_crash(model_leader(model), 0);
+    assert_true(model_settle(model));
+    model->cut[broker->id] = ~0u;
+    model_write(model_leader(model));
+    model_run(model, LONG_MS);
+    model_snapshot(model_leader(model));
+    model->cut[broker->id] = 0;
+    assert_true(model_settle(model));
+    assert_true(broker->disk.end < model_log_start(&model_leader(model)->disk));
+    broker->condition = DISK_HEALTHY;
+    finish(model);
+}
+
 /* Returns the first seed that fails, or 0. */
 static uint64_t run_seeds(uint64_t first, uint64_t count, bool trace, struct model_counts *total)
 {
@@ -199,7 +278,7 @@ static void random_faults_break_no_rule(void **state)
     struct model_counts counts = {0}, once = {0}, again = {0};
     assert_int_equal(run_seeds(1, 200, false, &counts), 0);
     assert_true(counts.truncations > 100 && counts.snapshots_fetched > 100 &&
-                counts.voter_changes > 100);
+                counts.voter_changes > 100 && counts.bypassed > 100);
     assert_int_equal(run_seeds(1, 5, false, &once) + run_seeds(1, 5, false, &again), 0);
     assert_memory_equal(&once, &again, sizeof(once));
 }
@@ -232,6 +311,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(one_of_two_voters_completes_its_own_removal),
         cmocka_unit_test(a_wiped_voter_joins_again_under_its_new_directory_id),
         cmocka_unit_test(a_voter_reports_its_new_endpoint),
+        cmocka_unit_test(a_sick_leader_resigns_and_still_follows),
+        cmocka_unit_test(a_sick_voter_leaves_an_election_to_the_others),
+        cmocka_unit_test(a_sick_leader_stays_unless_a_majority_is_better_off),
+        cmocka_unit_test(sick_voters_elect_one_leader_until_others_recover),
+        cmocka_unit_test(a_hung_node_follows_a_new_leader_and_its_snapshot),
         cmocka_unit_test(random_faults_break_no_rule),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -181,6 +181,7 @@ static bool append_must_roll(const struct append *append, const struct segment *
     if ((uint64_t)active->size_bytes + append->size_bytes > bytes_max) return true;
     if (active->offsets.count >= offsets_max || active->times.count + 1 >= times_max) return true;
 
+    if (append->in->preallocated && append->log->directory->full) return false;
     int64_t segment_ms = config->segment_ms;
     if (config->cleanup_compact) segment_ms = MIN(segment_ms, config->max_compaction_lag_ms);
     int64_t waited_ms = append->in->wall_ms - active->created_wall_ms;
@@ -293,7 +294,7 @@ static int append_admit(struct log *log, const struct log_append *in)
     if (usable != LOG_OK) return usable;
     struct log_directory *directory = log->directory;
     if (log->logs->stopping) return LOG_E_BUSY;
-    int last = log_ballast_admit(log, in);
+    int last = in->preallocated ? LOG_OK : log_ballast_admit(log, in);
     if (last != LOG_OK) return last;
     int room = logs_space_admit(log->logs, in);
     if (room != LOG_OK) return room;

@@ -66,6 +66,7 @@ struct log_append {
     int16_t produce_version; /* Of the request; INT16_MAX if there is none. Below 3 message sets of
                                 magic 0 and 1 are taken, and become one batch. */
     bool last_room;          /* It may give room back: it may use the last of a full directory. */
+    bool preallocated;       /* Its blocks are allocated, so a full directory takes it. */
     int16_t marker_txn_version; /* Of WriteTxnMarkers: 2 asks for the stricter epoch rule. */
     /* Result of batch_prepare() for these bytes, borrowed; NULL: the log validates them itself. */
     const struct batch_prepared *prepared;

@@ -19,6 +19,7 @@
 #include "core/raft/quorum_answer.h"
 #include "gen/add_raft_voter_response.h"
 #include "gen/broker_heartbeat_request.h"
+#include "gen/no_op_record.h"
 #include "gen/remove_raft_voter_response.h"
 
 #define BUSY_MS 5 /* Until a call is decided again that the log had no room for at the moment. */
@@ -196,6 +197,13 @@ void controller_submit_local(struct node *node, struct controller_call *call)
     io_wake(node->io);
 }
 
+/* A NoOpRecord changes nothing, and twice a second it would use up what a full disk has left. */
+static bool wastes_reserve(const struct controller *c, const struct step *step)
+{
+    return step->record_count == 1 && step->records[0].value.message == &wire_no_op_record &&
+           logs_dir_full(c->node->logs, c->node->options.metadata_dir);
+}
+
 static void controller_tick(struct controller *c)
 {
     int64_t now_ms = io_now_ms(c->node->io);
@@ -208,6 +216,7 @@ static void controller_tick(struct controller *c)
         struct step step;
         controller_step_start(c, &step, &c->arena);
         result = cluster_tick(c->cluster, &step);
+        if (wastes_reserve(c, &step)) continue;
         if (controller_commit_step(c, &step, APPEND_LAST_ROOM) != LOG_OK || c->unapplied != NULL)
             return;
     }

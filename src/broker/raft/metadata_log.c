@@ -10,6 +10,8 @@
 #define CHECKPOINT_SUFFIX     ".checkpoint"
 #define CHECKPOINT_NAME_BYTES 42 /* %020d-%010d.checkpoint */
 #define PART_SUFFIX           ".part"
+#define QUORUM_TEMPORARY      "quorum-state.tmp"
+#define QUORUM_SPARE_BYTES    4096u
 
 static int path_of(char *out, const char *dir, const char *name)
 {
@@ -218,7 +220,7 @@ bool metadata_batch_put(struct sink *out,
     return batch_build_finish(&build, -1, &batch) == RECORD_OK;
 }
 
-/* Through a temporary name, durable at return. */
+/* Through a temporary file, whose blocks are used if it exists; durable at return. */
 static int file_replace(struct io *io,
                         const char *dir,
                         const char *name,
@@ -229,12 +231,12 @@ static int file_replace(struct io *io,
     struct io_file *file;
     int result = path_of(path, dir, name);
     if (result == 0) result = path_of(temporary, dir, part);
-    if (result == 0)
-        result =
-            io_disk_open(io, temporary, IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_TRUNCATE, &file);
+    if (result == 0) result = io_disk_open(io, temporary, IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
     if (result != 0) return result;
-    int64_t put = io_disk_write(io, file, bytes.data, bytes.size, 0);
-    result = put < 0 ? (int)put : io_disk_sync(io, file);
+    int64_t size = io_disk_write(io, file, bytes.data, bytes.size, 0);
+    if (size >= 0) size = io_disk_size(io, file);
+    if (size > bytes.size) size = io_disk_truncate(io, file, bytes.size); /* Left by a crash. */
+    result = size < 0 ? (int)size : io_disk_sync(io, file);
     io_disk_close(io, file);
     if (result == 0) result = io_disk_rename(io, temporary, path);
     return result == 0 ? io_disk_sync_dir(io, dir) : result;
@@ -353,7 +355,14 @@ int metadata_quorum_read(struct io *io, const char *dir, char *out, size_t size)
     return 0;
 }
 
-int metadata_quorum_write(struct io *io, const char *dir, struct view text)
+int metadata_quorum_write(struct io *io, const char *dir, struct view text, bool spare)
 {
-    return file_replace(io, dir, "quorum-state", "quorum-state.tmp", text);
+    char path[METADATA_PATH_BYTES];
+    struct io_file *file;
+    int result = file_replace(io, dir, "quorum-state", QUORUM_TEMPORARY, text);
+    if (result != 0 || !spare || path_of(path, dir, QUORUM_TEMPORARY) != 0) return result;
+    if (io_disk_open(io, path, IO_OPEN_WRITE | IO_OPEN_CREATE, &file) != 0) return 0;
+    (void)io_disk_reserve(io, file, 0, QUORUM_SPARE_BYTES); /* Without it the ballast helps. */
+    io_disk_close(io, file);
+    return 0;
 }

@@ -117,4 +117,7 @@ MUST_USE int metadata_checkpoint_clean(struct io *io,
 
 /* quorum-state: its text into `out` (of `size` bytes). 0: read, -ENOENT: there is none, -errno. */
 MUST_USE int metadata_quorum_read(struct io *io, const char *dir, char *out, size_t size);
-MUST_USE int metadata_quorum_write(struct io *io, const char *dir, struct view text);
+
+/* Replace it durably. `spare` leaves an empty quorum-state.tmp with a block allocated, so that the
+ * next call succeeds on a full disk. 0 or -errno. */
+MUST_USE int metadata_quorum_write(struct io *io, const char *dir, struct view text, bool spare);

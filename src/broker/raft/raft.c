@@ -54,6 +54,11 @@ static void quorum_log_of(struct raft *raft, struct quorum_log *out)
 struct quorum_event *raft_event(struct raft *raft, struct raft_event *storage)
 {
     quorum_log_of(raft, &storage->log);
+    storage->log.disk = raft->disk.condition;
+    storage->log.disk_text = view_of_string(raft->disk.text);
+    storage->log.may_bypass = raft_caught_up(raft);
+    storage->log.applied_end = raft->node->image_offset;
+    storage->log.applied_epoch = raft->published_epoch;
     storage->event = (struct quorum_event){
         .log = &storage->log,
         .now_ms = io_now_ms(raft->node->io),
@@ -67,6 +72,11 @@ struct quorum_event *raft_event(struct raft *raft, struct raft_event *storage)
 const struct log *raft_log(const struct raft *raft)
 {
     return raft->log;
+}
+
+int64_t raft_committed(const struct raft *raft)
+{
+    return raft->committed;
 }
 
 struct quorum *raft_quorum(const struct raft *raft)
@@ -170,6 +180,13 @@ int raft_read_control(struct raft *raft, struct view batches, int64_t offset)
     return result == -ECANCELED ? -ENOMEM : result;
 }
 
+/* Only with an append, and with space: an empty segment has no file, so no preallocated blocks. */
+static void roll_if_due(struct raft *raft)
+{
+    if (raft->roll_due && !logs_dir_full(raft->node->logs, raft->node->options.metadata_dir))
+        raft->roll_due = log_roll(raft->log) != LOG_OK;
+}
+
 int raft_batches_append(struct raft *raft, struct view bytes, struct log_append in, bool control)
 {
     struct raft_batches *batches = raft_batches_new(raft, bytes.size);
@@ -179,6 +196,9 @@ int raft_batches_append(struct raft *raft, struct view bytes, struct log_append 
     in.buf = batches->buf;
     in.size_bytes = bytes.size;
     in.produce_version = INT16_MAX;
+    roll_if_due(raft);
+    in.preallocated =
+        in.last_room && log_preallocation_covers(raft->log, &raft->preallocation, bytes.size);
     struct log_appended appended;
     int result = control ? raft_read_control(raft, bytes, -1) : LOG_OK;
     if (result == LOG_OK) result = log_append(raft->log, &in, &appended);
@@ -234,12 +254,21 @@ int64_t raft_turn(struct raft *raft)
         return INT64_MAX;
     }
     int64_t next_ms = raft_rewrite_turn(raft);
-    if (raft->state == RAFT_JOINED) next_ms = sooner_ms(next_ms, raft_run_quorum(raft));
+    /* First, because the next Fetch of a bypass begins where the image ends. */
+    if (raft->bypass.next != NULL ||
+        (raft->state == RAFT_JOINED && raft->rewrite.state != REWRITE_NONE))
+        next_ms = sooner_ms(next_ms, raft_publish(raft));
+    if (raft->state == RAFT_JOINED) {
+        raft_disk_turn(raft);
+        next_ms = sooner_ms(next_ms, raft_run_quorum(raft));
+    }
     if (raft->failed != NULL) return 0;
     if (raft->rewrite.state != REWRITE_NONE) return next_ms;
     if (raft->state <= RAFT_SCANNING) return raft_load(raft) ? 0 : INT64_MAX;
     next_ms = sooner_ms(next_ms, raft_publish(raft));
     if (raft->failed != NULL || raft->state == RAFT_REPLAYING) return next_ms;
+    raft_bypass_turn(raft);
+    log_preallocate(raft->log, &raft->preallocation);
     report_election(raft);
     if (raft->fetches_due) raft_fetches_turn(raft, false);
     return sooner_ms(next_ms, raft_snapshot_turn(raft));
@@ -406,8 +435,9 @@ void raft_stop(struct raft *raft)
 
 bool raft_idle(const struct raft *raft)
 {
-    return raft == NULL || (raft->reads == 0 && raft->snapshot == NULL &&
-                            raft->persist.text == NULL && raft->rewrite.state != REWRITE_RUNNING);
+    return raft == NULL ||
+           (raft->reads == 0 && raft->snapshot == NULL && raft->persist.text == NULL &&
+            !raft->preallocation.op.in_flight && raft->rewrite.state != REWRITE_RUNNING);
 }
 
 struct raft *raft_free(struct raft *raft)
@@ -419,6 +449,8 @@ struct raft *raft_free(struct raft *raft)
     list_foreach (link, &raft->unpublished)
         raft_batches_free(raft, container_of(link, struct raft_batches, link));
     if (raft->rewrite.snapshot != NULL) raft_batches_free(raft, raft->rewrite.snapshot);
+    if (raft->bypass.next != NULL) raft_batches_free(raft, raft->bypass.next);
+    if (raft->bypass.download != NULL) raft_batches_free(raft, raft->bypass.download);
     quorum_free(raft->quorum);
     sink_free(&raft->sink);
     arena_free(&raft->arena);

@@ -112,6 +112,9 @@ struct view raft_upgrade(struct raft *raft, bool validate_only);
 const struct log *raft_log(const struct raft *raft);
 struct quorum *raft_quorum(const struct raft *raft);
 
+/* The log is committed below this offset. The images are ahead of it after a bypass (quorum.h). */
+int64_t raft_committed(const struct raft *raft);
+
 /* Storage for the argument of a call to the quorum. */
 struct raft_event {
     struct quorum_log log;

@@ -9,6 +9,7 @@
 static void persist_failed(struct raft *raft, int result)
 {
     raft->persist.due_ms = io_now_ms(raft->node->io) + RAFT_RETRY_MS;
+    if (disk_is_full(result)) log_out_of_space(raft->log);
     raft_retry_or_fail(raft, "write quorum-state", result);
 }
 
@@ -16,7 +17,8 @@ static int64_t persist_run(struct io *io, void *argument)
 {
     const struct raft *raft = argument;
     const struct buf *text = raft->persist.text;
-    return metadata_quorum_write(io, raft->dir, view_of(text->data, text->size_bytes));
+    return metadata_quorum_write(io, raft->dir, view_of(text->data, text->size_bytes),
+                                 raft->persist.spare);
 }
 
 static void persist_done(struct io_op *op)
@@ -43,6 +45,7 @@ static void persist_start(struct raft *raft)
     }
     memcpy(persist->text->data, text.data, text.size);
     persist->due_ms = INT64_MAX;
+    persist->spare = raft->listener != NULL && !quorum_sole_voter(raft->quorum);
     persist->op.done = persist_done;
     log_job(raft->log, &persist->op, persist_run, raft);
 }
@@ -136,7 +139,12 @@ static void log_leader(struct raft *raft)
     int32_t epoch = quorum_epoch(raft->quorum), leader = quorum_leader(raft->quorum);
     if (!quorum_has_leader(raft->quorum, io_now_ms(raft->node->io))) leader = -1;
     if (leader == raft->logged_leader && (leader < 0 || epoch == raft->logged_epoch)) return;
-    if (leader < 0)
+    if (leader < 0 && raft->logged_leader == raft->node->options.node_id &&
+        quorum_resigned_for_disk(raft->quorum))
+        say(to, SAY_WARN, SAY_IN_CONTROLLER,
+            "resigning as the active controller: the metadata directory \"%s\" is %s, and the other voters can take over",
+            raft->log_dir, disk_condition_name(raft->disk.condition));
+    else if (leader < 0)
         say(to, SAY_INFO, SAY_IN_CONTROLLER,
             "the quorum leader of epoch %d, node %d, has resigned or does not respond",
             raft->logged_epoch, raft->logged_leader);

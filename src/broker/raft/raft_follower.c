@@ -29,6 +29,9 @@ static int64_t next_run(struct raft *raft, struct view bytes)
     const struct quorum_log *log = raft_event(raft, &storage)->log;
     int64_t end = log->end, size = 0;
     int32_t epoch = log->last_epoch;
+    /* No run reaches from what a bypass has published into what it has not. */
+    int64_t published =
+        raft->bypass.next != NULL ? raft->bypass.next->offset_end : raft->node->image_offset;
     struct batch_scan scan = batch_scan_of(bytes);
     struct batch_header header;
     struct view batch;
@@ -39,8 +42,9 @@ static int64_t next_run(struct raft *raft, struct view bytes)
             return size > 0 ? size : -EBADMSG;
         end += (int64_t)header.last_offset_delta + 1;
         epoch = header.leader_epoch;
-        if (size > 0 && (end > quorum_high_watermark(raft->quorum) ||
-                         size + batch.size > METADATA_BATCH_BYTES_MAX))
+        if (size > 0 &&
+            (end > quorum_high_watermark(raft->quorum) || header.base_offset == published ||
+             size + batch.size > METADATA_BATCH_BYTES_MAX))
             break;
         size += batch.size;
     }
@@ -145,19 +149,31 @@ static bool snapshot_is_intact(struct view bytes)
     return ends_with_footer && scan.at == bytes.size;
 }
 
+int raft_download(struct raft *raft,
+                  const struct quorum_update *update,
+                  struct raft_batches **snapshot)
+{
+    if (update->snapshot_bytes > METADATA_CHECKPOINT_BYTES_MAX) return -EFBIG;
+    if (update->offset == 0) {
+        if (*snapshot != NULL) raft_batches_free(raft, *snapshot);
+        *snapshot = raft_batches_new(raft, (uint32_t)update->snapshot_bytes);
+        if (*snapshot == NULL) return -ENOMEM;
+        (*snapshot)->snapshot = true;
+        (*snapshot)->offset_end = update->snapshot.end;
+        (*snapshot)->last_epoch = update->snapshot.epoch;
+    }
+    struct buf *buf = (*snapshot)->buf;
+    assert(update->offset + update->bytes.size <= buf->size_bytes);
+    memcpy(buf->data + update->offset, update->bytes.data, update->bytes.size);
+    if (update->offset + update->bytes.size < update->snapshot_bytes) return 0;
+    return snapshot_is_intact(view_of(buf->data, buf->size_bytes)) ? 1 : -EBADMSG;
+}
+
 static int download(struct raft *raft, const struct quorum_update *update)
 {
     struct raft_rewrite *rewrite = &raft->rewrite;
-    if (update->snapshot_bytes > METADATA_CHECKPOINT_BYTES_MAX) return -EFBIG;
-    if (update->offset == 0) {
-        drop_download(raft);
-        rewrite->snapshot = raft_batches_new(raft, (uint32_t)update->snapshot_bytes);
-        if (rewrite->snapshot == NULL) return -ENOMEM;
-    }
-    assert(update->offset + update->bytes.size <= rewrite->snapshot->buf->size_bytes);
-    memcpy(rewrite->snapshot->buf->data + update->offset, update->bytes.data, update->bytes.size);
-    if (update->offset + update->bytes.size < update->snapshot_bytes) return 0;
-    if (!snapshot_is_intact(snapshot_bytes(raft))) return -EBADMSG;
+    int result = raft_download(raft, update, &rewrite->snapshot);
+    if (result <= 0) return result;
     rewrite->id = (struct metadata_checkpoint){update->snapshot.end, update->snapshot.epoch};
     begin_rewrite(raft, REWRITE_DOWNLOADED);
     raft_snapshot_give_up(raft);
@@ -194,9 +210,7 @@ static int install_snapshot(struct raft *raft)
     int result = raft_read_control(raft, snapshot_bytes(raft), raft->newest.end - 1);
     if (result != 0) return result;
     drop_unpublished(raft, 0);
-    snapshot->snapshot = true;
     snapshot->offset = raft->node->image_offset;
-    snapshot->offset_end = raft->newest.end;
     list_append(&raft->unpublished, &snapshot->link);
     raft->rewrite.snapshot = NULL;
     raft->snapshot_bytes = 0;
@@ -221,6 +235,7 @@ static void finish_rewrite(struct raft *raft)
     drop_unpublished(raft, log_end_assigned(raft->log));
     quorum_truncated(raft->quorum, log_end_assigned(raft->log));
     log_set_high_watermark(raft->log, raft->committed);
+    log_preallocation_forget(&raft->preallocation);
     raft->rewrite.state = REWRITE_NONE;
 }
 
@@ -247,7 +262,14 @@ int64_t raft_rewrite_turn(struct raft *raft)
 void raft_follow(struct raft *raft, const struct quorum_update *update)
 {
     if (update->kind == QUORUM_UPDATE_NONE) return;
-    assert(raft->rewrite.state == REWRITE_NONE && !raft->election_reported);
+    assert(!raft->election_reported);
+    if (update->bypass) {
+        raft_bypass(raft, update);
+        return;
+    }
+    assert(raft->rewrite.state == REWRITE_NONE);
+    if (raft->bypass.download != NULL) raft_batches_free(raft, raft->bypass.download);
+    raft->bypass.download = NULL;
     if (update->kind == QUORUM_UPDATE_SNAPSHOT) {
         int result = download(raft, update);
         if (result != 0) update_failed(raft, "fetch the leader's snapshot", result);

@@ -1,12 +1,14 @@
 /* raft_inside.h - the state of the metadata log, private to this folder.
  *
- * Invariant, once the snapshot is loaded: node->image_offset <= committed <= log end offset. */
+ * Invariant, once the snapshot is loaded: committed <= log end offset. node->image_offset exceeds
+ * `committed` only after the log was bypassed (raft_bypass.c), until the log has caught up. */
 #pragma once
 
 #include "broker/raft/follow.h"
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/raft.h"
 #include "core/raft/quorum_client.h"
+#include "log/directory/preallocation.h"
 
 #define METADATA_BATCH_BYTES_MAX (8u * 1024u * 1024u)
 #define RAFT_BOOTSTRAP_RECORDS   64u
@@ -27,6 +29,7 @@ struct raft_batches {
     int64_t offset_end;
     bool snapshot; /* `buf` is the leader's snapshot at `offset_end`; it replaces the image. */
     bool listener_applied;
+    int32_t last_epoch;  /* Of a snapshot. */
     struct list letters; /* To the other shards: subscribers_prepare(). */
 };
 
@@ -56,6 +59,20 @@ struct raft_persist {
     struct quorum_stored stored;
     struct buf *text; /* While the job runs. */
     int64_t due_ms;   /* When to start it; INT64_MAX: nothing waits. */
+    bool spare;       /* Allocate the next file ahead. */
+};
+
+/* Committed metadata that is published without being in the log. */
+struct raft_bypass {
+    struct raft_batches *next;     /* To be published before anything else, or NULL. */
+    struct raft_batches *download; /* A snapshot that is not complete yet, or NULL. */
+    bool active;                   /* Logged as begun, and not yet as ended. */
+};
+
+/* The condition of the metadata directory. */
+struct raft_disk {
+    enum disk_condition condition;
+    char text[QUORUM_DISK_TEXT_BYTES]; /* Names the node, the directory and the condition. */
 };
 
 struct raft {
@@ -73,8 +90,11 @@ struct raft {
     bool epoch_records_due; /* The leader has not appended its first batch yet. */
     struct raft_persist persist;
     struct raft_rewrite rewrite;
-    struct list peers;       /* Outbound connections, the one used last at the end. */
-    struct list responses;   /* Held until quorum-state is durable. */
+    struct raft_bypass bypass;
+    struct raft_disk disk;
+    struct list peers;     /* Outbound connections, the one used last at the end. */
+    struct list responses; /* Held until quorum-state is durable. */
+    uint32_t response_count;
     int64_t catch_up_offset; /* The first high watermark of a leader; -1: none yet. */
     int32_t logged_epoch;
     int32_t logged_leader;
@@ -89,6 +109,9 @@ struct raft {
     struct sink sink;
     int64_t scan_offset;
     int64_t committed;
+    int32_t published_epoch; /* Of the record before node->image_offset. */
+    struct log_preallocation preallocation;
+    bool roll_due;              /* The next append begins a segment. */
     struct list unpublished;    /* In offset order; what is missing here is read from the log. */
     struct follow_again behind; /* Publishing waits for memory. */
 
@@ -145,6 +168,21 @@ void raft_peers_close(struct raft *raft);
 
 /* Carry out what a response of the leader requires. */
 void raft_follow(struct raft *raft, const struct quorum_update *update);
+
+/* Add a QUORUM_UPDATE_SNAPSHOT to `*snapshot`, which the caller owns; its first bytes replace it.
+ * 1: it is complete and intact; 0: more must follow; or -errno. */
+MUST_USE int raft_download(struct raft *raft,
+                           const struct quorum_update *update,
+                           struct raft_batches **snapshot);
+
+/* Queue an update with `bypass` for raft_publish(). */
+void raft_bypass(struct raft *raft, const struct quorum_update *update);
+
+/* Log the end of a bypass. */
+void raft_bypass_turn(struct raft *raft);
+
+/* Update `disk`. */
+void raft_disk_turn(struct raft *raft);
 
 /* Begin to discard the log, so that it continues the newest snapshot. */
 void raft_restart_log(struct raft *raft);

@@ -229,6 +229,7 @@ static int open_log(struct raft *raft)
         return -EBADMSG;
     }
     raft->scan_offset = raft->committed = raft->newest.end;
+    raft->published_epoch = raft->newest.epoch;
     for (uint32_t i = 0; i < node->count; i++) {
         node->process->peers[i]->image_offset = raft->committed;
         node->process->peers[i]->kraft_version = quorum_kraft_version(raft->quorum);

@@ -58,16 +58,30 @@ int raft_batches_read(struct raft *raft,
     return result;
 }
 
+/* Forget the batches of the log that a bypass has published. */
+static void drop_published(struct raft *raft)
+{
+    list_foreach (link, &raft->unpublished) {
+        struct raft_batches *batches = container_of(link, struct raft_batches, link);
+        if (batches->offset_end > raft->node->image_offset) return;
+        raft_batches_free(raft, batches);
+    }
+}
+
 /* The batches that begin where the published image ends. */
 static int next_batches(struct raft *raft, struct raft_batches **out)
 {
     int64_t offset = raft->node->image_offset, offset_end = raft->committed;
+    *out = raft->bypass.next;
+    if (*out != NULL) return LOG_OK;
+    drop_published(raft);
     if (!list_empty(&raft->unpublished)) {
         *out = container_of(raft->unpublished.next, struct raft_batches, link);
-        assert((*out)->offset >= offset);
-        if ((*out)->offset == offset) return LOG_OK;
+        assert((*out)->offset >= offset || (*out)->snapshot);
+        if ((*out)->offset <= offset) return LOG_OK;
         offset_end = MIN(offset_end, (*out)->offset);
     }
+    if (raft->rewrite.state != REWRITE_NONE) return LOG_LATER;
     int result = raft_batches_read(raft, offset, offset_end, out);
     if (result == LOG_OK) list_prepend(&raft->unpublished, &(*out)->link);
     return result;
@@ -90,13 +104,31 @@ static int apply(struct raft *raft, struct image *image, const struct raft_batch
     return LOG_OK;
 }
 
+static int32_t last_epoch_of(const struct raft_batches *batches)
+{
+    struct batch_scan scan = batch_scan_of(view_of(batches->buf->data, batches->buf->size_bytes));
+    struct batch_header header;
+    struct view batch;
+    int32_t epoch = batches->last_epoch;
+    while (!batches->snapshot && batch_next(&scan, &header, &batch))
+        epoch = header.leader_epoch;
+    return epoch;
+}
+
+/* Up to where there is something to publish. */
+static int64_t publishable_end(const struct raft *raft)
+{
+    return raft->bypass.next != NULL ? raft->bypass.next->offset_end : raft->committed;
+}
+
 static int publish_next(struct raft *raft)
 {
     struct node *node = raft->node;
     struct raft_batches *batches = NULL;
     int result = next_batches(raft, &batches);
     if (result != LOG_OK) return result;
-    if (batches->offset_end > raft->committed) return LOG_LATER; /* Only from a faulty leader. */
+    if (batches->offset_end > publishable_end(raft))
+        return LOG_LATER; /* Only from a faulty leader. */
     if (raft->listener != NULL && !batches->listener_applied) {
         result = apply(raft, raft->listener->image, batches);
         if (result != LOG_OK) return result;
@@ -105,11 +137,13 @@ static int publish_next(struct raft *raft)
     result = apply(raft, node->image, batches);
     if (result != LOG_OK) return result;
     node->image_offset = batches->offset_end;
+    raft->published_epoch = last_epoch_of(batches);
     node->kraft_version = quorum_kraft_version(raft->quorum);
     subscribers_publish(node, &batches->letters, batches->buf, batches->offset_end,
                         batches->snapshot);
     if (raft->state == RAFT_JOINED && !batches->snapshot)
         raft->snapshot_bytes += batches->buf->size_bytes;
+    if (batches == raft->bypass.next) raft->bypass.next = NULL;
     raft_batches_free(raft, batches);
     return LOG_OK;
 }
@@ -117,10 +151,11 @@ static int publish_next(struct raft *raft)
 int64_t raft_publish(struct raft *raft)
 {
     struct node *node = raft->node;
-    if (node->image_offset == raft->committed) return INT64_MAX;
+    drop_published(raft);
+    if (node->image_offset >= publishable_end(raft)) return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io);
     if (raft->behind.at_ms > now_ms) return raft->behind.at_ms;
-    int64_t slice_end = MIN(raft->committed, node->image_offset + PUBLISH_SLICE_RECORDS);
+    int64_t slice_end = MIN(publishable_end(raft), node->image_offset + PUBLISH_SLICE_RECORDS);
     int result = LOG_OK;
     while (result == LOG_OK && node->image_offset < slice_end)
         result = publish_next(raft);

@@ -256,11 +256,16 @@ struct held_response {
     void *response;
 };
 
+static struct held_response *take_response(struct raft *raft)
+{
+    raft->response_count--;
+    return container_of(list_pop(&raft->responses), struct held_response, link);
+}
+
 void raft_release_responses(struct raft *raft)
 {
     while (!list_empty(&raft->responses)) {
-        struct held_response *held =
-            container_of(list_pop(&raft->responses), struct held_response, link);
+        struct held_response *held = take_response(raft);
         if (raft->failed != NULL)
             request_close(held->request, raft->failed);
         else
@@ -279,6 +284,9 @@ static void hold_response(struct raft *raft, struct request *request, void *resp
     }
     *held = (struct held_response){.request = request, .response = response};
     list_append(&raft->responses, &held->link);
+    /* On a hung disk the other voters time out and ask again, for as long as it lasts. */
+    if (++raft->response_count > 2 * QUORUM_VOTERS_MAX)
+        request_close(take_response(raft)->request, "quorum-state could not be written in time");
 }
 
 #define RAFT_HANDLER(name, answer, response_type)                                                  \

@@ -194,9 +194,8 @@ void raft_trim(struct raft *raft)
     if (raft->failed != NULL || raft->oldest.end == raft->newest.end) return;
     if (raft->rewrite.state != REWRITE_NONE || raft->oldest.end <= log_start(raft->log)) return;
     int result = log_delete_records(raft->log, raft->oldest.end);
-    if (result == LOG_OK)
-        result = log_roll(raft->log); /* Whole segments go: below a snapshot to come. */
-    if (result != LOG_OK)             /* The next snapshot tries again; a start reads over it. */
+    raft->roll_due = true; /* Whole segments go: below a snapshot to come. */
+    if (result != LOG_OK)  /* The next snapshot tries again; a start reads over it. */
         say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
             "could not delete the metadata log in \"%s\" below offset %lld: %s", raft->dir,
             (long long)raft->oldest.end, raft_error_text(result));
@@ -209,12 +208,21 @@ static int64_t snapshot_deadline(struct raft *raft)
     return never ? INT64_MAX : raft->snapshot_ms + interval_ms;
 }
 
+/* A snapshot must not pass the log's end, and on a full disk it would use up the last space. */
+static bool snapshot_must_wait(const struct raft *raft)
+{
+    return raft->node->image_offset > raft->committed ||
+           logs_dir_full(raft->node->logs, raft->node->options.metadata_dir);
+}
+
 static bool snapshot_is_due(struct raft *raft)
 {
     const struct node *node = raft->node;
     if (raft->snapshot != NULL || raft->failed != NULL || node->image_offset <= raft->newest.end)
         return false;
-    if (image_transaction(node->image) >= 0 || raft->snapshot_bytes == 0) return false;
+    if (image_transaction(node->image) >= 0 || raft->snapshot_bytes == 0 ||
+        snapshot_must_wait(raft))
+        return false;
     return raft->snapshot_bytes >= (uint64_t)broker_setting_kept(node, &raft->snapshot_bytes_max) ||
            io_now_ms(node->io) >= snapshot_deadline(raft);
 }
@@ -267,6 +275,6 @@ int64_t raft_snapshot_turn(struct raft *raft)
     if (raft->snapshot != NULL && raft->snapshot->freeze != NULL)
         return snapshot_go_on(raft->snapshot) ? io_now_ms(node->io) : INT64_MAX;
     bool counting = raft->snapshot == NULL && raft->snapshot_bytes > 0 && raft->failed == NULL &&
-                    image_transaction(node->image) < 0;
+                    image_transaction(node->image) < 0 && !snapshot_must_wait(raft);
     return counting ? snapshot_deadline(raft) : INT64_MAX;
 }

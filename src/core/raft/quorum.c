@@ -49,6 +49,7 @@ struct quorum *quorum_new(struct mem *mem,
         .led_epoch = -1,
         .high_watermark = -1,
         .send_ms = INT64_MAX,
+        .bypass_ms = INT64_MAX,
         .discovery = (uint32_t)(options->seed % QUORUM_VOTERS_MAX),
         .epoch_start = -1,
     };
@@ -174,6 +175,11 @@ struct quorum_endpoint quorum_leader_address(const struct quorum *quorum)
 const char *quorum_failure(const struct quorum *quorum)
 {
     return quorum->failure;
+}
+
+bool quorum_resigned_for_disk(const struct quorum *quorum)
+{
+    return quorum->resigned_for_disk;
 }
 
 enum quorum_role quorum_role(const struct quorum *quorum)

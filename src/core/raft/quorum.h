@@ -11,6 +11,10 @@
  * sole voter becomes the leader without waiting. Inbound requests are in quorum_answer.h, outbound
  * ones in quorum_client.h.
  *
+ * A leader with a sick disk resigns when a majority of the voters have better ones, and a sick
+ * voter lets the others stand first. A node whose log is blocked *bypasses* it: it fetches without
+ * a replica id, which acknowledges nothing, and only applies what is committed.
+ *
  * The machine does no I/O. After any event the owner calls quorum_tick(), carries out every
  * quorum_effect(), and sends every quorum_next_request().
  *
@@ -18,9 +22,11 @@
 #pragma once
 
 #include "base/mem.h"
+#include "core/disk/disk_health.h"
 #include "core/step.h"
 
-#define QUORUM_VOTERS_MAX 32u /* Also of bootstrap servers. */
+#define QUORUM_VOTERS_MAX      32u /* Also of bootstrap servers. */
+#define QUORUM_DISK_TEXT_BYTES 240U
 
 struct quorum;
 
@@ -93,6 +99,12 @@ struct quorum_log {
     /* Largest known epoch <= `epoch`, and the offset where it ends; epoch -1: none. */
     void (*epoch_end)(void *context, int32_t epoch, int32_t *found, int64_t *end);
     void *context;
+    enum disk_condition disk; /* Of its directory. */
+    struct view
+        disk_text;       /* Unless healthy: one line for operators, up to QUORUM_DISK_TEXT_BYTES. */
+    bool may_bypass;     /* The owner handles updates with `bypass`, */
+    int64_t applied_end; /* and has applied the committed records below this offset, */
+    int32_t applied_epoch; /* the last of which has this epoch. */
 };
 
 /* What every call is told. */
@@ -243,6 +255,9 @@ struct quorum_endpoint quorum_leader_address(const struct quorum *quorum);
 
 /* A literal that says why this node must stop, or NULL. */
 const char *quorum_failure(const struct quorum *quorum);
+
+/* Did this node resign from its last leadership because of its disk? */
+bool quorum_resigned_for_disk(const struct quorum *quorum);
 
 /* What the leader knows of a voter: -1 in both if it has not fetched in this epoch. */
 struct quorum_progress {

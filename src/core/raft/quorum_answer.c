@@ -187,7 +187,9 @@ enum quorum_answer quorum_fetch(struct quorum *quorum,
     if (answer->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
     struct uuid directory = wanted->replica_directory_id;
     bool redirected = fetch_redirect(event, wanted, answer);
-    if (!redirected) quorum_replica_seen(quorum, event, replica, directory, wanted->fetch_offset);
+    struct quorum_position position = {wanted->fetch_offset,
+                                       quorum_disk_reported(quorum, event, replica, in->rack_id)};
+    if (!redirected) quorum_replica_seen(quorum, event, replica, directory, position);
     answer->high_watermark = quorum->high_watermark;
     answer->log_start_offset = event->log->start;
     if (redirected) return QUORUM_ANSWERED;
@@ -238,7 +240,8 @@ enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
     if (event->version >= 1) ANSWER_ENDPOINT(quorum, event, out, fetch_snapshot_response);
     if (event->arena->failed) return QUORUM_E_MEMORY;
     if (answer->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
-    quorum_replica_seen(quorum, event, in->replica_id, wanted->replica_directory_id, -1);
+    quorum_replica_seen(quorum, event, in->replica_id, wanted->replica_directory_id,
+                        (struct quorum_position){.end = -1});
     answer->position = wanted->position;
     *read = (struct quorum_read){
         .position = wanted->position,

@@ -312,7 +312,8 @@ void quorum_update_voter(struct quorum *quorum,
     out->error_code = update_voter(quorum, in);
     if (out->error_code == KAFKA_INCONSISTENT_CLUSTER_ID) return;
     if (out->error_code == KAFKA_NONE)
-        quorum_replica_seen(quorum, event, in->voter_id, in->voter_directory_id, -1);
+        quorum_replica_seen(quorum, event, in->voter_id, in->voter_directory_id,
+                            (struct quorum_position){.end = -1});
     out->current_leader.leader_id = quorum_announced(quorum).leader_id;
     out->current_leader.leader_epoch = quorum_announced(quorum).epoch;
     const struct quorum_endpoint *endpoint =

@@ -52,6 +52,9 @@ enum quorum_update_kind {
 struct quorum_update {
     enum quorum_update_kind kind;
     int16_t error; /* Of the response, for diagnostics. */
+    /* Leave the log and the quorum alone, and only apply the update: of QUORUM_UPDATE_APPEND the
+     * batches below `offset`, of QUORUM_UPDATE_SNAPSHOT the whole snapshot. */
+    bool bypass;
     struct view bytes;
     int64_t offset;
     struct quorum_snapshot_id snapshot;

@@ -115,6 +115,8 @@ static bool put_topic(const struct quorum *q,
         to->leader_id = q->leader_id;
         to->leader_epoch = q->epoch;
         to->high_watermark = q->high_watermark;
+        struct view sick = quorum_disk_reports(q, event); /* Clients ignore it without an error. */
+        if (sick.size > 0) to->error_message = sick;
         if (!put_replicas(q, event, to)) return false;
     }
     return true;

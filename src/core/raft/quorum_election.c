@@ -84,6 +84,8 @@ static void become_leader(struct quorum *q, const struct quorum_event *event)
     q->voted_directory = (struct uuid){{0}};
     q->epoch_start = event->log->end;
     q->elected_ms = event->now_ms;
+    q->elections_deferred = 0;
+    q->update_failed = q->resigned_for_disk = false;
     q->dirty = true;
 }
 
@@ -242,7 +244,7 @@ static void time_out(struct quorum *q, const struct quorum_event *event)
         enter_role(q, QUORUM_UNATTACHED, 0);
     if (event->log->busy) {
         q->timeout_ms = event->now_ms + q->config.retry_backoff_ms;
-    } else if (q->stopping || !may_stand(q)) {
+    } else if (q->stopping || !may_stand(q) || quorum_disk_defers_election(q, event)) {
         /* It may be a voter by another node's log, and must not withhold its pre-vote for good. */
         q->fetcher.has_fetched = false;
         q->timeout_ms = election_deadline(q, event);

@@ -4,7 +4,8 @@
 #include "core/raft/quorum_client.h"
 #include "core/raft/quorum_voters.h"
 
-#define QUORUM_HOST_BYTES 255u
+#define QUORUM_HOST_BYTES  255u
+#define QUORUM_REPORTS_MAX 16U
 
 /* A voter or observer that fetches from this leader. */
 struct quorum_replica {
@@ -16,6 +17,15 @@ struct quorum_replica {
     int64_t fetched_ms; /* Monotonic. */
     int64_t fetched_wall_ms;
     int64_t caught_up_wall_ms; /* When it had all that there was; -1: not yet. */
+    enum disk_condition disk;
+};
+
+/* What a node with a sick disk has told this leader. */
+struct quorum_report {
+    int32_t id;
+    int64_t at_ms;
+    uint32_t size_bytes; /* 0: unused. */
+    uint8_t text[QUORUM_DISK_TEXT_BYTES];
 };
 
 /* A voter's response in the current role. */
@@ -33,6 +43,7 @@ struct quorum_fetcher {
     bool has_fetched;
     bool leader_failed; /* The next Fetch goes to another node. */
     bool discovering;   /* The Fetch in flight did. */
+    bool bypass;        /* It, or the last one, bypasses the log. */
     bool voter_updated; /* kraft.version 0: the leader has our UpdateRaftVoter. */
     int64_t fetched_ms;
     int64_t membership_ms;              /* When to compare the voter set with this node again. */
@@ -96,6 +107,12 @@ struct quorum {
     uint64_t foreign_servers; /* By that index: it has another cluster id. */
     bool cluster_confirmed;   /* Some node has accepted ours. */
 
+    bool update_failed;          /* The log did not take the leader's last response, */
+    int64_t update_failed_ms;    /* at this time. */
+    int64_t bypass_ms;           /* From when a blocked log is bypassed; INT64_MAX: not blocked. */
+    uint32_t elections_deferred; /* For a sick disk, since there last was a leader. */
+    bool resigned_for_disk;
+
     /* Of the leader. */
     int64_t epoch_start;
     int64_t elected_ms;
@@ -104,6 +121,7 @@ struct quorum {
     uint32_t replica_count;
     struct quorum_change change;
     struct voter_set *reported; /* kraft.version 0: the voters by UpdateRaftVoter, or NULL. */
+    struct quorum_report reports[QUORUM_REPORTS_MAX];
 };
 
 /* The newest voter set. */
@@ -183,13 +201,17 @@ void quorum_become_candidate(struct quorum *q, const struct quorum_event *event)
 
 /* ---- quorum_leader.c ---- */
 
-/* A replica has fetched up to `end`, or only shown that it is alive (-1). Without memory, or as an
- * observer beyond the cap, it is not recorded. */
+struct quorum_position {
+    int64_t end; /* -1: it has only shown that it is alive. */
+    enum disk_condition disk;
+};
+
+/* A replica has fetched. Without memory, or as an observer beyond the cap, it is not recorded. */
 void quorum_replica_seen(struct quorum *q,
                          const struct quorum_event *event,
                          int32_t id,
                          struct uuid directory,
-                         int64_t end);
+                         struct quorum_position position);
 const struct quorum_replica *quorum_replica_of(const struct quorum *q,
                                                const struct quorum_voter *voter);
 
@@ -197,6 +219,29 @@ const struct quorum_replica *quorum_replica_of(const struct quorum *q,
 void quorum_replicas_expire(struct quorum *q, int64_t now_ms);
 
 void quorum_leader_tick(struct quorum *q, const struct quorum_event *event);
+
+/* ---- quorum_disk.c ---- */
+
+/* The RackId of this node's Fetch, in the event's arena. */
+struct view quorum_disk_report(const struct quorum *q, const struct quorum_event *event);
+
+/* Record the RackId of a Fetch, and return the condition that it reports. */
+enum disk_condition quorum_disk_reported(struct quorum *q,
+                                         const struct quorum_event *event,
+                                         int32_t replica_id,
+                                         struct view rack);
+
+/* A line for each sick node, this one included, in the event's arena. */
+struct view quorum_disk_reports(const struct quorum *q, const struct quorum_event *event);
+
+bool quorum_disk_should_resign(const struct quorum *q, const struct quorum_event *event);
+
+/* At an election timeout: does this voter leave the election to others? Counts the timeout. */
+bool quorum_disk_defers_election(struct quorum *q, const struct quorum_event *event);
+
+/* How a Fetch would be sent now. It also keeps the time for which the log has been blocked. */
+enum quorum_fetch_mode { FETCH_NOT_YET, FETCH_TO_LOG, FETCH_BYPASS };
+enum quorum_fetch_mode quorum_fetch_mode(struct quorum *q, const struct quorum_event *event);
 
 /* ---- quorum_change.c ---- */
 

@@ -50,8 +50,9 @@ void quorum_replica_seen(struct quorum *q,
                          const struct quorum_event *event,
                          int32_t id,
                          struct uuid directory,
-                         int64_t end)
+                         struct quorum_position position)
 {
+    int64_t end = position.end;
     if (id < 0 || event->repeated) return;
     bool votes = quorum_voter_matches(quorum_voters_find(quorum_set(q), id), id, directory);
     if (end < 0 && !votes) return;
@@ -68,6 +69,7 @@ void quorum_replica_seen(struct quorum *q,
     else if (replica->leader_end >= 0 && end >= replica->leader_end)
         replica->caught_up_wall_ms = MAX(replica->caught_up_wall_ms, replica->fetched_wall_ms);
     replica->end = end;
+    replica->disk = position.disk;
     replica->leader_end = event->log->end;
     replica->fetched_wall_ms = event->wall_ms;
     if (votes) quorum_durable(q, event);
@@ -127,5 +129,6 @@ void quorum_leader_tick(struct quorum *q, const struct quorum_event *event)
                         ? INT64_MAX
                         : MAX(heard_ms, q->elected_ms) + q->config.fetch_timeout_ms * 3 / 2;
     bool removed = !quorum_is_voter(q) && q->high_watermark > quorum_set(q)->offset;
-    if (removed || q->timeout_ms <= event->now_ms) quorum_resign(q, event);
+    q->resigned_for_disk = quorum_disk_should_resign(q, event);
+    if (removed || q->resigned_for_disk || q->timeout_ms <= event->now_ms) quorum_resign(q, event);
 }

@@ -71,20 +71,23 @@ static const struct wire_message *membership_request(const struct quorum *q)
 
 static const struct wire_message *plan_fetch(struct quorum *q,
                                              const struct quorum_event *event,
+                                             enum quorum_fetch_mode mode,
                                              struct quorum_request *out)
 {
     struct quorum_fetcher *fetcher = &q->fetcher;
     bool follows = q->role == QUORUM_FOLLOWER;
     if (!follows && q->role != QUORUM_UNATTACHED) return NULL;
-    /* The fetch offset acknowledges the log, even for an observer that is about to be added. */
-    if (event->log->busy || (q->is_voter && event->log->durable < event->log->end)) return NULL;
-    if (!is_due(q, event, q->channels[QUORUM_CHANNEL_FETCH].due_ms)) return NULL;
+    if (mode == FETCH_NOT_YET || !is_due(q, event, q->channels[QUORUM_CHANNEL_FETCH].due_ms))
+        return NULL;
+    if (fetcher->bypass != (mode == FETCH_BYPASS)) fetcher->snapshot.end = 0;
+    fetcher->bypass = mode == FETCH_BYPASS;
     fetcher->discovering = (!follows || fetcher->leader_failed) && address_discovery(q, out);
     if (fetcher->discovering) return &wire_fetch_request;
     if (!follows) return NULL;
     out->to = q->leader;
     if (fetcher->snapshot.end > 0) return &wire_fetch_snapshot_request;
-    if (!fetcher->has_fetched || fetcher->membership_ms > event->now_ms) return &wire_fetch_request;
+    if (fetcher->bypass || !fetcher->has_fetched || fetcher->membership_ms > event->now_ms)
+        return &wire_fetch_request;
     const struct wire_message *membership = membership_request(q);
     return membership != NULL ? membership : &wire_fetch_request;
 }
@@ -127,12 +130,16 @@ bool quorum_next_request(struct quorum *quorum,
                          struct quorum_request *out)
 {
     quorum->send_ms = INT64_MAX;
-    if (!quorum_is_persisted(quorum)) return false;
-    for (uint32_t i = 0; i < QUORUM_CHANNEL_VOTER + quorum_set(quorum)->count; i++) {
+    enum quorum_fetch_mode mode = quorum_fetch_mode(quorum, event);
+    /* Only a Fetch that bypasses the log promises nothing that quorum-state must remember. */
+    uint32_t channel_count = quorum_is_persisted(quorum)
+                                 ? QUORUM_CHANNEL_VOTER + quorum_set(quorum)->count
+                                 : QUORUM_CHANNEL_FETCH + 1;
+    for (uint32_t i = 0; i < channel_count; i++) {
         if (quorum->channels[i].pending != NULL) continue;
         out->channel = i;
         switch (i) {
-        case QUORUM_CHANNEL_FETCH: out->message = plan_fetch(quorum, event, out); break;
+        case QUORUM_CHANNEL_FETCH: out->message = plan_fetch(quorum, event, mode, out); break;
         case QUORUM_CHANNEL_PROBE: out->message = plan_probe(quorum, out); break;
         default: out->message = plan_voter(quorum, event, out); break;
         }
@@ -177,6 +184,12 @@ static void build_fetch(const struct quorum *q,
     partition->last_fetched_epoch = event->log->last_epoch;
     partition->replica_directory_id = quorum_self(q)->directory;
     partition->high_watermark = q->high_watermark;
+    out->rack_id = quorum_disk_report(q, event);
+    if (!q->fetcher.bypass) return;
+    out->replica_id = out->replica_state.replica_id = -1;
+    partition->replica_directory_id = (struct uuid){{0}};
+    partition->fetch_offset = partition->high_watermark = event->log->applied_end;
+    partition->last_fetched_epoch = event->log->applied_epoch;
 }
 
 static void build_fetch_snapshot(const struct quorum *q,
@@ -188,7 +201,7 @@ static void build_fetch_snapshot(const struct quorum *q,
                              fetch_snapshot_request_partition_snapshot);
     if (partition == NULL) return;
     out->cluster_id = q->cluster_id;
-    out->replica_id = quorum_self(q)->id;
+    out->replica_id = q->fetcher.bypass ? -1 : quorum_self(q)->id;
     out->max_bytes = q->config.fetch_snapshot_max_bytes;
     out->topics.items[0].name = VIEW(QUORUM_TOPIC);
     partition->current_leader_epoch = q->epoch;
@@ -236,13 +249,21 @@ static void build_begin_epoch(const struct quorum *q,
     PUT_OWN_ENDPOINTS(q, arena, &out->leader_endpoints);
 }
 
-/* Between equal logs, the voter that fetched later is more likely to be running. */
+static enum disk_condition disk_of(const struct quorum *q, const struct quorum_voter *voter)
+{
+    const struct quorum_replica *replica = quorum_replica_of(q, voter);
+    return replica == NULL ? DISK_HUNG : replica->disk;
+}
+
+/* Between equal logs and disks, the voter that fetched later is more likely to be running. */
 static bool is_better_successor(const struct quorum *q,
                                 const struct quorum_voter *a,
                                 const struct quorum_voter *b)
 {
     struct quorum_progress left = quorum_voter_progress(q, a), right = quorum_voter_progress(q, b);
-    return left.end != right.end ? left.end > right.end : left.fetched_ms > right.fetched_ms;
+    if (left.end != right.end) return left.end > right.end;
+    if (disk_of(q, a) != disk_of(q, b)) return disk_of(q, a) < disk_of(q, b);
+    return left.fetched_ms > right.fetched_ms;
 }
 
 static int32_t rank_successors(const struct quorum *q, const struct quorum_voter **ranked)

@@ -104,7 +104,8 @@ static bool on_fetch(struct quorum *q,
 {
     const struct fetch_response_partition_data *in = response->responses.items[0].partitions.items;
     q->fetcher.snapshot.end = q->fetcher.snapshot_position = 0;
-    if (in->diverging_epoch.epoch >= 0) return on_divergence(q, log, in, out);
+    /* A bypass fetches from a committed offset; the next Fetch to the log judges a divergence. */
+    if (in->diverging_epoch.epoch >= 0) return !out->bypass && on_divergence(q, log, in, out);
     if (in->snapshot_id.epoch >= 0 || in->snapshot_id.end_offset >= 0) {
         if (in->snapshot_id.epoch < 0 || in->snapshot_id.epoch > q->epoch ||
             in->snapshot_id.end_offset <= q->committed)
@@ -114,9 +115,10 @@ static bool on_fetch(struct quorum *q,
         return true;
     }
     /* Only now is the local log known to be a prefix of the leader's. */
-    q->high_watermark = MAX(q->high_watermark, in->high_watermark);
+    if (!out->bypass) q->high_watermark = MAX(q->high_watermark, in->high_watermark);
     out->kind = QUORUM_UPDATE_APPEND;
     out->bytes = in->records;
+    out->offset = in->high_watermark;
     return true;
 }
 
@@ -173,6 +175,7 @@ static void on_fetch_channel(struct quorum *q,
     }
     if (out->error == KAFKA_INCONSISTENT_CLUSTER_ID && fetcher->discovering)
         on_foreign_cluster(q, q->discovery);
+    out->bypass = fetcher->bypass;
     bool useful = out->error == KAFKA_NONE && q->role == QUORUM_FOLLOWER &&
                   (api_key == API_FETCH ? on_fetch(q, event->log, body, out)
                                         : on_fetch_snapshot(q, body, out));
@@ -184,7 +187,11 @@ static void on_fetch_channel(struct quorum *q,
     fetcher->has_fetched = true;
     fetcher->fetched_ms = event->now_ms;
     q->timeout_ms = event->now_ms + q->config.fetch_timeout_ms;
-    q->channels[QUORUM_CHANNEL_FETCH].due_ms = 0;
+    q->elections_deferred = 0;
+    if (!fetcher->bypass) q->update_failed = false;
+    /* With nothing committed to apply, Apache Kafka would send the same records again at once. */
+    if (!fetcher->bypass || api_key != API_FETCH || out->offset > event->log->applied_end)
+        q->channels[QUORUM_CHANNEL_FETCH].due_ms = 0;
 }
 
 void quorum_appended(struct quorum *quorum, const struct quorum_event *event)
@@ -197,6 +204,9 @@ void quorum_update_failed(struct quorum *quorum, const struct quorum_event *even
 {
     quorum->fetcher.snapshot.end = 0;
     quorum->channels[QUORUM_CHANNEL_FETCH].due_ms = event->now_ms + quorum->config.retry_backoff_ms;
+    if (quorum->fetcher.bypass) return;
+    quorum->update_failed = true;
+    quorum->update_failed_ms = event->now_ms;
 }
 
 /* ---- Vote, BeginQuorumEpoch, EndQuorumEpoch -------------------------------------------------- */

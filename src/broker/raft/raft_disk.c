@@ -1,0 +1,26 @@
+/* raft_disk.c - the condition of the metadata directory, as the quorum and other nodes learn it. */
+#include <stdio.h>
+
+#include "broker/raft/raft_inside.h"
+
+#define PATH_SHOWN_BYTES 160
+
+void raft_disk_turn(struct raft *raft)
+{
+    const struct node *node = raft->node;
+    struct {
+        enum disk_condition condition, symptom;
+    } report;
+    report.condition = report.symptom =
+        logs_dir_full(node->logs, node->options.metadata_dir) ? DISK_FULL : DISK_HEALTHY;
+    /* A follower waits until its disk has proved itself; a leader whose disk works again stays. */
+    bool leads = quorum_role(raft->quorum) == QUORUM_LEADER;
+    raft->disk.condition = leads ? report.symptom : report.condition;
+    if (raft->disk.condition == DISK_HEALTHY) return;
+    bool recovering = report.symptom == DISK_HEALTHY;
+    (void)snprintf(raft->disk.text, sizeof(raft->disk.text),
+                   "node %d: the metadata directory \"%.*s\" %s %s%s", node->options.node_id,
+                   PATH_SHOWN_BYTES, raft->log_dir, recovering ? "was" : "is",
+                   disk_condition_name(recovering ? report.condition : report.symptom),
+                   recovering ? " and is recovering" : "");
+}
