@@ -74,22 +74,6 @@ static void step(struct actor *actor)
         actor_pause(actor, 100);
 }
 
-static void check_outcome(struct consumer *self,
-                          const struct contents *contents,
-                          const struct fetch_response_partition_data *data,
-                          const struct batch_header *header)
-{
-    if ((header->attributes & BATCH_CONTROL) != 0 || header->record_count == 0) return;
-    const struct contents_record *first =
-        &contents->records[contents_find(contents, header->base_offset)];
-    bool aborted =
-        (header->attributes & BATCH_TRANSACTIONAL) != 0 && calls_is_aborted(data, header);
-    if (contents_outcome(contents, first) != (aborted ? CONTENTS_ABORTED : CONTENTS_COMMITTED))
-        history_violation(contents->history, "I11: %s: node%d wrongly serves offset %lld as %s",
-                          contents->name, self->node_id, (long long)header->base_offset,
-                          aborted ? "aborted" : "committed");
-}
-
 static void consume(struct consumer *self, const struct fetch_response_partition_data *data)
 {
     struct world *world = self->actor.world;
@@ -105,7 +89,10 @@ static void consume(struct consumer *self, const struct fetch_response_partition
         ledger_batch(&partition->ledger, witness, &header, batch);
         if (history_violated(&world->history)) return;
         contents_witness(&partition->contents, witness, &header, batch);
-        check_outcome(self, &partition->contents, data, &header);
+        bool aborted =
+            (header.attributes & BATCH_TRANSACTIONAL) != 0 && calls_is_aborted(data, &header);
+        if ((header.attributes & BATCH_CONTROL) == 0 && header.record_count > 0)
+            contents_check_outcome(&partition->contents, witness, header.base_offset, aborted);
         world->counts[COUNT_KEYED_READ] += (uint64_t)header.record_count;
         *position = batch_last_offset(&header) + 1;
     }

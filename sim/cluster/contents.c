@@ -43,8 +43,8 @@ uint32_t contents_find(const struct contents *contents, int64_t offset)
     return low;
 }
 
-enum contents_outcome contents_outcome(const struct contents *contents,
-                                       const struct contents_record *record)
+static enum contents_outcome outcome_of(const struct contents *contents,
+                                        const struct contents_record *record)
 {
     return record->transaction < 0 ? CONTENTS_COMMITTED
                                    : contents->transactions[record->transaction].outcome;
@@ -52,7 +52,7 @@ enum contents_outcome contents_outcome(const struct contents *contents,
 
 bool contents_removable(const struct contents *contents, const struct contents_record *record)
 {
-    enum contents_outcome outcome = contents_outcome(contents, record);
+    enum contents_outcome outcome = outcome_of(contents, record);
     if (record->marker || outcome == CONTENTS_ABORTED) return true;
     return outcome == CONTENTS_COMMITTED &&
            (record->tombstone || contents->keys[record->key].latest > record->offset);
@@ -66,6 +66,36 @@ int64_t contents_last_stable(const struct contents *contents, int64_t high_water
             return MIN(one->first_offset, high_watermark);
     }
     return high_watermark;
+}
+
+static void report(const struct contents *contents,
+                   const char *witness,
+                   const char *problem,
+                   int64_t offset)
+{
+    history_violation(contents->history, "I4: %s: %s %s at offset %lld", contents->name, witness,
+                      problem, (long long)offset);
+}
+
+static bool has_open_update(const struct contents *contents, const struct contents_record *record)
+{
+    for (const struct contents_record *at = record; at < contents->records + contents->record_count;
+         at++)
+        if (!at->marker && at->key == record->key && outcome_of(contents, at) == CONTENTS_OPEN)
+            return true;
+    return false;
+}
+
+static void check_missing(struct contents *contents,
+                          const char *witness,
+                          struct contents_record *record)
+{
+    record->lost_by = NULL;
+    if (contents_removable(contents, record)) return;
+    if (has_open_update(contents, record))
+        record->lost_by = witness;
+    else
+        report(contents, witness, "has lost the last value of a key", record->offset);
 }
 
 /* ---- new records ----------------------------------------------------------------------------- */
@@ -94,8 +124,8 @@ static int32_t join_transaction(struct contents *contents, const struct batch_he
     if (index >= 0) return index;
     contents->transactions = grow(contents->transactions, contents->transaction_count,
                                   sizeof(contents->transactions[0]));
-    contents->transactions[contents->transaction_count] =
-        (struct contents_transaction){header->producer_id, header->base_offset, -1, CONTENTS_OPEN};
+    contents->transactions[contents->transaction_count] = (struct contents_transaction){
+        header->producer_id, header->base_offset, -1, CONTENTS_OPEN, CONTENTS_OPEN};
     return (int32_t)contents->transaction_count++;
 }
 
@@ -116,6 +146,11 @@ static void end_transaction(struct contents *contents,
         int64_t *latest = &contents->keys[member->key].latest;
         *latest = MAX(*latest, member->offset);
     }
+    if (transaction->served != CONTENTS_OPEN && transaction->served != transaction->outcome)
+        report(contents, "a replica", "has served the wrong outcome", transaction->first_offset);
+    for (uint32_t i = 0; i < contents->record_count; i++)
+        if (contents->records[i].lost_by != NULL)
+            check_missing(contents, contents->records[i].lost_by, &contents->records[i]);
 }
 
 static void add_record(struct contents *contents,
@@ -160,15 +195,6 @@ void contents_add(struct contents *contents, const struct batch_header *header, 
 
 /* ---- witnesses ------------------------------------------------------------------------------- */
 
-static void report(const struct contents *contents,
-                   const char *witness,
-                   const char *problem,
-                   int64_t offset)
-{
-    history_violation(contents->history, "I4: %s: %s %s at offset %lld", contents->name, witness,
-                      problem, (long long)offset);
-}
-
 void contents_pass(struct contents *contents)
 {
     contents->pass++;
@@ -209,14 +235,29 @@ uint32_t contents_check_range(struct contents *contents,
 {
     uint32_t missing = 0;
     for (uint32_t i = contents_find(contents, from); i < contents->record_count; i++) {
-        const struct contents_record *record = &contents->records[i];
+        struct contents_record *record = &contents->records[i];
         if (record->offset >= to) break;
         if (record->pass == contents->pass) continue;
         missing++;
-        if (!contents_removable(contents, record))
-            report(contents, witness, "has lost the last value of a key", record->offset);
+        check_missing(contents, witness, record);
     }
     return missing;
+}
+
+void contents_check_outcome(struct contents *contents,
+                            const char *witness,
+                            int64_t offset,
+                            bool aborted)
+{
+    const struct contents_record *record = &contents->records[contents_find(contents, offset)];
+    enum contents_outcome served = aborted ? CONTENTS_ABORTED : CONTENTS_COMMITTED;
+    enum contents_outcome known = outcome_of(contents, record);
+    if (known == CONTENTS_OPEN) {
+        enum contents_outcome *earlier = &contents->transactions[record->transaction].served;
+        if (*earlier == CONTENTS_OPEN) *earlier = served;
+        known = *earlier;
+    }
+    if (known != served) report(contents, witness, "has served the wrong outcome", offset);
 }
 
 static bool has_marker(const struct contents *contents, const struct contents_record *record)
@@ -231,7 +272,7 @@ void contents_check_replica(struct contents *contents, const char *witness, int6
     uint32_t first = contents_find(contents, start);
     for (uint32_t i = contents->record_count; i-- > first;) {
         const struct contents_record *record = &contents->records[i];
-        enum contents_outcome outcome = contents_outcome(contents, record);
+        enum contents_outcome outcome = outcome_of(contents, record);
         if (record->pass != contents->pass || record->marker || outcome == CONTENTS_OPEN) continue;
         if (record->transaction >= 0 && !has_marker(contents, record))
             report(contents, witness, "has lost the marker of the record", record->offset);

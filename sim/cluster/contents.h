@@ -7,7 +7,10 @@
  * - Compaction removes only tombstones, markers, aborted records, and values whose key has a later
  *   committed record.
  * - A replica that lacks a key's last tombstone has none of its older values, and one that has a
- *   record of a finished transaction has its marker. */
+ *   record of a finished transaction has its marker.
+ *
+ * A restarted replica acts on a marker above its high watermark, as in Kafka. That is safe, because
+ * the coordinator has decided, so such evidence is checked when the marker commits. */
 #pragma once
 
 #include "record/batch.h"
@@ -22,6 +25,7 @@ struct contents_record {
     int32_t transaction; /* Index in `transactions`, or -1. */
     uint32_t pass;       /* The last contents_pass() in which a witness had it. */
     bool tombstone, marker;
+    const char *lost_by; /* A witness that lacks it, while an open transaction may excuse that. */
 };
 
 /* Zeroed but for `history` and `name`, it is empty. */
@@ -37,6 +41,7 @@ struct contents {
     struct contents_transaction {
         int64_t producer_id, first_offset, marker_offset;
         enum contents_outcome outcome;
+        enum contents_outcome served; /* What a consumer was told before the marker committed. */
     } * transactions;
     uint32_t record_count, key_count, transaction_count;
     uint32_t pass;
@@ -64,14 +69,18 @@ uint32_t contents_check_range(struct contents *contents,
                               int64_t from,
                               int64_t to);
 
+/* A read_committed consumer has received the record at this offset, and must skip it if `aborted`.
+ */
+void contents_check_outcome(struct contents *contents,
+                            const char *witness,
+                            int64_t offset,
+                            bool aborted);
+
 /* This pass has seen a whole in-sync replica at one moment, from its log start offset on. */
 void contents_check_replica(struct contents *contents, const char *witness, int64_t start);
 
 /* The index of the first record at or above `offset`; `record_count` if there is none. */
 uint32_t contents_find(const struct contents *contents, int64_t offset);
-
-enum contents_outcome contents_outcome(const struct contents *contents,
-                                       const struct contents_record *record);
 
 /* Whether compaction may remove the record. */
 bool contents_removable(const struct contents *contents, const struct contents_record *record);

@@ -66,17 +66,21 @@ static struct batch_header header_of(struct view batch)
     return header;
 }
 
+static void add(struct fixture *f, int64_t offset, const struct entry *entry)
+{
+    struct view batch = build(f, offset, entry);
+    struct batch_header header = header_of(batch);
+    contents_add(&f->contents, &header, batch);
+}
+
 static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     memory_init(&f->mem, 0);
     sink_init(&f->sink, &f->mem, 4096);
     f->contents = (struct contents){.history = &f->history, .name = "t-0"};
-    for (uint32_t i = 0; i < ARRAY_SIZE(entries); i++) {
-        struct view batch = build(f, i, &entries[i]);
-        struct batch_header header = header_of(batch);
-        contents_add(&f->contents, &header, batch);
-    }
+    for (uint32_t i = 0; i < ARRAY_SIZE(entries); i++)
+        add(f, i, &entries[i]);
     *state = f;
     return 0;
 }
@@ -116,17 +120,52 @@ static void every_stage_of_compaction_is_accepted(void **state)
     assert_string_equal(check(*state, 7, "8"), "");
 }
 
-static void a_lost_value_is_detected(void **state)
+static const char *end_open_transaction(struct fixture *f, enum kind kind)
 {
-    static const char *const lost = "I4: t-0: node has lost the last value of a key at offset ";
-    /* Neither an aborted record nor one of an open transaction replaces a value. */
-    const char *const replicas[] = {"345678", "02378", "2367"};
-    const char *const offsets[] = {"2", "6", "8"};
-    for (uint32_t i = 0; i < ARRAY_SIZE(replicas); i++) {
-        const char *violation = check(*state, 0, replicas[i]);
-        assert_memory_equal(violation, lost, strlen(lost));
-        assert_string_equal(violation + strlen(lost), offsets[i]);
-    }
+    assert_string_equal(f->history.violation, "");
+    add(f, ARRAY_SIZE(entries), &(struct entry){kind, ""});
+    return f->history.violation;
+}
+
+static void an_aborted_record_replaces_no_value(void **state)
+{
+    assert_string_equal(check(*state, 0, "345678"),
+                        "I4: t-0: node has lost the last value of a key at offset 2");
+}
+
+static void a_value_is_lost_if_its_update_aborts(void **state)
+{
+    (void)check(*state, 0, "2378");
+    assert_string_equal(end_open_transaction(*state, ABORT),
+                        "I4: t-0: node has lost the last value of a key at offset 6");
+}
+
+static void a_missing_record_is_lost_if_it_commits(void **state)
+{
+    (void)check(*state, 0, "2367");
+    assert_string_equal(end_open_transaction(*state, COMMIT),
+                        "I4: t-0: node has lost the last value of a key at offset 8");
+}
+
+static void a_replica_may_act_on_a_marker_before_it_commits(void **state)
+{
+    struct fixture *f = *state;
+    (void)check(f, 0, "2367");
+    contents_check_outcome(&f->contents, "node", 8, true);
+    assert_string_equal(end_open_transaction(f, ABORT), "");
+}
+
+static void a_wrong_outcome_is_detected(void **state)
+{
+    struct fixture *f = *state;
+    contents_check_outcome(&f->contents, "node", 2, false);
+    contents_check_outcome(&f->contents, "node", 8, false);
+    assert_string_equal(end_open_transaction(f, ABORT),
+                        "I4: t-0: a replica has served the wrong outcome at offset 8");
+    f->history.violation[0] = '\0';
+    contents_check_outcome(&f->contents, "node", 4, false);
+    assert_string_equal(f->history.violation,
+                        "I4: t-0: node has served the wrong outcome at offset 4");
 }
 
 static void a_deleted_key_that_returns_is_detected(void **state)
@@ -165,7 +204,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(every_stage_of_compaction_is_accepted),
-        TEST(a_lost_value_is_detected),
+        TEST(an_aborted_record_replaces_no_value),
+        TEST(a_value_is_lost_if_its_update_aborts),
+        TEST(a_missing_record_is_lost_if_it_commits),
+        TEST(a_replica_may_act_on_a_marker_before_it_commits),
+        TEST(a_wrong_outcome_is_detected),
         TEST(a_deleted_key_that_returns_is_detected),
         TEST(a_record_without_its_marker_is_detected),
         TEST(a_changed_record_is_detected),

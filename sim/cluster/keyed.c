@@ -3,10 +3,12 @@
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
+#include "log/compaction/deletions.h"
 #include "record/batch_build.h"
 #include "sim/cluster/actor.h"
 
-#define JUMP_INTERVAL_US 2000000
+#define JUMP_INTERVAL_US  2000000
+#define LONG_RETENTION_MS 3600000
 
 /* Unless the feature is off, a topic config has one of four values. NULL is the default. */
 static const struct choice {
@@ -144,6 +146,9 @@ static void jump(struct world *world, struct world_partition *partition, struct 
 {
     struct chance *chance = &world->keyed.chance;
     int64_t from = log_end_assigned(replica->log);
+    /* Real gaps lie below the high watermark. One above it must not make a follower that is joining
+     * the ISR suspect expired tombstones, and discard its log. */
+    if (from > 0 && log_config_of(replica->log)->delete_retention_ms < LONG_RETENTION_MS) return;
     /* Just below the limit of a segment's relative offsets, or well beyond it. */
     int64_t to = from + INT32_MAX - chance_below(chance, 20);
     if (chance_percent(chance, 60)) to += chance_below(chance, UINT32_MAX);
@@ -156,16 +161,27 @@ static void jump(struct world *world, struct world_partition *partition, struct 
         sim_now_us(world->sim) + JUMP_INTERVAL_US / 4 + chance_below(chance, 2 * JUMP_INTERVAL_US);
 }
 
+/* A crash can keep the new segment and lose its batch. Followers cannot reach the end of such a log
+ * before the next append, and compaction never leaves one. */
+static void complete_jump(struct world *world, const struct ledger *ledger, struct replica *replica)
+{
+    for (uint32_t i = 0; i < ledger->gap_count; i++)
+        if (ledger->gaps[i].to == log_end_assigned(replica->log))
+            (void)append_at(world, replica, ledger->gaps[i].to);
+}
+
 void keyed_jump(struct world *world, struct server *server, uint32_t shard)
 {
-    for (uint32_t i = 0; world->storm && i < world->keyed.partition_count; i++) {
-        if (world->keyed.partitions[i].jump_us > sim_now_us(world->sim)) continue;
-        struct world_partition *partition = keyed_partition(world, i);
+    for (uint32_t i = 0; i < world->keyed.partition_count; i++) {
+        int64_t jump_us = world->keyed.partitions[i].jump_us;
+        struct world_partition *partition = jump_us == INT64_MAX ? NULL : keyed_partition(world, i);
         if (partition == NULL || server->base.node->state != PROCESS_SERVING) continue;
         struct replica *replica =
             replica_find(server->base.node->peers[shard], partition->topic_id, partition->index);
-        if (replica != NULL && replica->began && replica->log != NULL &&
-            log_is_ready(replica->log) && partition_role(replica->state) == PARTITION_LEADER)
-            jump(world, partition, replica);
+        if (replica == NULL || !replica->began || replica->log == NULL ||
+            !log_is_ready(replica->log) || partition_role(replica->state) != PARTITION_LEADER)
+            continue;
+        complete_jump(world, &partition->ledger, replica);
+        if (world->storm && jump_us <= sim_now_us(world->sim)) jump(world, partition, replica);
     }
 }

@@ -21,8 +21,44 @@ void servers_crash(struct world *world, struct server *server, enum sim_crash ki
     schedule_start(world, server);
 }
 
+static void remove_if_duplicate(struct world *world,
+                                struct server *server,
+                                const char *name,
+                                uint32_t suspects)
+{
+    sim_node_heal(server->base.machine);
+    struct io *io = sim_node_start(server->base.machine);
+    uint32_t present = 0;
+    struct io_stat stat;
+    for (uint32_t i = 0; i < world->log_dir_count; i++)
+        if (io_disk_stat(io, disk_join(cluster_log_dirs[i], name).text, &stat) == 0)
+            present |= 1U << i;
+    for (uint32_t i = 0; i < world->log_dir_count && (present & ~suspects) != 0; i++) {
+        if ((present & suspects & 1U << i) == 0) continue;
+        char aside[32];
+        (void)snprintf(aside, sizeof(aside), "/outdated%u", server->removed_copies++);
+        int result = io_disk_rename(io, disk_join(cluster_log_dirs[i], name).text, aside);
+        assert(result == 0);
+        world_trace(world, "%s %s is removed from %s", server->name, name, cluster_log_dirs[i]);
+    }
+    cluster_crash(&server->base, SIM_CRASH_ALL, 0);
+}
+
+/* A replica that was assigned again while its directory was offline exists twice when that returns.
+ * It then stays offline until the operator removes the old copy; Kafka would not start. */
+static void remove_outdated_copies(struct world *world, struct server *server)
+{
+    for (uint32_t i = 0; i < world->partition_count; i++) {
+        uint8_t *suspects = &world->partitions[i].maybe_outdated[server->id - 1];
+        if (*suspects != 0)
+            remove_if_duplicate(world, server, world->partitions[i].ledger.name, *suspects);
+        *suspects = 0;
+    }
+}
+
 void servers_start(struct world *world, struct server *server)
 {
+    if (server->repair_us == 0) remove_outdated_copies(world, server);
     world_trace(world, "%s starts", server->name);
     server->impaired = server->impaired && server->repair_us != 0;
     cluster_launch(&server->base);

@@ -75,6 +75,14 @@ static void check_start(struct world *world,
     partition->start = log->start;
 }
 
+static uint8_t offline_directories(const struct logs *logs)
+{
+    uint8_t mask = 0;
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        if (logs->directories[i].error != 0) mask |= (uint8_t)(1U << i);
+    return mask;
+}
+
 void storage_inspect(struct world *world,
                      const struct server *server,
                      struct world_partition *partition,
@@ -87,6 +95,9 @@ void storage_inspect(struct world *world,
         world->counts[COUNT_MOVES]++;
         known->keys_checked = false;
     }
+    if (known->directory != log->directory && !replica->had_files &&
+        (known->directory == NULL || known->directory->error != 0))
+        partition->maybe_outdated[server->id - 1] |= offline_directories(log->logs);
     known->directory = log->directory;
     bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose;
     if (!in_sync || is_swapping(log)) {

@@ -43,7 +43,7 @@ struct server {
     bool impaired;     /* This process has had a disk or memory fault, and may exit. */
     bool needs_restart;
     bool stopping;
-    uint32_t wipes;
+    uint32_t wipes, removed_copies;
     int64_t image_offsets[CLUSTER_SHARDS_MAX]; /* When the images were last inspected. */
 };
 
@@ -57,6 +57,8 @@ struct world_partition {
     uint32_t isr, elr; /* Bit i: node id i. */
     int64_t start;     /* Of the keyed topic: the highest log start offset of any replica, */
     int64_t deletable; /* and the highest that DeleteRecords has asked for. */
+    /* By server, bit i: the replica was created anew while log directory i was offline. */
+    uint8_t maybe_outdated[WORLD_SERVERS_MAX];
     bool scratch, keyed;
     bool may_lose; /* After unclean elections, replicas are compared only once the ISR is full. */
     struct world_replica {
