@@ -65,7 +65,35 @@ static bool change_snapshot(void *context, const char *name)
     return snapshots->error == 0;
 }
 
-/* Find the batch that holds the offset; nothing is changed yet, and all memory is taken here. */
+/* Cut the indexes in memory, and read the batches after the last entry that stays: the time index
+ * must end with the segment's max timestamp. */
+static int change_cut_indexes(struct change *change, struct scan *scan)
+{
+    struct look_index *look = &change->index;
+    uint32_t relative = (uint32_t)MIN(change->cut_end - look->base, (int64_t)INT32_MAX);
+    index_cut_offsets(&look->offsets, relative);
+    index_cut_times(&look->times, relative);
+    index_cut_txns(&change->txns, change->cut_end);
+    if (!change->has_index && !index_reserve(scan->mem, &look->times, 1)) return -ENOMEM;
+    struct index_offset from = {0, 0};
+    if (look->offsets.count > 0) from = index_get_offset(&look->offsets, look->offsets.count - 1);
+    struct segment_times most = {-1, -1};
+    struct segment_indexes indexes = {look->base, &look->offsets, &look->times, &most};
+    enum scan_result result;
+    int64_t end = look->base;
+    scan_seek(scan, look->file->file, from.at_bytes, change->cut_bytes);
+    while ((result = scan_next(scan)) == SCAN_BATCH) {
+        int64_t last = batch_last_offset(&scan->header);
+        if (last < end || last - look->base > INT32_MAX) return -EIO;
+        segment_index_batch(&indexes, &scan->header, 0, false);
+        end = last + 1;
+    }
+    if (result != SCAN_END) return result == SCAN_FAILED ? (int)scan->error : -EIO;
+    segment_index_last_time(&indexes);
+    return 0;
+}
+
+/* Find the batch that holds the offset; no file is changed yet, and all memory is taken here. */
 static int change_find(struct change *change, struct scan *scan)
 {
     struct look_index *look = &change->index;
@@ -82,7 +110,7 @@ static int change_find(struct change *change, struct scan *scan)
     bool whole = result == LOG_NOT_FOUND; /* It ends below the offset already. */
     change->cut_bytes = whole ? look->bytes : find.at_bytes;
     change->cut_end = whole ? change->offset : MAX(find.base_offset, look->base);
-    return 0;
+    return change_cut_indexes(change, scan);
 }
 
 /* Cut the last kept segment and its indexes. */
@@ -92,10 +120,6 @@ static int change_cut(struct change *change, struct io *io)
     int error = io_disk_truncate(io, look->file->file, change->cut_bytes);
     if (error == 0) error = io_disk_sync(io, look->file->file);
     if (error < 0) return error;
-    uint32_t relative = (uint32_t)MIN(change->cut_end - look->base, (int64_t)INT32_MAX);
-    index_cut_offsets(&look->offsets, relative);
-    index_cut_times(&look->times, relative);
-    index_cut_txns(&change->txns, change->cut_end);
     look->offsets.stored = look->times.stored = change->txns.stored = 0;
     error = index_store(io, change_path(change, look->base, ".index").text, &look->offsets);
     if (error == 0)
@@ -230,7 +254,7 @@ static int change_index(struct change *change, struct segment *segment)
     change->has_index = true;
     if (!index_copy(mem, &look->offsets, &segment->offsets)) return LOG_E_MEMORY;
     if (!index_copy(mem, &look->times, &segment->times)) return LOG_E_MEMORY;
-    return LOG_OK;
+    return index_reserve(mem, &look->times, 1) ? LOG_OK : LOG_E_MEMORY;
 }
 
 /* Gather what the job needs. LOG_OK, or why not. */
