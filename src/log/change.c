@@ -19,6 +19,7 @@ struct change {
     struct index txns; /* Of the same segment, a copy. */
     uint32_t cut_bytes;
     int64_t cut_end;
+    bool gap;                /* The last batch that stays ends below `cut_end`. */
     struct look_index index; /* Of the segment that will be the last. */
     bool has_index;          /* It is in memory: copied before the job. */
     int64_t *bases;          /* Of all segments. */
@@ -90,6 +91,7 @@ static int change_cut_indexes(struct change *change, struct scan *scan)
     }
     if (result != SCAN_END) return result == SCAN_FAILED ? (int)scan->error : -EIO;
     segment_index_last_time(&indexes);
+    change->gap = end < change->cut_end;
     return 0;
 }
 
@@ -109,7 +111,8 @@ static int change_find(struct change *change, struct scan *scan)
     if (result != LOG_OK && result != LOG_NOT_FOUND) return -EIO;
     bool whole = result == LOG_NOT_FOUND; /* It ends below the offset already. */
     change->cut_bytes = whole ? look->bytes : find.at_bytes;
-    change->cut_end = whole ? change->offset : MAX(find.base_offset, look->base);
+    change->cut_end =
+        whole ? change->offset : MIN(change->offset, MAX(find.base_offset, look->base));
     return change_cut_indexes(change, scan);
 }
 
@@ -144,13 +147,12 @@ static int change_run_files(struct change *change, struct io *io)
     if (error == 0) error = io_disk_list(io, folder.text, change_snapshot, &snapshots);
     if (error == 0) error = snapshots.error;
     if (error < 0) return error;
-    if (change->restart)
-        error = disk_write_synced(io, change_path(change, change->offset, ".log").text, VIEW_EMPTY);
-    else
-        error = change_cut(change, io);
+    if (!change->restart) error = change_cut(change, io);
     if (error == 0)
         error = disk_replace(io, folder.text, CHECKPOINT_EPOCHS, sink_view(&change->epochs));
-    return error;
+    if (error < 0 || !(change->restart || change->gap)) return error;
+    /* Only the name of an empty segment can say where the log ends. */
+    return segment_create_empty(io, log, change->restart ? change->offset : change->cut_end);
 }
 
 static int64_t change_run(struct io *io, void *argument)
