@@ -15,6 +15,7 @@ struct change {
     int64_t offset;
     int64_t recovery_point; /* Told before anything is cut. */
     bool restart;
+    bool unsealed;     /* A segment that stays has incomplete index files. */
     bool begun;        /* Files have been changed, perhaps not all. */
     struct index txns; /* Of the same segment, a copy. */
     uint32_t cut_bytes;
@@ -205,6 +206,7 @@ static void change_finish(struct log_work *work, int64_t result)
     log->recovery_cap = INT64_MAX;
     int64_t offset = change->offset;
     bool restart = change->restart;
+    bool recover = change->unsealed || result < 0;
     int error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
     if (disk_is_full(result)) error = LOG_E_FULL;
     if (result < 0 && !(disk_is_temporary(result) && change->begun)) {
@@ -231,9 +233,9 @@ static void change_finish(struct log_work *work, int64_t result)
     log_unload(log);
     log->state = LOG_CLOSED;
     log->touched = true;
-    if (result < 0) { /* Some files have changed: find out which. The caller asks again. */
+    if (recover) log_recover_later(log);
+    if (result < 0) { /* Some files have changed. The caller asks again. */
         log_error(log, result, "truncate", NULL);
-        log_recover_later(log);
         log->change_error = error;
     }
     log->logs->watermarks_moved = log->logs->starts_moved = true;
@@ -277,12 +279,14 @@ static int change_prepare(struct log *log, struct change *change)
         change->restart = true;
     } else {
         change->keep = floor + 1;
+        for (uint32_t i = 0; i < floor; i++)
+            change->unsealed |= !log->segments[i]->sealed;
         int result = change_index(change, log->segments[floor]);
         if (result != LOG_OK) return result;
         epochs_write(&log->epochs, change->offset, &change->epochs);
     }
     if (change->restart) checkpoint_begin(&change->epochs, 0);
-    change->recovery_point = log->recovery_cap;
+    change->recovery_point = log_recovery_point(log);
     return change->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;
 }
 
