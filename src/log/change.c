@@ -193,6 +193,7 @@ void log_change_done(struct log *log, int result)
     if (task == NULL) return;
     if (log->change_barrier != 0) log->recovery_cap = INT64_MAX; /* It never started. */
     log->change_barrier = 0;
+    log->logs->starts_moved = true; /* The checkpoint was lowered, also if the change has failed. */
     log_tell(log, LOG_EVENT_READY);
     task->result = result == LOG_OK ? log->change_error : result;
     log->change_error = LOG_OK;
@@ -218,11 +219,12 @@ static void change_finish(struct log_work *work, int64_t result)
         log_change_done(log, error);
         return;
     }
-    log->checkpoint_start = restart ? -1 : MIN(log->start, offset);
+    log->checkpoint_start = restart && result == 0 ? offset : MIN(log->start, offset);
     log->checkpoint_recovery = MIN(log->durable, change->recovery_point);
     log->checkpoint_watermark = MIN(log->watermark, offset);
-    if (log->checkpoint_cleaner > offset) {
-        log->checkpoint_cleaner = offset;
+    int64_t end = restart ? -1 : change->cut_end;
+    if (log->checkpoint_cleaner > end) {
+        log->checkpoint_cleaner = end;
         log->logs->cleaner_moved = true;
     }
     change_free(change);
@@ -238,7 +240,7 @@ static void change_finish(struct log_work *work, int64_t result)
         log_error(log, result, "truncate", NULL);
         log->change_error = error;
     }
-    log->logs->watermarks_moved = log->logs->starts_moved = true;
+    log->logs->watermarks_moved = true;
     int loading = log_load_start(log); /* It ends the task. */
     if (loading != LOG_LATER) log_change_done(log, loading);
 }
