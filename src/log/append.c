@@ -152,6 +152,8 @@ static int append_check_follower(struct append *append, struct log_appended *out
         }
         if (header.base_offset < next) return LOG_E_ORDER;
         if (append->batch_count == 0) append->offset_first = header.base_offset;
+        /* One append goes to one segment. The caller continues from the new log end. */
+        if (batch_last_offset(&header) - append->offset_first > INT32_MAX) break;
         append->offset_last = batch_last_offset(&header);
         if (append->offset_last < header.base_offset || append->offset_last == INT64_MAX) {
             scan.fault = RECORD_LAST_DELTA;
