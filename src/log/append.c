@@ -204,27 +204,42 @@ static bool append_reserve_batch(struct append *append,
     return !control || index_reserve(mem, &active->txns, append->batch_count);
 }
 
-static int append_reserve(struct append *append, struct log_write **write)
+static bool append_reserve_in(struct append *append, struct segment *active)
 {
     struct log *log = append->log;
     struct mem *mem = log->logs->mem;
-    if (append_must_roll(append, log_active(log))) {
-        int result = log_roll_to(log, MAX(log->end, append->offset_first));
-        if (result != LOG_OK) return result;
-    }
-    struct segment *active = log_active(log);
-    if (append->offset_last - active->base > INT32_MAX) return LOG_E_ORDER;
-    if (!segment_note_reserve(mem, active, append->batch_count)) return LOG_E_MEMORY;
-    if (!epochs_reserve(mem, &log->epochs, append->batch_count)) return LOG_E_MEMORY;
+    if (!segment_note_reserve(mem, active, append->batch_count)) return false;
+    if (!epochs_reserve(mem, &log->epochs, append->batch_count)) return false;
 
     struct batch_scan scan = batch_scan_of(view_of(append_bytes(append), append->size_bytes));
     struct batch_header header;
     struct view batch;
-    if (append->header != NULL && !append_reserve_batch(append, active, append->header))
+    if (append->header != NULL) return append_reserve_batch(append, active, append->header);
+    while (batch_next(&scan, &header, &batch))
+        if (!append_reserve_batch(append, active, &header)) return false;
+    return true;
+}
+
+/* The roll comes last: after a gap, the new segment starts above the log end until the append. */
+static bool append_reserve_and_roll(struct append *append)
+{
+    struct log *log = append->log;
+    struct segment *next = segment_new(log->logs->mem, log, append->offset_first);
+    if (next != NULL && append_reserve_in(append, next) && log_write_reserve(log->logs) &&
+        log_roll_into(log, next))
+        return true;
+    segment_free(log->logs->mem, next);
+    return false;
+}
+
+static int append_reserve(struct append *append, struct log_write **write)
+{
+    struct log *log = append->log;
+    struct segment *active = log_active(log);
+    bool roll = append->offset_first > active->base && append_must_roll(append, active);
+    if (!(roll ? append_reserve_and_roll(append) : append_reserve_in(append, active)))
         return LOG_E_MEMORY;
-    while (append->header == NULL && batch_next(&scan, &header, &batch))
-        if (!append_reserve_batch(append, active, &header)) return LOG_E_MEMORY;
-    *write = log_write_room(log, active); /* Last: an empty write may not stay behind. */
+    *write = log_write_room(log, log_active(log)); /* Last: an empty write may not stay behind. */
     return *write == NULL ? LOG_E_MEMORY : LOG_OK;
 }
 

@@ -87,7 +87,7 @@ struct log_appended {
 
 /* Check the batches, give them offsets, and queue their write to the active segment.
  *
- * All or nothing: unless LOG_OK is returned, the log is untouched (it may have rolled, or know the
+ * All or nothing: unless LOG_OK is returned, the log is untouched (it may know the
  * leader epoch at its end); the batches may have been patched, so a retry is made from the same
  * bytes. LOG_OK is a place in the order (the *assigned* end), not a promise: what is written and
  * what is durable are told by log_end_written() and log_end_durable().

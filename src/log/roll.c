@@ -127,20 +127,18 @@ void log_seal_remaining(struct log *log)
 
 /* ---- rolling --------------------------------------------------------------------------------- */
 
-int log_roll_to(struct log *log, int64_t base)
+bool log_roll_into(struct log *log, struct segment *segment)
 {
     struct mem *mem = log->logs->mem;
     struct segment *old = log_active(log);
-    if (base <= old->base) return LOG_OK; /* The active one is empty and begins there. */
-    if (!index_reserve(mem, &old->times, 1)) return LOG_E_MEMORY;
-    struct segment *segment = segment_new(mem, log, base);
-    struct seal *seal = segment == NULL ? NULL : seal_new(log, old, base);
+    int64_t base = segment->base;
+    if (!index_reserve(mem, &old->times, 1)) return false;
+    struct seal *seal = seal_new(log, old, base);
     if (seal != NULL) producers_snapshot_begin(&log->producers, &seal->snapshot);
     if (seal == NULL || seal->snapshot.bytes.fault != SINK_OK || !segment_push(mem, log, segment)) {
         if (seal != NULL) producers_snapshot_free(&seal->snapshot);
         mem_put(mem, seal, sizeof(*seal));
-        segment_free(mem, segment);
-        return LOG_E_MEMORY;
+        return false;
     }
     segment->created_wall_ms = io_wall_ms(log->logs->io);
     segment->modified_wall_ms = segment->created_wall_ms;
@@ -150,7 +148,16 @@ int log_roll_to(struct log *log, int64_t base)
     old->sealing = true;
     log_work_add(log, &seal->work);
     log_debug(log, "rolled a new segment at offset %lld", (long long)base);
-    return LOG_OK;
+    return true;
+}
+
+int log_roll_to(struct log *log, int64_t base)
+{
+    if (base <= log_active(log)->base) return LOG_OK; /* It is empty and begins there. */
+    struct segment *segment = segment_new(log->logs->mem, log, base);
+    if (segment != NULL && log_roll_into(log, segment)) return LOG_OK;
+    segment_free(log->logs->mem, segment);
+    return LOG_E_MEMORY;
 }
 
 int log_roll(struct log *log)

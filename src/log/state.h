@@ -597,6 +597,8 @@ MUST_USE int log_times_load(struct log *log); /* Know the largest timestamp of e
 
 /* roll.c */
 MUST_USE int log_roll_to(struct log *log, int64_t base);
+/* Make a new segment the active one, which the log then owns. False: no memory. */
+MUST_USE bool log_roll_into(struct log *log, struct segment *segment);
 void log_seal_if_synced(struct segment *segment); /* After its indexes or its bytes were synced. */
 void log_seal_remaining(struct log *log); /* Segments whose sealing failed or was skipped. */
 void log_make_start(struct log *log);     /* The folder and partition.metadata. */
@@ -735,6 +737,7 @@ void move_prepare(struct log_move *move);
 void move_swap(struct log_move *move);
 
 /* write.c */
+MUST_USE bool log_write_reserve(struct logs *logs); /* The next log_write_room() cannot fail. */
 MUST_USE struct log_write *log_write_room(struct log *log, struct segment *segment);
 void log_write_put(struct log_write *write,
                    struct buf *buf,

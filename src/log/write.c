@@ -43,6 +43,13 @@ static void write_put_back(struct logs *logs, struct log_write *write)
     }
 }
 
+bool log_write_reserve(struct logs *logs)
+{
+    struct log_write *write = write_get(logs);
+    if (write != NULL) write_put_back(logs, write);
+    return write != NULL;
+}
+
 struct log_write *log_write_room(struct log *log, struct segment *segment)
 {
     if (!list_empty(&log->writes)) {
