@@ -15,8 +15,7 @@
 
 struct seal {
     struct log_work work;
-    struct segment *segment;            /* `sealing` keeps its indexes as they are. */
-    struct producers_snapshot snapshot; /* At the next base; empty: none is written. */
+    struct segment *segment; /* `sealing` keeps its indexes as they are. */
     struct disk_path offsets;
     struct disk_path times;
     struct disk_path txns;
@@ -46,9 +45,9 @@ static int64_t seal_run(struct io *io, void *argument)
         error = index_store(io, seal->txns.text, &segment->txns);
     if (error == 0 && segment->txns.count > 0) /* Nothing else tells that it was there. */
         error = io_disk_sync_dir(io, log_folder(seal->work.log).text);
-    if (error == 0 && seal->snapshot.bytes.size_bytes > 0)
-        error =
-            disk_write_synced(io, seal->producers.text, producers_snapshot_bytes(&seal->snapshot));
+    if (error == 0)
+        error = disk_write_synced(io, seal->producers.text,
+                                  producers_snapshot_bytes(segment->snapshot));
     return error;
 }
 
@@ -82,14 +81,13 @@ static void seal_finish(struct log_work *work, int64_t result)
         segment->offsets.stored = segment->offsets.count;
         segment->times.stored = segment->times.count;
         segment->txns.stored = segment->txns.count;
-        if (seal->snapshot.bytes.size_bytes > 0)
-            log->producers.snapshot_end = MAX(log->producers.snapshot_end, seal->next_base);
+        log->producers.snapshot_end = MAX(log->producers.snapshot_end, seal->next_base);
+        segment_snapshot_free(logs->mem, segment);
         log_names_dirty(log);
         log_seal_if_synced(segment);
     } else if (!seal->skip) { /* It stays unsealed; the next checkpoint tries again. */
         log_error(log, result, "write the indexes of", segment_path(segment).text);
     }
-    producers_snapshot_free(&seal->snapshot);
     mem_put(logs->mem, seal, sizeof(*seal));
     log_tell(log, LOG_EVENT_READY);
 }
@@ -105,7 +103,7 @@ static struct seal *seal_new(struct log *log, struct segment *segment, int64_t n
     seal->times = log_path(log, segment_file_name(segment->base, ".timeindex").text);
     seal->txns = log_path(log, segment_file_name(segment->base, ".txnindex").text);
     seal->producers = log_path(log, segment_file_name(next_base, ".snapshot").text);
-    seal->work.snapshot = &seal->snapshot;
+    seal->work.snapshot = segment->snapshot;
     seal->work.retry_shortage = true;
     seal->work.begin = seal_begin;
     seal->work.run = seal_run;
@@ -133,10 +131,11 @@ bool log_roll_into(struct log *log, struct segment *segment)
     struct segment *old = log_active(log);
     int64_t base = segment->base;
     if (!index_reserve(mem, &old->times, 1)) return false;
-    struct seal *seal = seal_new(log, old, base);
-    if (seal != NULL) producers_snapshot_begin(&log->producers, &seal->snapshot);
-    if (seal == NULL || seal->snapshot.bytes.fault != SINK_OK || !segment_push(mem, log, segment)) {
-        if (seal != NULL) producers_snapshot_free(&seal->snapshot);
+    old->snapshot = mem_get(mem, sizeof(*old->snapshot));
+    struct seal *seal = old->snapshot == NULL ? NULL : seal_new(log, old, base);
+    if (seal != NULL) producers_snapshot_begin(&log->producers, old->snapshot);
+    if (seal == NULL || old->snapshot->bytes.fault != SINK_OK || !segment_push(mem, log, segment)) {
+        segment_snapshot_free(mem, old);
         mem_put(mem, seal, sizeof(*seal));
         return false;
     }

@@ -47,9 +47,17 @@ struct segment *segment_new(struct mem *mem, struct log *log, int64_t base)
     return segment;
 }
 
+void segment_snapshot_free(struct mem *mem, struct segment *segment)
+{
+    if (segment->snapshot == NULL) return;
+    producers_snapshot_free(segment->snapshot);
+    segment->snapshot = mem_put(mem, segment->snapshot, sizeof(*segment->snapshot));
+}
+
 void segment_free(struct mem *mem, struct segment *segment)
 {
     if (segment == NULL) return;
+    segment_snapshot_free(mem, segment);
     list_remove(&segment->dirty);
     look_forget(segment);
     log_file_drop(segment);

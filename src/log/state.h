@@ -48,7 +48,8 @@ struct segment_times {
 
 struct segment {
     struct log *log;
-    struct log_file *file; /* NULL: not open now. */
+    struct log_file *file;               /* NULL: not open now. */
+    struct producers_snapshot *snapshot; /* At the next base offset, until it is sealed; or NULL. */
     int64_t base;
     uint32_t size_bytes; /* Assigned. */
     uint32_t written_bytes;
@@ -463,6 +464,7 @@ struct segment_name segment_file_name(int64_t base, const char *suffix);
 MUST_USE const char *segment_name_read(const char *name, int64_t *base);
 MUST_USE struct segment *segment_new(struct mem *mem, struct log *log, int64_t base);
 void segment_free(struct mem *mem, struct segment *segment); /* Also drops its file. */
+void segment_snapshot_free(struct mem *mem, struct segment *segment);
 MUST_USE bool segment_push(struct mem *mem, struct log *log, struct segment *segment);
 struct disk_path segment_path(const struct segment *segment); /* Of its .log file. */
 /* Create the .log file of a segment that nothing writes to, and sync its name. 0 or -errno. Blocks.
