@@ -291,6 +291,18 @@ void producers_watermark(struct producers *producers, int64_t offset)
     }
 }
 
+void producers_adopt_transactions(struct producers *producers, const struct producers *other)
+{
+    list_foreach (node, &producers->open) {
+        struct producer_txn *txn = container_of(node, struct producer_txn, link);
+        const struct producer *known = producers_find(other, txn->producer_id);
+        if (known != NULL && known->txn_offset_first >= 0) continue;
+        producer_get(producers, txn->producer_id)->txn_offset_first = -1;
+        list_remove(node);
+        mem_put(producers->mem, txn, sizeof(*txn));
+    }
+}
+
 void producers_log_start(struct producers *producers, int64_t offset)
 {
     producers_watermark(producers, offset);

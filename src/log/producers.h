@@ -155,6 +155,9 @@ bool producers_snapshot_step(struct producers_snapshot *snapshot);
 struct view producers_snapshot_bytes(struct producers_snapshot *snapshot);
 void producers_snapshot_free(struct producers_snapshot *snapshot);
 
+/* End the open transactions that are not open in `other`. O(open transactions). */
+void producers_adopt_transactions(struct producers *producers, const struct producers *other);
+
 /* Take in a snapshot's producers (into an empty state); those expired and without an open
  * transaction are left out. LOG_OK; LOG_E_DAMAGED: the bytes are not valid; LOG_E_MEMORY: then some
  * are in. */

@@ -268,6 +268,7 @@ static int load_state(struct load *load)
         error = load_producers_snapshot(load, log->end);
         if (error == 0) error = load_producers_replay(load, log->producers.offset_end, log->end);
     }
+    if (error == 0) error = load_end_compacted_transactions(load);
     log->producers.offset_end = log->end;
     if (load->recover_from == INT64_MAX)
         log_active(log)->resume_bytes = log_active(log)->size_bytes;

@@ -26,6 +26,7 @@ struct load {
     struct mem *mem;          /* The job's memory. */
     struct sync_group *syncs; /* Flushed before the log is served; NULL: sync at once. */
     struct scan scan;
+    struct producers *fresh; /* During a replay without a snapshot. */
     struct load_base *bases; /* By base, rising. */
     uint32_t base_count;
     uint32_t base_capacity;
@@ -40,6 +41,7 @@ struct load {
     bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
     bool damaged;
+    bool gap_in_transaction;  /* The replay has passed removed batches with a transaction open. */
     bool stray;               /* The folder was another topic's and is out of the way. */
     struct uuid asked;        /* The topic's id that the folder is held against; zero: any. */
     struct uuid topic_id;     /* As found; zero: none. */
@@ -83,6 +85,8 @@ void load_close_file(struct load *load, struct io_file *file);
 MUST_USE int load_segment_recover(struct load *load, struct segment *segment, bool *cut);
 MUST_USE int load_epochs_rebuild(struct load *load);
 MUST_USE int load_producers_replay(struct load *load, int64_t from, int64_t to);
+/* After the replay: end the transactions whose markers compaction has removed. */
+MUST_USE int load_end_compacted_transactions(struct load *load);
 MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);
 
 /* load_resume.c: make ready to recover `segment`, the first one: `resume_bytes`, `end`, its

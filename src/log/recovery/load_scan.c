@@ -76,6 +76,21 @@ static int load_feed_epoch(struct load *load)
     return 0;
 }
 
+/* The replay skips to `offset`. */
+static void load_note_gap(struct load *load, int64_t offset)
+{
+    const struct producers *producers = &load->log->producers;
+    load->gap_in_transaction |= offset > producers->offset_end && !list_empty(&producers->open);
+}
+
+static int load_feed_producers(struct load *load, struct index *txns)
+{
+    const struct batch_header *header = &load->scan.header;
+    bool emptied = header->magic >= 2 && header->record_count == 0;
+    load_note_gap(load, emptied ? INT64_MAX : header->base_offset);
+    return replay_batch(&load->scan, &load->log->producers, txns);
+}
+
 /* ---- recovery -------------------------------------------------------------------------------- */
 
 /* Take in every batch that holds; `*why` says what ended it, `*durable` how many bytes at the front
@@ -99,7 +114,7 @@ static int recover_scan(struct load *load,
         load->end = batch_last_offset(header) + 1;
         int error = load_feed_epoch(load);
         if (error == 0 && load->end > load->log->producers.offset_end) /* Not in the snapshot. */
-            error = replay_batch(&load->scan, &load->log->producers, &segment->txns);
+            error = load_feed_producers(load, &segment->txns);
         if (error < 0) return error;
     }
 }
@@ -342,13 +357,37 @@ int load_epochs_rebuild(struct load *load)
 
 static int replay_feed(struct load *load)
 {
-    return replay_batch(&load->scan, &load->log->producers, NULL);
+    return load_feed_producers(load, NULL);
 }
 
 int load_producers_replay(struct load *load, int64_t from, int64_t to)
 {
     int error = from < to ? load_each(load, from, to, replay_feed) : 0;
+    load_note_gap(load, to);
     load->log->producers.offset_end = MAX(load->log->producers.offset_end, to);
+    return error;
+}
+
+static int fresh_feed(struct load *load)
+{
+    return replay_batch(&load->scan, load->fresh, NULL);
+}
+
+/* A snapshot can name a transaction whose marker was removed later. Compaction removes a marker
+ * only after the transaction's records, so a replay without a snapshot finds those that are open.
+ */
+int load_end_compacted_transactions(struct load *load)
+{
+    struct producers *producers = &load->log->producers;
+    load_note_gap(load, load->log->end);
+    if (!load->gap_in_transaction || list_empty(&producers->open)) return 0;
+    struct producers fresh;
+    producers_init(&fresh, load->mem, producers->map.seed);
+    load->fresh = &fresh;
+    int error = load_each(load, 0, INT64_MAX, fresh_feed);
+    load->fresh = NULL;
+    if (error == 0) producers_adopt_transactions(producers, &fresh);
+    producers_free(&fresh);
     return error;
 }
 
