@@ -136,6 +136,24 @@ static int load_store_indexes(struct load *load, struct segment *segment)
     return 0;
 }
 
+/* Retention relies on a snapshot at every base offset. A crash may have left none, or a torn one.
+ */
+static int load_store_snapshot(struct load *load, int64_t base)
+{
+    struct producers *producers = &load->log->producers;
+    struct producers_snapshot snapshot;
+    if (producers->offset_end != base && !list_empty(&producers->open)) return 0;
+    if (load->gap_in_transaction || producers->offset_end > base) return 0;
+    const char *path = load_path(load, segment_file_name(base, ".snapshot").text);
+    struct io_stat stat;
+    if (base <= load->recovery_point && io_disk_stat(load->io, path, &stat) == 0) return 0;
+    producers_snapshot_begin(producers, &snapshot);
+    struct view bytes = producers_snapshot_bytes(&snapshot);
+    int error = bytes.size == 0 ? -ENOMEM : disk_write_synced(load->io, path, bytes);
+    producers_snapshot_free(&snapshot);
+    return error;
+}
+
 /* Read every batch of the segments from `recover_from` on. */
 static int load_recover_all(struct load *load)
 {
@@ -162,6 +180,7 @@ static int load_recover_all(struct load *load)
         }
         if (error == 0) error = load_store_indexes(load, segment);
         if (error == 0 && !last) {
+            error = load_store_snapshot(load, log->segments[at + 1]->base);
             segment->sealed = true;
             index_unload(load->mem, &segment->offsets);
             index_unload(load->mem, &segment->times);
