@@ -70,7 +70,13 @@ static int load_feed_epoch(struct load *load)
 {
     struct epochs *epochs = &load->log->epochs;
     const struct batch_header *header = &load->scan.header;
-    if (header->magic < 2 || header->leader_epoch <= epochs_latest(epochs)) return 0;
+    if (header->magic < 2 || header->leader_epoch < 0) return 0;
+    if (header->leader_epoch <= epochs_latest(epochs)) {
+        /* The file may still have the epochs of records that an earlier crash has lost. */
+        int32_t known = epochs_at(epochs, header->base_offset);
+        if (known < 0 || known == header->leader_epoch) return 0;
+        if (header->base_offset < load->recovery_point) return 0;
+    }
     if (!epochs_reserve(load->mem, epochs, 1)) return -ENOMEM;
     epochs_assign(epochs, header->leader_epoch, header->base_offset);
     return 0;
@@ -353,6 +359,28 @@ int load_epochs_rebuild(struct load *load)
     load->log->recovery.index_errors++;
     epochs_clear(&load->log->epochs); /* A recovery found the late ones; the others come before. */
     return load_each(load, 0, INT64_MAX, load_feed_epoch);
+}
+
+/* Ends the walk at a message of an older format, which has no epoch. */
+static int early_epoch_feed(struct load *load)
+{
+    return load->scan.header.magic < 2 ? LOG_NOT_FOUND : load_feed_epoch(load);
+}
+
+int load_epochs_extend(struct load *load)
+{
+    struct log *log = load->log;
+    struct epochs later = log->epochs;
+    int64_t to = later.count == 0 ? log->end : later.entries[0].start;
+    if (to <= log->start) return 0;
+    log->epochs = (struct epochs){.dirty = later.dirty};
+    int error = load_each(load, log->start, to, early_epoch_feed);
+    if (error == LOG_NOT_FOUND) error = 0;
+    if (error == 0 && !epochs_reserve(load->mem, &log->epochs, later.count)) error = -ENOMEM;
+    for (uint32_t i = 0; i < later.count && error == 0; i++)
+        epochs_assign(&log->epochs, later.entries[i].epoch, later.entries[i].start);
+    epochs_free(load->mem, &later);
+    return error;
 }
 
 static int replay_feed(struct load *load)
