@@ -283,7 +283,12 @@ int log_read(struct log *log, const struct log_read *in, struct log_range *out)
     int usable = log_usable(log);
     if (usable != LOG_OK) return usable;
     if (in->offset < log->start || in->offset > log->end) return LOG_E_OUT_OF_RANGE;
+    return log_read_segments(log, in, out);
+}
 
+int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)
+{
+    *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
     struct log_read read = *in;
     read.offset_end = MIN(in->offset_end, log->written);
     if (in->offset >= read.offset_end) return LOG_OK;

@@ -554,6 +554,8 @@ struct read_find {
     uint32_t prefetch_bytes; /* A job first reads this much in front of `at_bytes`. */
 };
 #define READ_BAD_INDEX 1000 /* Of read_walk(): the first batch is not the index entry's. */
+/* log_read() of a ready log, also below its start offset. */
+MUST_USE int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out);
 MUST_USE int read_walk(struct scan *scan, struct read_find *find);
 MUST_USE int look_start(struct log *log, struct segment *segment, const struct read_find *find);
 
@@ -732,6 +734,12 @@ void log_move_end(struct log_move *move, enum log_move_event event); /* The stru
 void log_move_done(struct log_move *move); /* Well; the copy is no more. */
 void log_move_free(struct log_move *move);
 void log_thaw(struct log *log);
+
+/* move_seed.c: let the empty, closed `future` start at the segment of `log` that holds the log
+ * start offset. LOG_OK, LOG_E_BUSY or LOG_E_MEMORY. */
+MUST_USE int move_seed(const struct log *log, struct log *future);
+/* Whether compaction may have removed batches after `offset`. */
+bool move_is_compacted(const struct log *log, int64_t offset);
 
 /* move_swap.c: each starts a job, or lets the move pause. */
 void move_paths_free(struct log_move *move);

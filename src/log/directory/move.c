@@ -274,11 +274,6 @@ static void move_anew(struct log_move *move)
     move->barrier = 0;
 }
 
-static bool move_is_compacted(const struct log *log, int64_t offset)
-{
-    return log->config.cleanup_compact || log->checkpoint_cleaner > offset;
-}
-
 /* May a copy from before the restart be continued? The log may have been truncated or compacted
  * since its move failed. Equal leader epochs at one offset mean equal records up to it. */
 static bool move_can_resume(const struct log *log, const struct log *future)
@@ -303,9 +298,8 @@ static void move_open(struct log_move *move)
         move_pause(move, MOVE_AGAIN_MS);
         return;
     }
-    if (future->state == LOG_CLOSED && future->checkpoint_start < 0 && !future->recover)
-        future->checkpoint_start = log->segments[0]->base;
-    result = log_open(future);
+    if (!move->resumed && future->checkpoint_start < 0) result = move_seed(log, future);
+    if (result == LOG_OK) result = log_open(future);
     bool stale = result == LOG_OK && move->resumed && !move_can_resume(log, future);
     if (result == LOG_E_DAMAGED || stale) {
         move_anew(move);
@@ -408,9 +402,9 @@ static int move_read(struct log_move *move)
     struct log *log = move->log;
     uint32_t slice = move_slice(move);
     if (!move_has_room(move, slice)) return LOG_E_FULL;
-    struct log_read read = {MAX(move->future->end, log->start), log->durable, slice, true};
-    int result = log_read(log, &read, &move->range);
-    if (result != LOG_OK) return result == LOG_E_OUT_OF_RANGE ? (int)LOG_E_BUSY : result;
+    struct log_read read = {move->future->end, log->durable, slice, true};
+    int result = log_read_segments(log, &read, &move->range);
+    if (result != LOG_OK) return result;
     if (move->range.size_bytes == 0) {
         log_range_release(&move->range);
         return LOG_NOT_FOUND;
@@ -443,18 +437,11 @@ static bool move_quiet(const struct log *log)
            list_empty(&log->names);
 }
 
-/* The log ends behind its last batch: compaction took what was there, or retention all. */
+/* The log ends behind its last batch: compaction took what was there. */
 static bool move_skip(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
-    struct segment *active = log_active(future);
-    if (!move_quiet(future)) return false;
-    if (active->size_bytes == 0 && !active->made)
-        active->base = log->end;
-    else if (log_roll_to(future, log->end) != LOG_OK)
-        return false;
-    active = log_active(future);
-    active->written_end = active->commit_end = active->durable_end = log->end;
+    if (!move_quiet(future) || log_roll_to(future, log->end) != LOG_OK) return false;
     future->end = future->written = future->durable = future->producers.offset_end = log->end;
     move->skips = false;
     move_follow(move);
@@ -503,9 +490,7 @@ static void move_caught_up(struct log_move *move)
         move_freeze(move);
     }
     if (!move_quiet(log)) return;
-    if (move->skips || future->end < log->start) {
-        if (!move_skip(move)) return;
-    }
+    if (move->skips && !move_skip(move)) return;
     if (future->end < log->end) return; /* A turn later: it has just become durable. */
     move_follow(move);
     future->directory->commit_wanted = true;
@@ -524,6 +509,11 @@ static void move_copy(struct log_move *move)
     if (log->cleaning != NULL) return;      /* It stops after its current step. */
     if (move->buf != NULL) {
         move_append(move);
+        return;
+    }
+    if (future->end < log->segments[0]->base) { /* Retention has overtaken the copy. */
+        log_thaw(log);
+        move_anew(move);
         return;
     }
     move_follow(move);

@@ -1,0 +1,64 @@
+/* move_seed.c - where a future replica starts, and the producer state that it starts with.
+ *
+ * A move copies every batch from a segment's base offset on, also those below the log start offset,
+ * after the producer snapshot at that base. The future replica's own snapshots are then the same as
+ * the log's would be, and a later truncation or recovery can rely on them.
+ *
+ * A compacted log's snapshot is not copied: it may name a transaction whose marker is gone, and
+ * compaction keeps the last batch of every producer. A future replica that a crash leaves without
+ * batches is discarded. */
+#include <errno.h>
+
+#include "log/state.h"
+
+#define SNAPSHOT_BYTES_MAX (512U * 1024U * 1024U)
+
+struct seed {
+    struct log_work work;
+    struct disk_path from, to;
+};
+
+bool move_is_compacted(const struct log *log, int64_t offset)
+{
+    return log->config.cleanup_compact || log->checkpoint_cleaner > offset;
+}
+
+/* A snapshot that cannot be read counts as missing: an error here is one of the target directory.
+ */
+static int64_t seed_run(struct io *io, void *argument)
+{
+    struct seed *seed = argument;
+    struct mem *mem = &seed->work.memory.mem;
+    struct disk_bytes bytes;
+    int error = disk_read_whole(io, mem, seed->from.text, SNAPSHOT_BYTES_MAX, &bytes);
+    if (error < 0) return io_is_shortage(error) ? error : 0;
+    error = disk_write_synced(io, seed->to.text, view_of(bytes.data, bytes.size_bytes));
+    disk_free(mem, &bytes);
+    return error;
+}
+
+static void seed_finish(struct log_work *work, int64_t result)
+{
+    struct seed *seed = container_of(work, struct seed, work);
+    if (result < 0) log_error(work->log, result, "write", seed->to.text);
+    mem_put(work->log->logs->mem, seed, sizeof(*seed));
+}
+
+int move_seed(const struct log *log, struct log *future)
+{
+    uint32_t at = log_segment_floor(log, log->start);
+    int64_t base = log->segments[at]->base;
+    if (at > 0 && log->segments[at - 1]->sealing) return LOG_E_BUSY; /* That writes the snapshot. */
+    if (base > 0 && !move_is_compacted(log, base)) {
+        struct seed *seed = mem_get(log->logs->mem, sizeof(*seed));
+        if (seed == NULL) return LOG_E_MEMORY;
+        seed->from = log_path(log, segment_file_name(base, ".snapshot").text);
+        seed->to = log_path(future, segment_file_name(base, ".snapshot").text);
+        seed->work.retry_shortage = seed->work.retry_full = true;
+        seed->work.run = seed_run;
+        seed->work.finish = seed_finish;
+        log_work_add(future, &seed->work); /* Loading queues behind it. */
+    }
+    future->checkpoint_start = base;
+    return LOG_OK;
+}
