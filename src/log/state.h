@@ -282,6 +282,7 @@ struct log_move {
     int64_t barrier_ms;       /* Monotonic: when it was requested. */
     struct producers_snapshot snapshot; /* At the log end offset, and the epochs: for the job. */
     struct sink epochs;
+    struct index aborted; /* Of the future replica's active segment, for the job. */
     struct move_paths *paths;
 };
 

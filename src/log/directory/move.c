@@ -43,6 +43,7 @@ void log_move_free(struct log_move *move)
     if (move->buf != NULL) buf_release(move->buf);
     producers_snapshot_free(&move->snapshot);
     sink_free(&move->epochs);
+    index_unload(mem, &move->aborted);
     move_paths_free(move);
     mem_put(mem, move, sizeof(*move));
 }

@@ -21,6 +21,7 @@ struct move_paths {
     struct disk_path from_directory, to_directory;
     struct disk_path segment;  /* One that has no file yet; empty: there is none. */
     struct disk_path snapshot; /* Of the producers. */
+    struct disk_path aborted;  /* The active segment's transaction index. */
     bool bare;                 /* Nothing was ever written: the log has no folder. */
     int from_error;            /* Of the log's directory, */
     int to_error;              /* and of the other one. */
@@ -45,6 +46,7 @@ static void paths_fill(struct move_paths *paths, struct log_move *move)
     paths->to = disk_join(future->directory->path, name);
     paths->snapshot = log_path(future, segment_file_name(log->end, ".snapshot").text);
     const struct segment *active = log_active(future);
+    paths->aborted = log_path(future, segment_file_name(active->base, ".txnindex").text);
     if (!active->made)
         paths->segment = log_path(future, segment_file_name(active->base, ".log").text);
 }
@@ -64,6 +66,10 @@ static int64_t prepare_run(struct io *io, void *argument)
     int error = 0;
     if (paths->segment.text[0] != '\0')
         error = disk_write_synced(io, paths->segment.text, VIEW_EMPTY);
+    if (error == 0 && move->aborted.count > 0) { /* A snapshot says that this index is complete. */
+        error = index_store(io, paths->aborted.text, &move->aborted);
+        if (error == 0) error = io_disk_sync_dir(io, paths->copy.text);
+    }
     if (error == 0)
         error =
             disk_write_synced(io, paths->snapshot.text, producers_snapshot_bytes(&move->snapshot));
@@ -116,7 +122,10 @@ void move_prepare(struct log_move *move)
     if (producers_snapshot_step(&move->snapshot)) return; /* Called again for the next slice. */
     sink_reset(&move->epochs);
     epochs_write(&log->epochs, log->end, &move->epochs);
-    bool enough = move->paths != NULL && move->snapshot.bytes.fault == SINK_OK &&
+    index_unload(mem, &move->aborted);
+    move->aborted = index_new(INDEX_TXN_BYTES);
+    bool enough = index_copy(mem, &move->aborted, &log_active(move->future)->txns) &&
+                  move->paths != NULL && move->snapshot.bytes.fault == SINK_OK &&
                   move->epochs.fault == SINK_OK;
     if (!enough) {
         log_thaw(log);
