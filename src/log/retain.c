@@ -208,7 +208,7 @@ int log_retain(struct log *log)
         if (segment->sealing) result = LOG_LATER; /* The sealing's end tells. */
         count = i;
     }
-    if (count > 0 && !retain_delete(log, count, false)) return LOG_OK; /* The next round. */
+    if (count > 0 && !retain_delete(log, count, log->future)) return LOG_OK; /* The next round. */
     return result;
 }
 

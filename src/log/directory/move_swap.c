@@ -59,12 +59,32 @@ static void swap_again(struct log_move *move, enum log_move_state state)
 
 /* ---- the copy is made whole ------------------------------------------------------------------ */
 
+struct purge {
+    struct io *io;
+    const char *folder;
+    int error;
+};
+
+/* The delayed removal of these files would look for them under the directory's old name. */
+static bool purge_deleted(void *context, const char *name)
+{
+    struct purge *purge = context;
+    int64_t base;
+    const char *suffix = segment_name_read(name, &base);
+    if (suffix == NULL || strlen(name) >= sizeof(struct segment_name)) return true;
+    if (strstr(suffix, ".deleted") != NULL)
+        purge->error = disk_unlink_if_there(purge->io, disk_join(purge->folder, name).text);
+    return purge->error == 0;
+}
+
 static int64_t prepare_run(struct io *io, void *argument)
 {
     const struct move_paths *paths = argument;
     struct log_move *move = paths->move;
-    int error = 0;
-    if (paths->segment.text[0] != '\0')
+    struct purge purge = {io, paths->copy.text, 0};
+    int error = io_disk_list(io, purge.folder, purge_deleted, &purge);
+    if (error == 0) error = purge.error;
+    if (error == 0 && paths->segment.text[0] != '\0')
         error = disk_write_synced(io, paths->segment.text, VIEW_EMPTY);
     if (error == 0 && move->aborted.count > 0) { /* A snapshot says that this index is complete. */
         error = index_store(io, paths->aborted.text, &move->aborted);
