@@ -100,8 +100,7 @@ static bool retain_delete(struct log *log, uint32_t count, bool at_once)
         return false;
     }
     const struct segment *left = log->segments[count];
-    bool bare = count + 1 == log->segment_count && !left->made;
-    retain->make_base = bare ? left->base : -1;
+    retain->make_base = left->made ? -1 : left->base;
     log_raise_start(log, left->base);
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments[i];

@@ -179,7 +179,8 @@ static bool retain_turn(struct logs *logs)
         if (count == RETENTION_LOGS_MAX) return true;
         struct log *log = container_of(logs->retaining.next, struct log, retaining);
         bool background = log->state == LOG_CLOSED || log->background;
-        int result = log_retain(log);
+        /* A truncation or move may be waiting for space that the other logs' retention frees. */
+        int result = log->state == LOG_CHANGING ? LOG_OK : log_retain(log);
         log->background = background;
         if (result == LOG_LATER) break; /* READY comes, and with it a turn. */
         list_remove(&log->retaining);
