@@ -434,7 +434,9 @@ static int truncate_to(struct rig *rig, struct log *log, int64_t offset)
 {
     struct log_task task = {.done = task_done};
     log_truncate(log, offset, &task);
-    return wait_task(rig, &task);
+    int result = wait_task(rig, &task);
+    rig_check_reload(rig, log);
+    return result;
 }
 
 static void truncates(void **state)
@@ -482,6 +484,7 @@ static void restarts_elsewhere(void **state)
         struct log_task task = {.done = task_done};
         log_restart(log, places[i], &task);
         assert_int_equal(wait_task(rig, &task), LOG_OK);
+        rig_check_reload(rig, log);
         assert_int_equal(log_start(log), places[i]);
         assert_int_equal(log_end_assigned(log), places[i]);
         assert_int_equal(log_segments(log), 1);

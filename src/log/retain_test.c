@@ -90,7 +90,7 @@ static void delete_records(void **state)
     log_set_high_watermark(log, 18);
     assert_int_equal(log_delete_records(log, 19), LOG_E_OUT_OF_RANGE);
     assert_int_equal(log_delete_records(log, 15), LOG_OK);
-    rig_settle(rig);
+    rig_check_reload(rig, log);
     rig_crash(rig);
     rig_start(rig);
     log = rig_log(rig);

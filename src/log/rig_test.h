@@ -14,6 +14,7 @@
 #include "io/posix/posix.h"
 #include "log/disk.h"
 #include "log/log_manager.h"
+#include "log/recovery/reload_check.h"
 #include "record/batch_build.h"
 #include "record/control.h"
 #include "sys/memory.h"
@@ -111,6 +112,52 @@ static inline void rig_settle(struct rig *rig)
     for (int i = 0; i < 10000 && !logs_idle(rig->logs); i++)
         rig_turn(rig);
     assert_true(logs_idle(rig->logs));
+}
+
+static inline void rig_expect_reload(const struct sim_node *machine, const struct log *log)
+{
+    struct reload_difference difference;
+    if (!reload_check_run(machine, log, &difference)) fail_msg("%s", difference.text);
+}
+
+struct rig_copy {
+    struct io *from, *to;
+    const char *path;
+};
+
+static inline bool rig_copy_entry(void *context, const char *name)
+{
+    const struct rig_copy *copy = context;
+    struct disk_path path = disk_join(copy->path, name);
+    struct io_stat stat;
+    struct disk_bytes bytes;
+    assert_int_equal(io_disk_stat(copy->from, path.text, &stat), 0);
+    if (stat.is_directory) {
+        struct rig_copy inner = {copy->from, copy->to, path.text};
+        assert_int_equal(io_disk_mkdir(copy->to, path.text), 0);
+        assert_int_equal(io_disk_list(copy->from, path.text, rig_copy_entry, &inner), 0);
+    } else {
+        assert_int_equal(
+            disk_read_whole(copy->from, io_mem(copy->from), path.text, 1u << 30, &bytes), 0);
+        assert_int_equal(
+            disk_write_synced(copy->to, path.text, view_of(bytes.data, bytes.size_bytes)), 0);
+        disk_free(io_mem(copy->from), &bytes);
+    }
+    assert_int_equal(io_disk_sync_dir(copy->to, copy->path), 0);
+    return true;
+}
+
+/* On a real disk: once it is synced, the log holds what a restart would load. */
+static inline void rig_check_reload(struct rig *rig, const struct log *log)
+{
+    rig_settle(rig);
+    struct sim_world *world = sim_world_new(1, NULL);
+    struct sim_node *machine = sim_node_new(world, "copy");
+    struct rig_copy copy = {rig->io, sim_node_start(machine), "/tmp"};
+    rig_copy_entry(&copy, rig->dir + strlen("/tmp/"));
+    assert_int_equal(io_disk_sync_dir(copy.to, "/"), 0);
+    rig_expect_reload(machine, log);
+    sim_world_free(world);
 }
 
 /* A clean stop. */

@@ -36,6 +36,7 @@ struct crash_run {
     struct model *model;
     int32_t sequence;
     bool trouble;                  /* Faults are arranged: steps may fail, then the script ends. */
+    bool reloads;                  /* Check the log against a restart whenever it is synced. */
     int64_t retention_interval_ms; /* For the next start; 0: the usual. */
     uint32_t
         resume_bytes; /* If > 0: checkpoints all the time, and where to resume after so many. */
@@ -61,6 +62,7 @@ static inline void settle(struct crash_run *run)
     if (dead(run)) return;
     if (!run->trouble) assert_true(logs_idle(run->rig->logs));
     run->model->durable = MAX(run->model->durable, log_end_durable(run->log));
+    if (run->reloads && reload_check_possible(run->log)) rig_expect_reload(run->node, run->log);
 }
 
 static inline void model_take(struct model *model, int64_t offset, const struct buf *buf)
@@ -247,6 +249,7 @@ static inline void wait_for(struct crash_run *run, const struct log_task *task)
 {
     for (int i = 0; i < 100000 && !dead(run) && task->result == LOG_LATER; i++)
         rig_turn(run->rig);
+    if (run->reloads) settle(run);
 }
 
 /* After a cut the offsets above are another history's. */
@@ -362,6 +365,7 @@ static inline void script_transactions(struct crash_run *run)
         if (buf == NULL) return;
         struct log_append in = {.buf = buf,
                                 .size_bytes = buf->size_bytes,
+                                .leader_epoch = MAX(log_epoch_latest(run->log), 0),
                                 .wall_ms = 1700000009999,
                                 .origin = LOG_COORDINATOR,
                                 .produce_version = INT16_MAX};

@@ -1,0 +1,609 @@
+/* log_reload_test.c - after every operation, a log holds in memory what a restart would load.
+ *
+ * RELOAD_SEEDS sets the number of random sequences of operations; RELOAD_FIRST the first seed. */
+#include "log/jobs_rig_test.h"
+
+#define FAR INT64_C(3000000000) /* Beyond what a segment's relative offsets can hold. */
+
+static int setup(void **state)
+{
+    *state = jobs_new(1, LOG_ACK_SYNC, false);
+    return 0;
+}
+
+static int setup_compacted(void **state)
+{
+    *state = jobs_new(1, LOG_ACK_SYNC, true);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    jobs_free(*state);
+    return 0;
+}
+
+static int64_t transact(struct jobs *jobs, enum entry_kind kind)
+{
+    return jobs_append(jobs, (struct entry){.kind = kind, .producer_id = 7});
+}
+
+static void fail_next(struct jobs *jobs, enum sim_call calls, const char *under)
+{
+    sim_node_fault(jobs->node,
+                   &(struct sim_fault){.calls = calls, .under = under, .error = -ENOSPC});
+}
+
+/* Run the cleaner twice, which also removes tombstones and markers. */
+static void compact_twice(struct jobs *jobs)
+{
+    jobs_compact(jobs, true);
+    for (int pass = 0; pass < 3; pass++) {
+        uint64_t passes = jobs->rig->logs->cleaned;
+        jobs_fill(jobs, 3);
+        jobs_roll(jobs);
+        jobs_commit(jobs);
+        jobs_await(jobs, jobs->rig->logs->cleaned > passes);
+    }
+    jobs_compact(jobs, false);
+    jobs_check(jobs);
+}
+
+/* ---- leader epochs --------------------------------------------------------------------------- */
+
+static void test_epoch_begun_before_move(void **state)
+{
+    struct jobs *jobs = *state;
+    assert_int_equal(log_epoch_begin(jobs->log, jobs->epoch = 3), LOG_OK);
+    jobs_move(jobs);
+    jobs_fill(jobs, 2);
+    jobs_stop_and_start(jobs);
+    assert_int_equal(log_epoch_at(jobs->log, 0), 3);
+}
+
+static void test_epoch_begun_before_queued_flush(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 2);
+    jobs_commit(jobs);
+    jobs_roll(jobs); /* The flush waits for this job. */
+    log_epochs_flush(jobs->log);
+    assert_int_equal(log_epoch_begin(jobs->log, jobs->epoch = 3), LOG_OK);
+    jobs_check(jobs);
+    jobs_fill(jobs, 2);
+    jobs_stop_and_start(jobs);
+    assert_int_equal(log_epoch_at(jobs->log, 2), 3);
+}
+
+static void test_epoch_of_lost_records_stays_in_file(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 2);
+    jobs_check(jobs);
+    static const char text[] = "0\n2\n0 0\n5 2\n"; /* Flushed before epoch 5's records were lost. */
+    assert_int_equal(
+        disk_replace(jobs->rig->io, "/tmp/d/t-0", "leader-epoch-checkpoint", view_of_string(text)),
+        0);
+    jobs_crash_and_start(jobs, SIM_CRASH_WORST, 0);
+    jobs->epoch = 4;
+    jobs_fill(jobs, 2);
+    jobs_check(jobs);
+}
+
+/* ---- offsets --------------------------------------------------------------------------------- */
+
+static void test_restart_without_files(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_change(jobs, log_restart, 1000);
+    jobs_check(jobs);
+    jobs_stop_and_start(jobs);
+    assert_int_equal(log_start(jobs->log), 1000);
+}
+
+static void test_log_ends_below_its_start(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 2);
+    jobs_append(jobs, (struct entry){.count = 5});
+    jobs_commit(jobs);
+    jobs_delete_records(jobs, 4);
+    jobs_change(jobs, log_truncate, 5);
+    assert_int_equal(log_end_assigned(jobs->log), 4);
+    jobs_check(jobs);
+}
+
+static void test_jump_from_empty_segment(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_append(jobs, (struct entry){.gap = FAR});
+    jobs_check(jobs);
+    jobs_roll(jobs);
+    jobs_append(jobs, (struct entry){.gap = FAR});
+    jobs_check(jobs);
+    jobs_move(jobs);
+    jobs_stop_and_start(jobs);
+    assert_int_equal(log_start(jobs->log), 0);
+}
+
+static void test_jump_waits_for_sync(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 1);
+    jobs_roll(jobs);
+    jobs_append(jobs, (struct entry){.gap = FAR});
+    jobs_await(jobs, jobs->log->written > 1);
+    assert_true(log_end_durable(jobs->log) >= 1);
+}
+
+static void test_jump_inside_one_append(void **state)
+{
+    struct jobs *jobs = *state;
+    struct buf *one = jobs_batch(jobs, &(struct entry){.count = 1});
+    struct buf *two = buf_new(io_mem(jobs->rig->io), 2 * one->size_bytes);
+    for (uint32_t i = 0; i < 2; i++) {
+        batch_stamp(one->data, i * FAR, 0);
+        memcpy(two->data + (size_t)i * one->size_bytes, one->data, one->size_bytes);
+    }
+    assert_int_equal(jobs_append_buf(jobs, two), LOG_OK);
+    assert_int_equal(log_end_assigned(jobs->log), 1); /* The follower fetches the rest again. */
+    assert_int_equal(jobs_append_buf(jobs, one), LOG_OK);
+    assert_int_equal(log_end_assigned(jobs->log), FAR + 1);
+}
+
+static void test_jump_without_memory(void **state)
+{
+    (void)state;
+    for (uint64_t nth = 1;; nth++) {
+        struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+        jobs_fill(jobs, 2);
+        struct buf *buf = rig_marker_buf(jobs->rig, 7, 0, false);
+        batch_stamp(buf->data, FAR, 0);
+        sim_node_fail_memory(jobs->node, nth, false);
+        int result = jobs_append_buf(jobs, buf);
+        sim_node_heal(jobs->node);
+        if (result != LOG_OK) { /* The next leader has no such gap. */
+            jobs_fill(jobs, 1);
+            jobs_check(jobs);
+        }
+        jobs_free(jobs);
+        if (result == LOG_OK) return;
+    }
+}
+
+static void test_truncation_into_gap(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 2);
+    int64_t offset = jobs_append(jobs, (struct entry){.gap = 10});
+    jobs_change(jobs, log_truncate, offset);
+    assert_int_equal(log_end_assigned(jobs->log), offset);
+    jobs_check(jobs);
+}
+
+static void test_truncation_keeps_max_timestamp(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 2);
+    jobs_change(jobs, log_truncate, 1);
+    jobs_check(jobs);
+}
+
+/* ---- producers and transactions -------------------------------------------------------------- */
+
+static void test_marker_below_log_start(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, TRANSACTIONAL);
+    jobs_roll(jobs);
+    int64_t marker = transact(jobs, COMMIT);
+    jobs_fill(jobs, 4);
+    jobs_commit(jobs);
+    jobs_delete_records(jobs, marker + 1);
+    jobs_change(jobs, log_truncate, marker + 4);
+    jobs_check(jobs);
+}
+
+static void test_marker_removed_by_compaction(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs->rig->config.segment_bytes = 600; /* So that the cleaner merges no segments. */
+    log_configure(jobs->log, &jobs->rig->config);
+    transact(jobs, TRANSACTIONAL);
+    jobs_append(jobs, (struct entry){.count = 4});
+    jobs_roll(jobs);
+    transact(jobs, ABORT);
+    int64_t offset = jobs_append(jobs, (struct entry){.count = 4});
+    jobs_roll(jobs);
+    transact(jobs, TRANSACTIONAL);
+    transact(jobs, COMMIT);
+    compact_twice(jobs);
+    jobs_change(jobs, log_truncate, offset);
+    jobs_check(jobs);
+}
+
+static void test_snapshot_below_first_segment(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, TRANSACTIONAL);
+    jobs_stop_and_start(jobs); /* Leaves a snapshot with the open transaction. */
+    transact(jobs, COMMIT);
+    jobs_append(jobs, (struct entry){.count = 5});
+    jobs_commit(jobs);
+    jobs_delete_records(jobs, 4);
+    jobs_change(jobs, log_truncate, 5);
+    jobs_check(jobs);
+}
+
+static void test_truncation_after_failed_seal(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 1);
+    jobs_stop_and_start(jobs); /* Leaves index files without what follows. */
+    transact(jobs, TRANSACTIONAL);
+    transact(jobs, ABORT);
+    jobs_check(jobs);
+    fail_next(jobs, SIM_CALL_OPEN, "/tmp/d/t-0/00000000000000000000.index");
+    jobs_roll(jobs);
+    jobs_await(jobs, !jobs->log->segments[0]->sealing && !jobs->log->directory->full);
+    jobs_fill(jobs, 4);
+    jobs_change(jobs, log_truncate, 6);
+    jobs_check(jobs);
+}
+
+/* The segment with a producer's last batch is deleted; only a snapshot can keep its state. */
+static void expect_producer_after_retention(struct jobs *jobs)
+{
+    jobs_fill(jobs, 1);
+    jobs_commit(jobs);
+    jobs_delete_records(jobs, 1);
+    jobs_await(jobs, jobs->log->segments[0]->base == 1);
+    jobs_check(jobs);
+}
+
+static void test_snapshot_after_failed_seal(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, IDEMPOTENT);
+    jobs_check(jobs);
+    fail_next(jobs, SIM_CALL_OPEN, "/tmp/d/t-0/00000000000000000000.index");
+    jobs_roll(jobs);
+    jobs_await(jobs, !jobs->log->segments[0]->sealing && !jobs->log->directory->full);
+    log_seal_remaining(jobs->log);
+    expect_producer_after_retention(jobs);
+}
+
+static void test_snapshot_after_recovery(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, IDEMPOTENT);
+    jobs_roll(jobs);
+    jobs_fill(jobs, 1);
+    jobs_check(jobs);
+    assert_int_equal(io_disk_unlink(jobs->rig->io, "/tmp/d/t-0/00000000000000000001.snapshot"), 0);
+    jobs_crash_and_start(jobs, SIM_CRASH_ALL, 0);
+    expect_producer_after_retention(jobs);
+}
+
+/* ---- moves ----------------------------------------------------------------------------------- */
+
+/* Begin a move that stops after its first read. */
+static void move_slowly(struct jobs *jobs)
+{
+    jobs->move_rate = 1;
+    jobs_move_begin(jobs);
+    jobs_await(jobs, jobs->log->move->read_bytes > 0);
+}
+
+static void finish_move(struct jobs *jobs)
+{
+    jobs->move_rate = INT64_MAX;
+    jobs_await(jobs, log_directory(jobs->log) == 1);
+    jobs_check(jobs);
+}
+
+static void test_move_keeps_producers_of_deleted_records(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, TRANSACTIONAL);
+    jobs_roll(jobs);
+    jobs_append(jobs, (struct entry){.kind = IDEMPOTENT, .producer_id = 8});
+    jobs_fill(jobs, 3);
+    jobs_commit(jobs);
+    jobs_delete_records(jobs, 2);
+    jobs_await(jobs, jobs->log->segment_count == 1);
+    jobs_move(jobs);
+    jobs_change(jobs, log_truncate, 4);
+    assert_non_null(producers_find(&jobs->log->producers, 8));
+    assert_int_equal(producers_first_unstable(&jobs->log->producers), 0);
+}
+
+static void test_move_overtaken_by_deletion(void **state)
+{
+    (void)state;
+    for (int rolls = 0; rolls < 2; rolls++) {
+        struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+        transact(jobs, TRANSACTIONAL);
+        jobs_commit(jobs);
+        move_slowly(jobs);
+        transact(jobs, COMMIT);
+        if (rolls > 0) jobs_roll(jobs);
+        jobs_fill(jobs, 12);
+        jobs_commit(jobs);
+        jobs_delete_records(jobs, 2);
+        jobs_turns(jobs, 20);
+        finish_move(jobs);
+        jobs_change(jobs, log_truncate, 13);
+        jobs_check(jobs);
+        jobs_free(jobs);
+    }
+}
+
+static void test_move_overtaken_by_compaction(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, TRANSACTIONAL);
+    jobs_append(jobs, (struct entry){.key = 0});
+    jobs_commit(jobs);
+    move_slowly(jobs);
+    transact(jobs, ABORT);
+    jobs_append(jobs, (struct entry){.kind = TOMBSTONE, .key = 0});
+    jobs_append(jobs, (struct entry){.kind = TRANSACTIONAL, .producer_id = 7, .key = 1});
+    transact(jobs, COMMIT);
+    jobs_compact(jobs, true);
+    for (int pass = 0; pass < 4; pass++) {
+        jobs_fill(jobs, 2);
+        jobs_roll(jobs);
+        jobs_commit(jobs);
+        jobs_turns(jobs, 40);
+    }
+    finish_move(jobs);
+    jobs_await(jobs, jobs->rig->logs->cleaned > 0);
+}
+
+/* The copy stays on disk, as after a failure of its log directory. */
+static void fail_move(struct jobs *jobs)
+{
+    jobs_commit(jobs);
+    move_slowly(jobs);
+    jobs_await(jobs, jobs->log->move->buf != NULL && !jobs->log->move->busy);
+    struct log *future = jobs->log->move->future;
+    jobs->move_rate = INT64_MAX;
+    jobs_await(jobs, future->end > 0);
+    log_move_end(jobs->log->move, LOG_MOVE_FAILED);
+}
+
+static void test_resumed_move_after_truncation(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 3);
+    fail_move(jobs);
+    jobs_change(jobs, log_truncate, 1);
+    jobs_fill(jobs, 4);
+    jobs_stop_and_start(jobs);
+    finish_move(jobs);
+}
+
+static void test_resumed_move_after_compaction(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_append(jobs, (struct entry){.key = 0});
+    fail_move(jobs);
+    jobs_append(jobs, (struct entry){.kind = TOMBSTONE, .key = 0});
+    compact_twice(jobs);
+    jobs_stop_and_start(jobs);
+    finish_move(jobs);
+}
+
+static void test_resumed_move_keeps_aborted_transactions(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 3);
+    fail_move(jobs);
+    transact(jobs, TRANSACTIONAL);
+    transact(jobs, ABORT);
+    jobs_check(jobs);
+    /* Index files, but no snapshot, as a recovery leaves them. */
+    struct log *future = logs_find_future(jobs->rig->logs, VIEW("t"), 0);
+    struct disk_path snapshot = log_path(future, segment_file_name(future->end, ".snapshot").text);
+    jobs_stop(jobs);
+    assert_int_equal(io_disk_unlink(jobs->rig->io, snapshot.text), 0);
+    jobs_start(jobs);
+    finish_move(jobs);
+}
+
+static bool refuse_deleted(void *context, const char *name)
+{
+    *(bool *)context |= strstr(name, ".deleted") != NULL;
+    return true;
+}
+
+static void test_move_leaves_no_deleted_segments(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs->rig->config.file_delete_delay_ms = 1000;
+    log_configure(jobs->log, &jobs->rig->config);
+    jobs_fill(jobs, 30);
+    jobs_commit(jobs);
+    jobs->move_rate = 20000;
+    jobs_move_begin(jobs);
+    const struct log *future = jobs->log->move->future;
+    jobs_await(jobs, future->state == LOG_READY && future->segment_count == 3);
+    jobs_delete_records(jobs, future->segments[1]->base);
+    jobs_await(jobs, future->segments[0]->base > 0);
+    finish_move(jobs);
+    jobs_await(jobs, list_empty(&jobs->log->directory->removals.delayed));
+    bool found = false;
+    assert_int_equal(io_disk_list(jobs->rig->io, "/tmp/e/t-0", refuse_deleted, &found), 0);
+    assert_false(found);
+}
+
+static void test_changed_throttle(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 30);
+    jobs_commit(jobs);
+    move_slowly(jobs);
+    jobs_turns(jobs, 100);
+    assert_true(log_future_lag(jobs->log->move->future) > 20);
+    int64_t lifted_ms = io_now_ms(jobs->rig->io);
+    finish_move(jobs);
+    assert_true(io_now_ms(jobs->rig->io) - lifted_ms < 1000); /* Simulated time. */
+}
+
+/* ---- the workloads of the crash test --------------------------------------------------------- */
+
+static void test_scripts(void **state)
+{
+    (void)state;
+    void (*const scripts[])(struct crash_run *) = {
+        script_append_and_roll, script_stop_and_start, script_truncate, script_restart,
+        script_delete_records,  script_transactions,   script_compact,  script_retain,
+        script_expire,          script_resume,         script_move,     script_lookups};
+    for (size_t i = 0; i < ARRAY_SIZE(scripts); i++) {
+        struct sim_world *world = rig_world(i);
+        struct sim_node *node = sim_node_new(world, "n");
+        struct crash_run run = {.rig = rig_on(node),
+                                .node = node,
+                                .model = calloc(1, sizeof(struct model)),
+                                .reloads = true};
+        format(run.rig);
+        assert_true(start(&run) && open_log(&run, true));
+        scripts[i](&run);
+        sim_world_free(world);
+        free(run.model);
+        free(run.rig);
+    }
+}
+
+/* ---- random sequences ------------------------------------------------------------------------ */
+
+static uint64_t draw(uint64_t *random, uint64_t bound)
+{
+    *random = *random * 6364136223846793005U + 1442695040888963407U;
+    return (*random >> 24) % bound;
+}
+
+static int64_t draw_offset(uint64_t *random, const struct jobs *jobs, int64_t least)
+{
+    if (jobs->count == 0) return least;
+    int64_t offset = jobs->entries[jobs->count - 1 - draw(random, MIN(jobs->count, 20U))].offset;
+    return MAX(least, offset + (int64_t)draw(random, 2));
+}
+
+static void random_append(struct jobs *jobs, uint64_t *random)
+{
+    struct entry entry = {.kind = (enum entry_kind)draw(random, ABORT + 1),
+                          .key = (int32_t)draw(random, JOBS_KEYS)};
+    if (entry.kind >= IDEMPOTENT)
+        entry.producer_id = (entry.kind == IDEMPOTENT ? 10 : 20) + (int64_t)draw(random, 3);
+    if (entry.kind == PLAIN && draw(random, 2) == 0) entry.count = 3;
+    bool gaps = jobs->log->config.cleanup_compact || list_empty(&jobs->log->producers.open);
+    if (draw(random, 30) == 0 && gaps) entry.gap = draw(random, 2) == 0 ? FAR : 5;
+    jobs_append(jobs, entry);
+}
+
+static void random_step(struct jobs *jobs, uint64_t *random)
+{
+    jobs_await(jobs, log_is_ready(jobs->log) && !jobs->log->frozen);
+    struct log *log = jobs->log;
+    uint64_t step = draw(random, 44);
+    if (getenv("RELOAD_TRACE") != NULL)
+        print_message("step %d: offsets %lld..%lld, directory %u\n", (int)step,
+                      (long long)log->start, (long long)log->end, log_directory(log));
+    switch (step) {
+    case 0: assert_int_equal(log_epoch_begin(log, ++jobs->epoch), LOG_OK); break;
+    case 1: jobs_roll(jobs); break;
+    case 2: jobs_delete_records(jobs, draw_offset(random, jobs, 0)); break;
+    case 3: jobs_retain(jobs, draw(random, 3) == 0 ? (int64_t)draw(random, 3) * 1500 : -1); break;
+    case 4: jobs_compact(jobs, draw(random, 4) > 0); break;
+    case 5: jobs_move_begin(jobs); break;
+    case 6: jobs->move_rate = draw(random, 2) == 0 ? 3000 : INT64_MAX; break;
+    case 7:
+        jobs_change(jobs, log_truncate,
+                    draw_offset(random, jobs, draw(random, 4) == 0 ? 0 : jobs->committed));
+        break;
+    case 8:
+        if (draw(random, 6) == 0)
+            jobs_change(jobs, log_restart,
+                        draw_offset(random, jobs, 0) + (int64_t)draw(random, 50));
+        break;
+    case 9: jobs_stop_and_start(jobs); break;
+    case 10:
+        jobs_crash_and_start(jobs, (enum sim_crash)draw(random, SIM_CRASH_KINDS), *random);
+        jobs->epoch++;
+        break;
+    case 11: log->logs->next_checkpoint_ms = 0; break;
+    case 12:
+    case 13: jobs_check(jobs); break;
+    case 14:
+    case 15:
+    case 16: jobs_acknowledge(jobs); break;
+    default: random_append(jobs, random); break;
+    }
+    jobs_turns(jobs, (int)draw(random, 4));
+}
+
+static uint64_t setting(const char *name, uint64_t usual)
+{
+    const char *text = getenv(name);
+    return text == NULL ? usual : strtoull(text, NULL, 10);
+}
+
+static void test_random_sequences(void **state)
+{
+    (void)state;
+    uint64_t first = setting("RELOAD_FIRST", 1);
+    for (uint64_t seed = first; seed < first + setting("RELOAD_SEEDS", 60); seed++) {
+        struct jobs *jobs = jobs_new(seed, (enum log_ack)(seed % 2), seed % 4 >= 2);
+        uint64_t random = seed;
+        (void)snprintf(jobs->context, sizeof(jobs->context), "RELOAD_FIRST=%llu",
+                       (unsigned long long)seed);
+        if (seed % 3 == 0) {
+            jobs->resume_bytes = 1;
+            jobs_stop_and_start(jobs);
+        }
+        for (int i = 0; i < 250; i++)
+            random_step(jobs, &random);
+        jobs_check(jobs);
+        jobs_free(jobs);
+    }
+}
+
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define COMPACTED_TEST(name) cmocka_unit_test_setup_teardown(name, setup_compacted, teardown)
+
+int main(int count, char **arguments)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_epoch_begun_before_move),
+        TEST(test_epoch_begun_before_queued_flush),
+        TEST(test_epoch_of_lost_records_stays_in_file),
+        TEST(test_restart_without_files),
+        TEST(test_log_ends_below_its_start),
+        TEST(test_jump_from_empty_segment),
+        TEST(test_jump_waits_for_sync),
+        TEST(test_jump_inside_one_append),
+        cmocka_unit_test(test_jump_without_memory),
+        TEST(test_truncation_into_gap),
+        TEST(test_truncation_keeps_max_timestamp),
+        TEST(test_marker_below_log_start),
+        COMPACTED_TEST(test_marker_removed_by_compaction),
+        TEST(test_snapshot_below_first_segment),
+        TEST(test_truncation_after_failed_seal),
+        TEST(test_snapshot_after_failed_seal),
+        TEST(test_snapshot_after_recovery),
+        TEST(test_move_keeps_producers_of_deleted_records),
+        cmocka_unit_test(test_move_overtaken_by_deletion),
+        COMPACTED_TEST(test_move_overtaken_by_compaction),
+        TEST(test_resumed_move_after_truncation),
+        COMPACTED_TEST(test_resumed_move_after_compaction),
+        TEST(test_resumed_move_keeps_aborted_transactions),
+        TEST(test_move_leaves_no_deleted_segments),
+        TEST(test_changed_throttle),
+        cmocka_unit_test(test_scripts),
+        cmocka_unit_test(test_random_sequences),
+    };
+    if (count > 1) cmocka_set_test_filter(arguments[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
