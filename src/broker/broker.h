@@ -25,6 +25,7 @@ struct node {
     uint32_t index, count;
     struct shard *shard;
     struct logs *logs;
+    struct disks *disks;
     struct listener *listeners[NODE_LISTENERS_MAX]; /* By place in options.listeners; NULL: shut. */
 
     /* This shard's view of the cluster. */

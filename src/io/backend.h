@@ -22,6 +22,7 @@ struct io_backend {
     uint32_t (*files_max)(struct io *io);
     int (*open)(struct io *io, const char *path, int flags, struct io_file **out);
     void (*close)(struct io *io, struct io_file *file);
+    uint8_t (*file_disk)(struct io *io, const struct io_file *file);
     int (*stat)(struct io *io, const char *path, struct io_stat *out);
     int64_t (*size)(struct io *io, struct io_file *file);
     int64_t (*read)(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);
@@ -92,7 +93,16 @@ struct io {
     struct mem *mem;
     struct io_tap *tap;      /* NULL: nobody looks on. */
     struct io_counts counts; /* `failures` is added to from any lane. */
+    const char *const *disk_paths;
+    uint32_t disk_count;
+    uint32_t disk_jobs[IO_DISKS_MAX]; /* In flight. */
 };
+
+/* The disk whose directory is the longest prefix of `path`; 0 if there is none. Any thread. */
+uint8_t io_path_disk(const struct io *io, const char *path);
+
+/* Whether the operation is a job that works on its disk rather than on the processor. */
+bool io_is_disk_job(const struct io_op *op);
 
 /* A backend has set the result of an operation and is about to call `done`. */
 void io_count_done(struct io *io, const struct io_op *op);

@@ -40,7 +40,10 @@ void io_count_done(struct io *io, const struct io_op *op)
     case IO_WRITE: counts->writes++, counts->write_bytes += bytes; break;
     case IO_READ: counts->reads++, counts->read_bytes += bytes; break;
     case IO_DURABLE: counts->commits++, counts->commit_files += op->durable.file_count; break;
-    case IO_JOB: counts->jobs++; return; /* Its result is its own; its calls were counted. */
+    case IO_JOB: /* Its result is its own; its calls were counted. */
+        counts->jobs++;
+        io->disk_jobs[op->disk] -= io_is_disk_job(op);
+        return;
     }
     (void)counted(io, op->result);
 }
@@ -53,6 +56,47 @@ struct io_counts io_counts(struct io *io)
     memcpy(&counts, &io->counts, offsetof(struct io_counts, failures));
     counts.failures = __atomic_load_n(&io->counts.failures, __ATOMIC_RELAXED);
     return counts;
+}
+
+/* ---- disks ----------------------------------------------------------------------------------- */
+
+void io_set_disks(struct io *io, const char *const *paths, uint32_t count)
+{
+    assert(count <= IO_DISKS_MAX);
+    io->disk_paths = paths;
+    io->disk_count = count;
+}
+
+uint8_t io_path_disk(const struct io *io, const char *path)
+{
+    uint8_t best = 0;
+    size_t best_length = 0;
+    for (uint32_t i = 0; i < io->disk_count; i++) {
+        size_t length = strlen(io->disk_paths[i]);
+        if (length <= best_length || strncmp(path, io->disk_paths[i], length) != 0) continue;
+        if (path[length] != '/' && path[length - 1] != '/') continue;
+        best = (uint8_t)i;
+        best_length = length;
+    }
+    return best;
+}
+
+uint8_t io_file_disk(struct io *io, const struct io_file *file)
+{
+    return io->backend->file_disk(io, file);
+}
+
+bool io_is_disk_job(const struct io_op *op)
+{
+    if (op->kind != IO_JOB) return false;
+    return op->job.lane == IO_COMPUTE_LANES || op->job.lane == IO_COMPUTE_METADATA ||
+           op->job.lane == IO_COMPUTE_COMMIT || op->job.lane == IO_COMPUTE_READ;
+}
+
+uint32_t io_disk_job_count(const struct io *io, uint32_t disk)
+{
+    assert(disk < IO_DISKS_MAX);
+    return io->disk_jobs[disk];
 }
 
 /* ---- forwarding ------------------------------------------------------------------------------ */
@@ -127,7 +171,13 @@ static void io_submit(struct io *io, struct io_op *op, enum io_kind kind)
     assert(!op->in_flight);
     op->kind = (uint8_t)kind;
     op->in_flight = true;
-    op->result = 0;
+    op->result = op->took_us = 0;
+    if (kind != IO_JOB)
+        op->disk = io_file_disk(io, kind == IO_DURABLE ? op->durable.files[0] : op->rw.file);
+    else if (!io_is_disk_job(op))
+        op->disk = 0;
+    assert(op->disk < IO_DISKS_MAX);
+    io->disk_jobs[op->disk] += io_is_disk_job(op);
     io->backend->submit(io, op);
 }
 

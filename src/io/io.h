@@ -88,6 +88,20 @@ uint32_t io_writes_now(struct io *io);
 /* Wake the handle's io_turn from another thread. Async-signal-safe. */
 void io_wake(struct io *io);
 
+/* ---- disks ----------------------------------------------------------------------------------- */
+
+#define IO_DISKS_MAX 32u
+
+/* Give each of these directories its own worker threads, so that a hung one blocks no other. A
+ * disk is an index of `paths`, which are borrowed until the next call. No job may be running. */
+void io_set_disks(struct io *io, const char *const *paths, uint32_t count);
+
+/* The disk that a file was opened on; 0 for a file outside all of them. */
+uint8_t io_file_disk(struct io *io, const struct io_file *file);
+
+/* How many jobs that work on the disk are in flight. */
+uint32_t io_disk_job_count(const struct io *io, uint32_t disk);
+
 /* ---- submitted operations -------------------------------------------------------------------- */
 
 enum io_kind { IO_WRITE, IO_READ, IO_DURABLE, IO_JOB };
@@ -96,6 +110,8 @@ struct io_op {
     struct list link;               /* The seam's, while it is in flight. */
     void (*done)(struct io_op *op); /* Called once, as said above. May submit again. */
     int64_t result;                 /* Bytes, or 0, or -errno. Set before `done`. */
+    int64_t took_us;                /* Of a sync or a job, without its wait for a thread. */
+    uint8_t disk;                   /* The caller's for a job; else set by the submission. */
     uint8_t kind;                   /* enum io_kind; set by the submission. */
     bool in_flight;                 /* The op and its buffers belong to the seam. */
     union {
@@ -140,8 +156,8 @@ void io_read(struct io *io,
  */
 void io_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count);
 
-/* Run `run(io, argument)` in the work lane. It may block, uses only io_disk_* and what `argument`
- * holds. */
+/* Run `run(io, argument)` in the work lane of `op->disk`. It may block, uses only io_disk_* and
+ * what `argument` holds. */
 void io_job(struct io *io,
             struct io_op *op,
             int64_t (*run)(struct io *io, void *argument),
@@ -165,7 +181,7 @@ enum io_compute_lane {
  * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
  * another server, with a timeout. METADATA and COMMIT are for disk work that the quorum waits for:
  * the jobs of the metadata log, and the directory syncs of commits. READ only fills the page cache,
- * so that no append waits behind a cold read. The simulator treats all as io_job. */
+ * so that no append waits behind a cold read. Each disk has its own COMMIT and READ. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,

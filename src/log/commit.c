@@ -139,6 +139,7 @@ static void commit_done(struct log_commit *commit)
     if (--commit->waiting > 0) return;
 
     commit->running = false;
+    log_directory_synced(directory, MAX(commit->durable.took_us, commit->names.took_us));
     commit->stalled = io_is_shortage(commit->names.result) || commit->failed_path != NULL;
     list_foreach (node, &commit->logs) {
         struct log *log = container_of(node, struct log, names);
@@ -286,6 +287,8 @@ static void commit_start(struct log_directory *directory)
         return;
     }
     commit->running = true;
+    directory->activity.commit_started_ms = io_now_ms(logs->io);
+    commit->durable.took_us = commit->names.took_us = 0;
     directory->commit_wanted = false;
     commit->durable.result = commit->names.result = 0;
     commit->failed_path = NULL;
@@ -305,6 +308,7 @@ static void commit_start(struct log_directory *directory)
         commit->waiting++;
         logs->in_flight++;
         commit->names.done = commit_names_done;
+        commit->names.disk = (uint8_t)directory->index;
         if (logs->options.has_peers)
             io_compute(logs->io, &commit->names, IO_COMPUTE_COMMIT, commit_names_run, commit);
         else

@@ -622,7 +622,8 @@ bool logs_dir_busy(const struct logs *logs, uint32_t index)
     const struct log_directory *directory = &logs->directories[index];
     if (logs->space_wanted_bytes > 0) return true;
     /* An offline directory never syncs its backlog, and rejects appends anyway. */
-    return directory->unsynced_bytes >= directory->unsynced_max && directory->error == 0;
+    return directory->unsynced_bytes >= directory->unsynced_max && directory->error == 0 &&
+           !directory->activity.stalled;
 }
 
 int64_t logs_previous_broker_epoch(const struct logs *logs)

@@ -222,7 +222,7 @@ static void query_step(struct log_query *query)
     work->budget = COMPRESS_BUDGET_INLINE;
     query->op.done = query_ran;
     log->logs->in_flight++;
-    io_job(log->logs->io, &query->op, query_run, query);
+    log_directory_job(log->directory, &query->op, query_run, query);
 }
 
 void log_query_start(struct log_query *query)

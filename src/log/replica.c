@@ -129,7 +129,16 @@ void logs_each(struct logs *logs, bool (*each)(void *context, struct log *log), 
 
 /* ---- placing --------------------------------------------------------------------------------- */
 
-/* The online directory with the fewest partitions; cordoned ones only if all are. */
+static bool replica_place_better(const struct log_directory *a, const struct log_directory *b)
+{
+    if (a->cordoned != b->cordoned) return b->cordoned;
+    if (a->activity.rank != b->activity.rank) return a->activity.rank < b->activity.rank;
+    if (a->full != b->full) return b->full;
+    return !a->cordoned && a->partitions < b->partitions;
+}
+
+/* Of the healthiest online directories, that with the fewest partitions; a cordoned one only if all
+ * are. */
 static struct log_directory *replica_place(struct logs *logs, int *error)
 {
     struct log_directory *best = NULL;
@@ -139,10 +148,7 @@ static struct log_directory *replica_place(struct logs *logs, int *error)
             *error = directory->error;
             continue;
         }
-        bool better = best == NULL || (best->cordoned && !directory->cordoned) ||
-                      (best->cordoned == directory->cordoned && !best->cordoned &&
-                       directory->partitions < best->partitions);
-        if (better) best = directory;
+        if (best == NULL || replica_place_better(directory, best)) best = directory;
     }
     return best;
 }

@@ -10,6 +10,7 @@
 
 #include "base/map.h"
 #include "log/commit.h"
+#include "log/directory/activity.h"
 #include "log/directory/checkpointer.h"
 #include "log/directory/missing.h"
 #include "log/directory/outdated.h"
@@ -341,6 +342,7 @@ struct log_directory {
     struct list dirty;      /* struct segment. */
     struct list names;      /* struct log with names_dirty. */
     struct log_commit commit;
+    struct log_activity activity;
     uint64_t ballast_bytes;       /* Reserved blocks, given up when the disk is full. */
     uint64_t reserve_bytes;       /* While full: space known to be available to internal logs. */
     bool ballast_starting;        /* The first reservation is being made. */
@@ -370,19 +372,20 @@ struct logs {
     struct log_directory *directories;
     uint32_t directory_count;
     struct histogram sync_durations;
-    struct map map;                 /* struct log. */
-    struct map leaving;             /* Deleted logs whose directory has not been renamed yet. */
-    uint32_t leaving_unmapped;      /* Such logs that are not in the map. */
-    struct list deferred;           /* struct log_work. */
-    struct list write_queue;        /* Logs waiting for a write slot, by `ready` (file.c). */
-    struct list read_queue;         /* Logs waiting to open a segment for reading. */
-    struct list changing;           /* Logs that wait for their change to start. */
-    struct list retaining;          /* Logs whose retention is due. */
-    struct list recovering;         /* Logs not yet recovered. */
-    struct list recovery_queue;     /* struct log_work: recoveries in or waiting for a group. */
-    struct list gone;               /* Deleted logs that something still points to. */
-    struct list moves;              /* struct log_move. */
-    const struct logs_moves *mover; /* Who is told of them; or NULL. */
+    struct logs_sync_watch *sync_watch; /* Or NULL. */
+    struct map map;                     /* struct log. */
+    struct map leaving;                 /* Deleted logs whose directory has not been renamed yet. */
+    uint32_t leaving_unmapped;          /* Such logs that are not in the map. */
+    struct list deferred;               /* struct log_work. */
+    struct list write_queue;            /* Logs waiting for a write slot, by `ready` (file.c). */
+    struct list read_queue;             /* Logs waiting to open a segment for reading. */
+    struct list changing;               /* Logs that wait for their change to start. */
+    struct list retaining;              /* Logs whose retention is due. */
+    struct list recovering;             /* Logs not yet recovered. */
+    struct list recovery_queue;         /* struct log_work: recoveries in or waiting for a group. */
+    struct list gone;                   /* Deleted logs that something still points to. */
+    struct list moves;                  /* struct log_move. */
+    const struct logs_moves *mover;     /* Who is told of them; or NULL. */
     struct list ready;
     struct list telling;
     struct list watches;

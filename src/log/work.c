@@ -56,6 +56,7 @@ void log_job(struct log *log,
              int64_t (*run)(struct io *io, void *argument),
              void *argument)
 {
+    op->disk = (uint8_t)log->directory->index;
     if (log->unlisted && log->logs->options.has_peers)
         io_compute(log->logs->io, op, IO_COMPUTE_METADATA, run, argument);
     else

@@ -49,7 +49,7 @@ bool warm_start(struct connection *connection, struct output_piece *piece)
     assert(connection->warm == NULL);
     struct warm *warm = mem_take(shard->mem, sizeof(*warm));
     if (warm == NULL) return false;
-    warm->op = (struct io_op){.done = warm_done};
+    warm->op = (struct io_op){.done = warm_done, .disk = io_file_disk(shard->io, piece->file)};
     warm->shard = shard;
     warm->connection = connection;
     warm->piece = piece;

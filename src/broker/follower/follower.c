@@ -35,7 +35,8 @@ static void enter(struct follower *follower, enum follower_state state)
     list_remove(&follower->changed);
     if (ready || follower->in_session) list_append(&fetcher->changed, &follower->changed);
     list_remove(&follower->queue);
-    if (state == FOLLOWER_SYNCING && follower->in_session)
+    if (state == FOLLOWER_SYNCING && follower->in_session &&
+        follower->wait.replica->aside == DISK_HEALTHY)
         list_append(&fetcher->syncing, &follower->queue);
     if (state == FOLLOWER_DELAYED) list_append(&fetcher->delayed, &follower->queue);
     if (state == FOLLOWER_FIND_START || state == FOLLOWER_FIND_END)
@@ -157,6 +158,7 @@ void follower_resume(struct follower *follower)
         placed_note(replica);
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
+    if (replica->fetch_paused) wait_ms = THROTTLE_CHECK_MS;
     if (wait_ms > 0)
         delay(follower, MIN(wait_ms, THROTTLE_CHECK_MS));
     else
@@ -170,7 +172,8 @@ static void replica_changed(struct replica_wait *wait, struct replica *replica, 
         partition_leader_epoch(replica->state) != follower->leader_epoch)
         follower_stop(follower, replica);
     else if (follower->state < FOLLOWER_READY || (events & LOG_EVENT_FAILED) ||
-             (follower->state == FOLLOWER_READY && (events & (LOG_EVENT_START | LOG_EVENT_READY))))
+             (follower->state == FOLLOWER_READY &&
+              ((events & (LOG_EVENT_START | LOG_EVENT_READY)) || replica->fetch_paused)))
         follower_resume(follower);
 }
 

@@ -103,6 +103,7 @@ bool follower_status(const struct replica *replica, struct follower_status *out)
     if (follower->state == FOLLOWER_READY && follower->verified_end != FOLLOWER_VERIFIED)
         out->activity = "comparing its log with the leader's";
     if (out->problem != NULL) out->activity = "retrying";
+    if (replica->fetch_paused) out->activity = "paused until its log directory recovers";
     return true;
 }
 

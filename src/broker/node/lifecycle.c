@@ -271,6 +271,7 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
         .registered_epoch = self != NULL ? self->epoch : -1,
         .fenced = self != NULL && self->fenced,
         .ready = node->broker_epoch >= 0,
+        .steps_aside = aside_wants_fence(node),
         .sessionless = raft_sole_voter(node->process->raft),
         .peer_shutting_down = peers.shutting_down,
         .cordons_supported = image_metadata_version(node->image) >= FEATURE_METADATA_CORDON,

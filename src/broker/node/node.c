@@ -9,6 +9,7 @@
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/disks.h"
 #include "broker/fetch/fetches.h"
 #include "broker/follower/followers.h"
 #include "broker/group/group_coordinator.h"
@@ -82,7 +83,7 @@ static int node_logs(struct node *node)
     int result = logs_open(node->io, &options, &node->logs);
     if (result == LOGS_OK) {
         shards_logs_watch(node, &private_of(node)->logs_watch);
-        return moves_open(node) ? 0 : -ENOMEM;
+        return disks_open(node) && moves_open(node) ? 0 : -ENOMEM;
     }
     const char *reason =
         result > 0 && result < (int)ARRAY_SIZE(reasons) ? reasons[result] : say_errno(result);
@@ -189,6 +190,7 @@ static void node_turn_end(struct shard *shard)
     if (!private_of(node)->started) { /* Only the metadata log needs storage yet. */
         private_of(node)->next_ms =
             node->index == 0 ? logs_turn(node->logs) : subscribers_turn(node);
+        private_of(node)->next_ms = sooner_ms(private_of(node)->next_ms, disks_turn(node));
         return;
     }
     if (private_of(node)->listeners_due) listening_follow(node);
@@ -199,6 +201,7 @@ static void node_turn_end(struct shard *shard)
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
     int64_t next = subscribers_turn(node);
+    next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     next = sooner_ms(next, followers_turn(node));
     private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
@@ -292,6 +295,7 @@ void node_free(struct node *node)
     authorizer_close(node);
     if (node->index == 0) admission_close(node);
     moves_close(node);
+    disks_close(node);
     client_metrics_close(node);
     dynamic_close(node);
     if (node->index == 0) listening_close(node);

@@ -112,6 +112,7 @@ static void snapshot_job(struct raft_snapshot *snapshot,
     snapshot->writing = true;
     snapshot->filling = 1 - snapshot->filling;
     snapshot->op.done = snapshot_done;
+    snapshot->op.disk = (uint8_t)snapshot->raft->node->options.metadata_dir;
     io_job(snapshot->raft->node->io, &snapshot->op, run, snapshot);
 }
 

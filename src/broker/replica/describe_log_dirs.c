@@ -2,6 +2,7 @@
  *
  * Only an open log knows its size, so the request opens the others, one at a time. */
 #include "broker/broker.h"
+#include "broker/disks.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
@@ -159,9 +160,30 @@ static void dir_describe(struct node *node,
     out->log_dir = view_of_string(info.path);
     out->is_cordoned = info.cordoned;
     struct io_space space;
+    if (disks_report(node, index).symptom == DISK_HUNG) return;  /* The call might hang too. */
     if (io_disk_space(node->io, info.path, &space) != 0) return; /* Unknown: -1, as Kafka says. */
     out->total_bytes = (int64_t)space.total_bytes;
     out->usable_bytes = (int64_t)space.free_bytes;
+}
+
+/* False: no memory. */
+static bool add_disk_reports(struct request *request, struct describe_log_dirs_response *out)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    struct node *node = node_of(request->shard);
+    struct disk_report reports[LOG_DIRS_MAX];
+    struct reader unused;
+    if (!disk_report_find(in->tags, &unused)) return true;
+    uint32_t count = node_dir_count(&node->options);
+    for (uint32_t i = 0; i < count; i++)
+        reports[i] = disks_report(node, i);
+    if (node->index == 0) disks_refresh(node);
+    uint32_t size = disk_report_size(reports, count);
+    uint8_t *tags = broker_array(request, size, 1);
+    if (tags == NULL) return false;
+    disk_report_write(reports, count, tags);
+    out->tags = view_of(tags, size);
+    return true;
 }
 
 void handle_describe_log_dirs(struct shard *shard, struct request *request)
@@ -181,7 +203,7 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
         named += (uint32_t)MAX(in->topics.items[t].partitions.count, 0);
     struct dir_list *list = broker_array(request, 1, sizeof(*list));
     out->results.items = broker_array(request, count, sizeof(*out->results.items));
-    if (list == NULL || out->results.items == NULL ||
+    if (list == NULL || out->results.items == NULL || !add_disk_reports(request, out) ||
         !names_init(&list->listed, &request->arena, named, io_random(node->io, IO_RANDOM_HASH))) {
         request_close(request, "not enough memory for the response");
         return;

@@ -4,6 +4,7 @@
  * is judged, in Kafka's order, and what becomes of moves is said and counted. A wish for a
  * partition that is not here is remembered until it is made, as Kafka does. */
 #include "broker/replica/moves.h"
+#include "broker/disks.h"
 
 #include "broker/replica/placed.h"
 #include "broker/replica/replica.h"
@@ -156,7 +157,8 @@ uint32_t moves_wish(struct node *node, struct view topic, int32_t partition)
     struct log_dir_info info;
     wish_drop(node, wish);
     logs_dir_info(node->logs, directory, &info);
-    return info.error == 0 ? directory : LOG_DIRECTORY_ANY;
+    bool usable = info.error == 0 && disks_report(node, directory).symptom < DISK_FULL;
+    return usable ? directory : LOG_DIRECTORY_ANY;
 }
 
 /* ---- the request ----------------------------------------------------------------------------- */
@@ -191,6 +193,9 @@ static int16_t move_one(struct request *request, struct view path, struct view t
     if (replica->log == NULL) return KAFKA_KAFKA_STORAGE_ERROR;
     logs_dir_info(node->logs, log_directory(replica->log), &info);
     if (info.error != 0) return KAFKA_KAFKA_STORAGE_ERROR;
+    if (directory != log_directory(replica->log) &&
+        disks_report(node, directory).symptom >= DISK_FULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
     int result = logs_move(node->logs, replica->log, directory);
     if (result == LOG_OK) return KAFKA_NONE;
     if (result == LOG_E_BUSY) return KAFKA_REPLICA_NOT_AVAILABLE;

@@ -71,7 +71,7 @@ static bool placed_where(const struct replica *replica, struct uuid *out)
 {
     const struct node *node = replica->node;
     struct log_dir_info info;
-    if (repair_directory(replica, out)) return true;
+    if (repair_directory(replica, out) || aside_directory(replica, out)) return true;
     if (replica->log == NULL) return false;
     uint32_t index =
         replica->move_ready ? log_move_target(replica->log) : log_directory(replica->log);

@@ -3,6 +3,7 @@
 
 #include "broker/broker.h"
 #include "broker/replica/placed.h"
+#include "core/disk/step_aside.h"
 #include "core/metadata/feature.h"
 
 /* Not a version 4 UUID, so no real directory has it. */
@@ -54,7 +55,9 @@ bool repair_directory(const struct replica *replica, struct uuid *directory)
     if (failure != LOG_OK) return true;
     /* A new leader's high watermark can be stale. An ELR member must first rejoin the ISR. */
     bool in_elr = image_ids_have(image_list(state, IMAGE_ELR), node->options.node_id);
-    if ((replica->caught_up && !in_elr) ||
+    /* Only a replica that needs no repair steps aside. After a restart that is not known. */
+    bool intact = replica->was_aside && step_aside_condition(*directory) != DISK_HEALTHY;
+    if (intact || (replica->caught_up && !in_elr) ||
         image_directory_online(node->image, node->options.node_id, *directory))
         return false;
     if (lost || !replica->opened) return true;

@@ -37,6 +37,7 @@ void replicas_init(struct node *node)
     list_init(&node->replicas->to_retry);
     list_init(&node->replicas->reviewed);
     isr_init(&node->replicas->isr);
+    peer_disks_init(&node->replicas->aside.peers);
     map_init(&node->replicas->traffic.topics, node->mem, node->replicas->by_id.seed);
     throttle_init(&node->replicas->throttles);
     list_init(&node->replicas->deferred);
@@ -231,6 +232,8 @@ static void replica_free(struct replica *replica)
     map_remove(&node->replicas->by_id, &replica->by_id);
     if (node->replicas->configure_next == &replica->link)
         node->replicas->configure_next = replica->link.next;
+    if (node->replicas->aside.next == &replica->link)
+        node->replicas->aside.next = replica->link.next;
     list_remove(&replica->link);
     list_remove(&replica->isr);
     list_remove(&replica->review);
@@ -247,6 +250,7 @@ void replicas_free(struct node *node)
     for (struct list *link; (link = list_pop(&node->replicas->deferred)) != NULL;)
         mem_put(node->mem, container_of(link, struct deferred, link), sizeof(struct deferred));
     map_free(&node->replicas->by_id);
+    peer_disks_free(node, &node->replicas->aside.peers);
     traffic_free(&node->replicas->traffic);
 }
 
@@ -620,6 +624,7 @@ static void replica_review(struct replica *replica)
         replica_replace(replica);
         return;
     }
+    aside_review(replica);
     placed_note(replica);
     bool retry = result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result);
     if (result == LOG_OK) retry = !replica->current;
@@ -646,6 +651,7 @@ int64_t replicas_turn(struct node *node)
     int64_t next_ms = replicas_create_some(node);
     next_ms = sooner_ms(next_ms, replicas_review_some(node));
     next_ms = sooner_ms(next_ms, recopy_turn(node));
+    next_ms = sooner_ms(next_ms, aside_turn(node));
     return sooner_ms(next_ms, isr_turn(node));
 }
 

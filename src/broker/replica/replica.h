@@ -11,6 +11,7 @@
 #pragma once
 
 #include "broker/raft/follow.h"
+#include "broker/replica/aside.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/throttle.h"
 #include "broker/replica/traffic.h"
@@ -68,6 +69,9 @@ struct replica {
     struct list placed;        /* In node->placed: the control part is to be told where it lies. */
     bool place_again;          /* Assign its directory even if the metadata has it (placed.c). */
     bool move_ready;           /* Its copy in another directory is whole (moves.c). */
+    uint8_t aside;             /* enum disk_condition: why it has stepped aside (aside.c). */
+    bool was_aside;            /* It has done so in this process. */
+    bool fetch_paused;         /* It is aside, and its leader would not keep it out of the ISR. */
     bool opened;               /* The log has been open. */
     bool began;                /* This node leads, and the log knows the leader epoch. */
     bool current;              /* `state` has the image's latest change. */
@@ -101,6 +105,7 @@ struct replicas {
     int64_t outdated_ms;   /* When recopy_turn() looks at the previous copies again, */
     bool has_outdated;     /* and whether there were any. */
     struct isr_changes isr;
+    struct aside aside;
     struct throttles throttles;
     struct traffic traffic;
     struct followers *followers; /* Owned by follower/. NULL until a replica follows. */

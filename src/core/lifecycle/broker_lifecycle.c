@@ -34,7 +34,7 @@ static struct broker_report report_of(const struct broker_lifecycle *life,
     bool has_cordons = facts->cordons_supported && facts->ready;
     return (struct broker_report){
         .metadata_offset = facts->metadata_offset,
-        .want_fence = !facts->ready,
+        .want_fence = !facts->ready || (facts->steps_aside && life->state == BROKER_RUNNING),
         .want_shut_down = life->state == BROKER_PENDING_SHUTDOWN,
         .has_cordons = has_cordons,
         .offline = life->report.offline | facts->offline,
@@ -60,7 +60,7 @@ static int64_t request_due_ms(const struct broker_lifecycle *life,
     if (life->must_register || has_news(&life->report, report)) return 0;
     if (life->state == BROKER_PENDING_SHUTDOWN)
         return life->sent_ms + MIN(POLL_MS + life->sent_ms - life->shutdown_began_ms, retry_ms);
-    bool unfencing = facts->ready && (facts->fenced || life->state < BROKER_RUNNING);
+    bool unfencing = !report->want_fence && (facts->fenced || life->state < BROKER_RUNNING);
     if ((unfencing || facts->peer_shutting_down) &&
         report->metadata_offset > life->report.metadata_offset)
         return life->sent_ms + POLL_MS;
@@ -167,7 +167,8 @@ void broker_lifecycle_renew(struct broker_lifecycle *life)
 void broker_lifecycle_shut_down(struct broker_lifecycle *life, int64_t now_ms, int64_t timeout_ms)
 {
     if (life->state >= BROKER_PENDING_SHUTDOWN) return;
-    if (life->report.want_fence || timeout_ms == 0) { /* Never unfenced, it leads nothing. */
+    bool never_unfenced = life->report.want_fence && life->state < BROKER_RUNNING;
+    if (never_unfenced || timeout_ms == 0) {
         stop(life, BROKER_STOP_CLEAN);
         return;
     }

@@ -6,6 +6,7 @@
  * (-1), so nothing moves until they come. */
 #include "core/replication/partition.h"
 
+#include "core/disk/step_aside.h"
 #include "gen/errors.h"
 
 /* How often a joining replica's broker is checked for having been fenced. */
@@ -85,8 +86,9 @@ static bool members_take(struct partition *p,
         bool in_isr = image_ids_have(isr, member->id);
         if (old == NULL || (in_isr && !old->in_isr)) member->caught_up_ms = now_ms;
         member->in_isr = in_isr;
-        member->joining = member->joining && !in_isr;
         member->copying = member->copying && !in_isr;
+        member->aside = step_aside_condition(image_directory(state, i)) != DISK_HEALTHY;
+        member->joining = member->joining && !in_isr && !member->aside;
         member->proposed = false;
     }
     mem_put(p->mem, p->members, p->member_count * sizeof(members[0]));
@@ -247,7 +249,7 @@ bool partition_local_end(struct partition *partition,
 /* KIP-841 and KIP-903. */
 static bool is_eligible(const struct partition_member *member, const struct image *image)
 {
-    return image_broker_active(image, member->id) &&
+    return !member->aside && image_broker_active(image, member->id) &&
            (member->epoch < 0 || member->epoch == image_broker(image, member->id)->epoch);
 }
 
@@ -311,7 +313,8 @@ int64_t partition_low_watermark(const struct partition *partition,
     for (uint32_t i = 0; i < partition->member_count; i++) {
         const struct partition_member *member = &partition->members[i];
         const struct image_node *broker = image_broker(image, member->id);
-        if (member->id != partition->options.node_id && broker != NULL && !broker->fenced)
+        if (member->id != partition->options.node_id && broker != NULL && !broker->fenced &&
+            !member->aside)
             log_start = MIN(log_start, member->log_start);
     }
     return log_start;

@@ -120,8 +120,8 @@ int64_t partition_last_copy_ms(const struct partition *partition);
 
 int64_t partition_replica_lag_ms(const struct partition *partition); /* From the options. */
 
-/* The smallest log start offset among the replicas on unfenced brokers, which DeleteRecords waits
- * for. -1: one of them has not fetched yet. */
+/* The smallest log start offset among the replicas that DeleteRecords waits for: those on unfenced
+ * brokers that have not stepped aside. -1: one of them has not fetched yet. */
 int64_t partition_low_watermark(const struct partition *partition,
                                 const struct image *image,
                                 int64_t log_start);
@@ -162,6 +162,7 @@ struct partition_member {
     int32_t id;
     bool in_isr;
     bool proposed;
+    bool aside;             /* It has stepped aside (core/disk/step_aside.h) and must not join. */
     bool joining;           /* Outside the ISR but keeping up: the high watermark waits for it. */
     bool copying;           /* Outside the ISR, and has fetched with an empty log. */
     int64_t end;            /* Its fetch offset. -1: it has not fetched in this leader epoch. */

@@ -2,8 +2,9 @@
  *
  * Writes are made by the shard itself, when it asks for them or at the start of a turn, in the
  * order of submission: into the page cache they do not block. Reads are tried without waiting and
- * go to the read lane when the page cache has not got them. *Make durable* goes to the sync lane of
- * its log directory, jobs to the work lane. Lanes hand back through a locked list and an eventfd.
+ * go to the read lane when the page cache has not got them. *Make durable* goes to the sync lane,
+ * jobs to the work lane; each disk has its own. While a sync stalls, writes to that disk get a lane
+ * too. Lanes hand back through a locked list and an eventfd.
  * This file and its sisters are the only ones that make system calls (console and cli excepted). */
 #include "io/posix/posix_inside.h"
 
@@ -126,16 +127,25 @@ static void lane_finish(struct posix *p, struct io_op *op)
     signal_eventfd(p);
 }
 
-static void lane_run(struct posix *p, struct io_op *op)
+static void lane_run(struct lane *lane, struct io_op *op)
 {
+    struct posix *p = lane->posix;
+    int64_t began_us = clock_us(CLOCK_MONOTONIC), written;
+    atomic_store_explicit(&lane->began_us, began_us, memory_order_relaxed);
     switch ((enum io_kind)op->kind) {
     case IO_READ:
         op->result = posix_readv(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset);
         break;
     case IO_DURABLE: op->result = posix_durable(op->durable.files, op->durable.file_count); break;
     case IO_JOB: op->result = op->job.run(&p->io, op->job.argument); break;
-    case IO_WRITE: assert(false);
+    case IO_WRITE:
+        op->result = posix_writev_all(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset,
+                                      &written);
+        if (op->result == 0) op->result = written;
+        break;
     }
+    op->took_us = MAX(clock_us(CLOCK_MONOTONIC) - began_us, 1);
+    atomic_store_explicit(&lane->began_us, 0, memory_order_relaxed);
     lane_finish(p, op);
 }
 
@@ -151,7 +161,7 @@ static void *lane_main(void *argument)
         struct list *node = list_pop(&lane->queue);
         pthread_mutex_unlock(&lane->lock);
         if (node == NULL) return NULL;
-        lane_run(lane->posix, container_of(node, struct io_op, link));
+        lane_run(lane, container_of(node, struct io_op, link));
     }
 }
 
@@ -181,7 +191,7 @@ void posix_lane_push(struct lane *lane, struct io_op *op)
     lane->started = posix_thread(&lane->thread, lane_main, lane);
     if (!lane->started) { /* No thread to be had: the shard does it itself, slowly. */
         list_remove(&op->link);
-        lane_run(lane->posix, op);
+        lane_run(lane, op);
     }
 }
 
@@ -196,6 +206,50 @@ void posix_lane_stop(struct lane *lane)
     }
     pthread_cond_destroy(&lane->more);
     pthread_mutex_destroy(&lane->lock);
+}
+
+static void disk_init(struct posix_disk *disk, struct posix *p)
+{
+    for (uint32_t i = 0; i < POSIX_DISK_LANES; i++)
+        posix_lane_init(&disk->lanes[i], p, false);
+}
+
+/* Without memory, it shares the threads of the first disk for good. */
+static struct posix_disk *disk_of(struct posix *p, const struct io_op *op)
+{
+    if (p->disks[op->disk] != NULL) return p->disks[op->disk];
+    struct posix_disk *disk = calloc(1, sizeof(*disk));
+    if (disk != NULL) disk_init(disk, p);
+    p->disks[op->disk] = disk != NULL ? disk : &p->first_disk;
+    return p->disks[op->disk];
+}
+
+static void disk_stop(struct posix_disk *disk)
+{
+    for (uint32_t i = 0; i < POSIX_DISK_LANES; i++)
+        posix_lane_stop(&disk->lanes[i]);
+}
+
+static bool lane_stalls(const struct posix *p, const struct lane *lane)
+{
+    int64_t began_us = atomic_load_explicit(&lane->began_us, memory_order_relaxed);
+    return began_us != 0 && p->now_ms * 1000 - began_us >= POSIX_STALL_US;
+}
+
+static struct lane *job_lane(struct posix *p, const struct io_op *op)
+{
+    switch (op->job.lane) {
+    case IO_COMPUTE_LANES: return &disk_of(p, op)->lanes[POSIX_LANE_WORK];
+    case IO_COMPUTE_COMMIT: return &disk_of(p, op)->lanes[POSIX_LANE_COMMIT];
+    case IO_COMPUTE_READ: return &disk_of(p, op)->lanes[POSIX_LANE_READ];
+    default: return &p->compute[op->job.lane];
+    }
+}
+
+static uint8_t posix_file_disk(struct io *io, const struct io_file *file)
+{
+    (void)io;
+    return file->disk;
 }
 
 /* ---- submissions and completions ------------------------------------------------------------- */
@@ -241,6 +295,13 @@ static struct io_op *write_neighbour(struct posix *p, const struct io_op *last, 
  * midway, those written in full are done, all others failed: no hole is left between them. */
 static void hand_over_writes(struct posix *p, struct io_op *first)
 {
+    struct posix_disk *disk = disk_of(p, first);
+    if (disk->lane_writes > 0 || lane_stalls(p, &disk->lanes[POSIX_LANE_SYNC]) ||
+        lane_stalls(p, &disk->lanes[POSIX_LANE_COMMIT])) {
+        disk->lane_writes++;
+        posix_lane_push(&disk->lanes[POSIX_LANE_WRITE], first);
+        return;
+    }
     struct io_op *ops[POSIX_WRITES_PER_CALL] = {first};
     struct iovec iov[POSIX_WRITES_PER_CALL];
     uint32_t op_count = 0, iov_count = 0;
@@ -277,7 +338,7 @@ static void hand_over(struct posix *p, struct io_op *op)
     case IO_READ:
         op->result = posix_readv_cached(op->rw.file, op->rw.iov, op->rw.iov_count, op->rw.offset);
         if (op->result == -EAGAIN)
-            posix_lane_push(&p->compute[IO_COMPUTE_READ], op);
+            posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_READ], op);
         else
             list_append(&p->done, &op->link);
         break;
@@ -286,11 +347,9 @@ static void hand_over(struct posix *p, struct io_op *op)
         if (p->no_sync)
             list_append(&p->done, &op->link);
         else
-            posix_lane_push(&p->sync[op->durable.files[0]->lane], op);
+            posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_SYNC], op);
         break;
-    case IO_JOB:
-        posix_lane_push(op->job.lane < IO_COMPUTE_LANES ? &p->compute[op->job.lane] : &p->work, op);
-        break;
+    case IO_JOB: posix_lane_push(job_lane(p, op), op); break;
     }
 }
 
@@ -305,8 +364,11 @@ static void collect_finished(struct posix *p)
 {
     pthread_mutex_lock(&p->lock);
     struct list *node;
-    while ((node = list_pop(&p->finished)) != NULL)
+    while ((node = list_pop(&p->finished)) != NULL) {
+        const struct io_op *op = container_of(node, struct io_op, link);
+        if (op->kind == IO_WRITE) disk_of(p, op)->lane_writes--;
         list_append(&p->done, node);
+    }
     pthread_mutex_unlock(&p->lock);
 }
 
@@ -414,11 +476,14 @@ static uint32_t posix_turn(struct io *io, int64_t until_ms)
 static void posix_free(struct io *io)
 {
     struct posix *p = posix_of(io);
-    posix_lane_stop(&p->work);
     for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
         posix_lane_stop(&p->compute[i]);
-    for (uint32_t i = 0; i < POSIX_SYNC_LANES; i++)
-        posix_lane_stop(&p->sync[i]);
+    for (uint32_t i = 0; i < IO_DISKS_MAX; i++) {
+        if (p->disks[i] == NULL || p->disks[i] == &p->first_disk) continue;
+        disk_stop(p->disks[i]);
+        free(p->disks[i]);
+    }
+    disk_stop(&p->first_disk);
     posix_bury(p);
     close(p->wake_fd);
     close(p->epoll_fd);
@@ -441,6 +506,7 @@ const struct io_backend posix_backend = {
     .files_max = posix_files_max,
     .open = posix_open,
     .close = posix_close,
+    .file_disk = posix_file_disk,
     .stat = posix_stat,
     .size = posix_size,
     .read = posix_read,
@@ -531,11 +597,10 @@ struct io *posix_new(struct mem *mem)
     list_init(&p->muted);
     list_init(&p->finished);
     pthread_mutex_init(&p->lock, NULL);
-    posix_lane_init(&p->work, p, false); /* Commits and recovery wait for it. */
     for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
         posix_lane_init(&p->compute[i], p, i == IO_COMPUTE_LONG);
-    for (uint32_t i = 0; i < POSIX_SYNC_LANES; i++)
-        posix_lane_init(&p->sync[i], p, false);
+    disk_init(&p->first_disk, p);
+    p->disks[0] = &p->first_disk;
     posix_clocks(p);
     return &p->io;
 }

@@ -11,21 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-/* Files of one log directory share a lane: the folder above the file's own tells. */
-static uint32_t lane_of(const char *path)
-{
-    const char *file = strrchr(path, '/');
-    uint32_t hash = 2166136261u;
-    if (file == NULL) return 0;
-    const char *end = file;
-    while (end > path && end[-1] != '/')
-        end--;
-    for (const char *p = path; p < end; p++)
-        hash = (hash ^ (uint8_t)*p) * 16777619u;
-    return hash % POSIX_SYNC_LANES;
-}
-
-static int wrap(int fd, const char *path, struct io_file **out)
+static int wrap(int fd, uint8_t disk, struct io_file **out)
 {
     struct stat s;
     if (TEMP_FAILURE_RETRY(fstat(fd, &s)) != 0) return -errno;
@@ -37,14 +23,13 @@ static int wrap(int fd, const char *path, struct io_file **out)
     if (file == NULL) return -ENOMEM;
     file->fd = fd;
     file->device = s.st_dev;
-    file->lane = lane_of(path);
+    file->disk = disk;
     *out = file;
     return 0;
 }
 
 int posix_open(struct io *io, const char *path, int flags, struct io_file **out)
 {
-    (void)io;
     int mode = O_CLOEXEC | O_NOCTTY | (flags & IO_OPEN_WRITE ? O_RDWR : O_RDONLY);
     if (flags & IO_OPEN_CREATE) mode |= O_CREAT;
     if (flags & IO_OPEN_EXCLUSIVE) mode |= O_EXCL;
@@ -54,7 +39,7 @@ int posix_open(struct io *io, const char *path, int flags, struct io_file **out)
     int fd = (int)TEMP_FAILURE_RETRY(open(path, mode | O_NONBLOCK, 0644));
     if (fd < 0 && errno == EWOULDBLOCK) fd = (int)TEMP_FAILURE_RETRY(open(path, mode, 0644));
     if (fd < 0) return -errno;
-    int error = wrap(fd, path, out);
+    int error = wrap(fd, io_path_disk(io, path), out);
     if (error != 0) close(fd);
     return error;
 }

@@ -7,8 +7,8 @@
 #include "io/backend.h"
 #include "io/posix/posix.h"
 
-/* Sync lanes: one per log directory, told apart by the folder above a file's own. */
-#define POSIX_SYNC_LANES 8u
+/* When a disk's thread has been in one sync for this long, writes to that disk may block too. */
+#define POSIX_STALL_US 250000
 
 /* From so many files on, one syncfs costs less than one fdatasync each (measured: 1,000 dirty files
  * 92 ms one by one, 2.7 ms by syncfs). */
@@ -40,7 +40,22 @@ struct lane {
     pthread_cond_t more;
     struct list queue;
     bool started, stop;
-    bool background; /* Runs at low priority. */
+    bool background;          /* Runs at low priority. */
+    _Atomic int64_t began_us; /* Of the operation that it runs; 0: none. */
+};
+
+enum posix_disk_lane {
+    POSIX_LANE_WORK,
+    POSIX_LANE_SYNC,
+    POSIX_LANE_COMMIT,
+    POSIX_LANE_READ,
+    POSIX_LANE_WRITE, /* Only while the disk stalls. */
+    POSIX_DISK_LANES
+};
+
+struct posix_disk {
+    struct lane lanes[POSIX_DISK_LANES];
+    uint32_t lane_writes; /* In flight in POSIX_LANE_WRITE; later ones must follow them. */
 };
 
 /* io_wake() makes a system call only if the event loop is waiting. */
@@ -63,16 +78,16 @@ struct posix {
     struct list finished;  /* Completed by lanes. */
     const struct say *say; /* NULL: no warnings. */
     int64_t next_warning_ms;
-    struct lane work;
     struct lane compute[IO_COMPUTE_LANES];
-    struct lane sync[POSIX_SYNC_LANES];
+    struct posix_disk *disks[IO_DISKS_MAX]; /* Made at first use, but for the first. */
+    struct posix_disk first_disk;
     _Atomic int64_t uncached_until_us[POSIX_DEVICE_SLOTS]; /* See posix_cache.c. */
     uint64_t random[IO_RANDOM_STREAMS][4];
 };
 
 struct io_file {
     int fd;
-    uint32_t lane;      /* Which sync lane serves it. */
+    uint8_t disk;
     uint32_t in_flight; /* Operations that hold it. Only the shard's thread counts. */
     bool closing;
     dev_t device;

@@ -359,6 +359,11 @@ static void sim_wake(struct io *io)
     sim_shard_of(io)->ready = true;
 }
 
+static uint8_t sim_file_disk(struct io *io, const struct io_file *file)
+{
+    return io_path_disk(io, file->path);
+}
+
 const struct io_backend sim_backend = {
     .now_ms = sim_now_ms,
     .now_us = sim_monotonic_us,
@@ -372,6 +377,7 @@ const struct io_backend sim_backend = {
     .open = sim_open,
     .close = sim_close,
     .files_max = sim_files_max,
+    .file_disk = sim_file_disk,
     .stat = sim_stat,
     .size = sim_size,
     .read = sim_read,

@@ -176,6 +176,9 @@ struct sim_memory {
 };
 
 struct sim_node {
+    struct sim_slow_disk {
+        int64_t delay_us, until_us;
+    } slow_disks[IO_DISKS_MAX];
     struct list link;
     struct sim_world *world;
     uint32_t id;
@@ -216,7 +219,7 @@ struct sim_shard {
     int64_t paused_until_us;
     int64_t turn_us; /* World time as its turn began. */
     int64_t turn_wall_ms;
-    int64_t lane_us; /* Its work lane is busy until then. */
+    int64_t lane_us[IO_DISKS_MAX][IO_COMPUTE_LANES + 1]; /* Its lanes are busy until then. */
     uint64_t drawn[IO_RANDOM_STREAMS];
     int64_t cpu_ns; /* What its looks at the processor's clock have cost. */
     void *tag;

@@ -105,7 +105,20 @@ static int64_t delay_us(struct sim_node *node, const struct io_op *op)
     } else if (op->kind == IO_DURABLE) {
         delay += (int64_t)sim_stall_ms(node, SIM_CALL_SYNC, op->durable.files[0]->path) * 1000;
     }
+    const struct sim_slow_disk *slow = &node->slow_disks[op->disk];
+    bool syncs = op->kind == IO_DURABLE || (io_is_disk_job(op) && op->job.lane != IO_COMPUTE_READ);
+    if (syncs && slow->until_us > node->world->now_us)
+        delay += MIN(slow->delay_us, slow->until_us - node->world->now_us);
     return delay;
+}
+
+void sim_node_slow_disk(struct sim_node *node, uint32_t disk, uint32_t delay_ms, uint32_t for_ms)
+{
+    assert(disk < IO_DISKS_MAX);
+    node->slow_disks[disk] = (struct sim_slow_disk){
+        .delay_us = (int64_t)delay_ms * 1000,
+        .until_us = node->world->now_us + (int64_t)for_ms * 1000,
+    };
 }
 
 void sim_submit(struct io *io, struct io_op *op)
@@ -123,14 +136,15 @@ void sim_submit(struct io *io, struct io_op *op)
     }
     if (node->crashed) return; /* It will never complete. */
 
-    int64_t at_us = node->world->now_us + delay_us(node, op);
+    op->took_us = delay_us(node, op);
+    int64_t at_us = node->world->now_us + op->took_us;
     if (op->kind == IO_WRITE) {
         struct sim_inode *inode = op->rw.file->inode;
         at_us = MAX(at_us, inode->last_write_us + 1);
         inode->last_write_us = at_us;
     } else if (op->kind == IO_JOB) {
-        at_us = MAX(at_us, shard->lane_us + 1);
-        shard->lane_us = at_us;
+        at_us = MAX(at_us, shard->lane_us[op->disk][op->job.lane] + 1);
+        shard->lane_us[op->disk][op->job.lane] = at_us;
     }
     sim_schedule(node->world, at_us,
                  (struct sim_event){.kind = SIM_EVENT_OP, .shard = shard, .op = held});
@@ -180,7 +194,8 @@ void sim_op_run(struct sim_shard *shard, struct sim_op *held)
     }
     const struct sim_range *range = &node->world->options.disk_delay;
     int64_t at_us = node->world->now_us + sim_draw_delay(node, SIM_SITE_DISK_DELAY, range);
-    shard->lane_us = MAX(shard->lane_us, at_us);
+    int64_t *lane_us = &shard->lane_us[op->disk][op->job.lane];
+    *lane_us = MAX(*lane_us, at_us);
     sim_schedule(node->world, at_us,
                  (struct sim_event){.kind = SIM_EVENT_OP_DONE, .shard = shard, .op = held});
 }

@@ -276,7 +276,7 @@ static void clean_give_up(struct clean *clean, int64_t why)
     clean_output_free(clean, logs->io);
     clean->op.done = clean_undone;
     logs->in_flight++;
-    io_job(logs->io, &clean->op, clean_undo_run, clean);
+    log_directory_job(clean->log->directory, &clean->op, clean_undo_run, clean);
 }
 
 /* What comes after a slice that went well. */
@@ -343,7 +343,7 @@ static void clean_submit(struct clean *clean, int64_t (*run)(struct io *io, void
     struct logs *logs = clean->log->logs;
     clean->op.done = clean_ran;
     logs->in_flight++;
-    io_job(logs->io, &clean->op, run, clean);
+    log_directory_job(clean->log->directory, &clean->op, run, clean);
 }
 
 /* ---- now and then ------------------------------------------------------------------------------

@@ -201,7 +201,7 @@ void log_directory_full(struct log_directory *directory)
     directory->ballast_busy = true;
     directory->ballast_op.done = ballast_drop_done;
     logs->in_flight++;
-    io_job(logs->io, &directory->ballast_op, ballast_drop_run, directory);
+    log_directory_job(directory, &directory->ballast_op, ballast_drop_run, directory);
 }
 
 /* ---- taking again ---------------------------------------------------------------------------- */
@@ -258,6 +258,6 @@ int64_t log_ballast_turn(struct log_directory *directory, int64_t now_ms)
     directory->ballast_busy = true;
     directory->ballast_op.done = ballast_again_done;
     logs->in_flight++;
-    io_job(logs->io, &directory->ballast_op, ballast_take_run, directory);
+    log_directory_job(directory, &directory->ballast_op, ballast_take_run, directory);
     return INT64_MAX;
 }

@@ -183,7 +183,7 @@ static void pass_publish(struct checkpointer_file *file)
         }
         file->op.done = write_done;
         logs->in_flight++;
-        io_job(logs->io, &file->op, write_run, file);
+        log_directory_job(directory, &file->op, write_run, file);
     }
 }
 

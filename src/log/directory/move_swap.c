@@ -156,7 +156,7 @@ void move_prepare(struct log_move *move)
     move->busy = true;
     move->paths->op.done = prepare_done;
     log->logs->in_flight++;
-    io_job(log->logs->io, &move->paths->op, prepare_run, move->paths);
+    log_directory_job(move->future->directory, &move->paths->op, prepare_run, move->paths);
 }
 
 /* ---- the folders change their names ---------------------------------------------------------- */
@@ -297,5 +297,5 @@ void move_swap(struct log_move *move)
     move->busy = true;
     move->paths->op.done = swap_done;
     log->logs->in_flight++;
-    io_job(log->logs->io, &move->paths->op, swap_run, move->paths);
+    log_directory_job(log->directory, &move->paths->op, swap_run, move->paths);
 }

@@ -178,6 +178,6 @@ int64_t log_removal_turn(struct log_directory *directory, int64_t now_ms)
     next->op.done = removal_done;
     removals->busy = true;
     logs->in_flight++;
-    io_job(logs->io, &next->op, removal_run, next);
+    log_directory_job(directory, &next->op, removal_run, next);
     return INT64_MAX;
 }

@@ -36,6 +36,7 @@ void look_begin(struct look_job *job,
     job->base = segment->base;
     memory_share(&job->memory, log->logs->mem, 0);
     job->op.done = done;
+    job->op.disk = (uint8_t)log->directory->index;
     log->looking = true;
     log->holds++;
     log->logs->in_flight++;

@@ -80,5 +80,5 @@ void logs_recovery_turn(struct logs *logs)
     sync_group_init(&group->syncs, logs->mem,
                     log_files_reserve_recovery(logs, group->count * SYNCS_PER_LOG));
     logs->recovery_running = true;
-    io_job(logs->io, &group->op, group_run, group);
+    log_directory_job(first->log->directory, &group->op, group_run, group);
 }

@@ -1,0 +1,258 @@
+/* aside.c - see aside.h. */
+#include "broker/replica/aside.h"
+
+#include <stdatomic.h>
+
+#include "broker/broker.h"
+#include "broker/disks.h"
+#include "broker/replica/placed.h"
+#include "broker/replica/repair.h"
+#include "broker/replica/replica.h"
+#include "core/disk/step_aside.h"
+#include "core/metadata/feature.h"
+
+#define PASS_INTERVAL_MS 500
+#define REVIEW_UNITS     3u /* See net/slice.h. */
+
+enum fence_vote { FENCE_AGAINST, FENCE_INDIFFERENT, FENCE_FOR };
+
+static bool by_fencing(const struct node *node)
+{
+    return image_metadata_version(node->image) < FEATURE_METADATA_DIRECTORIES;
+}
+
+static enum peer_disk_state peer_disk(struct node *node,
+                                      const struct image_partition *state,
+                                      int32_t broker,
+                                      struct disk_report *out)
+{
+    struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
+    struct uuid directory = {{0}};
+    for (uint32_t i = 0; i < replicas.count; i++)
+        if (replicas.items[i] == broker) directory = image_directory(state, i);
+    return peer_disks_get(node, &node->replicas->aside.peers, broker, directory, out);
+}
+
+/* Apache Kafka does not wait for syncs, and takes a full directory offline. */
+static bool is_better(struct node *node,
+                      const struct image_partition *state,
+                      int32_t broker,
+                      const struct disk_report *own)
+{
+    struct disk_report other;
+    if (!image_broker_active(node->image, broker) ||
+        !image_replica_online(node->image, state, broker))
+        return false;
+    enum peer_disk_state known = peer_disk(node, state, broker, &other);
+    return known == PEER_DISK_SILENT ||
+           (known == PEER_DISK_REPORTED && step_aside_is_better(&other, own));
+}
+
+static bool decide(struct replica *replica,
+                   const struct image_partition *state,
+                   const struct disk_report *own,
+                   bool aside)
+{
+    struct node *node = replica->node;
+    struct image_ids isr = image_list(state, IMAGE_ISR);
+    int32_t min_insync = MIN(replica_min_insync(replica), state->counts[IMAGE_REPLICAS]);
+    struct step_aside_facts facts = {
+        .condition = own->condition,
+        .symptom = own->symptom,
+        .aside = aside,
+        .has_leader = state->leader != IMAGE_NO_LEADER,
+        .waits_for_syncs = !node->options.ack_replicated,
+        .min_insync = (uint32_t)MAX(min_insync, 1),
+    };
+    for (uint32_t i = 0; i < isr.count && own->condition != DISK_HEALTHY; i++) {
+        if (isr.items[i] == node->options.node_id) continue;
+        facts.other_count++;
+        facts.better_count += !aside && is_better(node, state, isr.items[i], own);
+    }
+    return step_aside_decide(&facts);
+}
+
+/* Other leaders than Dohle's would add a follower that keeps up to the ISR again. */
+static bool must_pause(struct replica *replica, const struct image_partition *state)
+{
+    struct disk_report unused;
+    if (replica->aside == DISK_HEALTHY || state->leader == replica->node->options.node_id)
+        return false;
+    return peer_disk(replica->node, state, state->leader, &unused) != PEER_DISK_REPORTED;
+}
+
+static enum disk_condition wanted_by(struct replica *replica, const struct image_partition *state)
+{
+    struct node *node = replica->node;
+    struct uuid unused;
+    if (disks_worst(node) == DISK_HEALTHY || by_fencing(node) || replica->log == NULL ||
+        repair_directory(replica, &unused))
+        return DISK_HEALTHY;
+    struct disk_report own = disks_report(node, log_directory(replica->log));
+    bool aside = decide(replica, state, &own, replica->aside != DISK_HEALTHY);
+    return aside ? own.condition : DISK_HEALTHY;
+}
+
+void aside_review(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct aside *aside = &node->replicas->aside;
+    const struct image_partition *state = replica_metadata(replica);
+    if (state == NULL) return;
+    enum disk_condition before = replica->aside;
+    replica->aside = (uint8_t)wanted_by(replica, state);
+    if (before == DISK_HEALTHY && replica->aside == DISK_HEALTHY) return;
+    aside->active = true;
+    aside->pass.left_count += before == DISK_HEALTHY;
+    aside->pass.returned_count += replica->aside == DISK_HEALTHY;
+    replica->was_aside = true;
+    bool paused = must_pause(replica, state);
+    if (paused != replica->fetch_paused && replica->log != NULL) log_nudge(replica->log);
+    replica->fetch_paused = paused;
+    /* A leader's AlterPartition may have crossed the assignment. */
+    if (replica->aside != DISK_HEALTHY && before == replica->aside &&
+        !image_replica_online(node->image, state, node->options.node_id) &&
+        image_ids_have(image_list(state, IMAGE_ISR), node->options.node_id))
+        replica->place_again = true;
+}
+
+bool aside_directory(const struct replica *replica, struct uuid *directory)
+{
+    /* A move to another directory is a way out, and needs that one recorded. */
+    if (replica->aside == DISK_HEALTHY || replica->move_ready) return false;
+    *directory = step_aside_directory(replica->aside);
+    return true;
+}
+
+/* ---- fencing --------------------------------------------------------------------------------- */
+
+static struct disk_report worst_directory(const struct node *node)
+{
+    struct disk_report worst = disks_report(node, 0);
+    for (uint32_t i = 1; i < node->options.log_dir_count; i++) {
+        struct disk_report report = disks_report(node, i);
+        if (report.condition > worst.condition) worst = report;
+    }
+    return worst;
+}
+
+/* Fencing takes every replica out, so each is judged as if it were in the worst directory. */
+static void count_for_fence(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct aside_pass *pass = &node->replicas->aside.pass;
+    const struct image_partition *state = replica_metadata(replica);
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    if (state == NULL || replica->log == NULL) return;
+    struct disk_report worst = worst_directory(node);
+    if (!decide(replica, state, &worst, self != NULL && self->fenced))
+        pass->needed_count++;
+    else if (disks_report(node, log_directory(replica->log)).condition != DISK_HEALTHY)
+        pass->aside_count++;
+}
+
+static void cast_vote(struct node *node, const struct aside_pass *pass)
+{
+    enum fence_vote vote = pass->aside_count > 0 ? FENCE_FOR : FENCE_INDIFFERENT;
+    if (!by_fencing(node) || pass->needed_count > 0 || disks_worst(node) == DISK_HEALTHY)
+        vote = FENCE_AGAINST;
+    node->replicas->aside.fence_vote = (uint8_t)vote;
+}
+
+/* The first shard makes its passes for as long as any other does. */
+static void count_votes(struct node *first)
+{
+    struct aside *aside = &first->replicas->aside;
+    bool wanted = false, refused = false;
+    for (uint32_t i = 0; i < first->count; i++) {
+        enum fence_vote vote = first->process->peers[i]->replicas->aside.fence_vote;
+        wanted |= vote == FENCE_FOR;
+        refused |= vote == FENCE_AGAINST;
+    }
+    if (aside->fenced == (wanted && !refused)) return;
+    aside->fenced = !aside->fenced;
+    struct disk_report worst = worst_directory(first);
+    if (aside->fenced)
+        say(first->say, SAY_WARN, SAY_IN_BROKER,
+            "the broker asks to be fenced because log directory \"%.*s\" is %s; from "
+            "metadata.version 3.7-IV2 on, only the replicas in it would step aside",
+            (int)worst.path.size, (const char *)worst.path.data,
+            disk_condition_name(worst.condition));
+    else
+        say(first->say, SAY_INFO, SAY_IN_BROKER, "the broker asks to be unfenced");
+    process_wake_metadata(first->process);
+}
+
+bool aside_wants_fence(const struct node *node)
+{
+    return node->replicas->aside.fenced;
+}
+
+/* ---- passes ---------------------------------------------------------------------------------- */
+
+static void log_pass(const struct node *node, const struct aside_pass *pass)
+{
+    struct disk_report worst = worst_directory(node);
+    if (pass->left_count > 0)
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "log directory \"%.*s\" is %s: %u replicas step aside, giving up leadership and "
+            "leaving the ISR until it recovers",
+            (int)worst.path.size, (const char *)worst.path.data,
+            disk_condition_name(worst.condition), pass->left_count);
+    if (pass->returned_count > 0)
+        say(node->say, SAY_INFO, SAY_IN_BROKER, "%u replicas that had stepped aside return%s",
+            pass->returned_count,
+            worst.condition == DISK_HEALTHY ? "" : ": they are needed, or their disk works again");
+}
+
+static void end_pass(struct node *node)
+{
+    struct aside *aside = &node->replicas->aside;
+    log_pass(node, &aside->pass);
+    cast_vote(node, &aside->pass);
+    if (node->index == 0) count_votes(node);
+    aside->active =
+        disks_worst(node) != DISK_HEALTHY || aside->pass.aside_count > 0 || aside->changed;
+    aside->changed = false;
+    aside->pass = (struct aside_pass){0};
+    aside->next = NULL;
+    aside->due_ms = io_now_ms(node->io) + PASS_INTERVAL_MS;
+}
+
+static void visit(struct replica *replica)
+{
+    struct node *node = replica->node;
+    if (by_fencing(node)) {
+        count_for_fence(replica);
+        return;
+    }
+    enum disk_condition before = replica->aside;
+    aside_review(replica);
+    if (replica->aside != before || replica->place_again) placed_note(replica);
+    node->replicas->aside.pass.aside_count += replica->aside != DISK_HEALTHY;
+}
+
+int64_t aside_turn(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    struct aside *aside = &replicas->aside;
+    if (aside->changes_seen != disks_changes(node)) {
+        aside->changes_seen = disks_changes(node);
+        aside->active = true;
+        aside->changed = aside->next != NULL;
+        aside->due_ms = 0;
+    }
+    if (!aside->active || process_closing(node->process) || !replicas_registered(node))
+        return INT64_MAX;
+    if (aside->next == NULL && io_now_ms(node->io) < aside->due_ms) return aside->due_ms;
+    if (aside->next == NULL) aside->next = replicas->all.next;
+    while (aside->next != &replicas->all) {
+        struct replica *replica = container_of(aside->next, struct replica, link);
+        aside->next = aside->next->next;
+        visit(replica);
+        slice_spend(node->shard, REVIEW_UNITS);
+        if (slice_exhausted(node->shard)) return 0;
+    }
+    end_pass(node);
+    return 0;
+}

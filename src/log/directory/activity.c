@@ -1,0 +1,78 @@
+/* activity.c - see activity.h. */
+#include "log/directory/activity.h"
+
+#include <stdio.h>
+
+#include "log/state.h"
+
+_Static_assert(LOG_DIRS_MAX <= IO_DISKS_MAX, "each directory has its own worker threads");
+
+void logs_watch_syncs(struct logs *logs, struct logs_sync_watch *watch)
+{
+    logs->sync_watch = watch;
+}
+
+void log_directory_synced(struct log_directory *directory, int64_t duration_us)
+{
+    struct logs_sync_watch *watch = directory->logs->sync_watch;
+    if (watch != NULL) watch->synced(watch, directory->index, duration_us / 1000);
+}
+
+int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index)
+{
+    assert(index < logs->directory_count);
+    const struct log_directory *directory = &logs->directories[index];
+    const struct log_activity *activity = &directory->activity;
+    return sooner_ms(directory->commit.running ? activity->commit_started_ms : INT64_MAX,
+                     activity->probe.in_flight ? activity->probe_started_ms : INT64_MAX);
+}
+
+/* The name is like a ballast's, so that the next start removes what a crash has left. */
+static int64_t probe_run(struct io *io, void *argument)
+{
+    const struct log_directory *directory = argument;
+    const struct logs_part *part = directory->logs->options.part;
+    char name[48];
+    (void)snprintf(name, sizeof(name), ".dohle-ballast-probe-%u", part == NULL ? 0 : part->index);
+    struct disk_path path = disk_join(directory->path, name);
+    int error = disk_write_synced(io, path.text, VIEW("probe"));
+    int removed = disk_unlink_if_there(io, path.text);
+    return error != 0 ? error : removed;
+}
+
+/* A failure is left for the logs' own calls to find: they know what it costs. */
+static void probe_done(struct io_op *op)
+{
+    struct log_directory *directory = container_of(op, struct log_directory, activity.probe);
+    directory->logs->in_flight--;
+    log_directory_synced(directory, op->took_us);
+}
+
+void logs_dir_probe(struct logs *logs, uint32_t index)
+{
+    assert(index < logs->directory_count);
+    struct log_directory *directory = &logs->directories[index];
+    struct io_op *op = &directory->activity.probe;
+    if (op->in_flight || logs->stopping || directory->error != 0) return;
+    directory->activity.probe_started_ms = io_now_ms(logs->io);
+    op->done = probe_done;
+    op->disk = (uint8_t)index;
+    logs->in_flight++;
+    io_compute(logs->io, op, IO_COMPUTE_COMMIT, probe_run, directory);
+}
+
+void logs_dir_judge(struct logs *logs, uint32_t index, uint8_t rank, bool stalled)
+{
+    assert(index < logs->directory_count);
+    logs->directories[index].activity.rank = rank;
+    logs->directories[index].activity.stalled = stalled;
+}
+
+void log_directory_job(struct log_directory *directory,
+                       struct io_op *op,
+                       int64_t (*run)(struct io *io, void *argument),
+                       void *argument)
+{
+    op->disk = (uint8_t)directory->index;
+    io_job(directory->logs->io, op, run, argument);
+}
