@@ -9,7 +9,7 @@
 #define STALLED_MS      2000 /* A sync that runs for this long no longer pauses the sockets. */
 #define JOB_PROBE_MS    2000 /* Jobs that run for this long without a commit may be hung. */
 #define LATENCY_KEPT_MS 5000
-#define REFRESH_MS      2000
+#define REFRESH_MS      1000
 
 struct disk {
     struct disk_health health;
@@ -18,6 +18,7 @@ struct disk {
 
     /* Other shards read these. */
     _Atomic uint8_t shared_condition, shared_symptom;
+    _Atomic bool shared_no_space; /* In the file system. */
     _Atomic int32_t shared_latency_ms;
     _Atomic int64_t shared_measured_ms;
 };
@@ -27,6 +28,7 @@ struct disks {
     struct node *node;
     enum disk_condition worst;
     uint32_t changes;
+    int64_t refresh_ms;   /* The next one is not earlier. */
     _Atomic bool changed; /* A shard has a new condition or symptom. */
     uint32_t count;
     struct disk items[];
@@ -86,15 +88,18 @@ struct disk_report disks_report(const struct node *node, uint32_t index)
         .has_replicas = index < node->options.log_dir_count,
         .has_metadata = index == node->options.metadata_dir,
     };
+    bool no_space = false;
     for (uint32_t i = 0; i < node->count && info.error == 0; i++) {
         const struct disk *disk = &node->process->peers[i]->disks->items[index];
         enum disk_condition condition = disk->shared_condition, symptom = disk->shared_symptom;
         int32_t latency_ms = disk->shared_latency_ms;
+        no_space |= disk->shared_no_space;
         report.symptom = MAX(report.symptom, symptom);
         report.condition = MAX(report.condition, MAX(condition, symptom));
         if (disk->shared_measured_ms > io_now_ms(node->io) - LATENCY_KEPT_MS)
             report.latency_ms = MAX(report.latency_ms, latency_ms);
     }
+    report.at_limit = report.symptom == DISK_FULL && !no_space;
     return report;
 }
 
@@ -110,9 +115,11 @@ uint32_t disks_changes(const struct node *node)
 
 void disks_refresh(struct node *node)
 {
-    for (uint32_t i = 0; i < node->options.log_dir_count; i++)
-        if (node->disks->items[i].shared_measured_ms < io_now_ms(node->io) - REFRESH_MS)
-            logs_dir_probe(node->logs, i);
+    struct disks *disks = node->disks;
+    if (io_now_ms(node->io) < disks->refresh_ms) return;
+    disks->refresh_ms = io_now_ms(node->io) + REFRESH_MS;
+    for (uint32_t i = 0; i < disks->count; i++)
+        if (!logs_dir_full(node->logs, i)) logs_dir_probe(node->logs, i);
 }
 
 static void publish(struct node *node, struct disk *disk, int64_t now_ms)
@@ -156,12 +163,16 @@ static int64_t poll_disk(struct node *node, uint32_t index, int64_t now_ms)
 {
     struct disk *disk = &node->disks->items[index];
     int64_t next_ms = watch_jobs(node, index, now_ms);
+    bool no_space = logs_dir_full(node->logs, index);
+    bool at_limit = index < node->options.log_dir_count && logs_at_limit(node->logs);
     struct disk_facts facts = {.now_ms = now_ms,
                                .sync_started_ms = logs_dir_sync_started_ms(node->logs, index),
-                               .full = logs_dir_full(node->logs, index)};
+                               .full = no_space || at_limit};
     next_ms = sooner_ms(next_ms, disk_health_poll(&disk->health, &facts));
     if (disk->health.wants_probe) logs_dir_probe(node->logs, index);
+    if (no_space && !disk->shared_no_space) disk->shared_no_space = true;
     publish(node, disk, now_ms);
+    if (!no_space && disk->shared_no_space) disk->shared_no_space = false;
     return next_ms;
 }
 

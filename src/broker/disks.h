@@ -29,5 +29,6 @@ enum disk_condition disks_worst(const struct node *node);
 /* Counts the changes of conditions and symptoms. */
 uint32_t disks_changes(const struct node *node);
 
-/* Another broker compares its latency with ours: measure idle directories for the next report. */
+/* Someone has asked for a report: probe the directories, so that the next one is true of idle ones
+ * too. At most once a second. */
 void disks_refresh(struct node *node);

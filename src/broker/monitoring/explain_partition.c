@@ -5,10 +5,12 @@
 #include "broker/monitoring/explain_partition.h"
 
 #include "broker/broker.h"
+#include "broker/disks.h"
 #include "broker/follower/followers.h"
 #include "broker/monitoring/explain.h"
 #include "broker/monitoring/explain_transaction.h"
 #include "broker/shard/shards.h"
+#include "core/disk/step_aside.h"
 
 enum { HTTP_OK = 200, HTTP_BAD_REQUEST = 400, HTTP_NOT_FOUND = 404, HTTP_MISDIRECTED = 421 };
 
@@ -105,6 +107,30 @@ static struct finding lag_finding(const struct subject *subject, int32_t id)
     return (struct finding){"behind", "catching up"};
 }
 
+static struct finding offline_finding(const struct subject *subject, int32_t id)
+{
+    static const struct finding findings[] = {
+        [DISK_HEALTHY] = {"log-offline",
+                          "its disk failed, or its copy was lost and must be fetched again"           },
+        [DISK_SLOW] = {"disk-slow",   "its disk is slow; it has stepped aside until that ends"     },
+        [DISK_FULL] = {"disk-full",   "its disk is full; it has stepped aside until there is space"},
+        [DISK_HUNG] = {"disk-hung",   "its disk hangs; it has stepped aside until that ends"       },
+    };
+    struct image_ids replicas = image_list(subject->state, IMAGE_REPLICAS);
+    uint32_t at = 0;
+    while (replicas.items[at] != id)
+        at++;
+    return findings[step_aside_condition(image_directory(subject->state, at))];
+}
+
+/* The directory of this node's replica. False: there is none. */
+static bool local_disk(const struct subject *subject, struct disk_report *out)
+{
+    if (subject->replica == NULL || subject->replica->log == NULL) return false;
+    *out = disks_report(subject->node, log_directory(subject->replica->log));
+    return true;
+}
+
 static struct finding replica_finding(const struct subject *subject, int32_t id)
 {
     const struct image_node *broker = image_broker(subject->node->image, id);
@@ -118,8 +144,7 @@ static struct finding replica_finding(const struct subject *subject, int32_t id)
     if (own != NULL && (own->log == NULL || log_failure(own->log) != LOG_OK))
         return (struct finding){"log-offline", "its log is damaged or missing; see the server log"};
     if (!image_replica_online(subject->node->image, subject->state, id))
-        return (struct finding){"log-offline",
-                                "its disk failed, or its copy was lost and must be fetched again"};
+        return offline_finding(subject, id);
     if (id == subject->state->leader) return (struct finding){"leader", "leader"};
     if (is_in(subject, IMAGE_ISR, id)) return (struct finding){"in-sync", "in sync"};
     if (subject->state->leader == IMAGE_NO_LEADER)
@@ -150,6 +175,24 @@ static void text_replica(struct out *out, const struct subject *subject, int32_t
         out_format(out, " (%lld offsets behind, last caught up %lld ms ago)",
                    (long long)(log_end_written(subject->log) - member->end),
                    (long long)(io_now_ms(subject->node->io) - member->caught_up_ms));
+    out_char(out, '\n');
+}
+
+static void text_disk(struct out *out, const struct subject *subject)
+{
+    struct disk_report disk;
+    if (!local_disk(subject, &disk) || disk.condition == DISK_HEALTHY) return;
+    out_format(out, "log directory \"%.*s\" %s %s", (int)disk.path.size,
+               (const char *)disk.path.data, disk.symptom == DISK_HEALTHY ? "was" : "is",
+               disk_condition_name(disk.symptom == DISK_HEALTHY ? disk.condition : disk.symptom));
+    if (disk.symptom == DISK_HEALTHY)
+        out_text(out, ", and must keep working for a while (dohle.disk.recovery.ms)");
+    else if (disk.at_limit)
+        out_text(out, " (dohle.disk.max.bytes)");
+    else if (disk.symptom != DISK_FULL)
+        out_format(out, " (a sync takes %d ms)", disk.latency_ms);
+    if (disk.symptom != DISK_HEALTHY && subject->replica->aside == DISK_HEALTHY)
+        out_text(out, "; the replica stays, because too few others are in sync on better disks");
     out_char(out, '\n');
 }
 
@@ -196,6 +239,7 @@ int explain_partition_text(struct shard *shard, struct view rest, struct out *ou
     for (uint32_t i = 0; i < replicas.count; i++)
         text_replica(out, &subject, replicas.items[i]);
     text_local(out, &subject);
+    text_disk(out, &subject);
     if (subject.log != NULL) explain_transaction_text(out, subject.replica);
     return status;
 }
@@ -219,6 +263,14 @@ static void json_replica(struct out *out, const struct subject *subject, int32_t
     if (member != NULL && member->end >= 0)
         out_format(out, ",\"logEndOffset\":%lld", (long long)member->end);
     out_char(out, '}');
+}
+
+static void json_disk(struct out *out, const struct subject *subject)
+{
+    struct disk_report disk;
+    if (!local_disk(subject, &disk)) return;
+    explain_json_text(out, "logDir", disk.path);
+    explain_json_text(out, "logDirCondition", view_of_string(disk_condition_name(disk.condition)));
 }
 
 static void json_local(struct out *out, const struct subject *subject)
@@ -264,6 +316,7 @@ int explain_partition_json(struct shard *shard, struct view rest, struct out *ou
         }
         out_char(out, ']');
         json_local(out, &subject);
+        json_disk(out, &subject);
         if (subject.log != NULL) explain_transaction_json(out, subject.replica);
     }
     out_text(out, "}\n");

@@ -98,6 +98,8 @@ struct scrape {
     struct histogram requests[LATENCY_APIS], syncs;
     struct listener_certificate certificates[LISTENER_TLS_MAX];
     uint32_t certificate_count;
+    struct disk_report disks[LOG_DIRS_MAX];
+    uint32_t disk_count;
     const char *quorum_role; /* NULL: unknown. */
 };
 

@@ -199,6 +199,18 @@ static void put_lags(struct scrape *scrape,
     }
 }
 
+static void put_disks(const struct scrape *scrape, struct out *out)
+{
+    const char *name = put_family(out, COLLECTED_LOG_DIRECTORY_CONDITION);
+    for (uint32_t i = 0; i < scrape->disk_count; i++) {
+        for (enum disk_condition condition = DISK_SLOW; condition <= DISK_HUNG; condition++) {
+            put_series(out, name, "directory", scrape->disks[i].path, GROUP_LABEL_BYTES);
+            out_format(out, ",condition=\"%s\"} %d\n", disk_condition_name(condition),
+                       scrape->disks[i].condition == condition);
+        }
+    }
+}
+
 static void put_node(const struct scrape *scrape, struct out *out)
 {
     const char *name = put_family(out, COLLECTED_GROUPS);
@@ -231,6 +243,7 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_members(scrape, restricted ? NULL : &scrape->groups, out);
     put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);
     put_lags(scrape, restricted ? NULL : &scrape->share_lags, COLLECTED_SHARE_GROUP_LAG, out);
+    put_disks(scrape, out);
     put_node(scrape, out); /* Last, because it reports what the others dropped. */
     return !scrape->arena.failed && !out->failed;
 }

@@ -77,6 +77,7 @@ void scrape_replicas_finish(struct scrape *scrape)
     scrape_add(scrape, COLLECTED_REPLICAS, figures->replicas);
     scrape_add(scrape, COLLECTED_LEADERS, figures->leaders);
     scrape_add(scrape, COLLECTED_OFFLINE_REPLICAS, figures->offline);
+    scrape_add(scrape, COLLECTED_REPLICAS_STEPPED_ASIDE, figures->aside);
     scrape_add(scrape, COLLECTED_UNDER_REPLICATED_PARTITIONS, figures->under_replicated);
     scrape_add(scrape, COLLECTED_AT_MIN_ISR_PARTITIONS, figures->at_min_isr);
     scrape_add(scrape, COLLECTED_UNDER_MIN_ISR_PARTITIONS, figures->under_min_isr);

@@ -1,5 +1,6 @@
 /* scrape_totals.c - the metrics that the parts of a node already keep as totals. */
 #include "broker/controller/controller.h"
+#include "broker/disks.h"
 #include "broker/follower/followers.h"
 #include "broker/monitoring/scrape_inside.h"
 #include "broker/raft/raft.h"
@@ -104,6 +105,15 @@ static void collect_logs(struct scrape *scrape, const struct logs *logs)
     histogram_merge(&scrape->syncs, log_sync_durations(logs));
 }
 
+static void collect_disks(struct scrape *scrape, const struct node *node)
+{
+    scrape->disk_count = node_dir_count(&node->options);
+    for (uint32_t i = 0; i < scrape->disk_count; i++) {
+        scrape->disks[i] = disks_report(node, i);
+        scrape->disks[i].path = arena_copy(&scrape->arena, scrape->disks[i].path);
+    }
+}
+
 bool scrape_totals(struct scrape *scrape)
 {
     const struct node *node = scrape->node;
@@ -123,6 +133,7 @@ bool scrape_totals(struct scrape *scrape)
     if (node->index > 0) return true;
     collect_quorum(scrape, node->process->raft);
     collect_cluster(scrape, node);
+    collect_disks(scrape, node);
     collect_security(scrape, node);
     return true;
 }

@@ -59,6 +59,7 @@ static bool decide(struct replica *replica,
     struct step_aside_facts facts = {
         .condition = own->condition,
         .symptom = own->symptom,
+        .at_limit = own->at_limit,
         .aside = aside,
         .has_leader = state->leader != IMAGE_NO_LEADER,
         .waits_for_syncs = !node->options.ack_replicated,

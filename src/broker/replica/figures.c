@@ -27,6 +27,7 @@ void replica_figures_add(struct replica *replica, struct replicas_figures *figur
 {
     const struct image_partition *state = replica_metadata(replica);
     figures->replicas++;
+    figures->aside += replica->aside != DISK_HEALTHY;
     if (is_offline(replica))
         figures->offline++;
     else if (state->leader == replica->node->options.node_id)

@@ -18,7 +18,8 @@ struct peer {
     struct describe_log_dirs_request request;
     bool asking;
     uint32_t failure_count; /* In a row. */
-    int64_t asked_ms, answered_ms;
+    int64_t asked_ms;
+    int64_t previous_ms, answered_ms; /* Of the last response, and of the last one that counts. */
     enum peer_disk_state state;
     uint32_t report_count;
     struct disk_report reports[LOG_DIRS_MAX];
@@ -55,10 +56,13 @@ static void answered(struct rpc_call *call, enum kafka_error error, const void *
     peer->asking = false;
     peer->failure_count = error == KAFKA_NETWORK_EXCEPTION ? peer->failure_count + 1 : 0;
     if (peer->failure_count > 0 && peer->failure_count < FAILURES_MIN) return;
+    /* The first request only starts the probes that tell whether an idle disk works. */
+    bool first = peer->asked_ms - ANSWER_KEPT_MS > peer->previous_ms;
     peer->report_count = 0;
     if (error == KAFKA_NONE) read_reports(peer, response);
     peer->state = peer->report_count > 0 ? PEER_DISK_REPORTED : PEER_DISK_SILENT;
-    peer->answered_ms = io_now_ms(peer->node->io);
+    peer->previous_ms = io_now_ms(peer->node->io);
+    if (!first || peer->state == PEER_DISK_SILENT) peer->answered_ms = peer->previous_ms;
 }
 
 static void ask(struct peer *peer)
@@ -83,7 +87,7 @@ static struct peer *peer_of(struct node *node, struct peer_disks *peers, int32_t
     if (peer == NULL) return NULL;
     peer->node = node;
     peer->id = broker;
-    peer->asked_ms = peer->answered_ms = INT64_MIN;
+    peer->asked_ms = peer->previous_ms = peer->answered_ms = INT64_MIN;
     list_append(&peers->brokers, &peer->link);
     return peer;
 }

@@ -123,7 +123,7 @@ void replicas_init(struct node *node);
 void replicas_free(struct node *node);
 
 struct replicas_figures {
-    uint32_t replicas, leaders, offline;
+    uint32_t replicas, leaders, offline, aside;
     uint32_t under_replicated, at_min_isr, under_min_isr, reassigning; /* Of those it leads. */
 };
 

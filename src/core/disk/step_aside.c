@@ -38,9 +38,11 @@ bool step_aside_decide(const struct step_aside_facts *facts)
     assert(facts->better_count <= facts->other_count && facts->min_insync > 0);
     if (facts->condition == DISK_HEALTHY || !facts->has_leader || facts->other_count == 0)
         return false;
-    bool can_write = facts->symptom <= DISK_SLOW;
+    bool can_write =
+        facts->symptom <= DISK_SLOW || (facts->symptom == DISK_FULL && facts->at_limit);
     if (facts->aside) return !can_write || facts->other_count >= facts->min_insync;
     if (!can_write) return facts->better_count > 0;
-    return facts->symptom == DISK_SLOW && facts->waits_for_syncs &&
-           facts->better_count >= facts->min_insync;
+    bool hinders =
+        facts->symptom == DISK_FULL || (facts->symptom == DISK_SLOW && facts->waits_for_syncs);
+    return hinders && facts->better_count >= facts->min_insync;
 }

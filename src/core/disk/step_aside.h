@@ -18,6 +18,7 @@ bool step_aside_is_better(const struct disk_report *other, const struct disk_rep
 
 struct step_aside_facts {
     enum disk_condition condition, symptom; /* Of the replica's directory. */
+    bool at_limit;                          /* See struct disk_report: it can still follow. */
     bool aside;                             /* It has stepped aside. */
     bool has_leader;
     bool waits_for_syncs;  /* dohle.ack.durability=sync. */
@@ -28,7 +29,7 @@ struct step_aside_facts {
 
 /* Whether the replica is to be aside from now on.
  *
- * It leaves if a better replica can lead; for a slow disk, only if the better ones satisfy
- * min.insync.replicas. It returns when its directory is healthy, when the partition has no leader,
- * or when the ISR is too small and the disk can write. */
+ * It leaves if a better replica can lead; if its disk can still write, only if the better ones
+ * satisfy min.insync.replicas. It returns when its directory is healthy, when the partition has no
+ * leader, or when the ISR is too small and the disk can write. */
 bool step_aside_decide(const struct step_aside_facts *facts);

@@ -40,12 +40,19 @@ static int64_t probe_run(struct io *io, void *argument)
     return error != 0 ? error : removed;
 }
 
-/* A failure is left for the logs' own calls to find: they know what it costs. */
+/* Other failures are left for the logs' own calls to find: they know what those cost. */
 static void probe_done(struct io_op *op)
 {
     struct log_directory *directory = container_of(op, struct log_directory, activity.probe);
     directory->logs->in_flight--;
     log_directory_synced(directory, op->took_us);
+    if (disk_is_full(op->result) && !directory->full && directory->error == 0)
+        log_directory_full(directory);
+}
+
+bool logs_at_limit(const struct logs *logs)
+{
+    return logs->space_full;
 }
 
 void logs_dir_probe(struct logs *logs, uint32_t index)

@@ -26,8 +26,11 @@ void logs_watch_syncs(struct logs *logs, struct logs_sync_watch *watch);
 /* When the oldest running commit or probe began. INT64_MAX: none runs. */
 int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index);
 
-/* Write and sync a temporary file, only to time that. Does nothing while a probe runs, while the
- * logs stop, or if the directory is offline. */
+/* Whether dohle.disk.max.bytes makes this shard refuse the appends of clients. */
+bool logs_at_limit(const struct logs *logs);
+
+/* Write and sync a temporary file, to time that and to see whether the disk is full. Does nothing
+ * while a probe runs, while the logs stop, or if the directory is offline. */
 void logs_dir_probe(struct logs *logs, uint32_t index);
 
 /* New replicas go to the directories with the lowest `rank`, which is 0 at first. The backlog of a
