@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "gen/errors.h"
-
 #define PORT    9092
 #define IDLE_MS 20
 
@@ -67,48 +65,12 @@ bool client_finished(const struct client *client)
     return client->kind->finished(client);
 }
 
-int32_t client_topic_of(const struct client *client, struct view name, struct uuid id)
-{
-    for (uint32_t i = 0; i < client->history->topic_count; i++) {
-        const struct history_topic *topic = &client->history->topics[i];
-        if (view_is(name, topic->name) || (topic->known && uuid_equal(topic->id, id)))
-            return (int32_t)i;
-    }
-    history_violation(client->history, "a reply names a topic that nobody asked for");
-    return -1;
-}
-
-int32_t client_topic_with(const struct client *client, struct uuid id)
-{
-    for (uint32_t i = 0; i < client->history->topic_count; i++)
-        if (client->history->topics[i].known && uuid_equal(client->history->topics[i].id, id))
-            return (int32_t)i;
-    return -1;
-}
-
-bool client_error_is_later(int16_t error)
-{
-    switch (error) {
-    case KAFKA_REQUEST_TIMED_OUT:
-    case KAFKA_KAFKA_STORAGE_ERROR:
-    case KAFKA_COORDINATOR_LOAD_IN_PROGRESS:
-    case KAFKA_COORDINATOR_NOT_AVAILABLE:
-    case KAFKA_NOT_COORDINATOR:
-    case KAFKA_NOT_LEADER_OR_FOLLOWER:
-    case KAFKA_NOT_ENOUGH_REPLICAS:
-    case KAFKA_NOT_CONTROLLER:
-    case KAFKA_BROKER_NOT_AVAILABLE: return true;
-    default: return false;
-    }
-}
-
 void client_error(struct client *client, const char *what, int16_t error)
 {
-    if (!client_error_is_later(error) && !client->link.troubled) { /* Without memory, say. */
+    if (!history_error_is_transient(error) && !client->link.troubled) { /* Without memory, say. */
         history_violation(client->history, "I24: %s: error %d to a request in order", what, error);
         return;
     }
-    client->errors++;
     client_rests(client, CLIENT_RETRY_MS);
     wire_link_drop(&client->link);
 }

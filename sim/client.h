@@ -39,7 +39,6 @@ struct client {
     int64_t next_ms;   /* Before this it sends nothing. */
     int64_t beside_ms; /* When `beside` wants its turn. */
     bool storm;        /* New work is wanted. */
-    uint64_t errors;   /* Replies that asked to try again. */
 };
 
 /* Where a client lives. */
@@ -73,15 +72,6 @@ static inline void client_rests(struct client *client, uint32_t rest_ms)
 {
     client->next_ms = client_now_ms(client) + rest_ms;
 }
-
-/* The log of a topic by name or id, or -1. */
-int32_t client_topic_of(const struct client *client, struct view name, struct uuid id);
-
-/* The topic with this id, or -1: nobody has been told of it yet. */
-int32_t client_topic_with(const struct client *client, struct uuid id);
-
-/* Does the error say "later", of any request? */
-bool client_error_is_later(int16_t error);
 
 /* An error that says "later": counted; the client waits and connects anew. Another one breaks I24.
  */

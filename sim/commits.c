@@ -1,8 +1,6 @@
 /* commits.c - see commits.h. */
 #include "sim/commits.h"
 
-#include "sim/client.h"
-
 int64_t commits_make(struct commits *commits,
                      uint32_t log,
                      uint32_t seat,
@@ -27,8 +25,7 @@ void commits_answered(struct commits *commits,
     one->end_us = MIN(one->end_us, now_us);
     if (error == 0) {
         one->state = COMMITS_KEPT;
-        commits->kept++;
-    } else if (!client_error_is_later(error)) {
+    } else if (!history_error_is_transient(error)) {
         one->state = COMMITS_REFUSED;
     } else {
         one->end_us = INT64_MAX; /* It may wait in the log. */
@@ -48,7 +45,6 @@ void commits_read(struct commits *commits, uint32_t log, int64_t offset, int64_t
 {
     const struct commits_log *at = &commits->logs[log];
     int64_t end_us = -1; /* Of what was read. */
-    commits->read++;
     if (offset > (int64_t)at->count || offset == 0 || offset < -1) {
         history_violation(commits->history, "I14: %s log %u: nobody committed %lld", commits->group,
                           log, (long long)offset);

@@ -29,7 +29,6 @@ struct commits {
     struct history *history;
     const char *group;
     struct commits_log logs[HISTORY_LOGS_MAX];
-    uint64_t kept, read;
 };
 
 /* A new commit: the offset to send, or -1 if there were enough. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
+#include "gen/errors.h"
 #include "sim/chance.h"
 
 void history_free(struct history *history)
@@ -86,8 +87,16 @@ void history_claim(struct history *history,
                           value.number);
     if (!same) entry->epoch_known = 0;
     entry->value = value;
+    entry->timestamp_ms = history_timestamp_ms(value);
     entry->claim = (uint8_t)MAX(entry->claim, (uint8_t)claim);
     if (claim == HISTORY_FIRM) history_high_watermark(history, log, offset + 1);
+}
+
+void history_marker(struct history *history, uint32_t log, int64_t offset, int64_t timestamp_ms)
+{
+    history_claim(history, log, offset, (struct history_value){HISTORY_PRODUCERS_MAX, 0},
+                  HISTORY_FIRM);
+    if (!history_violated(history)) history->logs[log].entries[offset].timestamp_ms = timestamp_ms;
 }
 
 void history_epoch(struct history *history, uint32_t log, int64_t offset, int32_t epoch)
@@ -146,11 +155,11 @@ int32_t history_find_log(struct history *history, struct view name, struct uuid 
     return -1;
 }
 
-int64_t history_firm_end(const struct history *history, uint32_t log)
+int64_t history_claimed_end(const struct history *history, uint32_t log)
 {
     const struct history_log *at = &history->logs[log];
     int64_t end = at->end;
-    while (end > 0 && at->entries[end - 1].claim != HISTORY_FIRM)
+    while (end > 0 && at->entries[end - 1].claim == HISTORY_NONE)
         end--;
     return end;
 }
@@ -171,15 +180,6 @@ void history_log_start(struct history *history, uint32_t log, int64_t offset, ui
     history->logs[log].start = MAX(history->logs[log].start, offset);
 }
 
-void history_deleted(struct history *history,
-                     uint32_t log,
-                     int64_t low_watermark,
-                     uint32_t restarts)
-{
-    history->deletes++;
-    history_log_start(history, log, low_watermark, restarts);
-}
-
 void history_producer_id(struct history *history, int64_t id)
 {
     for (uint32_t i = 0; i < history->producer_id_count; i++)
@@ -187,24 +187,6 @@ void history_producer_id(struct history *history, int64_t id)
             history_violation(history, "I16: producer id %lld was given twice", (long long)id);
     assert(history->producer_id_count < HISTORY_IDS_MAX);
     history->producer_ids[history->producer_id_count++] = id;
-}
-
-void history_gives_up(struct history *history, struct history_value first, uint32_t end)
-{
-    assert(history->given_up_count < HISTORY_GIVEN_UP_MAX);
-    history->given_up[history->given_up_count++] =
-        (struct history_given_up){.producer = first.producer, .first = first.number, .end = end};
-}
-
-/* Among what was given up; NULL: it was not. */
-static struct history_given_up *given_up_with(struct history *history, struct history_value value)
-{
-    for (uint32_t i = 0; i < history->given_up_count; i++) {
-        struct history_given_up *up = &history->given_up[i];
-        if (up->producer == value.producer && value.number >= up->first && value.number < up->end)
-            return up;
-    }
-    return NULL;
 }
 
 void history_power_cut(struct history *history)
@@ -218,47 +200,18 @@ void history_power_cut(struct history *history)
     }
 }
 
-void history_audit_begin(struct history *history)
+bool history_error_is_transient(int16_t error)
 {
-    for (uint32_t i = 0; i < HISTORY_LOGS_MAX; i++) {
-        history->logs[i].audited_end = 0;
-        memset(history->logs[i].audited_number, 0, sizeof(history->logs[i].audited_number));
-    }
-    for (uint32_t i = 0; i < history->given_up_count; i++)
-        memset(history->given_up[i].audited, 0, sizeof(history->given_up[i].audited));
-}
-
-void history_audit_record(struct history *history,
-                          uint32_t log,
-                          int64_t offset,
-                          struct history_value value)
-{
-    struct history_log *at = &history->logs[log];
-    uint32_t *number = &at->audited_number[value.producer];
-    if (at->audited_end == 0 && offset <= at->deletable) at->audited_end = offset;
-    if (offset != at->audited_end)
-        history_violation(history, "log %u: offset %lld follows %lld", log, (long long)offset,
-                          (long long)at->audited_end - 1);
-    struct history_given_up *up = given_up_with(history, value);
-    uint32_t after = up != NULL && *number > up->end ? up->audited[log] : *number;
-    if (history->idempotent[value.producer] && value.number < after)
-        history_violation(history, "I9: log %u offset %lld: record %u.%u comes behind %u.%u", log,
-                          (long long)offset, value.producer, value.number, value.producer,
-                          after - 1);
-    if (up != NULL) up->audited[log] = value.number + 1;
-    *number = MAX(*number, value.number + 1);
-    at->audited_end = offset + 1;
-}
-
-void history_audit_end(struct history *history)
-{
-    for (uint32_t i = 0; i < HISTORY_LOGS_MAX; i++) {
-        struct history_log *log = &history->logs[i];
-        for (int64_t offset = MAX(log->audited_end, log->deletable); offset < log->end; offset++)
-            if (log->entries[offset].claim != HISTORY_NONE)
-                history_violation(history, "I1: log %u ends at %lld; record %u.%u at %lld is lost",
-                                  i, (long long)log->audited_end,
-                                  log->entries[offset].value.producer,
-                                  log->entries[offset].value.number, (long long)offset);
+    switch (error) {
+    case KAFKA_REQUEST_TIMED_OUT:
+    case KAFKA_KAFKA_STORAGE_ERROR:
+    case KAFKA_COORDINATOR_LOAD_IN_PROGRESS:
+    case KAFKA_COORDINATOR_NOT_AVAILABLE:
+    case KAFKA_NOT_COORDINATOR:
+    case KAFKA_NOT_LEADER_OR_FOLLOWER:
+    case KAFKA_NOT_ENOUGH_REPLICAS:
+    case KAFKA_NOT_CONTROLLER:
+    case KAFKA_BROKER_NOT_AVAILABLE: return true;
+    default: return false;
     }
 }

@@ -1,4 +1,4 @@
-/* history_test.c - the order within a producer (I9), the owners within a group (I13), who replaced
+/* history_test.c - lost and moved records (I1, I2), the owners within a group (I13), who replaced
  * whom (I15) and who was removed (kept) are seen to be broken, and only then. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,52 +9,10 @@
 
 #include "sim/membership.h"
 
-/* An audit of a log of an idempotent producer's records with these numbers; is it as it may be? */
-static bool order_passes(struct history *history, const uint32_t *numbers, uint32_t count)
-{
-    history->violation[0] = '\0';
-    history_audit_begin(history);
-    for (uint32_t i = 0; i < count; i++)
-        history_audit_record(history, 0, i, (struct history_value){1, numbers[i]});
-    history_audit_end(history);
-    return !history_violated(history);
-}
-
-#define ORDER_PASSES(history, ...)                                                                 \
-    order_passes((history), (const uint32_t[]){__VA_ARGS__},                                       \
-                 ARRAY_SIZE(((const uint32_t[]){__VA_ARGS__})))
-
 static struct history *history_new(void)
 {
     struct history *history = test_calloc(1, sizeof(*history));
-    history->idempotent[1] = true;
     return history;
-}
-
-static void i9_in_order_and_once(void **state)
-{
-    (void)state;
-    struct history *history = history_new();
-    assert_true(ORDER_PASSES(history, 3, 4, 9));
-    assert_false(ORDER_PASSES(history, 3, 4, 4));
-    assert_false(ORDER_PASSES(history, 3, 9, 4));
-    test_free(history);
-}
-
-static void i9_what_was_given_up_may_come_late(void **state)
-{
-    (void)state;
-    struct history *history = history_new();
-    history_gives_up(history, (struct history_value){1, 5}, 8);
-    assert_true(ORDER_PASSES(history, 3, 4, 8, 9, 6, 7, 10));
-    assert_true(ORDER_PASSES(history, 4, 5, 8, 6, 9, 7));
-    assert_false(ORDER_PASSES(history, 4, 8, 7, 6));  /* Not in its own order, */
-    assert_false(ORDER_PASSES(history, 4, 8, 6, 6));  /* not twice, */
-    assert_false(ORDER_PASSES(history, 5, 6, 8, 6));  /* not even so, */
-    assert_false(ORDER_PASSES(history, 5, 7, 6, 8));  /* not before the next id, */
-    assert_false(ORDER_PASSES(history, 5, 8, 4));     /* not what was acknowledged, */
-    assert_false(ORDER_PASSES(history, 8, 10, 7, 9)); /* nor what the next id sent. */
-    test_free(history);
 }
 
 /* The first rule that was broken is this one; NULL: none. Then all is forgotten. */
@@ -82,17 +40,10 @@ static void i1_nothing_is_lost(void **state)
             claims(history, 0, 1, HISTORY_FIRM);
             claims(history, 1, 2, weak ? HISTORY_WEAK : HISTORY_FIRM);
             if (cut) history_power_cut(history);
-            history_audit_begin(history);
-            history_audit_record(history, 0, 0, (struct history_value){1, 1});
-            history_audit_end(history);
-            breaks(history, weak && cut ? NULL : "I1: log 0 ends at 1");
+            assert_int_equal(history_claimed_end(history, 0), weak && cut ? 1 : 2);
+            breaks(history, NULL);
         }
     }
-    claims(history, 0, 1, HISTORY_FIRM);
-    history_delete_asked(history, 0, 1);
-    history_audit_begin(history);
-    history_audit_end(history);
-    breaks(history, NULL);
     test_free(history);
 }
 
@@ -138,7 +89,7 @@ static void i16_to_i20_ids_topics_and_starts(void **state)
     history_topic(history, 0, (struct uuid){{1}}, 3);
     breaks(history, "I17: topic  has 3 partitions");
     history_delete_asked(history, 0, 7);
-    history_deleted(history, 0, 7, 0);
+    history_log_start(history, 0, 7, 0);
     breaks(history, NULL);
     history_delete_asked(history, 0, 7);
     history_log_start(history, 0, 8, 0);
@@ -259,8 +210,6 @@ static void kept_a_beat_counts_once_the_group_is_loaded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(i9_in_order_and_once),
-        cmocka_unit_test(i9_what_was_given_up_may_come_late),
         cmocka_unit_test(i1_nothing_is_lost),
         cmocka_unit_test(i2_an_offset_has_one_record),
         cmocka_unit_test(i16_to_i20_ids_topics_and_starts),

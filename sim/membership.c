@@ -191,7 +191,6 @@ void membership_removed(struct membership *group, uint32_t at, int64_t sent_us, 
     bool known = seat->durable || (seat->restarts == history->restarts &&
                                    seat->good_us > history->trouble_us); /* It may load anew. */
     int64_t until_us = seat->good_us + (int64_t)seat->patience_ms * 1000;
-    group->removals++;
     if (seat->good_us > 0 && known && sent_us + group->slack_us < until_us &&
         !seat_replaced(group, at))
         history_violation(group->history,

@@ -23,10 +23,9 @@
 
 #include "sim/history.h"
 
-#define MEMBERSHIP_SEATS_MAX           6u
-#define MEMBERSHIP_SLACK_US            2200000 /* The longest stall of a piece, and some delays. */
-#define MEMBERSHIP_QUICK_US            100000  /* Some delays. */
-#define MEMBERSHIP_CONSUMER_SESSION_MS 4000    /* group.consumer.session.timeout.ms of the node. */
+#define MEMBERSHIP_SEATS_MAX 6u
+#define MEMBERSHIP_SLACK_US  2200000 /* The longest stall of a piece, and some delays. */
+#define MEMBERSHIP_QUICK_US  100000  /* Some delays. */
 
 struct membership_seat {
     bool in;            /* It believes itself in, with an assignment. */
@@ -62,8 +61,6 @@ struct membership {
     int64_t generation_us; /* When that was told first. */
     int64_t loaded_us;     /* When its coordinator was known to have loaded it; see below. */
     uint64_t changes;      /* Of anything that a seat has been told. */
-    uint64_t removals;     /* Members that were told that they are none. */
-    uint64_t held_ms;      /* That answers to beats told of a quota. */
 };
 
 /* A request with a good answer was sent then: the member lives. `now_us`: for the leases. */

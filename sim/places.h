@@ -3,9 +3,8 @@
  * An answer must be one that the log allowed at some moment between the question's sending and the
  * answer's coming. What is known of that time bounds it: the log began between `start_low` and
  * `start_high`, its high watermark was not below `high_low`, its leader epoch not below
- * `epoch_low`. Records that somebody was told firmly are known, with their timestamps and, once
- * read, the leader epochs of their batches; the others are judged at the next audit, which reads
- * all. In the quiet of an audit nothing is written, and there is one right answer. Checked:
+ * `epoch_low`. The history has every committed record, with its timestamp and leader epoch.
+ * Checked:
  *
  *   P1  by time: the first record not older, with its timestamp and epoch; none where there is none
  *   P2  the largest timestamp: the first record that has it; none only where a larger one may lie
@@ -21,8 +20,6 @@
 #pragma once
 
 #include "sim/history.h"
-
-#define PLACES_KEPT_MAX 2048u
 
 #define PLACES_LATEST         (-1)
 #define PLACES_EARLIEST       (-2)
@@ -43,7 +40,7 @@ struct places_one {
     int64_t start_low, start_high, high_low;
     int32_t epoch_low;
     uint32_t restarts;
-    bool quiet;
+    bool quiet; /* Set by the caller: nothing is being written. */
 
     /* The answer. */
     int16_t error;
@@ -51,19 +48,9 @@ struct places_one {
     int32_t epoch;
 };
 
-struct places {
-    struct history *history;
-    struct places_one kept[PLACES_KEPT_MAX]; /* To be judged again. */
-    uint32_t kept_count;
-    uint64_t asked, exact; /* Answers; those of them for which there was one right answer. */
-};
-
 /* The question is about to be sent: `log` to `current_epoch` are set. */
-void places_ask(struct places *places, struct places_one *one);
+void places_ask(struct history *history, struct places_one *one);
 
 /* Its answer is there. False: it was refused for a reason that is right (P5), or for one that the
  * caller must judge: `one->error` is 0 then, or that error. */
-bool places_answered(struct places *places, struct places_one *one);
-
-/* An audit has read all logs. */
-void places_audited(struct places *places);
+bool places_answered(struct history *history, struct places_one *one);

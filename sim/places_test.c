@@ -14,11 +14,6 @@
 
 #define RECORDS 8
 
-struct bed {
-    struct history history;
-    struct places places;
-};
-
 static int64_t time_of(int64_t offset)
 {
     return history_timestamp_ms((struct history_value){1, (uint32_t)offset});
@@ -45,37 +40,33 @@ static int64_t first_largest(void)
     return largest;
 }
 
-static struct bed *bed_new(void)
+static struct history *history_new(void)
 {
-    struct bed *bed = calloc(1, sizeof(*bed));
-    assert_non_null(bed);
-    bed->places.history = &bed->history;
-    bed->history.quiet = true;
-    history_audit_begin(&bed->history);
+    struct history *history = calloc(1, sizeof(*history));
+    assert_non_null(history);
     for (int64_t at = 0; at < RECORDS; at++) {
         struct history_value value = {1, (uint32_t)at};
-        history_claim(&bed->history, 0, at, value, HISTORY_FIRM);
-        history_epoch(&bed->history, 0, at, epoch_of(at));
-        history_audit_record(&bed->history, 0, at, value);
+        history_claim(history, 0, at, value, HISTORY_FIRM);
+        history_epoch(history, 0, at, epoch_of(at));
     }
-    return bed;
+    return history;
 }
 
 /* Asked for `one`, told what it says: which rule is broken? NULL: none. */
 static void told(struct places_one one, const char *rule)
 {
-    struct bed *bed = bed_new();
+    struct history *history = history_new();
     struct places_one asked = one;
+    asked.quiet = true;
     if (one.version == 0) asked.version = 11;
-    places_ask(&bed->places, &asked);
-    (void)places_answered(&bed->places, &asked);
-    places_audited(&bed->places);
+    places_ask(history, &asked);
+    (void)places_answered(history, &asked);
     if (rule == NULL)
-        assert_string_equal(bed->history.violation, "");
-    else if (strncmp(bed->history.violation, rule, strlen(rule)) != 0)
-        fail_msg("%s: %s", rule, bed->history.violation);
-    history_free(&bed->history);
-    free(bed);
+        assert_string_equal(history->violation, "");
+    else if (strncmp(history->violation, rule, strlen(rule)) != 0)
+        fail_msg("%s: %s", rule, history->violation);
+    history_free(history);
+    free(history);
 }
 
 #define TOLD(rule, ...) told((struct places_one){.current_epoch = -1, __VA_ARGS__}, (rule))
@@ -137,17 +128,17 @@ static void p3_a_start_told_before_a_crash_may_come_late(void **state)
 {
     (void)state;
     for (uint32_t asked_after = 1; asked_after <= 2; asked_after++) {
-        struct bed *bed = bed_new();
+        struct history *history = history_new();
         struct places_one one = {.version = 11, .timestamp = PLACES_EARLIEST, .current_epoch = -1};
-        bed->history.restarts = 2;
-        history_delete_asked(&bed->history, 0, 2);
-        history_deleted(&bed->history, 0, 2, asked_after);
-        places_ask(&bed->places, &one);
+        history->restarts = 2;
+        history_delete_asked(history, 0, 2);
+        history_log_start(history, 0, 2, asked_after);
+        places_ask(history, &one);
         one.timestamp_ms = -1;
-        assert_true(places_answered(&bed->places, &one));
-        assert_int_equal(history_violated(&bed->history), asked_after == 2);
-        history_free(&bed->history);
-        free(bed);
+        assert_true(places_answered(history, &one));
+        assert_int_equal(history_violated(history), asked_after == 2);
+        history_free(history);
+        free(history);
     }
 }
 

@@ -4,15 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim/client_admin.h"
-#include "sim/client_deleter.h"
-#include "sim/client_keeper.h"
-#include "sim/client_lister.h"
-#include "sim/client_member.h"
-#include "sim/client_producer.h"
-#include "sim/client_reader.h"
-#include "sim/client_remaker.h"
-#include "sim/client_watcher.h"
 #include "sim/cluster.h"
 
 #define RUN_CLIENTS_MAX 24u
@@ -29,19 +20,7 @@ struct run {
     struct history history;
     struct client *clients[RUN_CLIENTS_MAX];
     uint32_t client_count;
-    struct client_admin *admin; /* One of them, as the next three. */
-    struct client_reader *auditor;
-    struct client_watcher *watcher;
-    struct client_lister *lister;
-    struct places places;
-    struct client_keeper *keeper;   /* NULL: none. */
-    struct client_remaker *remaker; /* NULL: none. */
-    struct membership groups[HISTORY_GROUPS_MAX];
-    struct commits commits[HISTORY_GROUPS_MAX];
-    uint32_t group_count;
-    enum run_world kind;
-    struct population population; /* Of RUN_CONTROLLER, all above of RUN_CLIENTS. */
-    int64_t slack_us;             /* From the sending of a request to its arrival, at most. */
+    struct population population;
     struct chance faults;
     bool wants[RUN_FAULTS];
     int64_t next_fault_us;
@@ -99,136 +78,6 @@ static void run_add(void *context, struct client *client)
     run->clients[run->client_count++] = client;
 }
 
-static void run_clients(struct run *run, struct chance *shape)
-{
-    uint32_t producers = 1 + chance_below(shape, 4), readers = 1 + chance_below(shape, 3);
-    struct client_seat seat = run_seat(run);
-    run->admin = client_admin_new(&seat);
-    run_add(run, &run->admin->client);
-    for (uint32_t i = 0; i < producers; i++) {
-        seat = run_seat(run);
-        struct client_producer *producer = client_producer_new(&seat, i);
-        producer->idempotent = chance_percent(shape, 60);
-        producer->acks = producer->idempotent || chance_percent(shape, 40) ? -1 : 1;
-        producer->quota = 50 + chance_below(shape, 600);
-        run->history.idempotent[i] = producer->idempotent;
-        run_add(run, &producer->client);
-    }
-    for (uint32_t i = 0; i < readers; i++) {
-        seat = run_seat(run);
-        run->auditor = client_reader_new(&seat);
-        run_add(run, &run->auditor->client);
-    }
-}
-
-static void run_deleter(struct run *run, struct chance *shape)
-{
-    struct client_seat seat = run_seat(run);
-    if (chance_percent(shape, 40)) run_add(run, client_new(&client_deleter_kind, &seat));
-}
-
-static void run_keeper(struct run *run, struct chance *shape)
-{
-    struct client_seat seat = run_seat(run);
-    if (!chance_percent(shape, 50)) return;
-    run->keeper = client_keeper_new(&seat, (enum client_keeper_rule)chance_below(shape, 3));
-    run_add(run, client_keeper_base(run->keeper));
-}
-
-static void run_remaker(struct run *run, struct chance *shape)
-{
-    struct client_seat seat = run_seat(run);
-    if (!chance_percent(shape, 50)) return;
-    run->remaker = client_remaker_new(&seat);
-    run_add(run, client_remaker_base(run->remaker));
-}
-
-static void run_lister(struct run *run)
-{
-    struct client_seat seat = run_seat(run);
-    run->places.history = &run->history;
-    run->lister = client_lister_new(&seat, &run->places);
-    run_add(run, &run->lister->client);
-}
-
-/* Groups of classic members, of consumer members, and of both. */
-static void run_groups(struct run *run, struct chance *shape)
-{
-    struct client_seat seat = run_seat(run);
-    run->watcher = client_watcher_new(&seat);
-    run_add(run, &run->watcher->client);
-    run->group_count = chance_below(shape, HISTORY_GROUPS_MAX + 1);
-    for (uint32_t i = 0; i < run->group_count; i++) {
-        struct membership *group = &run->groups[i];
-        uint32_t members = 1 + chance_below(shape, 4),
-                 classic_percent = chance_below(shape, 3) * 50;
-        (void)snprintf(group->name, sizeof(group->name), "group%u", i);
-        group->history = run->commits[i].history = &run->history;
-        group->slack_us = run->slack_us;
-        group->mixed = classic_percent == 50;
-        run->commits[i].group = group->name;
-        for (uint32_t k = 0; k < members; k++) {
-            bool classic = chance_percent(shape, classic_percent);
-            seat = run_seat(run);
-            struct client_member *member =
-                classic ? client_classic_new(&seat, group, &run->commits[i])
-                        : client_consumer_new(&seat, group, &run->commits[i]);
-            run_add(run, &member->client);
-        }
-        client_watcher_watches(run->watcher, group);
-    }
-}
-
-/* In a quarter of the seeds members use more of the processor than they may: each of their answers
- * is followed by a silence of a second, or of less. */
-static void run_quotas(struct run *run)
-{
-    struct chance quotas = chance_of(run->seed, 3);
-    static const double percentages[] = {1e-6, 1e-3, 4e-3};
-    if (run->group_count == 0 || !chance_percent(&quotas, 25)) return;
-    run->admin->request_percentage = percentages[chance_below(&quotas, ARRAY_SIZE(percentages))];
-    for (uint32_t i = 0; i < run->group_count; i++)
-        run->groups[i].limited = true;
-}
-
-static void run_settings(struct run *run, struct chance *shape)
-{
-    struct cluster *cluster = &run->cluster;
-    cluster_set(cluster, "log.segment.bytes", 4096u << chance_below(shape, 5));
-    cluster_set(cluster, "log.index.interval.bytes", 64u << chance_below(shape, 7));
-    cluster_set(cluster, "offsets.topic.num.partitions", 1 + chance_below(shape, 4));
-    cluster_set(cluster, "offsets.topic.replication.factor", 1);
-    cluster_set(cluster, "offsets.topic.segment.bytes", 1048576); /* The least there is. */
-    cluster_set(cluster, "log.retention.check.interval.ms", 400);
-    cluster_set(cluster, "log.cleaner.backoff.ms", 300);
-    cluster_set(cluster, "group.min.session.timeout.ms", 1000);
-    cluster_set(cluster, "group.initial.rebalance.delay.ms", chance_below(shape, 2) * 300);
-    cluster_set(cluster, "group.consumer.min.session.timeout.ms", 1000);
-    cluster_set(cluster, "group.consumer.session.timeout.ms", MEMBERSHIP_CONSUMER_SESSION_MS);
-    cluster_set(cluster, "group.consumer.min.heartbeat.interval.ms", 100);
-    cluster_set(cluster, "group.consumer.heartbeat.interval.ms", 500);
-    cluster_set(cluster, "group.consumer.assignment.interval.ms", chance_below(shape, 2) * 200);
-    cluster_set(cluster, "group.consumer.regex.refresh.interval.ms", 10000);
-}
-
-/* The world of clients: topics, and who uses them. */
-static void run_shape_clients(struct run *run, struct chance *shape)
-{
-    run->history.topic_count = 1 + chance_below(shape, 3);
-    for (uint32_t i = 0; i < run->history.topic_count; i++) {
-        struct history_topic *topic = &run->history.topics[i];
-        (void)snprintf(topic->name, sizeof(topic->name), "topic%u", i);
-        topic->partitions = 1 + (int32_t)chance_below(shape, HISTORY_PARTITIONS_MAX);
-    }
-    run_clients(run, shape);
-    run_groups(run, shape);
-    run_deleter(run, shape);
-    run_keeper(run, shape);
-    run_remaker(run, shape);
-    run_lister(run);
-    run_quotas(run);
-}
-
 static void run_shape(struct run *run)
 {
     struct chance shape = chance_of(run->seed, 1);
@@ -239,18 +88,11 @@ static void run_shape(struct run *run)
         run->wants[i] = chance_percent(&shape, 50);
     if (chance_percent(&shape, 50)) options.disk_stall_per_million = 3000;
     if (chance_percent(&shape, 50)) options.net_stall_per_million = 3000;
-    run->slack_us = options.net_stall_per_million > 0 ? MEMBERSHIP_SLACK_US : MEMBERSHIP_QUICK_US;
     if (run->wants[RUN_RESET]) options.net_reset_per_million = 1000;
     run->world = sim_world_new(run->seed, &options);
-    if (run->kind == RUN_CONTROLLER)
-        population_shape(&run->population, &run->cluster, &run->history, &shape);
-    else
-        run_settings(run, &shape);
+    population_shape(&run->population, &run->cluster, &run->history, &shape);
     cluster_init(&run->cluster, run->world, &run->history);
-    if (run->kind == RUN_CONTROLLER)
-        population_fill(&run->population, run_seat(run), run_add, run);
-    else
-        run_shape_clients(run, &shape);
+    population_fill(&run->population, run_seat(run), run_add, run);
     run->faults = chance_of(run->seed, 2);
 }
 
@@ -425,13 +267,11 @@ static void run_maybe_mend(struct run *run)
 /* The machine stands still; a controller's for longer than a session, at times. */
 static void run_pause(struct run *run)
 {
-    uint32_t longest_ms = 3000;
-    if (run->kind == RUN_CONTROLLER) longest_ms = run->population.session_ms * 2;
+    uint32_t longest_ms = run->population.session_ms * 2;
     uint32_t pause_ms = chance_below(&run->faults, longest_ms);
     int64_t now_us = sim_now_us(run->world);
     sim_node_pause(run->cluster.machine, pause_ms);
-    if (run->kind == RUN_CONTROLLER)
-        quorum_check_stands(&run->population.check, now_us, now_us + pause_ms * 1000ll);
+    quorum_check_stands(&run->population.check, now_us, now_us + pause_ms * 1000ll);
 }
 
 static void run_strike(struct run *run, enum run_fault fault)
@@ -507,7 +347,7 @@ static void run_step(struct run *run, int64_t until_us)
             cluster_turn(&run->cluster, who);
         else
             client_turn(sim_tag_of(who));
-        if (run->kind == RUN_CONTROLLER) population_compare(&run->population);
+        population_compare(&run->population);
         break;
     case SIM_CRASHED: run_crashed(run); break;
     case SIM_NOTHING: sim_pass(run->world, until_us); break;
@@ -572,23 +412,9 @@ static void run_audit(struct run *run, const char *phase)
 {
     run_rest(run);
     if (history_violated(&run->history)) return;
-    if (run->kind == RUN_CONTROLLER) {
-        population_audits(&run->population);
-        run_settle(run, phase);
-        if (!history_violated(&run->history)) population_audited(&run->population);
-        return;
-    }
-    run->history.quiet = true;
-    client_reader_audits(run->auditor);
-    client_lister_audits(run->lister);
-    client_watcher_audits(run->watcher);
-    if (run->keeper != NULL) client_keeper_audits(run->keeper);
-    if (run->remaker != NULL) client_remaker_audits(run->remaker);
-    history_audit_begin(&run->history);
+    population_audits(&run->population);
     run_settle(run, phase);
-    if (history_violated(&run->history)) return;
-    history_audit_end(&run->history);
-    places_audited(&run->places);
+    if (!history_violated(&run->history)) population_audited(&run->population);
 }
 
 static void run_phases(struct run *run)
@@ -613,7 +439,6 @@ void run_seed(const struct run_options *options, struct run_result *result)
     if (run == NULL) abort();
     memset(result, 0, sizeof(*result));
     run->seed = options->seed;
-    run->kind = options->world;
     run->trace = run->cluster.print = run->history.print = options->trace;
     run->cluster.shape.lax = options->lax;
     run->cluster.shape.shards = options->shards != 0     ? options->shards
@@ -625,27 +450,7 @@ void run_seed(const struct run_options *options, struct run_result *result)
     run_phases(run);
     result->trace_hash = sim_trace_hash(run->world);
     result->simulated_us = sim_now_us(run->world);
-    result->acknowledged = run->history.acknowledged;
-    result->read = run->history.read;
-    for (uint32_t i = 0; i < run->group_count; i++) {
-        result->commits += run->commits[i].kept;
-        result->removals += run->groups[i].removals;
-        result->held_ms += run->groups[i].held_ms;
-    }
-    result->deletes = run->history.deletes;
-    result->places = run->places.asked;
-    result->places_exact = run->places.exact;
-    if (run->remaker != NULL) result->made = client_remaker_made(run->remaker);
-    if (run->keeper != NULL) {
-        result->kept = client_keeper_written(run->keeper);
-        result->gone = client_keeper_gone(run->keeper);
-    }
-    if (run->kind == RUN_CONTROLLER) {
-        population_tell(&run->population, &result->population);
-    } else {
-        result->tales = run->watcher->matched;
-        result->tales_compared = run->watcher->compared;
-    }
+    population_tell(&run->population, &result->population);
     (void)snprintf(result->violation, sizeof(result->violation), "%s", run->history.violation);
     for (uint32_t i = 0; i < run->client_count; i++)
         client_free(run->clients[i]);

@@ -38,23 +38,12 @@ enum run_fault {
     RUN_FAULTS
 };
 
-enum run_world { RUN_CLIENTS, RUN_CONTROLLER, RUN_CLUSTER };
+enum run_world { RUN_CLUSTER, RUN_SINGLE, RUN_CONTROLLER };
 
 struct run_result {
     uint64_t trace_hash;
     uint64_t events; /* As told to the trace. */
     int64_t simulated_us;
-    uint64_t acknowledged, read; /* Records. */
-    uint64_t commits, removals;  /* Acknowledged; members that were told that they are none. */
-    uint64_t held_ms;            /* That members were told to be held by their quota. */
-    uint64_t deletes;            /* DeleteRecords, acknowledged. */
-    uint64_t places;             /* Offsets by time, by place, by epoch, that were asked for, */
-    uint64_t places_exact;       /* and those to which there was one right answer. */
-    uint64_t made;               /* Topics of one name, one after the other. */
-    uint64_t kept;               /* Records written to topics with a rule of what stays, */
-    uint64_t gone;               /* and those that were gone by the rule. */
-    uint64_t tales;              /* Groups that were described as their members see them, */
-    uint64_t tales_compared;     /* and those that were held against the tale before a crash. */
     struct population_told population;
     uint32_t faults[RUN_FAULTS]; /* That struck. */
     uint64_t counts[COUNTS];     /* Of the cluster world. */
@@ -72,9 +61,12 @@ struct run_options {
     bool lax;        /* The node keeps less than it is held to, so that violations must be found. */
     /* Features of the cluster world that are forced on and off; see features_draw(). Borrowed. */
     const char *with, *without;
+    /* For scenarios. */
+    bool no_clients;                 /* The scenario adds its own topics and clients. */
+    uint32_t disk_stall_per_million; /* 0: the seed chooses. */
 };
 
 void run_print_event(const struct sim_trace *trace);
 
-/* Run one seed of RUN_CLIENTS or RUN_CONTROLLER. */
+/* Run one seed of RUN_CONTROLLER. */
 void run_seed(const struct run_options *options, struct run_result *result);

@@ -1,7 +1,7 @@
 /* run_test.c - a few seeds of each world in one process: what a build with sanitizers sees of them.
  *
  * Many more are run by test/sim/run-test, without. */
-#include "sim/run.h"
+#include "sim/cluster/world.h"
 
 #include "core/core_test.h"
 
@@ -12,7 +12,7 @@ static void seeds_pass(enum run_world world)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct run_options options = {.seed = seed, .world = world};
         struct run_result result;
-        run_seed(&options, &result);
+        (world == RUN_CONTROLLER ? run_seed : world_run)(&options, &result);
         if (result.violation[0] != '\0')
             fail_msg("seed %llu: %s", (unsigned long long)seed, result.violation);
         assert_true(result.events > 1000);
@@ -22,7 +22,7 @@ static void seeds_pass(enum run_world world)
 static void test_clients(void **state)
 {
     (void)state;
-    seeds_pass(RUN_CLIENTS);
+    seeds_pass(RUN_SINGLE);
 }
 
 static void test_controller(void **state)

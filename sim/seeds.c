@@ -26,8 +26,7 @@
 
 struct totals {
     uint32_t passed, failed;
-    uint64_t events, acknowledged, read, commits, removals, held_ms, deletes, made, kept, gone,
-        places, places_exact, tales, tales_compared;
+    uint64_t events;
     int64_t simulated_us, used_us; /* The second: of the cores. */
     struct population_told population;
     uint64_t faults[RUN_FAULTS], counts[COUNTS];
@@ -64,7 +63,7 @@ static int64_t clock_us(void)
 static void seed_compute(const struct run_options *options, bool twice, struct run_result *result)
 {
     void (*run)(const struct run_options *, struct run_result *) =
-        options->world == RUN_CLUSTER ? world_run : run_seed;
+        options->world == RUN_CONTROLLER ? run_seed : world_run;
     run(options, result);
     if (!twice || result->violation[0] != '\0') return;
     struct run_options quiet = *options;
@@ -143,19 +142,6 @@ static void totals_add(struct totals *totals, const struct run_result *result)
     totals->passed += fine;
     totals->failed += !fine;
     totals->events += result->events;
-    totals->acknowledged += result->acknowledged;
-    totals->read += result->read;
-    totals->commits += result->commits;
-    totals->removals += result->removals;
-    totals->held_ms += result->held_ms;
-    totals->deletes += result->deletes;
-    totals->places += result->places;
-    totals->places_exact += result->places_exact;
-    totals->made += result->made;
-    totals->kept += result->kept;
-    totals->gone += result->gone;
-    totals->tales += result->tales;
-    totals->tales_compared += result->tales_compared;
     totals->simulated_us += result->simulated_us;
     count_population(&totals->population, &result->population);
     for (uint32_t i = 0; i < RUN_FAULTS; i++)
@@ -166,7 +152,7 @@ static void totals_add(struct totals *totals, const struct run_result *result)
 
 static void seed_tell(const struct seed *seed)
 {
-    static const char *const worlds[] = {"", " --world=controller", " --world=cluster"};
+    static const char *const worlds[] = {" --world=cluster", "", " --world=controller"};
     const struct run_options *options = &seed->options;
     const struct run_result *result = &seed->result;
     unsigned long long number = options->seed;
@@ -183,23 +169,6 @@ static void seed_tell(const struct seed *seed)
     printf("%s\"\n", options->lax ? " --lax" : "");
 }
 
-static void print_clients(const struct totals *totals)
-{
-    printf(
-        "%llu records acknowledged, %llu read; %llu commits of offsets; %llu members removed, members "
-        "held for %llu s by their quota; %llu deletions; %llu offsets by time, place or epoch, %llu of "
-        "them with one right answer; %llu of %llu records gone by retention or "
-        "compaction; %llu topics made, deleted and made again; %llu "
-        "groups as their members see them, %llu as before a restart\n",
-        (unsigned long long)totals->acknowledged, (unsigned long long)totals->read,
-        (unsigned long long)totals->commits, (unsigned long long)totals->removals,
-        (unsigned long long)totals->held_ms / 1000, (unsigned long long)totals->deletes,
-        (unsigned long long)totals->places, (unsigned long long)totals->places_exact,
-        (unsigned long long)totals->gone, (unsigned long long)totals->kept,
-        (unsigned long long)totals->made, (unsigned long long)totals->tales,
-        (unsigned long long)totals->tales_compared);
-}
-
 static void print_population(const struct population_told *told)
 {
     printf(
@@ -214,12 +183,9 @@ static void print_population(const struct population_told *told)
         (unsigned long long)told->comparisons);
 }
 
-static void print_single_node(const struct totals *totals)
+static void print_controller(const struct totals *totals)
 {
-    if (totals->population.registrations > 0)
-        print_population(&totals->population);
-    else
-        print_clients(totals);
+    print_population(&totals->population);
     printf("faults:");
     for (uint32_t i = 0; i < RUN_FAULTS; i++)
         printf("%s %s %llu", i > 0 ? "," : "", run_fault_name((enum run_fault)i),
@@ -244,10 +210,10 @@ static void print_totals(const struct seeds *seeds, int64_t took_us)
            "core; %.0f s simulated\n",
            count, seconds, seeds->jobs, count > 0 ? used * 1000 / count : 0,
            (double)totals->events / used, (double)totals->simulated_us / 1e6);
-    if (seeds->options.world == RUN_CLUSTER)
-        print_cluster(totals);
+    if (seeds->options.world == RUN_CONTROLLER)
+        print_controller(totals);
     else
-        print_single_node(totals);
+        print_cluster(totals);
     printf("; violations %u\n%u passed, %u failed\n", totals->failed, totals->passed,
            totals->failed);
 }
@@ -324,9 +290,9 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
         seeds->twice = true;
     else if (strcmp(flag, "--shards=1") == 0 || strcmp(flag, "--shards=3") == 0)
         seeds->options.shards = (uint32_t)(flag[9] - '0');
-    else if (strncmp(flag, "--with=", 7) == 0 && features_valid(flag + 7))
+    else if (strncmp(flag, "--with=", 7) == 0 && features_valid(flag + 7, false))
         seeds->options.with = flag + 7;
-    else if (strncmp(flag, "--without=", 10) == 0 && features_valid(flag + 10))
+    else if (strncmp(flag, "--without=", 10) == 0 && features_valid(flag + 10, false))
         seeds->options.without = flag + 10;
     else if (strncmp(flag, "--jobs=", 7) == 0)
         seeds->jobs = (uint32_t)strtoul(flag + 7, &end, 10);
@@ -339,7 +305,7 @@ static void print_usage(void)
 {
     fputs("usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
           "[--shards=1|3] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N] "
-          "[--stop]\nfeatures of the cluster world:",
+          "[--stop]\nfeatures:",
           stderr);
     for (uint32_t i = 0; i < FEATURES; i++)
         fprintf(stderr, " %s", features_name(i));
@@ -353,6 +319,7 @@ int main(int argc, char **argv)
     uint32_t count = 0;
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     seeds.jobs = cores < 1 ? 1 : (uint32_t)cores;
+    seeds.options.world = RUN_SINGLE;
     for (int i = 1; i < argc; i++) {
         char *end = argv[i];
         if (seeds_flag(&seeds, argv[i])) continue;
@@ -361,6 +328,11 @@ int main(int argc, char **argv)
     }
     if (count > 2) {
         print_usage();
+        return 2;
+    }
+    if (!features_valid(seeds.options.with, seeds.options.world == RUN_SINGLE)) {
+        fprintf(stderr, "seeds: a feature in --with=%s needs --world=cluster\n",
+                seeds.options.with);
         return 2;
     }
     seeds.first = numbers[0];

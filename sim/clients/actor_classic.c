@@ -305,6 +305,7 @@ static void on_heartbeat(struct member *member,
                          const struct heartbeat_response *in)
 {
     member_note(member, call, in->error_code);
+    member->actor.world->counts[COUNT_MEMBER_THROTTLES] += in->throttle_time_ms > 0;
     if (call->zombie) on_zombie_heartbeat(member, call, in->error_code);
     if (call->zombie || member->state != MEMBER_IN || member->seat->epoch != call->epoch) return;
     if (in->error_code != KAFKA_NONE) {

@@ -200,6 +200,7 @@ static void on_response(struct member *member, const struct member_call *call, c
 {
     const struct consumer_group_heartbeat_response *in = response;
     member_note(member, call, in->error_code);
+    member->actor.world->counts[COUNT_MEMBER_THROTTLES] += in->throttle_time_ms > 0;
     if (call->zombie && in->error_code == KAFKA_NONE && !member->membership->mixed)
         history_violation(&member->actor.world->history,
                           "I15: %s: %s was removed, and its heartbeat is accepted",

@@ -184,6 +184,7 @@ struct group *actor_describer_add(struct world *world, uint32_t number)
                                            audit};
     struct describer *self = actor_new(world, &kind);
     struct group *group = &self->group;
+    self->actor.strict = true;
     group->world = world;
     group->membership.history = group->commits.history = &world->history;
     group->membership.slack_us = world->network_stalls ? MEMBERSHIP_SLACK_US : MEMBERSHIP_QUICK_US;

@@ -397,7 +397,7 @@ struct member *member_add(struct group *group, const struct member_protocol *pro
     actor->finished = actor->background = true;
     actor->timeout_ms = MIN(12 * unit_ms, WIRE_LINK_SILENCE_MS);
     actor->client_id = GROUP_CLIENT_ID;
-    actor->pipelines = true;
+    actor->pipelines = actor->strict = true;
     actor->disconnected = on_disconnect;
     return member;
 }

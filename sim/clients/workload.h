@@ -1,4 +1,4 @@
-/* workload.h - chooses the transaction version and the groups of a seed. */
+/* workload.h - chooses the data topics of a seed and their clients. */
 #pragma once
 
 #include "sim/cluster/world.h"

@@ -23,9 +23,10 @@ void *actor_new(struct world *world, const struct actor_kind *kind)
     actor->node_id = world_any_broker(world, &actor->chance);
     (void)snprintf(actor->name, sizeof(actor->name), "%s%u", kind->name, world->actor_count);
     actor->client_id = actor->name;
-    actor->timeout_ms = ACTOR_TIMEOUT_MS + 100;
+    actor->timeout_ms = world_is_single(world) ? WIRE_LINK_SILENCE_MS : ACTOR_TIMEOUT_MS + 100;
     world->actors[world->actor_count++] = actor;
     actor_pause(actor, BACKOFF_MAX_MS);
+    io_wake(world->client_io);
     return actor;
 }
 
@@ -42,6 +43,11 @@ static struct wire_link *current_link(struct actor *actor)
 void actor_disconnect(struct actor *actor)
 {
     wire_link_drop(current_link(actor));
+}
+
+bool actor_troubled(struct actor *actor)
+{
+    return current_link(actor)->troubled;
 }
 
 struct arena *actor_arena(struct actor *actor)
@@ -63,6 +69,15 @@ static void forget_node(struct actor *actor, int32_t node_id)
         if (actor->coordinators[i] == node_id) actor->coordinators[i] = 0;
 }
 
+static bool is_expected(struct actor *actor, int16_t error)
+{
+    const struct world *world = actor->world;
+    if (actor->strict && world_is_single(world) && !actor_troubled(actor))
+        return history_error_is_transient(error) || error == KAFKA_FENCED_LEADER_EPOCH;
+    return kafka_errors[error + 1].retriable ||
+           (error == KAFKA_UNKNOWN_SERVER_ERROR && world->history.troubles > 0);
+}
+
 bool actor_succeeded(struct actor *actor, int16_t error)
 {
     struct world *world = actor->world;
@@ -72,8 +87,7 @@ bool actor_succeeded(struct actor *actor, int16_t error)
     }
     world_trace(world, "%s: %s from node%d", actor->name, kafka_error_name(error), actor->node_id);
     assert(kafka_errors[error + 1].code == error);
-    bool excused = error == KAFKA_UNKNOWN_SERVER_ERROR && world->history.troubles > 0;
-    if (!kafka_errors[error + 1].retriable && !excused)
+    if (!is_expected(actor, error))
         history_violation(&world->history, "I24: %s: %s from node%d for a valid request",
                           actor->name, kafka_error_name(error), actor->node_id);
     actor->last_error = error;
@@ -87,14 +101,15 @@ static void learn_topic(struct actor *actor,
                         uint32_t number,
                         const struct metadata_response_metadata_response_topic *topic)
 {
-    if (number == WORLD_DATA_TOPIC)
+    if (world_is_data_topic(actor->world, number))
         history_topic(&actor->world->history, number, topic->topic_id, topic->partitions.count);
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const struct metadata_response_metadata_response_partition *partition =
             &topic->partitions.items[i];
         struct actor_route *route =
             &actor->routes[number * HISTORY_PARTITIONS_MAX + (uint32_t)partition->partition_index];
-        if (partition->leader_epoch >= route->epoch || number == WORLD_SCRATCH_TOPIC)
+        if (partition->leader_epoch >= route->epoch || number == WORLD_SCRATCH_TOPIC ||
+            number == WORLD_RECREATED_TOPIC)
             *route = (struct actor_route){partition->leader_id, partition->leader_epoch};
     }
 }
@@ -123,7 +138,7 @@ static void on_response(struct wire_link *link, const struct wire_link_wait *wai
     struct actor *actor = container_of(link, struct actor_link, wire)->actor;
     actor->in_flight--;
     actor->deadline_ms = actor_now_ms(actor) + actor->timeout_ms;
-    if (wait->api == API_METADATA)
+    if (wait->api == API_METADATA && actor->routing)
         on_metadata(actor, response);
     else if (wait->api == API_FIND_COORDINATOR)
         on_coordinator(actor, response);
@@ -168,6 +183,7 @@ void actor_send(struct actor *actor,
     link->wire.again_ms = 0;
     if (link->wire.stream == NULL) wire_link_turn(&link->wire);
     actor->node_id = node_id;
+    actor->routing = false;
     if (actor->in_flight++ == 0) actor->deadline_ms = actor_now_ms(actor) + actor->timeout_ms;
     world_trace(world, "%s: %s to node%d", actor->name, wire_api(api)->name, node_id);
     wire_link_send(&link->wire, api, version, request);
@@ -181,6 +197,7 @@ int32_t actor_leader(struct actor *actor, uint32_t log)
     struct metadata_request request = {.topics.items = &topic, .topics.count = 1};
     actor->wanted_log = log;
     actor_send(actor, world_any_broker(actor->world, &actor->chance), API_METADATA, 12, &request);
+    actor->routing = true;
     return 0;
 }
 
@@ -222,6 +239,7 @@ static void note_troubles(struct world *world)
     bool ended = history->trouble_us == INT64_MAX || history->troubles != world->troubles_noted;
     if (troubled || ended) history->trouble_us = troubled ? INT64_MAX : sim_now_us(world->sim);
     if (!troubled && ended) history->troubles++;
+    if (history->troubles != world->troubles_noted) history_power_cut(history); /* Of acks=1. */
     world->troubles_noted = history->troubles;
 }
 

@@ -48,12 +48,14 @@ struct actor {
     int32_t coordinators[ACTOR_COORDINATORS];
     enum actor_coordinator finding;
     uint32_t wanted_log;
+    bool routing;        /* The Metadata request in flight is a lookup of that log. */
     uint32_t in_flight;  /* Requests, lookups included. */
     uint32_t unanswered; /* Requests whose connection was lost. They may still take effect. */
 
     /* A kind may change these after actor_new(). */
     const char *client_id; /* Borrowed. */
     uint32_t timeout_ms;   /* After it, a request's connection is closed. */
+    bool strict;           /* With one node, only errors that mean "not available" are retried. */
     bool background;       /* It goes on although it has finished. */
     bool pipelines;        /* `step` is also called while requests are in flight. */
     void (*disconnected)(struct actor *actor); /* Optional. Nothing is in flight any more. */
@@ -84,6 +86,9 @@ void actor_pause(struct actor *actor, uint32_t max_ms);
 /* Close the connection of the last request, and give up the requests in flight. */
 void actor_disconnect(struct actor *actor);
 
+/* Whether a disk or memory fault overlapped the request of the current response. */
+bool actor_troubled(struct actor *actor);
+
 /* Holds the current response, and is reset before the next one. */
 struct arena *actor_arena(struct actor *actor);
 
@@ -112,7 +117,12 @@ void actor_free_all(struct world *world);
 void actor_admin_add(struct world *world);
 void actor_storage_add(struct world *world);
 void actor_voters_add(struct world *world);
-void actor_producer_add(struct world *world, bool idempotent);
+enum actor_producer { ACTOR_IDEMPOTENT, ACTOR_ACKS_ALL, ACTOR_ACKS_1 };
+void actor_producer_add(struct world *world, enum actor_producer type);
+void actor_lister_add(struct world *world);
+void actor_recreator_add(struct world *world);
+/* `request_percentage` is the quota of group members; 0: none. */
+void actor_catalog_add(struct world *world, double request_percentage);
 void actor_reader_add(struct world *world, bool read_committed);
 void actor_committer_add(struct world *world);
 void actor_sharer_add(struct world *world); /* Two members of a share group. */

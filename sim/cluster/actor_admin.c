@@ -19,7 +19,8 @@
 
 struct admin {
     struct actor actor;
-    uint32_t created; /* Topics that exist. */
+    uint32_t created;       /* Topics that exist. */
+    uint32_t log, restarts; /* Of the DeleteRecords in flight; of the history when it was sent. */
 };
 
 static void send_to_any(struct actor *actor, int16_t api, int16_t version, const void *request)
@@ -116,20 +117,25 @@ static void elect_leaders(struct actor *actor)
 
 static void delete_records(struct actor *actor)
 {
-    uint32_t log = chance_below(&actor->chance, world_data_partitions(actor->world));
+    struct admin *admin = container_of(actor, struct admin, actor);
+    uint32_t log = admin->log = world_any_log(actor->world, &actor->chance);
     int32_t leader = actor_leader(actor, log);
     if (leader == 0) return;
     int64_t offset = ledger_deletable(inspect_ledger(actor->world, log));
     offset -= chance_below(&actor->chance, 4); /* Also inside a batch. */
+    /* Without followers, nobody has to rebuild the producers' state from the remaining records. */
+    if (world_is_single(actor->world))
+        offset = chance_below(&actor->chance, (uint32_t)inspect_ledger(actor->world, log)->end + 1);
     if (offset <= 0) return;
+    admin->restarts = actor->world->history.restarts;
     struct delete_records_request_delete_records_partition partition = {
-        .partition_index = (int32_t)log, .offset = offset};
+        .partition_index = (int32_t)(log % HISTORY_PARTITIONS_MAX), .offset = offset};
     struct delete_records_request_delete_records_topic topic = {
-        .name = calls_data_topic(actor), .partitions.items = &partition, .partitions.count = 1};
+        .name = calls_topic_of(actor, log), .partitions.items = &partition, .partitions.count = 1};
     struct delete_records_request request = {
         .topics.items = &topic, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
     history_delete_asked(&actor->world->history, log, offset);
-    actor_send(actor, leader, API_DELETE_RECORDS, 2, &request);
+    actor_send(actor, leader, API_DELETE_RECORDS, actor_version(actor, 1, 2), &request);
 }
 
 static void step(struct actor *actor)
@@ -159,11 +165,7 @@ static void step(struct actor *actor)
 
 static void on_create(struct admin *admin, const struct create_topics_response *in)
 {
-    int16_t error = in->topics.items[0].error_code;
-    if (error == KAFKA_INVALID_REPLICATION_FACTOR) /* Not all brokers have registered yet. */
-        actor_pause(&admin->actor, 100);
-    else if (error == KAFKA_TOPIC_ALREADY_EXISTS || actor_succeeded(&admin->actor, error))
-        admin->created++;
+    admin->created += calls_created(&admin->actor, in);
 }
 
 static void on_reassign(struct actor *actor,
@@ -194,11 +196,16 @@ static void on_elect(struct actor *actor, const struct elect_leaders_response *i
     }
 }
 
-static void on_delete_records(struct actor *actor, const struct delete_records_response *in)
+static void on_delete_records(struct admin *admin, const struct delete_records_response *in)
 {
-    int16_t error = in->topics.items[0].partitions.items[0].error_code;
-    if (error != KAFKA_OFFSET_OUT_OF_RANGE) /* A new leader's high watermark may be behind. */
-        actor->world->counts[COUNT_RECORD_DELETIONS] += actor_succeeded(actor, error);
+    struct world *world = admin->actor.world;
+    const struct delete_records_response_delete_records_partition_result *result =
+        in->topics.items[0].partitions.items;
+    /* A new leader's high watermark may be behind. */
+    if (result->error_code == KAFKA_OFFSET_OUT_OF_RANGE && !world_is_single(world)) return;
+    if (!actor_succeeded(&admin->actor, result->error_code)) return;
+    history_log_start(&world->history, admin->log, result->low_watermark, admin->restarts);
+    world->counts[COUNT_RECORD_DELETIONS]++;
 }
 
 static void on_delete_topic(struct admin *admin, const struct delete_topics_response *in)
@@ -216,7 +223,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     case API_ALTER_PARTITION_REASSIGNMENTS: on_reassign(actor, response); break;
     case API_INCREMENTAL_ALTER_CONFIGS: on_throttle(actor, response); break;
     case API_ELECT_LEADERS: on_elect(actor, response); break;
-    case API_DELETE_RECORDS: on_delete_records(actor, response); break;
+    case API_DELETE_RECORDS: on_delete_records(admin, response); break;
     default: on_delete_topic(admin, response); break;
     }
 }

@@ -1,5 +1,6 @@
-/* actor_reader.c - a consumer of every data partition, from leaders and followers. What it receives
- * goes to the ledger. With read_committed it filters aborted transactions as Kafka's clients do. */
+/* actor_reader.c - a consumer of every data partition, from leaders and followers, with or without
+ * fetch sessions. What it receives goes to the ledger. With read_committed it filters aborted
+ * transactions as Kafka's clients do. In an audit it reads everything again. */
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "gen/list_offsets_request.h"
@@ -7,65 +8,122 @@
 #include "sim/cluster/calls.h"
 #include "sim/cluster/inspect.h"
 
+struct session {
+    int32_t id, epoch;
+    bool has[HISTORY_LOGS_MAX];
+    int64_t offsets[HISTORY_LOGS_MAX];
+};
+
 struct consumer {
     struct actor actor;
-    bool read_committed, auditing, from_follower;
-    uint32_t log; /* Of the request in flight. */
-    int64_t positions[HISTORY_PARTITIONS_MAX];
-    int64_t latest[HISTORY_PARTITIONS_MAX]; /* According to ListOffsets. */
+    int16_t version; /* Of Fetch. */
+    bool read_committed, uses_sessions, auditing;
+    struct session sessions[WORLD_SERVERS_MAX];
+    int64_t positions[HISTORY_LOGS_MAX];
+    int64_t latest[HISTORY_LOGS_MAX]; /* According to ListOffsets. */
+
+    /* When the request in flight was sent. */
+    uint32_t log, restarts;
+    bool leads[HISTORY_LOGS_MAX]; /* The node was the newest leader. */
+    int64_t committed[HISTORY_LOGS_MAX];
 };
+
+static struct session *current_session(struct consumer *consumer)
+{
+    return &consumer->sessions[consumer->actor.node_id - 1];
+}
+
+static void note_request(struct consumer *consumer, int32_t node_id)
+{
+    struct world *world = consumer->actor.world;
+    consumer->restarts = world->history.restarts;
+    for (uint32_t log = 0; log < HISTORY_LOGS_MAX; log++) {
+        consumer->leads[log] = world_is_data_log(world, log) && calls_leads(world, log, node_id);
+        consumer->committed[log] = world->history.logs[log].high_watermark;
+    }
+}
+
+/* The partitions of this leader, and those of the session; without the ones that it has already. */
+static void add_partitions(struct consumer *consumer,
+                           struct session *session,
+                           uint32_t number,
+                           struct fetch_request_fetch_topic *topic)
+{
+    struct actor *actor = &consumer->actor;
+    for (int32_t p = 0; p < actor->world->history.topics[number].partitions; p++) {
+        uint32_t log = history_log_of(number, p);
+        if (session->has[log] ? session->offsets[log] == consumer->positions[log]
+                              : actor->routes[log].leader != actor->routes[consumer->log].leader)
+            continue;
+        struct fetch_request_fetch_partition *partition =
+            &topic->partitions.items[topic->partitions.count++];
+        wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, partition);
+        partition->partition = p;
+        if (consumer->version >= 9) partition->current_leader_epoch = actor->routes[log].epoch;
+        partition->fetch_offset = session->offsets[log] = consumer->positions[log];
+        partition->partition_max_bytes = 500 + (int32_t)chance_below(&actor->chance, 20000);
+        session->has[log] = consumer->uses_sessions;
+    }
+}
 
 static void send_fetch(struct consumer *consumer, int32_t leader)
 {
     struct actor *actor = &consumer->actor;
+    struct world *world = actor->world;
     struct chance *chance = &actor->chance;
-    struct fetch_request_fetch_partition partition;
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &partition);
-    partition.partition = (int32_t)consumer->log;
-    partition.current_leader_epoch = actor->routes[consumer->log].epoch;
-    partition.fetch_offset = consumer->positions[consumer->log];
-    partition.partition_max_bytes = 500 + (int32_t)chance_below(chance, 20000);
-    struct fetch_request_fetch_topic topic = {.topic = calls_data_topic(actor),
-                                              .topic_id =
-                                                  actor->world->history.topics[WORLD_DATA_TOPIC].id,
-                                              .partitions.items = &partition,
-                                              .partitions.count = 1};
+    bool anywhere = consumer->version >= 11 && chance_percent(chance, 25);
+    int32_t node_id = anywhere ? world_any_broker(world, chance) : leader;
+    struct session *session = &consumer->sessions[node_id - 1];
+    struct fetch_request_fetch_topic topics[HISTORY_TOPICS_MAX];
+    struct fetch_request_fetch_partition partitions[HISTORY_TOPICS_MAX][HISTORY_PARTITIONS_MAX];
     struct fetch_request request;
     wire_defaults(&wire_fetch_request, &request);
-    request.max_wait_ms = (int32_t)chance_below(chance, 300);
-    request.min_bytes = 1;
-    request.isolation_level = consumer->read_committed ? 1 : 0;
-    request.topics.items = &topic;
-    request.topics.count = 1;
-    int32_t node_id = chance_percent(chance, 25) ? world_any_broker(actor->world, chance) : leader;
-    consumer->from_follower = node_id != leader;
-    actor_send(actor, node_id, API_FETCH, (int16_t)(11 + chance_below(chance, 8)), &request);
+    request.max_wait_ms = consumer->auditing ? 10 : (int32_t)chance_below(chance, 300);
+    request.min_bytes = chance_percent(chance, 30) ? 400 : 1;
+    request.max_bytes = 2000 + (int32_t)chance_below(chance, 60000);
+    request.isolation_level = (int8_t)(consumer->read_committed ? 1 : 0);
+    request.session_id = session->id;
+    request.session_epoch = consumer->uses_sessions ? session->epoch : -1;
+    request.topics.items = topics;
+    for (uint32_t t = 0; t < HISTORY_TOPICS_MAX; t++) {
+        struct fetch_request_fetch_topic topic = {.topic =
+                                                      view_of_string(world->history.topics[t].name),
+                                                  .topic_id = world->history.topics[t].id,
+                                                  .partitions.items = partitions[t]};
+        if (world_is_data_topic(world, t)) add_partitions(consumer, session, t, &topic);
+        if (topic.partitions.count > 0) topics[request.topics.count++] = topic;
+    }
+    note_request(consumer, node_id);
+    actor_send(actor, node_id, API_FETCH, consumer->version, &request);
 }
 
 static void send_list_offsets(struct consumer *consumer, int32_t leader)
 {
+    struct actor *actor = &consumer->actor;
     struct list_offsets_request_list_offsets_partition partition = {
-        .partition_index = (int32_t)consumer->log,
-        .current_leader_epoch = consumer->actor.routes[consumer->log].epoch,
+        .partition_index = (int32_t)(consumer->log % HISTORY_PARTITIONS_MAX),
+        .current_leader_epoch = actor->routes[consumer->log].epoch,
         .timestamp = -1};
-    struct list_offsets_request_list_offsets_topic topic = {.name =
-                                                                calls_data_topic(&consumer->actor),
-                                                            .partitions.items = &partition,
-                                                            .partitions.count = 1};
+    struct list_offsets_request_list_offsets_topic topic = {
+        .name = calls_topic_of(actor, consumer->log),
+        .partitions.items = &partition,
+        .partitions.count = 1};
     struct list_offsets_request request = {
         .replica_id = -1, .topics.items = &topic, .topics.count = 1};
-    actor_send(&consumer->actor, leader, API_LIST_OFFSETS, 7, &request);
+    note_request(consumer, leader);
+    actor_send(actor, leader, API_LIST_OFFSETS, 7, &request);
 }
 
 static bool choose_partition(struct consumer *consumer)
 {
     struct world *world = consumer->actor.world;
     if (!consumer->auditing) {
-        consumer->log = chance_below(&consumer->actor.chance, world_data_partitions(world));
+        consumer->log = world_any_log(world, &consumer->actor.chance);
         return world->storm;
     }
-    for (consumer->log = 0; consumer->log < world_data_partitions(world); consumer->log++)
-        if (consumer->positions[consumer->log] < inspect_ledger(world, consumer->log)->end)
+    for (consumer->log = 0; consumer->log < HISTORY_LOGS_MAX; consumer->log++)
+        if (world_is_data_log(world, consumer->log) &&
+            consumer->positions[consumer->log] < inspect_ledger(world, consumer->log)->end)
             return true;
     return false;
 }
@@ -82,7 +140,10 @@ static void step(struct actor *actor)
         send_fetch(consumer, leader);
 }
 
+/* ---- responses ------------------------------------------------------------------------------- */
+
 static void deliver(struct consumer *consumer,
+                    uint32_t log,
                     const struct fetch_response_partition_data *data,
                     const struct batch_header *header,
                     struct view batch)
@@ -99,15 +160,17 @@ static void deliver(struct consumer *consumer,
     world->counts[COUNT_ABORTED_SKIPPED] += aborted;
     if (aborted) return;
     world->counts[COUNT_READ] += (uint64_t)header->record_count;
-    if (consumer->from_follower)
+    if (!ledger_is_leader(inspect_ledger(world, log), consumer->actor.node_id))
         world->counts[COUNT_FOLLOWER_READ] += (uint64_t)header->record_count;
 }
 
-static void consume(struct consumer *consumer, const struct fetch_response_partition_data *data)
+static void consume(struct consumer *consumer,
+                    uint32_t log,
+                    const struct fetch_response_partition_data *data)
 {
     struct world *world = consumer->actor.world;
-    struct ledger *ledger = inspect_ledger(world, consumer->log);
-    int64_t *position = &consumer->positions[consumer->log];
+    struct ledger *ledger = inspect_ledger(world, log);
+    int64_t *position = &consumer->positions[log];
     int64_t limit = consumer->read_committed ? data->last_stable_offset : data->high_watermark;
     struct batch_scan scan = batch_scan_of(data->records);
     struct batch_header header;
@@ -121,27 +184,74 @@ static void consume(struct consumer *consumer, const struct fetch_response_parti
                               (long long)limit);
         ledger_batch(ledger, consumer->actor.name, &header, batch);
         if (history_violated(&world->history)) return;
-        if ((header.attributes & BATCH_CONTROL) == 0) deliver(consumer, data, &header, batch);
+        if ((header.attributes & BATCH_CONTROL) == 0) deliver(consumer, log, data, &header, batch);
         *position = batch_last_offset(&header) + 1;
     }
+    if (scan.fault != RECORD_OK)
+        history_violation(&world->history, "I4: %s: Fetch returns an invalid batch", ledger->name);
+}
+
+static void check_not_below(struct consumer *consumer, uint32_t log, int64_t offset, int64_t floor)
+{
+    if (offset < floor)
+        history_violation(&consumer->actor.world->history,
+                          "I3: log %u: the high watermark fell from %lld to %lld", log,
+                          (long long)floor, (long long)offset);
+}
+
+/* Returns the partition's error. */
+static int16_t on_partition(struct consumer *consumer,
+                            uint32_t log,
+                            const struct fetch_response_partition_data *data)
+{
+    struct world *world = consumer->actor.world;
+    int64_t deletable = world->history.logs[log].deletable;
+    int64_t *position = &consumer->positions[log];
+    bool single = world_is_single(world);
+    /* The position may come from a deletion that a follower or a deposed leader has not reached. */
+    if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE &&
+        (!consumer->leads[log] || *position < deletable + !single)) {
+        *position = MAX(*position, deletable);
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (data->error_code != KAFKA_NONE) return data->error_code;
+    /* A new leader's high watermark may be behind its predecessor's. */
+    if (single) check_not_below(consumer, log, data->high_watermark, consumer->committed[log]);
+    if (data->log_start_offset >= 0)
+        history_log_start(&world->history, log, data->log_start_offset, consumer->restarts);
+    consume(consumer, log, data);
+    return KAFKA_NONE;
+}
+
+/* The next request to this node begins a session, and closes the old one. */
+static void reset_session(struct actor *actor)
+{
+    struct session *session = current_session(container_of(actor, struct consumer, actor));
+    *session = (struct session){.id = session->id};
 }
 
 static void on_fetch(struct consumer *consumer, const struct fetch_response *in)
 {
     struct actor *actor = &consumer->actor;
-    if (!actor_succeeded(actor, in->error_code)) return;
-    assert(in->responses.count == 1 && in->responses.items[0].partitions.count == 1);
-    const struct fetch_response_partition_data *data = in->responses.items[0].partitions.items;
-    int64_t deletable = actor->world->history.logs[consumer->log].deletable;
-    int64_t *position = &consumer->positions[consumer->log];
-    /* The position may come from a deletion that a follower or a deposed leader has not reached. */
-    if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE &&
-        (consumer->from_follower || *position <= deletable)) {
-        *position = MAX(*position, deletable);
-        (void)actor_succeeded(actor, KAFKA_OFFSET_NOT_AVAILABLE);
-    } else if (actor_succeeded(actor, data->error_code)) {
-        consume(consumer, data);
+    struct session *session = current_session(consumer);
+    int16_t error = in->error_code;
+    for (int32_t t = 0; t < in->responses.count; t++) {
+        const struct fetch_response_fetchable_topic_response *topic = &in->responses.items[t];
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            const struct fetch_response_partition_data *data = &topic->partitions.items[p];
+            int32_t log = history_find_log(&actor->world->history, topic->topic, topic->topic_id,
+                                           data->partition_index);
+            int16_t own = log < 0 ? KAFKA_NONE : on_partition(consumer, (uint32_t)log, data);
+            if (own != KAFKA_NONE) (void)actor_succeeded(actor, error = own);
+        }
     }
+    if (in->error_code != KAFKA_FETCH_SESSION_ID_NOT_FOUND &&
+        in->error_code != KAFKA_INVALID_FETCH_SESSION_EPOCH && error == in->error_code)
+        (void)actor_succeeded(actor, error);
+    actor->world->counts[COUNT_INCREMENTAL_FETCHES] += session->epoch > 0;
+    session->id = in->session_id;
+    session->epoch++;
+    if (error != KAFKA_NONE || in->session_id == 0) reset_session(actor);
 }
 
 static void on_list_offsets(struct consumer *consumer, const struct list_offsets_response *in)
@@ -149,13 +259,12 @@ static void on_list_offsets(struct consumer *consumer, const struct list_offsets
     assert(in->topics.count == 1 && in->topics.items[0].partitions.count == 1);
     const struct list_offsets_response_list_offsets_partition_response *result =
         in->topics.items[0].partitions.items;
-    int64_t *latest = &consumer->latest[consumer->log];
+    uint32_t log = consumer->log;
     if (!actor_succeeded(&consumer->actor, result->error_code)) return;
-    if (result->offset < *latest)
-        history_violation(&consumer->actor.world->history,
-                          "I3: log %u: the latest offset fell from %lld to %lld", consumer->log,
-                          (long long)*latest, (long long)result->offset);
-    *latest = result->offset;
+    check_not_below(consumer, log, result->offset, consumer->latest[log]);
+    if (consumer->leads[log])
+        check_not_below(consumer, log, result->offset, consumer->committed[log]);
+    consumer->latest[log] = result->offset;
 }
 
 static void on_response(struct actor *actor, int16_t api, const void *response)
@@ -172,8 +281,9 @@ static void audit(struct actor *actor)
 {
     struct consumer *consumer = container_of(actor, struct consumer, actor);
     consumer->auditing = true;
-    for (uint32_t log = 0; log < HISTORY_PARTITIONS_MAX; log++)
-        consumer->positions[log] = actor->world->history.logs[log].deletable;
+    for (uint32_t log = 0; log < HISTORY_LOGS_MAX; log++)
+        consumer->positions[log] =
+            world_is_single(actor->world) ? 0 : actor->world->history.logs[log].deletable;
 }
 
 void actor_reader_add(struct world *world, bool read_committed)
@@ -181,5 +291,10 @@ void actor_reader_add(struct world *world, bool read_committed)
     static const struct actor_kind kind = {"reader", sizeof(struct consumer), step, on_response,
                                            audit};
     struct consumer *consumer = actor_new(world, &kind);
+    struct actor *actor = &consumer->actor;
     consumer->read_committed = read_committed;
+    consumer->version = actor_version(actor, chance_percent(&actor->chance, 40) ? 4 : 11, 18);
+    consumer->uses_sessions = consumer->version >= 7 && chance_percent(&actor->chance, 60);
+    actor->strict = true;
+    actor->disconnected = reset_session;
 }

@@ -368,6 +368,9 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     struct transactor *self = container_of(actor, struct transactor, actor);
     if (self->replaying) {
         actor->world->counts[COUNT_TXN_REPLAYS]++;
+        /* A batch that arrives between the abort and its marker is appended. */
+        self->uncertain |= api == API_PRODUCE && self->state == BEGIN &&
+                           self->batch.sequence == self->sequences[self->batch.log];
         return;
     }
     switch (api) {

@@ -1,6 +1,7 @@
 /* calls.c - see calls.h. */
 #include "sim/cluster/calls.h"
 
+#include "gen/create_topics_request.h"
 #include "gen/offset_fetch_request.h"
 #include "gen/offset_fetch_response.h"
 #include "gen/produce_request.h"
@@ -34,10 +35,11 @@ static struct view build_records(struct sink *sink, const struct calls_batch *ba
     return records;
 }
 
-bool calls_produce(struct actor *actor, const struct calls_batch *batch)
+void calls_produce_to(struct actor *actor,
+                      const struct calls_batch *batch,
+                      int32_t node_id,
+                      int16_t version)
 {
-    int32_t leader = actor_leader(actor, batch->log);
-    if (leader == 0) return false;
     const struct history_topic *known =
         &actor->world->history.topics[batch->log / HISTORY_PARTITIONS_MAX];
     struct sink sink;
@@ -50,20 +52,27 @@ bool calls_produce(struct actor *actor, const struct calls_batch *batch)
                                                        .partition_data.items = &partition,
                                                        .partition_data.count = 1};
     struct produce_request request = {.transactional_id = VIEW_NULL,
-                                      .acks = batch->producer_id >= 0 ? -1 : 1,
+                                      .acks = batch->leader_only ? 1 : -1,
                                       .timeout_ms = ACTOR_TIMEOUT_MS,
                                       .topic_data.items = &topic,
                                       .topic_data.count = 1};
     if (batch->transactional_id != NULL)
         request.transactional_id = view_of_string(batch->transactional_id);
-    bool adds = batch->transactional_id != NULL && !batch->explicit_add;
-    int16_t newest = (int16_t)(batch->explicit_add ? 11 : 12 + known->known);
-    int16_t version = actor_version(actor, adds ? 12 : 3, newest);
     world_trace(actor->world, "%s: log %u, producer %lld, epoch %d, sequence %d, %u records",
                 actor->name, batch->log, (long long)batch->producer_id, batch->epoch,
                 batch->sequence, batch->count);
-    actor_send(actor, leader, API_PRODUCE, version, &request);
+    actor_send(actor, node_id, API_PRODUCE, version, &request);
     sink_free(&sink);
+}
+
+bool calls_produce(struct actor *actor, const struct calls_batch *batch)
+{
+    int32_t leader = actor_leader(actor, batch->log);
+    if (leader == 0) return false;
+    bool by_id = actor->world->history.topics[batch->log / HISTORY_PARTITIONS_MAX].known;
+    bool adds = batch->transactional_id != NULL && !batch->explicit_add;
+    int16_t newest = (int16_t)(batch->explicit_add ? 11 : 12 + by_id);
+    calls_produce_to(actor, batch, leader, actor_version(actor, adds ? 12 : 3, newest));
     return true;
 }
 
@@ -74,14 +83,23 @@ int16_t calls_produced(struct actor *actor, const struct calls_batch *batch, con
     assert(in->responses.count == 1 && in->responses.items[0].partition_responses.count == 1);
     const struct produce_response_partition_produce_response *result =
         in->responses.items[0].partition_responses.items;
-    if (result->error_code != KAFKA_NONE || batch->producer_id < 0) return result->error_code;
+    if (result->index != (int32_t)(batch->log % HISTORY_PARTITIONS_MAX))
+        history_violation(&world->history, "Produce returns another partition");
+    /* What a single node has acknowledged with acks=1 survives a kill, but no failure of its disk.
+     */
+    bool binding = !batch->leader_only || (world_is_single(world) && !actor_troubled(actor) &&
+                                           batch->power_cuts == world->history.power_cuts);
+    if (result->error_code != KAFKA_NONE || !binding || !world_is_data_log(world, batch->log))
+        return result->error_code;
     world_trace(world, "%s: acknowledged at offset %lld", actor->name,
                 (long long)result->base_offset);
     for (uint32_t i = 0; i < batch->count; i++) {
         struct history_value value = {batch->first.producer, batch->first.number + i};
-        history_claim(&world->history, batch->log, result->base_offset + i, value, HISTORY_FIRM);
+        history_claim(&world->history, batch->log, result->base_offset + i, value,
+                      batch->leader_only ? HISTORY_WEAK : HISTORY_FIRM);
     }
-    inspect_ledger(world, batch->log)->needed[batch->first.producer] = result->base_offset + 1;
+    if (batch->producer_id >= 0)
+        inspect_ledger(world, batch->log)->needed[batch->first.producer] = result->base_offset + 1;
     world->counts[COUNT_ACKNOWLEDGED] += batch->count;
     return KAFKA_NONE;
 }
@@ -127,4 +145,39 @@ int16_t calls_fetched_offset(const void *response, int64_t *offset)
     assert(in->topics.count == 1 && in->topics.items[0].partitions.count == 1);
     *offset = in->topics.items[0].partitions.items[0].committed_offset;
     return in->topics.items[0].partitions.items[0].error_code;
+}
+
+void calls_create_topic(struct actor *actor, uint32_t topic)
+{
+    struct world *world = actor->world;
+    struct create_topics_request_creatable_topic wanted = {
+        .name = view_of_string(world->history.topics[topic].name),
+        .num_partitions = world->history.topics[topic].partitions,
+        .replication_factor = world->replication_factor};
+    struct create_topics_request request = {
+        .topics.items = &wanted, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
+    actor_send(actor, world_any_broker(world, &actor->chance), API_CREATE_TOPICS, 7, &request);
+}
+
+bool calls_created(struct actor *actor, const struct create_topics_response *response)
+{
+    assert(response->topics.count == 1);
+    int16_t error = response->topics.items[0].error_code;
+    /* Not all brokers have registered yet. */
+    if (error == KAFKA_INVALID_REPLICATION_FACTOR && !world_is_single(actor->world))
+        error = KAFKA_NOT_ENOUGH_REPLICAS;
+    return error == KAFKA_TOPIC_ALREADY_EXISTS || actor_succeeded(actor, error);
+}
+
+bool calls_is_current(const struct world *world, int32_t node_id)
+{
+    return world_is_single(world) ||
+           inspect_has_applied(world, node_id, world->metadata.ledger.end);
+}
+
+bool calls_leads(struct world *world, uint32_t log, int32_t node_id)
+{
+    return world_is_single(world) || (world->history.topics[log / HISTORY_PARTITIONS_MAX].known &&
+                                      calls_is_current(world, node_id) &&
+                                      ledger_is_leader(inspect_ledger(world, log), node_id));
 }

@@ -8,9 +8,14 @@
 #define LONGEST_MS   1500U /* Of a fault: longer than every session and lag timeout. */
 #define LOSS_WAIT_US 2000000
 
+static uint32_t longest_ms(const struct world *world)
+{
+    return world_is_single(world) ? 2 * LONGEST_MS : LONGEST_MS;
+}
+
 static int64_t later_us(struct world *world)
 {
-    return sim_now_us(world->sim) + 1 + chance_below(&world->faults, LONGEST_MS * 1000);
+    return sim_now_us(world->sim) + 1 + chance_below(&world->faults, longest_ms(world) * 1000);
 }
 
 static void note(struct world *world, const struct server *server, enum count fault)
@@ -22,7 +27,11 @@ static void note(struct world *world, const struct server *server, enum count fa
 static enum sim_crash power_cut_kind(struct world *world)
 {
     if (world->unsynced) return SIM_CRASH_KILL;
-    return chance_percent(&world->faults, 50) ? SIM_CRASH_WORST : SIM_CRASH_RANDOM;
+    /* The audit after a power cut meets the worst outcome. */
+    if (!world->storm || chance_percent(&world->faults, 40)) return SIM_CRASH_WORST;
+    enum sim_crash kind =
+        SIM_CRASH_ALL + chance_below(&world->faults, SIM_CRASH_KINDS - SIM_CRASH_ALL);
+    return kind == SIM_CRASH_CHOSEN ? SIM_CRASH_RANDOM : kind;
 }
 
 void faults_blackout(struct world *world)
@@ -99,7 +108,7 @@ static void fail_disk(struct chance *chance, struct sim_node *machine)
     struct sim_fault fault = {.calls = calls[chance_below(chance, ARRAY_SIZE(calls))]};
     fault.kind = chance_percent(chance, 50) ? SIM_FAULT_ERROR : SIM_FAULT_TORN;
     fault.under = under[chance_below(chance, ARRAY_SIZE(under))];
-    fault.nth = 1 + chance_below(chance, 6);
+    fault.nth = 1 + chance_below(chance, chance_percent(chance, 70) ? 6 : 20);
     fault.for_good = chance_percent(chance, 50);
     sim_node_fault(machine, &fault);
 }
@@ -126,7 +135,8 @@ static void impair(struct world *world, struct server *server, enum count fault)
         server->needs_restart = true;
         fail_directory(world, server);
     } else if (fault == FAULT_DISK_FULL) {
-        sim_node_space(server->base.machine, 0);
+        sim_node_space(server->base.machine,
+                       chance_percent(chance, 60) ? 0 : 65536U << chance_below(chance, 2));
     } else {
         uint32_t nth = 1 + chance_below(chance, 200);
         sim_node_fail_memory(server->base.machine, nth, chance_percent(chance, 30));
@@ -142,16 +152,26 @@ static void slow_disk(struct world *world, struct server *server)
     fault.calls = calls[chance_below(&world->faults, ARRAY_SIZE(calls))];
     fault.under = under[chance_below(&world->faults, ARRAY_SIZE(under))];
     fault.for_good = chance_percent(&world->faults, 40);
-    fault.stall_ms = chance_below(&world->faults, fault.for_good ? 200 : LONGEST_MS);
+    fault.stall_ms = chance_below(&world->faults, fault.for_good ? 200 : longest_ms(world));
+    fault.nth = fault.for_good ? 1 : 1 + chance_below(&world->faults, 10);
     sim_node_fault(server->base.machine, &fault);
     if (fault.for_good) server->repair_us = later_us(world);
+}
+
+/* A single node's clock is wrong by up to half an hour: a leader rejects records an hour ahead. */
+static void jump_wall_clock(struct world *world, struct server *server, int64_t by_ms)
+{
+    if (world_is_single(world))
+        by_ms = (int64_t)chance_below(&world->faults, 3600000) - 1800000 - server->wall_error_ms;
+    server->wall_error_ms += by_ms;
+    sim_node_wall_jump(server->base.machine, by_ms);
 }
 
 /* Faults that leave the process running. False: there was nothing to break. */
 static bool disturb(struct world *world, struct server *server, enum count fault)
 {
     struct sim_node *machine = server->base.machine;
-    uint32_t duration_ms = chance_below(&world->faults, LONGEST_MS);
+    uint32_t duration_ms = chance_below(&world->faults, longest_ms(world));
     uint32_t pick = chance_below(&world->faults, 6);
     switch (fault) {
     case FAULT_ONE_WAY:
@@ -160,7 +180,7 @@ static bool disturb(struct world *world, struct server *server, enum count fault
     case FAULT_SHARD_PAUSE:
         sim_shard_pause(server->base.ios[pick % server->base.shape.shards], duration_ms);
         break;
-    case FAULT_WALL_JUMP: sim_node_wall_jump(machine, ((int64_t)pick - 2) * duration_ms); break;
+    case FAULT_WALL_JUMP: jump_wall_clock(world, server, ((int64_t)pick - 2) * duration_ms); break;
     case FAULT_RESET: return sim_node_reset_stream(machine);
     case FAULT_HALF_OPEN: return sim_node_sever_stream(machine);
     case FAULT_SLOW_DISK: slow_disk(world, server); break;
@@ -183,7 +203,7 @@ static void inject(struct world *world, struct server *server, enum count fault)
     } else if (fault == FAULT_BLACKOUT) {
         if (chance_percent(&world->faults, 40)) faults_blackout(world);
     } else if (fault == FAULT_CRASH_POINT) {
-        uint32_t nth = 1 + chance_below(&world->faults, 40);
+        uint32_t nth = 1 + chance_below(&world->faults, 60);
         sim_node_fault(server->base.machine,
                        &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
     } else if (disturb(world, server, fault)) {
@@ -223,7 +243,10 @@ static void repair(struct world *world, struct server *server)
     sim_node_space(server->base.machine, DISK_BYTES);
     server->repair_us = 0;
     world_trace(world, "%s is repaired", server->name);
-    if (server->needs_restart) servers_stop(world, server);
+    if (server->needs_restart && server->base.node != NULL && chance_percent(&world->faults, 30))
+        servers_crash(world, server, SIM_CRASH_KILL);
+    else if (server->needs_restart)
+        servers_stop(world, server);
     server->needs_restart = false;
 }
 

@@ -20,8 +20,12 @@ static const struct {
     [FEATURE_TRANSACTION_VERSION_1] = {"transaction-version-1", 20},
     [FEATURE_CLASSIC_GROUPS] = {"classic-groups",        15},
     [FEATURE_CONSUMER_GROUPS] = {"consumer-groups",       15},
+    [FEATURE_QUOTAS] = {"quotas",                25},
+    [FEATURE_OFFSET_LOOKUPS] = {"offset-lookups",        20},
     [FEATURE_SHARE_GROUPS] = {"share-groups",          30},
 
+    [FEATURE_SEVERAL_TOPICS] = {"several-topics",        8 },
+    [FEATURE_RECREATED_TOPIC] = {"recreated-topic",       8 },
     [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         25},
     [FEATURE_UNCLEAN_ELECTIONS] = {"unclean-elections",     50},
     [FEATURE_LOG_DIRS] = {"log-dirs",              45},
@@ -47,6 +51,29 @@ static const struct {
     [FEATURE_TOPIC_DELETION] = {"topic-deletion",        50},
 };
 
+/* With one node. 0: the feature needs a cluster. */
+static uint32_t single_node_percent(enum feature feature)
+{
+    switch (feature) {
+    case FEATURE_SHARDS: /* Every other seed has three; see --shards. */
+    case FEATURE_DYNAMIC_QUORUM:
+    case FEATURE_VOTER_REMOVAL:
+    case FEATURE_REPLICATED_DURABILITY:
+    case FEATURE_UNCLEAN_ELECTIONS:
+    case FEATURE_LONG_ABSENCE:
+    case FEATURE_REASSIGNMENTS:
+    case FEATURE_THROTTLES:
+    case FEATURE_PREFERRED_ELECTIONS: return 0;
+    case FEATURE_TRANSACTIONS: return 30;
+    case FEATURE_CLASSIC_GROUPS:
+    case FEATURE_CONSUMER_GROUPS:
+    case FEATURE_RECREATED_TOPIC: return 50;
+    case FEATURE_SEVERAL_TOPICS: return 65;
+    case FEATURE_OFFSET_LOOKUPS: return 100;
+    default: return table[feature].percent;
+    }
+}
+
 const char *features_name(enum feature feature)
 {
     return table[feature].name;
@@ -63,10 +90,12 @@ static enum feature next_in_list(const char **list)
     return FEATURES;
 }
 
-bool features_valid(const char *list)
+bool features_valid(const char *list, bool single_node)
 {
-    while (list != NULL)
-        if (next_in_list(&list) == FEATURES) return false;
+    while (list != NULL) {
+        enum feature feature = next_in_list(&list);
+        if (feature == FEATURES || (single_node && single_node_percent(feature) == 0)) return false;
+    }
     return true;
 }
 
@@ -79,14 +108,19 @@ static void force(bool features[FEATURES], const char *list, bool on)
     }
 }
 
-void features_draw(bool features[FEATURES], uint64_t seed, const char *with, const char *without)
+void features_draw(bool features[FEATURES],
+                   uint64_t seed,
+                   bool single_node,
+                   const char *with,
+                   const char *without)
 {
     for (uint32_t i = 0; i < FEATURES; i++) {
         uint64_t stream = 0;
         for (const char *at = table[i].name; *at != '\0'; at++)
             stream = chance_mixed(stream + (uint8_t)*at);
         struct chance chance = chance_of(seed, stream);
-        features[i] = chance_percent(&chance, table[i].percent);
+        features[i] =
+            chance_percent(&chance, single_node ? single_node_percent(i) : table[i].percent);
     }
     force(features, with, true);
     force(features, without, false);

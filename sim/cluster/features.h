@@ -21,9 +21,13 @@ enum feature {
     FEATURE_OFFSET_COMMITS,
     FEATURE_CLASSIC_GROUPS,
     FEATURE_CONSUMER_GROUPS, /* With classic groups too, a group has members of both kinds. */
+    FEATURE_QUOTAS,          /* Of the members of those groups. */
     FEATURE_SHARE_GROUPS,
+    FEATURE_OFFSET_LOOKUPS,
 
     /* Topics and storage. */
+    FEATURE_SEVERAL_TOPICS,
+    FEATURE_RECREATED_TOPIC,
     FEATURE_SCRATCH_TOPIC,
     FEATURE_UNCLEAN_ELECTIONS,
     FEATURE_LOG_DIRS,
@@ -54,10 +58,15 @@ enum feature {
 
 /* Draw a seed's features. `with` and `without` are NULL or comma-separated names of features that
  * are on or off whatever the seed says. */
-void features_draw(bool features[FEATURES], uint64_t seed, const char *with, const char *without);
+void features_draw(bool features[FEATURES],
+                   uint64_t seed,
+                   bool single_node,
+                   const char *with,
+                   const char *without);
 
-/* Whether a comma-separated list holds only names of features. */
-bool features_valid(const char *list);
+/* Whether a comma-separated list holds only names of features, and with `single_node`, none
+ * that need a cluster. NULL is an empty list. */
+bool features_valid(const char *list, bool single_node);
 
 /* A literal. */
 const char *features_name(enum feature feature);

@@ -26,7 +26,8 @@ static struct world_partition *find_partition(struct world *world, struct uuid i
 struct ledger *inspect_ledger(struct world *world, uint32_t log)
 {
     struct world_partition *partition =
-        find_partition(world, world->history.topics[WORLD_DATA_TOPIC].id, (int32_t)log);
+        find_partition(world, world->history.topics[log / HISTORY_PARTITIONS_MAX].id,
+                       (int32_t)(log % HISTORY_PARTITIONS_MAX));
     assert(partition != NULL);
     return &partition->ledger;
 }
@@ -160,7 +161,10 @@ static struct world_partition *add_partition(struct world *world,
     partition->partition_epoch = -1;
     ledger->history = &world->history;
     ledger->outcomes = &world->outcomes;
-    ledger->log = view_is(topic->name, world->history.topics[WORLD_DATA_TOPIC].name) ? index : -1;
+    int32_t number = history_find_topic(&world->history, topic->name, topic->id);
+    bool data = number >= 0 && world_is_data_topic(world, (uint32_t)number);
+    ledger->log = data ? (int32_t)history_log_of((uint32_t)number, index) : -1;
+    partition->recreated = number == WORLD_RECREATED_TOPIC;
     partition->scratch = view_is(topic->name, world->history.topics[WORLD_SCRATCH_TOPIC].name);
     partition->may_lose = partition->scratch && world->unclean;
     partition->keyed = view_is(topic->name, KEYED_NAME);
@@ -283,7 +287,8 @@ static const char *partition_problem(const struct world *world,
         if (partition->replicas[i].end != ledger->end) return "a log does not end where committed";
         if (partition->replicas[i].verified != ledger->end) return "a high watermark is behind";
     }
-    if (ledger->log >= 0 && history_firm_end(&world->history, (uint32_t)ledger->log) > ledger->end)
+    if (ledger->log >= 0 &&
+        history_claimed_end(&world->history, (uint32_t)ledger->log) > ledger->end)
         return "acknowledged records are missing";
     if (partition->keyed &&
         world->keyed.partitions[partition->index].acknowledged_end > ledger->end)
@@ -308,7 +313,7 @@ bool inspect_converged(struct world *world, bool required)
     for (uint32_t i = 0; i < world->partition_count; i++) {
         struct world_partition *partition = &world->partitions[i];
         const struct image_topic *topic = image_topic_by_id(image, partition->topic_id);
-        if (topic == NULL && partition->scratch) continue;
+        if (topic == NULL && (partition->scratch || partition->recreated)) continue;
         const char *problem =
             topic == NULL
                 ? "its topic is gone"

@@ -62,6 +62,9 @@ static void add_record(struct ledger *ledger, const struct record *record, struc
         return;
     }
     history_claim(history, (uint32_t)ledger->log, record->offset, value, HISTORY_FIRM);
+    if (record->timestamp_ms != history_timestamp_ms(value))
+        history_violation(history, "I2: %s: the timestamp at offset %lld is not the producer's",
+                          ledger->name, (long long)record->offset);
     if (!history->idempotent[value.producer]) return;
     if (ledger->needed[value.producer] == 0) ledger->needed[value.producer] = record->offset + 1;
     if (open != NULL) {
@@ -81,6 +84,9 @@ static void add_content(struct ledger *ledger, const struct batch_header *header
 {
     if (header->attributes & BATCH_CONTROL) {
         add_marker(ledger, header, batch);
+        if (ledger->log >= 0)
+            history_marker(ledger->history, (uint32_t)ledger->log, header->base_offset,
+                           ledger_first_record(header, batch).timestamp_ms);
         return;
     }
     struct ledger_open *open =
@@ -110,9 +116,14 @@ static void append(struct ledger *ledger, const struct ledger_entry *entry)
 
 static bool contains(const struct ledger *ledger, const struct ledger_entry *entry, bool rewritten)
 {
-    uint32_t at = ledger->count;
-    while (at > 0 && ledger->entries[at - 1].base_offset > entry->base_offset)
-        at--;
+    uint32_t at = 0;
+    for (uint32_t end = ledger->count; at < end;) {
+        uint32_t middle = at + (end - at) / 2;
+        if (ledger->entries[middle].base_offset > entry->base_offset)
+            end = middle;
+        else
+            at = middle + 1;
+    }
     if (at == 0) return false;
     const struct ledger_entry *known = &ledger->entries[at - 1];
     bool cleaned = ledger->compacted && (rewritten || entry->record_count < known->record_count);
@@ -146,6 +157,9 @@ void ledger_batch(struct ledger *ledger,
     } else if (is_next(ledger, entry.base_offset)) {
         append(ledger, &entry);
         add_content(ledger, header, batch);
+        for (int64_t at = entry.base_offset;
+             ledger->log >= 0 && at < entry.end_offset && !history_violated(ledger->history); at++)
+            history_epoch(ledger->history, (uint32_t)ledger->log, at, entry.leader_epoch);
         if (ledger->contents != NULL) contents_add(ledger->contents, header, batch);
     } else if (!contains(ledger, &entry, (header->attributes & BATCH_DELETE_HORIZON) != 0)) {
         history_violation(

@@ -66,8 +66,10 @@ static void record(struct fixture *f, uint32_t log, int64_t offset, uint32_t num
     struct view batch;
     sink_reset(&f->sink);
     batch_build_begin(&build, NULL, &f->sink, &options);
-    batch_build_add(&build,
-                    &(struct record_input){.key = VIEW_NULL, .value = view_of(bytes, size)});
+    batch_build_add(&build, &(struct record_input){.timestamp_ms = history_timestamp_ms(
+                                                       (struct history_value){0, number}),
+                                                   .key = VIEW_NULL,
+                                                   .value = view_of(bytes, size)});
     assert_int_equal(batch_build_finish(&build, -1, &batch), RECORD_OK);
     present(f, log, batch);
 }

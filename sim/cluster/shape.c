@@ -4,6 +4,7 @@
 
 #include "sim/clients/workload.h"
 #include "sim/cluster/actor.h"
+#include "sim/cluster/single.h"
 
 /* A setting has one of two values, the same on all nodes. */
 static const struct setting {
@@ -57,7 +58,9 @@ static const struct setting {
     {"share.coordinator.write.timeout.ms",                          {600, 600}      },
 };
 
-static void choose_roles(struct world *world, struct chance *chance, uint32_t voters)
+static void choose_roles(struct world *world,
+                         struct chance *chance,
+                         const struct run_options *options)
 {
     static const struct layout {
         uint32_t nodes, controllers, first_broker;
@@ -77,7 +80,9 @@ static void choose_roles(struct world *world, struct chance *chance, uint32_t vo
     const struct layout *layout;
     do
         layout = &layouts[chance_below(chance, ARRAY_SIZE(layouts))];
-    while (voters != 0 && layout->controllers != voters);
+    while (options->voters != 0 && layout->controllers != options->voters);
+    static const struct layout single = {1, 1, 0};
+    if (options->world == RUN_SINGLE) layout = &single;
     world->server_count = layout->nodes;
     world->controller_count = layout->controllers;
     world->first_broker = layout->first_broker;
@@ -117,6 +122,10 @@ static void add_server(struct world *world, uint32_t index, uint32_t shards, boo
         .broker_only = index >= world->controller_count,
         .format = &world->first_start,
         .quorum = world->dynamic_quorum ? NODE_QUORUM_JOIN : NODE_QUORUM_STATIC};
+    if (world_is_single(world)) {
+        server->base.shape.quorum = NODE_QUORUM_STANDALONE;
+        server->base.shape.controller = false; /* It has no controller listener. */
+    }
     cluster_init(&server->base, world->sim, &world->history);
 }
 
@@ -141,9 +150,8 @@ static void choose_initial_voters(struct world *world, struct chance *chance)
     }
 }
 
-static void configure(const struct world *world, struct cluster *base)
+static void configure_quorum(const struct world *world, struct cluster *base)
 {
-    struct chance choices = chance_of(world->seed, 3);
     char list[CLUSTER_VALUE_BYTES];
     size_t size = 0;
     for (uint32_t i = 0; i < world->controller_count; i++) {
@@ -158,6 +166,15 @@ static void configure(const struct world *world, struct cluster *base)
                                            : "controller.quorum.voters",
                      list);
     cluster_set_text(base, "controller.listener.names", "CONTROLLER");
+}
+
+static void configure(const struct world *world, struct cluster *base)
+{
+    struct chance choices = chance_of(world->seed, 3);
+    if (world_is_single(world))
+        single_configure(world, base);
+    else
+        configure_quorum(world, base);
     cluster_set(base, "share.coordinator.state.topic.replication.factor",
                 (uint32_t)world->replication_factor);
     cluster_set(base, "offsets.topic.replication.factor", (uint32_t)world->replication_factor);
@@ -170,31 +187,10 @@ static void configure(const struct world *world, struct cluster *base)
     }
     for (uint32_t i = 0; i < ARRAY_SIZE(settings); i++) {
         uint32_t value = settings[i].values[chance_below(&choices, 2)];
+        if (world_is_single(world) && !single_uses_setting(settings[i].name)) continue;
         cluster_set(base, settings[i].name, value);
         if (base->shape.node_id == 1) world_trace(world, "%s=%u", settings[i].name, value);
     }
-}
-
-static void add_clients(struct world *world, struct chance *chance)
-{
-    struct history *history = &world->history;
-    bool transactions = world->features[FEATURE_TRANSACTIONS];
-    history->topic_count = world->features[FEATURE_SCRATCH_TOPIC] ? WORLD_TOPICS : 1;
-    history->topics[WORLD_DATA_TOPIC] = (struct history_topic){
-        .name = "topic", .partitions = transactions ? 2 : 1 + (int32_t)chance_below(chance, 3)};
-    history->topics[WORLD_SCRATCH_TOPIC] =
-        (struct history_topic){.name = "scratch", .partitions = 1};
-    world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));
-    actor_admin_add(world);
-    actor_reader_add(world, transactions);
-    if (!transactions || chance_percent(chance, 30)) actor_producer_add(world, true);
-    if (history->topic_count == WORLD_TOPICS) actor_producer_add(world, false);
-    if (world->features[FEATURE_OFFSET_COMMITS]) actor_committer_add(world);
-    if (transactions) actor_transactor_add(world, 0);
-    if (transactions && chance_percent(chance, 50))
-        actor_transactor_add(world, chance_below(chance, 2));
-    if (world->dynamic_quorum && world->controller_count > 1) actor_voters_add(world);
-    if (world->features[FEATURE_SHARE_GROUPS]) actor_sharer_add(world);
 }
 
 /* Half of the kinds are off in a seed, because some bugs need calm. */
@@ -207,6 +203,7 @@ static void choose_faults(struct world *world, struct chance *chance)
     if (world->unsynced || world->log_dir_count == 1) world->enabled[FAULT_DIRECTORY] = false;
     world->enabled[FAULT_ABSENCE] = false; /* It is a feature, and happens once. */
     world->fault_interval_ms = 150 + chance_below(chance, 500);
+    if (world_is_single(world)) single_choose_faults(world, chance);
 }
 
 static void trace_choices(const struct world *world)
@@ -220,12 +217,14 @@ static void trace_choices(const struct world *world)
 void shape_world(struct world *world, const struct run_options *options)
 {
     struct chance chance = chance_of(world->seed, 1);
-    features_draw(world->features, world->seed, options->with, options->without);
-    choose_roles(world, &chance, options->voters);
+    features_draw(world->features, world->seed, options->world == RUN_SINGLE, options->with,
+                  options->without);
+    choose_roles(world, &chance, options);
     choose_transaction_version(world);
     bool sharded = world->features[FEATURE_SHARDS];
     for (uint32_t i = 0; i < world->server_count; i++) {
         uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_MAX) : 1;
+        if (world_is_single(world)) shards = world->seed % 2 == 0 ? CLUSTER_SHARDS_MAX : 1;
         add_server(world, i, options->shards != 0 ? options->shards : shards, options->lax);
     }
     if (world->dynamic_quorum) choose_initial_voters(world, &chance);
@@ -235,7 +234,8 @@ void shape_world(struct world *world, const struct run_options *options)
                 world->unsynced ? "replicated" : "sync");
     for (uint32_t i = 0; i < world->server_count; i++)
         configure(world, &world->servers[i].base);
-    add_clients(world, &chance);
+    world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));
+    if (options->no_clients) return;
     workload_add(world);
     keyed_plan(world);
     if (world->keyed.exists || world->log_dir_count > 1) actor_storage_add(world);

@@ -9,6 +9,7 @@
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
+#include "sim/cluster/single.h"
 
 #define STORM_US       2000000 /* Twice as long in some seeds. */
 #define RECOVERY_US    30000000
@@ -55,7 +56,8 @@ void world_await(struct world *world,
                  const char *phase,
                  bool (*condition)(struct world *world, bool required))
 {
-    int64_t deadline_us = sim_now_us(world->sim) + RECOVERY_US;
+    int64_t deadline_us =
+        sim_now_us(world->sim) + (world_is_single(world) ? SINGLE_RECOVERY_US : RECOVERY_US);
     if (!history_violated(&world->history)) world_trace(world, "phase: %s", phase);
     while (!history_violated(&world->history) &&
            !condition(world, sim_now_us(world->sim) >= deadline_us))
@@ -100,8 +102,23 @@ static bool all_stopped(struct world *world, bool required)
            stopped_from(world, 0, required);
 }
 
+void world_pass(struct world *world, int64_t duration_us)
+{
+    int64_t end_us = sim_now_us(world->sim) + duration_us;
+    while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us)
+        world_tick(world);
+}
+
+void world_restart(struct world *world)
+{
+    world->closing = true;
+    world_await(world, "clean restart", all_stopped);
+    world->closing = false;
+}
+
 static void audit(struct world *world)
 {
+    if (world_is_single(world)) world_pass(world, SINGLE_REST_US);
     for (uint32_t i = 0; i < world->server_count; i++)
         inspect_forget(world, &world->servers[i]);
     world_await(world, "convergence", inspect_converged);
@@ -120,14 +137,19 @@ static void run_phases(struct world *world)
         end_us += STORM_US;
     if (world->features[FEATURE_LONG_ABSENCE])
         world->absence_us = sim_now_us(world->sim) + 200000 + chance_below(&world->faults, 1000000);
-    while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us)
-        world_tick(world);
+    world_pass(world, world_is_single(world) ? SINGLE_STORM_US : end_us - sim_now_us(world->sim));
     if (history_violated(&world->history)) return;
     faults_end(world);
     world_await(world, "drain", clients_finished);
     audit(world);
-    if (!history_violated(&world->history) && chance_percent(&world->faults, 25)) {
+    if (!history_violated(&world->history) &&
+        chance_percent(&world->faults, world_is_single(world) ? 100 : 25)) {
         faults_blackout(world);
+        audit(world);
+    }
+    if (!history_violated(&world->history) &&
+        chance_percent(&world->faults, world_is_single(world) ? 100 : 5)) {
+        world_restart(world);
         audit(world);
     }
     world->closing = true;
@@ -139,6 +161,7 @@ static void trace_event(void *context, const struct sim_trace *trace)
     struct world *world = context;
     world->events++;
     if (world->trace) run_print_event(trace);
+    if (world->observe != NULL) world->observe(world, trace);
 }
 
 struct world *world_new(const struct run_options *options)
@@ -152,13 +175,18 @@ struct world *world_new(const struct run_options *options)
                               .trace = trace_event,
                               .trace_context = world};
     world->faults = chance_of(options->seed, 2);
-    if (chance_percent(&world->faults, 30)) sim.net_stall_per_million = 500;
-    if (chance_percent(&world->faults, 30)) sim.net_delay = (struct sim_range){50, 30000};
+    if (options->world == RUN_SINGLE) single_options(&world->faults, &sim);
+    if (options->world == RUN_CLUSTER && chance_percent(&world->faults, 30))
+        sim.net_stall_per_million = 500;
+    if (options->world == RUN_CLUSTER && chance_percent(&world->faults, 30))
+        sim.net_delay = (struct sim_range){50, 30000};
     if (chance_percent(&world->faults, 30)) sim.disk_delay = (struct sim_range){20, 20000};
+    if (options->disk_stall_per_million > 0)
+        sim.disk_stall_per_million = options->disk_stall_per_million;
     world->network_stalls = sim.net_stall_per_million > 0;
     world->sim = sim_world_new(options->seed, &sim);
     world->seed = options->seed;
-    world->trace = options->trace;
+    world->trace = world->history.print = options->trace;
     world->storm = true;
     world->next_fault_us = INT64_MAX;
     world->outcomes.history = &world->history;

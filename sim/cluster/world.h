@@ -1,9 +1,10 @@
-/* world.h - the cluster world: several real nodes, clients that follow metadata, and faults.
+/* world.h - real nodes, clients that follow metadata, and faults. For one node, see single.h.
  *
  *   faults   clients work while faults are injected
  *   drain    everything is repaired; every client must make progress and finish
  *   audit    the ISRs fill, replicas converge, no transaction stays open; all is read again
- *   again    in some seeds, the same audit after a power cut of all nodes
+ *   again    the same audit after a power cut of all nodes, and after their clean restart; a
+ *            cluster does each in some seeds
  *   stop     every node shuts down and frees all its memory */
 #pragma once
 
@@ -17,7 +18,7 @@
 
 #define WORLD_SERVERS_MAX    5U
 #define WORLD_ACTORS_MAX     40U
-#define WORLD_PARTITIONS_MAX 24U
+#define WORLD_PARTITIONS_MAX 64U
 #define WORLD_BROKER_PORT    9092
 
 /* Topics of the history. Partition p of the first is log p. The second has one partition, is
@@ -25,6 +26,9 @@
  * compared. */
 enum { WORLD_DATA_TOPIC, WORLD_SCRATCH_TOPIC, WORLD_TOPICS };
 #define WORLD_SCRATCH_LOG (WORLD_SCRATCH_TOPIC * HISTORY_PARTITIONS_MAX)
+
+/* Some seeds have more data topics, from WORLD_TOPICS on and below this one (actor_recreator.c). */
+#define WORLD_RECREATED_TOPIC 4U
 
 struct actor;
 struct log_directory;
@@ -44,6 +48,7 @@ struct server {
     bool needs_restart;
     bool stopping;
     uint32_t wipes, removed_copies;
+    int64_t wall_error_ms;                     /* The sum of its clock's jumps. */
     int64_t image_offsets[CLUSTER_SHARDS_MAX]; /* When the images were last inspected. */
 };
 
@@ -59,7 +64,7 @@ struct world_partition {
     int64_t deletable; /* and the highest that DeleteRecords has asked for. */
     /* By server, bit i: the replica was created anew while log directory i was offline. */
     uint8_t maybe_outdated[WORLD_SERVERS_MAX];
-    bool scratch, keyed;
+    bool scratch, keyed, recreated;
     bool may_lose; /* After unclean elections, replicas are compared only once the ISR is full. */
     struct world_replica {
         int64_t verified; /* Its batches below this offset have been compared. */
@@ -77,6 +82,8 @@ struct world {
     struct outcomes outcomes;
     uint64_t counts[COUNTS], events;
     bool trace;
+    void (*observe)(struct world *world,
+                    const struct sim_trace *event); /* For scenarios; or NULL. */
     bool features[FEATURES];
 
     /* The first `controller_count` servers are controllers; from `first_broker` on, brokers. */
@@ -110,6 +117,7 @@ struct world {
     struct chance faults;
     bool enabled[COUNTS]; /* By fault. */
     bool storm;           /* Faults are injected, and clients begin new work. */
+    bool busy;            /* For scenarios: producers do not rest. */
     bool closing;         /* Nodes that stop are not started again. */
     uint32_t fault_interval_ms;
     int64_t next_fault_us;
@@ -125,6 +133,12 @@ void world_free(struct world *world);
 
 /* Run for a few simulated milliseconds. */
 void world_tick(struct world *world);
+
+/* Run for so long, or until there is a violation. */
+void world_pass(struct world *world, int64_t duration_us);
+
+/* Shut all nodes down. They start again in the following ticks. */
+void world_restart(struct world *world);
 
 /* Run until the condition holds or there is a violation. When it takes too long, the condition is
  * called with `required` and must report one. */
@@ -154,6 +168,13 @@ static inline bool world_is_data_topic(const struct world *world, uint32_t topic
     return topic != WORLD_SCRATCH_TOPIC &&
            strncmp(world->history.topics[topic].name, HISTORY_TOPIC_PREFIX,
                    strlen(HISTORY_TOPIC_PREFIX)) == 0;
+}
+
+static inline bool world_is_data_log(const struct world *world, uint32_t log)
+{
+    uint32_t topic = log / HISTORY_PARTITIONS_MAX;
+    return world_is_data_topic(world, topic) &&
+           (int32_t)(log % HISTORY_PARTITIONS_MAX) < world->history.topics[topic].partitions;
 }
 
 /* A partition of a data topic, as a log of the history. */
