@@ -1,23 +1,11 @@
-/* run.h - one seed: the shape of a cluster, its clients, a storm of faults, healing, audits.
- *
- * Two worlds have one node: a broker and its clients, and a controller and a population of brokers.
- * The third is in cluster/world.h.
- *
- *   storm      clients work; kills, power cuts, crash points, stops, pauses (of the machine or of
- *              one shard), broken streams, clock jumps, failing and full and slow disks, no memory
- *   drain      no new faults; all that was begun is acknowledged within RUN_DRAIN_MS (I23)
- *   audit      every log is read from its start and held against what clients were told
- *   cut        the power is cut, the worst outcome; the node starts again
- *   audit      the same again
- *   stop       a clean stop, a start, and a last audit
- *
- * Each kind of fault is off in about half of the seeds: quiet hides other bugs than a storm does.
- */
+/* run.h - the options and the result of one seed. cluster/world.h runs a single node or a cluster
+ * with their clients; controller/run.c runs a controller with scripted brokers. */
 #pragma once
 
 #include "sim/cluster/counts.h"
-#include "sim/population.h"
+#include "sim/controller/population.h"
 
+/* Of the controller world. */
 enum run_fault {
     RUN_KILL,
     RUN_POWER_CUT,
@@ -46,7 +34,7 @@ struct run_result {
     int64_t simulated_us;
     struct population_told population;
     uint32_t faults[RUN_FAULTS]; /* That struck. */
-    uint64_t counts[COUNTS];     /* Of the cluster world. */
+    uint64_t counts[COUNTS];     /* Of the other worlds. */
     char violation[256];         /* Empty: none. */
 };
 
@@ -59,7 +47,7 @@ struct run_options {
     uint32_t shards; /* Of the node; 0: one for odd seeds, three for even ones. */
     uint32_t voters; /* Of the cluster world; 0: the seed chooses. */
     bool lax;        /* The node keeps less than it is held to, so that violations must be found. */
-    /* Features of the cluster world that are forced on and off; see features_draw(). Borrowed. */
+    /* Features that are forced on and off; see features_draw(). Borrowed. */
     const char *with, *without;
     /* For scenarios. */
     bool no_clients;                 /* The scenario adds its own topics and clients. */

@@ -6,8 +6,8 @@
 #include "gen/create_topics_response.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
+#include "sim/clients/calls.h"
 #include "sim/clients/group.h"
-#include "sim/cluster/calls.h"
 
 struct catalog {
     struct actor actor;

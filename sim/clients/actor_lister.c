@@ -5,8 +5,8 @@
 #include "gen/list_offsets_response.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
-#include "sim/cluster/calls.h"
-#include "sim/places.h"
+#include "sim/checkers/places.h"
+#include "sim/clients/calls.h"
 
 #define NEWEST_VERSION 11
 #define BY_TIME        0

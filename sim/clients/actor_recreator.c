@@ -11,7 +11,7 @@
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
 #include "gen/produce_response.h"
-#include "sim/cluster/calls.h"
+#include "sim/clients/calls.h"
 
 #define TOPICS_MAX  24U
 #define BATCHES_MAX 8U

@@ -4,9 +4,9 @@
  * same, but its response counts as lost, unless it acknowledges an offset commit. */
 #pragma once
 
-#include "sim/cluster/actor.h"
-#include "sim/commits.h"
-#include "sim/membership.h"
+#include "sim/checkers/commits.h"
+#include "sim/checkers/membership.h"
+#include "sim/clients/actor.h"
 
 #define GROUP_CLIENT_ID "member" /* Of all members, for their quota. */
 

@@ -14,7 +14,7 @@
 #include "gen/elect_leaders_response.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
-#include "sim/cluster/calls.h"
+#include "sim/clients/calls.h"
 #include "sim/cluster/inspect.h"
 
 struct admin {

@@ -14,7 +14,7 @@
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
 #include "record/batch_build.h"
-#include "sim/cluster/actor.h"
+#include "sim/clients/actor.h"
 
 #define TRANSACTION_TIMEOUT_MS 1200
 #define VALUE_BYTES_MAX        120U

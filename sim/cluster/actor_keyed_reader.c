@@ -5,7 +5,7 @@
  * committed records, except for those that compaction may remove. */
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
-#include "sim/cluster/calls.h"
+#include "sim/clients/calls.h"
 
 struct consumer {
     struct actor actor;

@@ -12,7 +12,7 @@
 #include "gen/describe_log_dirs_response.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
-#include "sim/cluster/actor.h"
+#include "sim/clients/actor.h"
 
 enum { CONFIG_SET, CONFIG_DELETE };
 

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "record/batch.h"
-#include "sim/history.h"
+#include "sim/checkers/history.h"
 
 enum contents_outcome { CONTENTS_COMMITTED, CONTENTS_ABORTED, CONTENTS_OPEN };
 

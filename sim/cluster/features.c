@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "sim/chance.h"
+#include "sim/harness/chance.h"
 
 static const struct {
     const char *name;

@@ -5,7 +5,7 @@
 #include "broker/replica/replica.h"
 #include "log/compaction/deletions.h"
 #include "record/batch_build.h"
-#include "sim/cluster/actor.h"
+#include "sim/clients/actor.h"
 
 #define JUMP_INTERVAL_US  2000000
 #define LONG_RETENTION_MS 3600000

@@ -4,8 +4,8 @@
  * DeleteRecords at any offset, and with them the state that idempotence rests on. */
 #pragma once
 
-#include "sim/chance.h"
-#include "sim/history.h"
+#include "sim/checkers/history.h"
+#include "sim/harness/chance.h"
 
 #define KEYED_NAME        "keyed"
 #define KEYED_TOPIC       (HISTORY_TOPICS_MAX - 1) /* Its number in the history. */

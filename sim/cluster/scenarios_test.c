@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "broker/broker.h"
-#include "sim/cluster/actor.h"
+#include "sim/clients/actor.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
 

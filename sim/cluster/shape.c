@@ -2,8 +2,8 @@
  * that a few simulated seconds hold several failovers. */
 #include <stdio.h>
 
+#include "sim/clients/actor.h"
 #include "sim/clients/workload.h"
-#include "sim/cluster/actor.h"
 #include "sim/cluster/single.h"
 
 /* A setting has one of two values, the same on all nodes. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim/cluster/actor.h"
+#include "sim/clients/actor.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"

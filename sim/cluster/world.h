@@ -9,11 +9,11 @@
 #pragma once
 
 #include "broker/raft/raft_format.h"
-#include "sim/cluster.h"
+#include "sim/checkers/ledger.h"
 #include "sim/cluster/counts.h"
 #include "sim/cluster/features.h"
 #include "sim/cluster/keyed.h"
-#include "sim/cluster/ledger.h"
+#include "sim/harness/cluster.h"
 #include "sim/run.h"
 
 #define WORLD_SERVERS_MAX    5U

@@ -9,7 +9,7 @@
 #include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_client.h"
 #include "gen/errors.h"
-#include "sim/chance.h"
+#include "sim/harness/chance.h"
 
 #define MODEL_NODES         7 /* Up to five voters, a spare controller and a broker. */
 #define MODEL_CHANNELS      (QUORUM_CHANNEL_VOTER + MODEL_NODES)
