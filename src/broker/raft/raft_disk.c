@@ -1,6 +1,7 @@
 /* raft_disk.c - the condition of the metadata directory, as the quorum and other nodes learn it. */
 #include <stdio.h>
 
+#include "broker/disks.h"
 #include "broker/raft/raft_inside.h"
 
 #define PATH_SHOWN_BYTES 160
@@ -8,11 +9,7 @@
 void raft_disk_turn(struct raft *raft)
 {
     const struct node *node = raft->node;
-    struct {
-        enum disk_condition condition, symptom;
-    } report;
-    report.condition = report.symptom =
-        logs_dir_full(node->logs, node->options.metadata_dir) ? DISK_FULL : DISK_HEALTHY;
+    struct disk_report report = disks_report(node, node->options.metadata_dir);
     /* A follower waits until its disk has proved itself; a leader whose disk works again stays. */
     bool leads = quorum_role(raft->quorum) == QUORUM_LEADER;
     raft->disk.condition = leads ? report.symptom : report.condition;

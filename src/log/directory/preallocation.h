@@ -14,15 +14,17 @@
 /* Zeroed by its owner, who keeps it and the log while `op.in_flight`. */
 struct log_preallocation {
     struct io_op op;
+    struct log *log;
     struct disk_path path; /* Of the segment, while the job runs. */
     int64_t base;          /* The segment's base offset. */
-    uint64_t from_bytes;   /* Its size when the job began. */
+    uint64_t from_bytes;   /* Its size when the last job began. */
     uint64_t end_bytes;    /* Blocks are allocated up to here. */
     int64_t next_ms;       /* No job starts earlier; monotonic. */
-    bool outdated;         /* The result of the running job no longer holds. */
+    bool outdated;         /* `end_bytes` no longer holds. */
 };
 
-/* Allocate more in the background if little is left. Call after appends; the log must be open. */
+/* Top the blocks up in the background, at most once a second. That also finds a full disk, which
+ * appends no longer do. Call after appends; the log must be open. */
 void log_preallocate(struct log *log, struct log_preallocation *blocks);
 
 /* May an append of this size set log_append.preallocated? */
