@@ -1,24 +1,30 @@
 /* cluster_health.c - `dohle cluster health`: fails unless every broker, voter and replica is in
- * sync. */
+ * sync and can write. */
+#include "cli/admin/cluster_health.h"
+
 #include <stdarg.h>
+#include <stdlib.h>
 #include <unistd.h>
 
-#include "cli/admin/cluster_state.h"
 #include "cli/clock.h"
 #include "core/metadata/image.h"
+#include "gen/describe_configs_request.h"
+#include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
 
-#define PROBLEMS_SHOWN   50
-#define VOTER_LAG_MAX_MS 3000 /* An idle voter fetches twice a second. */
-#define RETRY_MS         500
+#define PROBLEMS_SHOWN 50
+#define OBSERVE_MS     3000 /* An idle voter fetches twice a second. */
+#define POLL_FIRST_MS  10
+#define POLL_MAX_MS    200
+#define RETRY_MS       500
+#define TOPIC_RESOURCE 2
 
-struct health {
-    struct talk talk;
-    bool json;
-    int problems, partitions, offline, under_replicated;
+/* The quorum at the first sample and at the last; NULL: it could not be described. */
+struct quorum_samples {
+    const struct describe_quorum_response_partition_data *first, *last;
 };
 
-PRINTF(2, 3) static void problem(struct health *health, const char *format, ...)
+void cluster_health_problem(struct health *health, const char *format, ...)
 {
     struct out *out = &health->talk.cli->out;
     char text[700];
@@ -36,38 +42,69 @@ PRINTF(2, 3) static void problem(struct health *health, const char *format, ...)
     }
 }
 
-static void check_brokers(struct health *health)
+/* ---- the quorum ------------------------------------------------------------------------------ */
+
+/* Timestamps are only compared for equality, because the leader's clock may have jumped. */
+static bool voter_follows(const struct quorum_samples *quorum,
+                          const struct describe_quorum_response_replica_state *now)
 {
-    const struct describe_cluster_response *cluster = cluster_state_brokers(&health->talk);
-    if (cluster == NULL) problem(health, "the brokers could not be listed");
-    for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++) {
-        int32_t id = cluster->brokers.items[i].broker_id;
-        if (cluster->brokers.items[i].is_fenced)
-            problem(health, "broker %d is fenced", id);
-        else if (talk_broker(&health->talk, id) == NULL)
-            problem(health, "broker %d is not reachable", id);
+    if (now->replica_id == quorum->last->leader_id) return true;
+    for (int32_t i = 0; i < quorum->first->current_voters.count; i++) {
+        const struct describe_quorum_response_replica_state *before =
+            &quorum->first->current_voters.items[i];
+        if (before->replica_id != now->replica_id) continue;
+        return now->log_end_offset >= MAX(quorum->first->high_watermark, 0) &&
+               (now->log_end_offset != before->log_end_offset ||
+                now->last_fetch_timestamp != before->last_fetch_timestamp);
+    }
+    return false;
+}
+
+static bool quorum_in_doubt(const struct quorum_samples *quorum)
+{
+    for (int32_t i = 0; quorum->last != NULL && i < quorum->last->current_voters.count; i++)
+        if (!voter_follows(quorum, &quorum->last->current_voters.items[i])) return true;
+    return false;
+}
+
+static void sample_quorum(struct health *health, struct quorum_samples *quorum)
+{
+    quorum->last = cluster_state_quorum(&health->talk);
+    if (quorum->first == NULL ||
+        (quorum->last != NULL && quorum->last->leader_epoch != quorum->first->leader_epoch))
+        quorum->first = quorum->last;
+}
+
+/* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each. */
+static void report_metadata_directories(struct health *health, struct view lines)
+{
+    char line[300];
+    for (uint32_t at = 0, size = 0; at < lines.size; at += size + 1) {
+        const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
+        size = end == NULL ? lines.size - at : (uint32_t)(end - lines.data) - at;
+        (void)snprintf(line, sizeof(line), "%.*s", (int)size, (const char *)lines.data + at);
+        if (strncmp(line, "node ", 5) == 0 &&
+            !cluster_health_brokers_know_disks(health, (int32_t)strtol(line + 5, NULL, 10)))
+            cluster_health_problem(health, "%s", line);
     }
 }
 
-static void check_quorum(struct health *health)
+static void report_quorum(struct health *health, const struct quorum_samples *quorum)
 {
-    const struct describe_quorum_response_partition_data *quorum =
-        cluster_state_quorum(&health->talk);
-    if (quorum == NULL) {
-        problem(
+    if (quorum->last == NULL) {
+        cluster_health_problem(
             health,
             "could not check the quorum: it has no leader, or the user may not describe the cluster");
         return;
     }
-    const struct describe_quorum_response_replica_state *voters = quorum->current_voters.items;
-    int64_t leader_ms = 0; /* The leader reports its own clock. */
-    for (int32_t i = 0; i < quorum->current_voters.count; i++)
-        leader_ms = MAX(leader_ms, voters[i].last_caught_up_timestamp);
-    for (int32_t i = 0; i < quorum->current_voters.count; i++)
-        if (voters[i].last_caught_up_timestamp < leader_ms - VOTER_LAG_MAX_MS)
-            problem(health, "controller %d is not in sync with the quorum leader",
-                    voters[i].replica_id);
+    report_metadata_directories(health, quorum->last->error_message);
+    for (int32_t i = 0; i < quorum->last->current_voters.count; i++)
+        if (!voter_follows(quorum, &quorum->last->current_voters.items[i]))
+            cluster_health_problem(health, "controller %d is not in sync with the quorum leader",
+                                   quorum->last->current_voters.items[i].replica_id);
 }
+
+/* ---- topics ---------------------------------------------------------------------------------- */
 
 /* An offline replica can stay in the ISR of an idle partition, because it does not lag. */
 static int32_t count_in_sync(const struct metadata_response_metadata_response_partition *p)
@@ -80,28 +117,82 @@ static int32_t count_in_sync(const struct metadata_response_metadata_response_pa
     return count;
 }
 
-static void check_topic(struct health *health,
-                        const struct metadata_response_metadata_response_topic *topic)
+static bool lacks_replicas(const struct metadata_response_metadata_response_topic *topic)
+{
+    for (int32_t i = 0; i < topic->partitions.count; i++)
+        if (count_in_sync(&topic->partitions.items[i]) <
+            topic->partitions.items[i].replica_nodes.count)
+            return true;
+    return false;
+}
+
+/* The min.insync.replicas of the under-replicated topics, in their order. NULL: not known. */
+static const struct describe_configs_response *ask_min_isr(struct talk *talk)
+{
+    struct view key = VIEW("min.insync.replicas");
+    struct describe_configs_request request = {0};
+    const struct metadata_response *metadata = talk->metadata;
+    request.resources.items =
+        talk_get(talk, (size_t)MAX(metadata->topics.count, 0) * sizeof(*request.resources.items));
+    for (int32_t i = 0; request.resources.items != NULL && i < metadata->topics.count; i++)
+        if (lacks_replicas(&metadata->topics.items[i]))
+            request.resources.items[request.resources.count++] =
+                (struct describe_configs_request_describe_configs_resource){
+                    .resource_type = TOPIC_RESOURCE,
+                    .resource_name = metadata->topics.items[i].name,
+                    .configuration_keys = {&key, 1}
+            };
+    if (request.resources.count == 0) return NULL;
+    return talk_ask(talk, &talk->boot,
+                    &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+}
+
+/* 0 if the user may not describe the topic's configs. */
+static int32_t min_isr_of(const struct describe_configs_response *configs, struct view topic)
+{
+    char text[16];
+    for (int32_t i = 0; configs != NULL && i < configs->results.count; i++) {
+        const struct describe_configs_response_describe_configs_result *result =
+            &configs->results.items[i];
+        if (result->configs.count != 1 || !view_equal(result->resource_name, topic)) continue;
+        struct view value = result->configs.items[0].value;
+        (void)snprintf(text, sizeof(text), "%.*s", (int)value.size, (const char *)value.data);
+        return (int32_t)strtol(text, NULL, 10);
+    }
+    return 0;
+}
+
+static void report_topic(struct health *health,
+                         const struct metadata_response_metadata_response_topic *topic,
+                         const struct describe_configs_response *configs)
 {
     int size = (int)topic->name.size;
     const char *name = (const char *)topic->name.data;
+    int32_t min_isr = lacks_replicas(topic) ? min_isr_of(configs, topic->name) : 0;
     health->partitions += topic->partitions.count;
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const struct metadata_response_metadata_response_partition *p = &topic->partitions.items[i];
         int32_t in_sync = count_in_sync(p);
         if (p->leader_id < 0) {
             health->offline++;
-            problem(health, "%.*s-%d is offline: it has no leader", size, name, p->partition_index);
+            cluster_health_problem(health, "%.*s-%d is offline: it has no leader", size, name,
+                                   p->partition_index);
         } else if (in_sync < p->replica_nodes.count) {
+            bool rejects = p->isr_nodes.count < MIN(min_isr, p->replica_nodes.count);
             health->under_replicated++;
-            problem(health, "%.*s-%d is under-replicated: %d of %d replicas in sync, leader %d%s",
-                    size, name, p->partition_index, in_sync, p->replica_nodes.count, p->leader_id,
-                    in_sync < p->isr_nodes.count
-                        ? "; an ISR member has an offline log directory or lacks this listener"
-                        : "");
+            health->under_min_isr += rejects;
+            cluster_health_problem(
+                health, "%.*s-%d is under-replicated: %d of %d replicas in sync, leader %d%s%s",
+                size, name, p->partition_index, in_sync, p->replica_nodes.count, p->leader_id,
+                in_sync < p->isr_nodes.count
+                    ? "; an ISR member has an offline log directory or lacks this listener"
+                    : "",
+                rejects ? "; below min.insync.replicas, so acks=all writes are rejected" : "");
         }
     }
 }
+
+/* ---- the command ----------------------------------------------------------------------------- */
 
 static void put_summary(const struct health *health, struct out *out)
 {
@@ -109,9 +200,9 @@ static void put_summary(const struct health *health, struct out *out)
     if (health->json) {
         out_format(
             out,
-            "],\"healthy\":%s,\"brokers\":%d,\"partitions\":%d,\"underReplicated\":%d,\"offline\":%d}\n",
+            "],\"healthy\":%s,\"brokers\":%d,\"partitions\":%d,\"underReplicated\":%d,\"offline\":%d,\"underMinIsr\":%d}\n",
             health->problems == 0 ? "true" : "false", brokers, health->partitions,
-            health->under_replicated, health->offline);
+            health->under_replicated, health->offline, health->under_min_isr);
         return;
     }
     if (health->problems > PROBLEMS_SHOWN)
@@ -125,17 +216,44 @@ static void put_summary(const struct health *health, struct out *out)
             "`dohle explain partition TOPIC N` on the leader or a replica gives the reason.\n");
 }
 
-static int check(struct cli *cli)
+/* Poll until nothing is in doubt or the time is up. Returns the milliseconds that it took. */
+static int64_t observe(struct health *health, struct quorum_samples *quorum)
+{
+    int64_t began_ms = clock_now_ms();
+    int64_t until_ms = MIN(began_ms + OBSERVE_MS, talk_request_deadline_ms(&health->talk));
+    for (int64_t pause_ms = POLL_FIRST_MS;; pause_ms = MIN(2 * pause_ms, POLL_MAX_MS)) {
+        bool last = clock_now_ms() >= until_ms;
+        bool in_doubt = cluster_health_brokers_poll(health);
+        if (quorum_in_doubt(quorum)) sample_quorum(health, quorum);
+        if (last || (!in_doubt && !quorum_in_doubt(quorum))) return clock_now_ms() - began_ms;
+        (void)usleep((useconds_t)MAX(MIN(pause_ms, until_ms - clock_now_ms()), 0) * 1000);
+    }
+}
+
+static void examine(struct health *health)
+{
+    struct quorum_samples quorum = {0};
+    cluster_health_brokers_sample(health);
+    const struct describe_configs_response *configs = ask_min_isr(&health->talk);
+    sample_quorum(health, &quorum);
+    int64_t observed_ms = observe(health, &quorum);
+    cluster_health_brokers_report_disks(health);
+    report_quorum(health, &quorum);
+    cluster_health_brokers_report_partitions(health, observed_ms);
+    for (int32_t i = 0; i < health->talk.metadata->topics.count; i++)
+        report_topic(health, &health->talk.metadata->topics.items[i], configs);
+    cluster_health_brokers_close(health);
+}
+
+/* It ends within --timeout, and by `latest_ms`. */
+static int check(struct cli *cli, int64_t latest_ms)
 {
     struct health health = {.json = cli_has(cli, "json")};
     out_reset(&cli->out);
-    int code = talk_open(cli, &health.talk);
+    int code = talk_open_bounded(cli, &health.talk, latest_ms);
     if (code == CLI_OK) {
         if (health.json) out_text(&cli->out, "{\"problems\":[");
-        check_brokers(&health);
-        check_quorum(&health);
-        for (int32_t i = 0; i < health.talk.metadata->topics.count; i++)
-            check_topic(&health, &health.talk.metadata->topics.items[i]);
+        examine(&health);
         put_summary(&health, &cli->out);
     }
     talk_close(&health.talk);
@@ -149,8 +267,8 @@ static bool becomes_healthy(struct cli *cli, int64_t deadline_ms)
     FILE *discard = fopen("/dev/null", "we");
     int code = CLI_FAILED;
     if (discard != NULL) cli->errors = discard;
-    while (clock_now_ms() < deadline_ms && (code = check(cli)) == CLI_FAILED)
-        usleep(RETRY_MS * 1000);
+    while (clock_now_ms() < deadline_ms && (code = check(cli, deadline_ms)) == CLI_FAILED)
+        (void)usleep((useconds_t)MAX(MIN(RETRY_MS, deadline_ms - clock_now_ms()), 0) * 1000);
     cli->errors = errors;
     if (discard != NULL) (void)fclose(discard);
     return code == CLI_OK;
@@ -161,7 +279,7 @@ static int run(struct cli *cli)
     long long seconds = 0;
     if (cli_integer(cli, "wait", (struct cli_range){0, 86400}, &seconds) != CLI_OK)
         return CLI_USAGE;
-    return becomes_healthy(cli, clock_now_ms() + seconds * 1000) ? CLI_OK : check(cli);
+    return becomes_healthy(cli, clock_now_ms() + seconds * 1000) ? CLI_OK : check(cli, INT64_MAX);
 }
 
 static const struct cli_option options[] = {
@@ -177,8 +295,8 @@ const struct cli_command command_cluster_health = {
     .summary = "fail unless all brokers, controllers and replicas are in sync",
     .arguments = "[-b HOST:PORT] [--wait SECONDS] [--json]",
     .about =
-        "The exit code is 0 if every registered broker is unfenced and reachable, every voter follows the quorum leader, "
-        "and every partition has a leader and a full ISR without offline replicas. With ACLs, it checks the topics that the user may describe.",
+        "The exit code is 0 if every registered broker is unfenced and reachable, no disk is offline, full, hung or slow, every voter follows the quorum leader, "
+        "and every partition has a full ISR and a leader that commits its records. One check ends within --timeout. With ACLs, it checks the topics that the user may describe.",
     .options = options,
     .run = run,
 };

@@ -151,13 +151,19 @@ int dial_connect(const struct dial_address *address, int timeout_ms)
     return -error;
 }
 
+int64_t dial_limit_ms(const struct dial *dial)
+{
+    int64_t limit_ms = clock_now_ms() + dial->timeout_ms;
+    return dial->deadline_ms == 0 ? limit_ms : MIN(limit_ms, dial->deadline_ms);
+}
+
 int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms)
 {
     assert(dial->fd < 0);
-    int fd = dial_connect(address, timeout_ms);
+    dial->timeout_ms = timeout_ms;
+    int fd = dial_connect(address, (int)MAX(dial_limit_ms(dial) - clock_now_ms(), 0));
     if (fd < 0) return fd;
     dial->fd = fd;
-    dial->timeout_ms = timeout_ms;
     dial->first_size = 0;
     dial->authenticate_ms = 0;
     memcpy(dial->host, address->host, sizeof(dial->host));
@@ -178,7 +184,7 @@ static struct frame_header next_header(struct dial *dial)
 /* The next frame, in the arena. */
 static enum dial_result receive_frame(struct dial *dial, struct arena *arena, struct view *out)
 {
-    int64_t limit_ms = clock_now_ms() + dial->timeout_ms;
+    int64_t limit_ms = dial_limit_ms(dial);
     uint8_t head[8];
     uint32_t got;
 
@@ -211,7 +217,7 @@ static enum dial_result ask_version(struct dial *dial,
     struct view frame = frame_encode(&kind, &header, question->request, arena);
 
     if (frame.null) return DIAL_DAMAGED;
-    enum dial_result result = dial_send(dial, frame, clock_now_ms() + dial->timeout_ms);
+    enum dial_result result = dial_send(dial, frame, dial_limit_ms(dial));
     if (response == NULL) return result;
     /* Who closes because of what was sent may still have said something. */
     if (result == DIAL_OK || result == DIAL_CLOSED) result = receive_frame(dial, arena, &frame);
@@ -258,7 +264,7 @@ enum dial_result dial_versions(struct dial *dial,
     struct frame_header header = next_header(dial);
     struct view frame = frame_encode(&kind, &header, &request, arena);
     if (frame.null) return DIAL_DAMAGED;
-    enum dial_result result = dial_send(dial, frame, clock_now_ms() + dial->timeout_ms);
+    enum dial_result result = dial_send(dial, frame, dial_limit_ms(dial));
     if (result == DIAL_OK || result == DIAL_CLOSED) result = receive_frame(dial, arena, &frame);
     if (result != DIAL_OK) return result;
     if (frame.size >= 10 && load_be16(frame.data + 8) == KAFKA_UNSUPPORTED_VERSION) {

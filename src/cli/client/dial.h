@@ -63,8 +63,9 @@ struct dial_range {
 };
 
 struct dial {
-    int fd; /* -1: not connected. */
-    int timeout_ms;
+    int fd;              /* -1: not connected. */
+    int timeout_ms;      /* Of each step. */
+    int64_t deadline_ms; /* No step waits beyond this clock_now_ms(). 0: no such bound. */
     int32_t correlation_id;
     struct mem *mem;
     const char *client_id;                 /* Borrowed. NULL: "dohle". */
@@ -98,6 +99,9 @@ enum dial_result {
 
 /* What a result means, for a person, lower case, no full stop. May point into `dial`. */
 const char *dial_result_text(const struct dial *dial, enum dial_result result);
+
+/* The clock_now_ms() at which a step that starts now times out. */
+int64_t dial_limit_ms(const struct dial *dial);
 
 /* Connect `dial` (its fd is -1). 0 or -errno. */
 MUST_USE int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms);

@@ -91,7 +91,7 @@ enum dial_result dial_start_tls(struct dial *dial)
         return failed(dial, ENOMEM);
     }
     tls->buffers = (struct tls_buffers){.out = tls->out, .out_capacity = sizeof(tls->out)};
-    int64_t limit_ms = clock_now_ms() + dial->timeout_ms;
+    int64_t limit_ms = dial_limit_ms(dial);
     enum dial_result result = DIAL_OK;
     for (enum tls_result state = TLS_AGAIN; state != TLS_OK && result == DIAL_OK;) {
         state = tls_handshake(tls->session, &tls->buffers);

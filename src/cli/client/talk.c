@@ -45,6 +45,12 @@ int talk_fail(struct talk *talk, const char *what, int16_t error)
                     known ? kafka_errors[at].message : "");
 }
 
+int64_t talk_request_deadline_ms(const struct talk *talk)
+{
+    int64_t now_ms = clock_now_ms();
+    return talk->deadline_ms == 0 ? 0 : now_ms + (talk->deadline_ms - now_ms) / 2;
+}
+
 static const void *ask_once(struct talk *talk,
                             struct dial *dial,
                             const struct talk_question *question)
@@ -53,6 +59,7 @@ static const void *ask_once(struct talk *talk,
     void *answer = talk_new(talk, api->response);
     struct dial_question ask = {api, question->body, question->version_max};
     if (answer == NULL || question->body == NULL) return NULL;
+    dial->deadline_ms = talk_request_deadline_ms(talk);
     enum dial_result result = dial_ask(dial, &ask, &talk->arena, answer);
     if (result == DIAL_OK) return answer;
     (void)cli_fail(talk->cli, CLI_FAILED, "%s: the broker %s", api->name,
@@ -83,6 +90,7 @@ const void *talk_ask(struct talk *talk, struct dial *dial, const struct talk_que
 const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial)
 {
     *dial = (struct dial){.fd = -1, .mem = talk->cli->mem, .security = &talk->security};
+    dial->deadline_ms = talk_request_deadline_ms(talk);
     return dial_reach(dial, host, talk->timeout_ms);
 }
 
@@ -111,6 +119,11 @@ static enum cli_exit reach_any(struct talk *talk, const char *servers)
 
 enum cli_exit talk_open(struct cli *cli, struct talk *out)
 {
+    return talk_open_bounded(cli, out, 0);
+}
+
+enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms)
+{
     long long seconds = 10;
     struct client_config config;
     *out = (struct talk){.cli = cli};
@@ -119,6 +132,7 @@ enum cli_exit talk_open(struct cli *cli, struct talk *out)
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &seconds);
     if (code != CLI_OK) return code;
     out->timeout_ms = (int)seconds * 1000;
+    out->deadline_ms = MIN(latest_ms, clock_now_ms() + out->timeout_ms);
     code = client_config_read(cli, &out->arena, &config);
     if (code == CLI_OK) code = client_security_open(cli, &config, &out->arena, &out->security);
     if (code == CLI_OK) code = reach_any(out, config.bootstrap);

@@ -20,6 +20,7 @@ struct talk {
     struct cli *cli;
     struct arena arena; /* Every answer, until talk_close. */
     int timeout_ms;
+    int64_t deadline_ms; /* Of all requests together, on clock_now_ms(). 0: none. */
     struct dial boot;
     const struct metadata_response *metadata; /* All brokers and topics. */
     struct dial *brokers;                     /* By their place in the metadata. */
@@ -31,6 +32,13 @@ struct talk {
  */
 MUST_USE enum cli_exit talk_open(struct cli *cli, struct talk *out);
 void talk_close(struct talk *talk);
+
+/* The same, but --timeout bounds all requests together, and so does `latest_ms` (clock_now_ms()).
+ * A request may take half of the time that is left, so that a silent broker does not use it up. */
+MUST_USE enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms);
+
+/* The dial.deadline_ms of a request that starts now. */
+int64_t talk_request_deadline_ms(const struct talk *talk);
 
 /* Connects to any host with the command's security settings; the caller closes `dial`. Returns
  * NULL, or the error, which is not printed. */

@@ -1,0 +1,36 @@
+/* cluster_health.h - the checks of `dohle cluster health`.
+ *
+ * Some faults show only as a lack of progress. So each check takes a first sample, polls until it
+ * has seen progress or the time is up, and then reports. No check compares wall clocks.
+ *
+ * Everything is allocated in the talk's arena. */
+#pragma once
+
+#include "cli/admin/cluster_state.h"
+
+struct health_broker;
+
+struct health {
+    struct talk talk;
+    bool json;
+    int problems, partitions, offline, under_replicated, under_min_isr;
+    struct health_broker *brokers; /* The registered ones. */
+    int32_t broker_count;
+};
+
+/* Print a problem, which makes the command fail. */
+PRINTF(2, 3) void cluster_health_problem(struct health *health, const char *format, ...);
+
+/* Connect to each broker, and sample its disks and the partitions that it leads. */
+void cluster_health_brokers_sample(struct health *health);
+
+/* Sample again what is still in doubt. True if something remains so. */
+bool cluster_health_brokers_poll(struct health *health);
+
+void cluster_health_brokers_report_disks(struct health *health);
+void cluster_health_brokers_report_partitions(struct health *health, int64_t observed_ms);
+
+/* Has this node, as a broker, reported the condition of its directories? */
+bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id);
+
+void cluster_health_brokers_close(struct health *health);

@@ -1,0 +1,351 @@
+/* cluster_health_brokers.c - what only a broker itself can tell: whether it responds, how its disks
+ * are, and whether the partitions that it leads commit what they have accepted. */
+#include "cli/admin/cluster_health.h"
+#include "cli/clock.h"
+#include "core/disk/disk_report.h"
+#include "gen/describe_log_dirs_request.h"
+#include "gen/describe_log_dirs_response.h"
+#include "gen/list_offsets_request.h"
+#include "gen/list_offsets_response.h"
+#include "gen/metadata_response.h"
+
+#define LATEST_OFFSET  (-1)
+#define CONSUMER_ID    (-1)
+#define FENCED_WAIT_MS 1000 /* A fenced broker is a problem already, and probably down. */
+#define STALLED_MS     2000 /* A sync that takes this long holds up acks=all noticeably. */
+#define NO_SPACE_BYTES 65536
+
+struct led_partition {
+    int64_t log_end; /* At the first sample. */
+    int16_t error;
+    bool committed; /* The high watermark has reached `log_end`. */
+};
+
+struct health_broker {
+    int32_t id;
+    struct dial dial; /* Closed after a failure. */
+    const struct describe_log_dirs_response *directories;
+    struct list_offsets_request request;
+    struct led_partition **led; /* By the positions of topic and partition in `request`. */
+    int32_t uncommitted;
+};
+
+/* NULL: the broker is not connected, or has failed now, which is reported. */
+static const void *ask(struct health *health,
+                       struct health_broker *broker,
+                       const struct dial_question *question)
+{
+    struct talk *talk = &health->talk;
+    if (broker->dial.fd < 0) return NULL;
+    void *response = talk_new(talk, question->api->response);
+    broker->dial.deadline_ms = talk_request_deadline_ms(talk);
+    enum dial_result result =
+        response == NULL ? DIAL_DAMAGED : dial_ask(&broker->dial, question, &talk->arena, response);
+    if (result == DIAL_OK) return response;
+    cluster_health_problem(health, "broker %d does not respond to %s: it %s", broker->id,
+                           question->api->name, dial_result_text(&broker->dial, result));
+    dial_close(&broker->dial);
+    return NULL;
+}
+
+/* ---- disks ----------------------------------------------------------------------------------- */
+
+/* The request also makes the broker sync its idle directories, for the next report. */
+static void sample_disks(struct health *health, struct health_broker *broker)
+{
+    struct describe_log_dirs_request request = {.tags = DISK_REPORT_REQUEST};
+    struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
+    const struct describe_log_dirs_response *response = ask(health, broker, &question);
+    if (response != NULL) broker->directories = response;
+}
+
+static bool find_reports(const struct health_broker *broker, struct reader *entries)
+{
+    return broker->directories != NULL && disk_report_find(broker->directories->tags, entries);
+}
+
+static bool is_offline(const struct health_broker *broker, struct view path)
+{
+    for (int32_t i = 0; i < broker->directories->results.count; i++)
+        if (view_equal(broker->directories->results.items[i].log_dir, path))
+            return broker->directories->results.items[i].error_code != KAFKA_NONE;
+    return false;
+}
+
+static bool disks_in_doubt(const struct health_broker *broker)
+{
+    struct reader entries;
+    struct disk_report disk;
+    bool found = broker->dial.fd >= 0 && find_reports(broker, &entries);
+    while (found && disk_report_next(&entries, &disk))
+        if (disk.has_replicas && disk.condition == DISK_HEALTHY &&
+            disk.latency_ms == DISK_LATENCY_UNKNOWN && !is_offline(broker, disk.path))
+            return true;
+    return false;
+}
+
+static void report_disk(struct health *health, int32_t id, const struct disk_report *disk)
+{
+    char state[100];
+    if (disk->symptom == DISK_HUNG || disk->symptom == DISK_SLOW)
+        (void)snprintf(state, sizeof(state), "is %s: a sync takes %s%d ms",
+                       disk_condition_name(disk->symptom),
+                       disk->symptom == DISK_HUNG ? "more than " : "", MAX(disk->latency_ms, 0));
+    else if (disk->symptom != DISK_HEALTHY)
+        (void)snprintf(state, sizeof(state), "is %s", disk_condition_name(disk->symptom));
+    else if (disk->condition != DISK_HEALTHY)
+        (void)snprintf(state, sizeof(state), "was %s and is recovering",
+                       disk_condition_name(disk->condition));
+    else if (disk->latency_ms >= STALLED_MS)
+        (void)snprintf(state, sizeof(state), "is hung or slow: a sync takes at least %d ms",
+                       disk->latency_ms);
+    else
+        return;
+    cluster_health_problem(health, "node %d: the %s directory \"%.*s\" %s", id,
+                           disk->has_replicas ? "log" : "metadata", (int)disk->path.size,
+                           (const char *)disk->path.data, state);
+}
+
+static bool is_reported_full(const struct health_broker *broker, struct view path)
+{
+    struct reader entries;
+    struct disk_report disk;
+    bool found = find_reports(broker, &entries);
+    while (found && disk_report_next(&entries, &disk))
+        if (view_equal(disk.path, path)) return disk.symptom == DISK_FULL;
+    return false;
+}
+
+/* What Apache Kafka reports too. A disk is out of space before a write has noticed. */
+static void report_directories(struct health *health, const struct health_broker *broker)
+{
+    for (int32_t i = 0; i < broker->directories->results.count; i++) {
+        const struct describe_log_dirs_response_describe_log_dirs_result *directory =
+            &broker->directories->results.items[i];
+        bool full = directory->total_bytes > 0 && directory->usable_bytes < NO_SPACE_BYTES &&
+                    !is_reported_full(broker, directory->log_dir);
+        if (directory->error_code != KAFKA_NONE || full)
+            cluster_health_problem(health, "node %d: the log directory \"%.*s\" is %s", broker->id,
+                                   (int)directory->log_dir.size,
+                                   (const char *)directory->log_dir.data,
+                                   directory->error_code != KAFKA_NONE ? "offline" : "full");
+    }
+}
+
+void cluster_health_brokers_report_disks(struct health *health)
+{
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        const struct health_broker *broker = &health->brokers[i];
+        struct reader entries;
+        struct disk_report disk;
+        bool found = find_reports(broker, &entries);
+        while (found && disk_report_next(&entries, &disk))
+            report_disk(health, broker->id, &disk);
+        if (broker->directories != NULL) report_directories(health, broker);
+    }
+}
+
+bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id)
+{
+    struct reader entries;
+    for (int32_t i = 0; i < health->broker_count; i++)
+        if (health->brokers[i].id == node_id) return find_reports(&health->brokers[i], &entries);
+    return false;
+}
+
+/* ---- the partitions that it leads ------------------------------------------------------------ */
+
+/* False: no memory. */
+static bool add_topic(struct talk *talk,
+                      struct health_broker *broker,
+                      const struct metadata_response_metadata_response_topic *topic)
+{
+    size_t count = 0;
+    for (int32_t i = 0; i < topic->partitions.count; i++)
+        count += topic->partitions.items[i].leader_id == broker->id;
+    if (count == 0) return true;
+    int32_t at = broker->request.topics.count++;
+    struct list_offsets_request_list_offsets_topic *to = &broker->request.topics.items[at];
+    to->name = topic->name;
+    to->partitions.items = talk_get(talk, count * sizeof(*to->partitions.items));
+    broker->led[at] = talk_get(talk, count * sizeof(struct led_partition));
+    if (to->partitions.items == NULL || broker->led[at] == NULL) return false;
+    for (int32_t i = 0; i < topic->partitions.count; i++) {
+        if (topic->partitions.items[i].leader_id != broker->id) continue;
+        struct list_offsets_request_list_offsets_partition *partition =
+            &to->partitions.items[to->partitions.count++];
+        wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, partition);
+        partition->partition_index = topic->partitions.items[i].partition_index;
+        partition->timestamp = LATEST_OFFSET;
+    }
+    broker->uncommitted += (int32_t)count;
+    return true;
+}
+
+static bool list_partitions(struct talk *talk, struct health_broker *broker)
+{
+    size_t count = (size_t)MAX(talk->metadata->topics.count, 0);
+    wire_defaults(&wire_list_offsets_request, &broker->request);
+    broker->request.topics.items = talk_get(talk, count * sizeof(*broker->request.topics.items));
+    broker->led = (struct led_partition **)talk_get(talk, count * sizeof(struct led_partition *));
+    bool listed = broker->request.topics.items != NULL && broker->led != NULL;
+    for (size_t i = 0; listed && i < count; i++)
+        listed = add_topic(talk, broker, &talk->metadata->topics.items[i]);
+    if (!listed) broker->request.topics.count = broker->uncommitted = 0;
+    return listed;
+}
+
+/* A response is usually in the order of the request, so the search starts at the same position. */
+static int32_t find_topic(const struct health_broker *broker, struct view name, int32_t hint)
+{
+    int32_t count = broker->request.topics.count;
+    for (int32_t i = 0; i < count; i++)
+        if (view_equal(broker->request.topics.items[(hint + i) % count].name, name))
+            return (hint + i) % count;
+    return -1;
+}
+
+static int32_t find_partition(const struct list_offsets_request_list_offsets_topic *topic,
+                              int32_t index,
+                              int32_t hint)
+{
+    int32_t count = topic->partitions.count;
+    for (int32_t i = 0; i < count; i++)
+        if (topic->partitions.items[(hint + i) % count].partition_index == index)
+            return (hint + i) % count;
+    return -1;
+}
+
+static void take_offset(struct health_broker *broker,
+                        struct led_partition *led,
+                        const struct list_offsets_response_list_offsets_partition_response *in)
+{
+    if (led->committed || led->error != KAFKA_NONE) return;
+    /* A new leader has not committed its log yet. */
+    if (in->error_code == KAFKA_OFFSET_NOT_AVAILABLE) return;
+    led->error = in->error_code;
+    if (broker->request.replica_id != CONSUMER_ID)
+        led->log_end = in->offset;
+    else
+        led->committed = led->error == KAFKA_NONE && in->offset >= led->log_end;
+    broker->uncommitted -= led->committed || led->error != KAFKA_NONE;
+}
+
+/* A consumer is told the high watermark, and a broker the log end offset. Dohle takes a user
+ * without ClusterAction for a consumer, so that only errors show. */
+static void sample_offsets(struct health *health, struct health_broker *broker, int32_t replica_id)
+{
+    struct dial_question question = {wire_api(wire_list_offsets_request.api_key), &broker->request,
+                                     7};
+    broker->request.replica_id = replica_id;
+    const struct list_offsets_response *response =
+        broker->uncommitted > 0 ? ask(health, broker, &question) : NULL;
+    for (int32_t t = 0; response != NULL && t < response->topics.count; t++) {
+        const struct list_offsets_response_list_offsets_topic_response *topic =
+            &response->topics.items[t];
+        int32_t at = find_topic(broker, topic->name, t);
+        for (int32_t p = 0; at >= 0 && p < topic->partitions.count; p++) {
+            int32_t i = find_partition(&broker->request.topics.items[at],
+                                       topic->partitions.items[p].partition_index, p);
+            if (i >= 0) take_offset(broker, &broker->led[at][i], &topic->partitions.items[p]);
+        }
+    }
+}
+
+static void report_topic(struct health *health,
+                         const struct health_broker *broker,
+                         int32_t at,
+                         int64_t observed_ms)
+{
+    const struct list_offsets_request_list_offsets_topic *topic = &broker->request.topics.items[at];
+    int size = (int)topic->name.size;
+    const char *name = (const char *)topic->name.data;
+    for (int32_t i = 0; i < topic->partitions.count; i++) {
+        const struct led_partition *led = &broker->led[at][i];
+        int32_t index = topic->partitions.items[i].partition_index;
+        if (led->error != KAFKA_NONE)
+            cluster_health_problem(health, "%.*s-%d is unavailable: its leader %d returns %s", size,
+                                   name, index, broker->id, kafka_error_name(led->error));
+        else if (!led->committed && broker->dial.fd >= 0)
+            cluster_health_problem(
+                health,
+                "%.*s-%d is stalled: leader %d has not committed its records for %lld ms, so acks=all writes wait",
+                size, name, index, broker->id, (long long)observed_ms);
+    }
+}
+
+void cluster_health_brokers_report_partitions(struct health *health, int64_t observed_ms)
+{
+    for (int32_t i = 0; i < health->broker_count; i++)
+        for (int32_t at = 0; at < health->brokers[i].request.topics.count; at++)
+            report_topic(health, &health->brokers[i], at, observed_ms);
+}
+
+/* ---- all brokers ----------------------------------------------------------------------------- */
+
+static void reach(struct health *health,
+                  struct health_broker *broker,
+                  const struct describe_cluster_response_describe_cluster_broker *listed)
+{
+    struct talk *talk = &health->talk;
+    struct dial_host host = {.port = (uint16_t)listed->port};
+    int64_t deadline_ms = talk->deadline_ms;
+    (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)listed->host.size,
+                   (const char *)listed->host.data);
+    if (listed->is_fenced) talk->deadline_ms = MIN(deadline_ms, clock_now_ms() + FENCED_WAIT_MS);
+    const char *error = talk_reach(talk, &host, &broker->dial);
+    talk->deadline_ms = deadline_ms;
+    broker->id = listed->broker_id;
+    if (listed->is_fenced) {
+        cluster_health_problem(health, "broker %d is fenced", broker->id);
+    } else if (error != NULL) {
+        (void)cli_fail(talk->cli, CLI_FAILED, "broker %d at %s:%d: %s", broker->id, host.name,
+                       listed->port, error);
+        cluster_health_problem(health, "broker %d is not reachable", broker->id);
+    }
+}
+
+void cluster_health_brokers_sample(struct health *health)
+{
+    struct talk *talk = &health->talk;
+    const struct describe_cluster_response *cluster = cluster_state_brokers(talk);
+    int32_t count = cluster == NULL ? 0 : MAX(cluster->brokers.count, 0);
+    health->brokers = talk_get(talk, (size_t)count * sizeof(*health->brokers));
+    if (cluster == NULL || health->brokers == NULL) {
+        cluster_health_problem(health, "the brokers could not be listed");
+        return;
+    }
+    for (; health->broker_count < count; health->broker_count++) {
+        struct health_broker *broker = &health->brokers[health->broker_count];
+        reach(health, broker, &cluster->brokers.items[health->broker_count]);
+        sample_disks(health, broker);
+        if (!list_partitions(talk, broker))
+            cluster_health_problem(health, "the partitions of broker %d were not checked",
+                                   broker->id);
+        sample_offsets(health, broker, broker->id);
+    }
+}
+
+bool cluster_health_brokers_poll(struct health *health)
+{
+    bool in_doubt = false;
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        struct health_broker *broker = &health->brokers[i];
+        sample_offsets(health, broker, CONSUMER_ID);
+        in_doubt |= broker->dial.fd >= 0 && broker->uncommitted > 0;
+    }
+    /* A stalled partition may be waiting for the disk of any of its replicas. */
+    bool stalled = in_doubt;
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        struct health_broker *broker = &health->brokers[i];
+        if (stalled || disks_in_doubt(broker)) sample_disks(health, broker);
+        in_doubt |= disks_in_doubt(broker);
+    }
+    return in_doubt;
+}
+
+void cluster_health_brokers_close(struct health *health)
+{
+    for (int32_t i = 0; i < health->broker_count; i++)
+        if (health->brokers[i].dial.fd >= 0) dial_close(&health->brokers[i].dial);
+}
