@@ -68,6 +68,7 @@ static void ready_page(struct console *console, struct console_reply *reply)
                    stats->cluster_id);
     else
         out_format(&reply->body, "not ready: %s\n", stats->missing);
+    out_text(&reply->body, stats->disks);
     free(stats);
 }
 

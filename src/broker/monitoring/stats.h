@@ -9,6 +9,7 @@ struct process;
 
 struct stats {
     char missing[160]; /* What is missing to be ready, in words; empty: it is ready. */
+    char disks[1024];  /* A line for each sick directory, as far as they fit. */
     char cluster_id[64];
     int32_t node_id;
 };
