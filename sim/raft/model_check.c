@@ -87,6 +87,8 @@ void model_check_node(struct model_node *node)
     const struct model_batch *last = model_last(&node->disk);
     model_require(node, node->foreign || quorum_failure(node->quorum) == NULL,
                   quorum_failure(node->quorum));
+    model_require(node, quorum_refusal(node->quorum).leader_id < 0,
+                  "a leader lacks committed records");
     model_require(node, node->applied <= model->committed_end, "an uncommitted batch was applied");
     model_require(node, node->applied == 0 || node->state == model->states[node->applied - 1],
                   "the state differs from that of the committed log");

@@ -2,6 +2,7 @@
 #include "broker/monitoring/explain.h"
 
 #include "broker/raft/raft.h"
+#include "log/directory/log_dir.h"
 
 #define EXPLAIN_ELSEWHERE 421 /* The console asks the next shard. */
 #define CONTACTS_MAX      (2 * QUORUM_VOTERS_MAX)
@@ -14,6 +15,9 @@ struct explained {
     struct raft_contact contacts[CONTACTS_MAX]; /* The failed ones. */
     uint32_t contact_count;
     int64_t now_ms;
+    int32_t last_epoch; /* Of the log. */
+    struct quorum_refusal refusal;
+    char directory_id[23]; /* Of this node's metadata log directory. */
 };
 
 static const struct quorum_voter *voter_at(const struct explained *e,
@@ -50,6 +54,13 @@ static int gather(struct shard *shard, struct view rest, struct out *out, struct
                             .quorum = raft_quorum(raft),
                             .now_ms = io_now_ms(node->io)};
     if (e->status.voter_count > 0) e->voters = quorum_voters(e->quorum, &e->status.voter_count);
+    struct log_dir_info directory;
+    struct raft_event storage;
+    logs_dir_info(node->logs, node->options.metadata_dir, &directory);
+    log_uuid_print(directory.directory_id, e->directory_id);
+    bool joined = e->status.log_end >= 0;
+    e->last_epoch = joined ? raft_event(raft, &storage)->log->last_epoch : -1;
+    e->refusal = joined ? quorum_refusal(e->quorum) : (struct quorum_refusal){.leader_id = -1};
     uint32_t count = raft_contacts(raft, e->contacts, CONTACTS_MAX);
     for (uint32_t i = 0; i < count; i++)
         if (still_fails(e, &e->contacts[i])) e->contacts[e->contact_count++] = e->contacts[i];
@@ -73,6 +84,9 @@ static void text_voter(struct out *out, const struct explained *e, const struct 
         out_literal(out, voter->endpoints[0].host);
         out_format(out, " port %u", voter->endpoints[0].port);
     }
+    char directory_id[23];
+    log_uuid_print(voter->directory, directory_id);
+    if (!uuid_is_zero(voter->directory)) out_format(out, ", directory %s", directory_id);
     if (voter->id == e->node->options.node_id)
         out_text(
             out,
@@ -103,8 +117,14 @@ int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
                    status->voter_count / 2 + 1, status->voter_count);
     else
         out_text(out, "  no leader responds, and the voters are not known yet\n");
-    out_format(out, "  log end offset %lld, applied up to %lld\n", (long long)status->log_end,
-               (long long)status->applied);
+    if (e.refusal.leader_id >= 0)
+        out_format(
+            out,
+            "  refusing node %d, the leader of epoch %d: it lacks metadata that this node has committed; see docs/troubleshooting.md\n",
+            e.refusal.leader_id, e.refusal.epoch);
+    out_format(out, "  log end offset %lld, applied up to %lld, last record in epoch %d\n",
+               (long long)status->log_end, (long long)status->applied, e.last_epoch);
+    out_format(out, "  cluster %s, directory %s\n", e.node->process->cluster_id, e.directory_id);
     for (uint32_t i = 0; i < status->voter_count; i++)
         text_voter(out, &e, &e.voters[i]);
     for (uint32_t i = 0; i < e.contact_count; i++) {
@@ -122,7 +142,10 @@ int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
 static void json_voter(struct out *out, const struct explained *e, const struct quorum_voter *voter)
 {
     struct quorum_progress progress = progress_of(e, voter);
+    char directory_id[23];
+    log_uuid_print(voter->directory, directory_id);
     out_format(out, "{\"id\":%d", voter->id);
+    if (!uuid_is_zero(voter->directory)) out_format(out, ",\"directoryId\":\"%s\"", directory_id);
     if (voter->endpoint_count > 0) {
         explain_json_text(out, "host", voter->endpoints[0].host);
         out_format(out, ",\"port\":%u", voter->endpoints[0].port);
@@ -158,6 +181,9 @@ int explain_quorum_json(struct shard *shard, struct view rest, struct out *out)
         explain_json_text(out, "error", view_of_string(e.contacts[i].error));
         out_format(out, ",\"agoMs\":%lld}", (long long)(e.now_ms - e.contacts[i].at_ms));
     }
-    out_text(out, "]}\n");
+    out_format(out, "],\"lastEpoch\":%d,\"refusedLeader\":%d,\"directoryId\":\"%s\"", e.last_epoch,
+               e.refusal.leader_id, e.directory_id);
+    explain_json_text(out, "clusterId", view_of_string(e.node->process->cluster_id));
+    out_text(out, "}\n");
     return status->has_leader ? 200 : 503;
 }

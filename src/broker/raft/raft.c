@@ -46,6 +46,7 @@ static void quorum_log_of(struct raft *raft, struct quorum_log *out)
         .snapshot_epoch = raft->newest.epoch,
         .first_snapshot_end = raft->oldest.end > 0 ? raft->oldest.end : -1,
         .first_snapshot_epoch = raft->oldest.epoch,
+        .committed_batch = raft->history.committed,
         .epoch_end = log_epoch_lookup,
         .context = raft,
     };
@@ -147,6 +148,8 @@ const char *raft_not_ready(const struct raft *raft)
     if (raft->failed != NULL) return raft->failed;
     if (raft->state != RAFT_JOINED) return "the metadata log is loading";
     if (raft->behind.at_ms != 0) return "not enough memory to apply metadata; retrying";
+    if (quorum_refusal(raft->quorum).leader_id >= 0)
+        return "the quorum leader lacks metadata that this node has committed; see `dohle explain quorum`";
     if (!quorum_has_leader(raft->quorum, io_now_ms(raft->node->io)))
         return "the controller quorum has no leader that this node can reach; see `dohle explain quorum`";
     return raft_caught_up(raft) ? NULL : "the metadata log has not caught up with the leader";
@@ -270,6 +273,7 @@ int64_t raft_turn(struct raft *raft)
     raft_bypass_turn(raft);
     log_preallocate(raft->log, &raft->preallocation);
     report_election(raft);
+    next_ms = sooner_ms(next_ms, raft_history_turn(raft));
     if (raft->fetches_due) raft_fetches_turn(raft, false);
     return sooner_ms(next_ms, raft_snapshot_turn(raft));
 }
@@ -435,9 +439,9 @@ void raft_stop(struct raft *raft)
 
 bool raft_idle(const struct raft *raft)
 {
-    return raft == NULL ||
-           (raft->reads == 0 && raft->snapshot == NULL && raft->persist.text == NULL &&
-            !raft->preallocation.op.in_flight && raft->rewrite.state != REWRITE_RUNNING);
+    return raft == NULL || (raft->reads == 0 && !raft->history.writing && raft->snapshot == NULL &&
+                            raft->persist.text == NULL && !raft->preallocation.op.in_flight &&
+                            raft->rewrite.state != REWRITE_RUNNING);
 }
 
 struct raft *raft_free(struct raft *raft)

@@ -166,7 +166,8 @@ int raft_download(struct raft *raft,
     assert(update->offset + update->bytes.size <= buf->size_bytes);
     memcpy(buf->data + update->offset, update->bytes.data, update->bytes.size);
     if (update->offset + update->bytes.size < update->snapshot_bytes) return 0;
-    return snapshot_is_intact(view_of(buf->data, buf->size_bytes)) ? 1 : -EBADMSG;
+    struct view bytes = view_of(buf->data, buf->size_bytes);
+    return snapshot_is_intact(bytes) ? raft_history_check_snapshot(raft, bytes) : -EBADMSG;
 }
 
 static int download(struct raft *raft, const struct quorum_update *update)

@@ -75,6 +75,18 @@ struct raft_disk {
     char text[QUORUM_DISK_TEXT_BYTES]; /* Names the node, the directory and the condition. */
 };
 
+/* See raft_history.c. */
+struct raft_history {
+    struct quorum_batch committed;   /* The latest that is known. */
+    struct quorum_batch stored;      /* In the file; the job's while `writing`. */
+    struct quorum_batch epoch_start; /* Of the scan at startup. */
+    int32_t scanned_epoch;
+    struct io_op op;
+    bool writing;
+    int64_t write_ms; /* Not written again before this. */
+    int64_t error_ms; /* No error is logged before this. */
+};
+
 struct raft {
     struct node *node;
     struct raft_listener *listener;
@@ -90,6 +102,7 @@ struct raft {
     bool epoch_records_due; /* The leader has not appended its first batch yet. */
     struct raft_persist persist;
     struct raft_rewrite rewrite;
+    struct raft_history history;
     struct raft_bypass bypass;
     struct raft_disk disk;
     struct list peers;     /* Outbound connections, the one used last at the end. */
@@ -195,6 +208,19 @@ void raft_release_responses(struct raft *raft);
 
 /* One step of RAFT_OPENING or RAFT_SCANNING. True if the next can follow without an event. */
 bool raft_load(struct raft *raft);
+
+/* Find the latest committed batch: call the first at startup, the second with the log's batches
+ * after the snapshot, in order, and the third with batches that are published. */
+void raft_history_load(struct raft *raft);
+void raft_history_scan(struct raft *raft, struct view batches);
+void raft_history_published(struct raft *raft, struct view batches);
+
+/* Store that batch's identity, and log a refused leader. Returns the next deadline. */
+int64_t raft_history_turn(struct raft *raft);
+
+/* May the leader's snapshot replace this node's metadata? It must share a topic id or a broker's
+ * directory id with it, or the leader is refused. 1: yes; 0: no, or not yet; or -errno. */
+MUST_USE int raft_history_check_snapshot(struct raft *raft, struct view snapshot);
 
 /* Allocate everything that publishing `size_bytes` needs, or return NULL. */
 struct raft_batches *raft_batches_new(struct raft *raft, uint32_t size_bytes);

@@ -237,6 +237,7 @@ static int open_log(struct raft *raft)
     }
     if (raft->listener != NULL) image_keep_undo(raft->listener->image);
     log_commit_eagerly(raft->log); /* The high watermark always waits for the sync. */
+    raft_history_load(raft);
     raft->state = RAFT_SCANNING;
     if (complete) return LOG_OK;
     raft_restart_log(raft);
@@ -249,7 +250,9 @@ static int scan(struct raft *raft)
     struct raft_batches *batches = NULL;
     int result = raft_batches_read(raft, raft->scan_offset, INT64_MAX, &batches);
     if (result != LOG_OK) return result;
-    result = raft_read_control(raft, view_of(batches->buf->data, batches->buf->size_bytes), -1);
+    struct view bytes = view_of(batches->buf->data, batches->buf->size_bytes);
+    result = raft_read_control(raft, bytes, -1);
+    if (result == LOG_OK) raft_history_scan(raft, bytes);
     raft->scan_offset = batches->offset_end;
     raft_batches_free(raft, batches);
     return result;
@@ -308,7 +311,7 @@ static void finish_scan(struct raft *raft)
     }
     /* No other leader can truncate a sole voter's log. */
     if (quorum_sole_voter(raft->quorum)) raft->committed = raft->scan_offset;
-    quorum_committed(raft->quorum, raft->committed);
+    quorum_committed(raft->quorum, MAX(raft->committed, raft->history.committed.end));
     raft->state = RAFT_REPLAYING;
 }
 

@@ -136,6 +136,8 @@ static int publish_next(struct raft *raft)
     }
     result = apply(raft, node->image, batches);
     if (result != LOG_OK) return result;
+    if (!batches->snapshot)
+        raft_history_published(raft, view_of(batches->buf->data, batches->buf->size_bytes));
     node->image_offset = batches->offset_end;
     raft->published_epoch = last_epoch_of(batches);
     node->kraft_version = quorum_kraft_version(raft->quorum);

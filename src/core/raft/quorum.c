@@ -52,6 +52,8 @@ struct quorum *quorum_new(struct mem *mem,
         .bypass_ms = INT64_MAX,
         .discovery = (uint32_t)(options->seed % QUORUM_VOTERS_MAX),
         .epoch_start = -1,
+        .refused.leader_id = -1,
+        .other_quorum_id = -1,
     };
     q->config.retry_backoff_ms = MAX(q->config.retry_backoff_ms, 1);
     list_init(&q->sets);
@@ -169,6 +171,8 @@ bool quorum_has_leader(const struct quorum *quorum, int64_t now_ms)
 
 struct quorum_endpoint quorum_leader_address(const struct quorum *quorum)
 {
+    if (quorum_is_refused(quorum, quorum->epoch, quorum->leader_id))
+        return (struct quorum_endpoint){0};
     return quorum->role == QUORUM_LEADER ? quorum_self(quorum)->endpoints[0] : quorum->leader;
 }
 
@@ -199,7 +203,20 @@ int32_t quorum_epoch(const struct quorum *quorum)
 
 int32_t quorum_leader(const struct quorum *quorum)
 {
+    if (quorum_is_refused(quorum, quorum->epoch, quorum->leader_id)) return -1;
     return quorum->role == QUORUM_RESIGNED ? -1 : quorum->leader_id;
+}
+
+int32_t quorum_followed(const struct quorum *quorum)
+{
+    return quorum->leader_id;
+}
+
+int32_t quorum_take_other_quorum(struct quorum *quorum)
+{
+    int32_t id = quorum->other_quorum_id;
+    quorum->other_quorum_id = -1;
+    return id;
 }
 
 int64_t quorum_epoch_start(const struct quorum *quorum)

@@ -85,6 +85,14 @@ MUST_USE struct view quorum_stored_write(const struct quorum *quorum,
                                          const struct quorum_stored *stored,
                                          struct arena *arena);
 
+/* Identifies a batch. The timestamp tells it from one of another history. */
+struct quorum_batch {
+    int64_t offset;
+    int64_t end; /* 0: there is none. */
+    int32_t epoch;
+    int64_t timestamp_ms;
+};
+
 /* The metadata log as it stands at this call. Snapshots never count the bootstrap one, (0,0). */
 struct quorum_log {
     int64_t start;
@@ -96,6 +104,7 @@ struct quorum_log {
     int32_t snapshot_epoch;
     int64_t first_snapshot_end; /* The oldest one's. */
     int32_t first_snapshot_epoch;
+    struct quorum_batch committed_batch; /* The latest known one; every leader must have it. */
     /* Largest known epoch <= `epoch`, and the offset where it ends; epoch -1: none. */
     void (*epoch_end)(void *context, int32_t epoch, int32_t *found, int64_t *end);
     void *context;
@@ -252,6 +261,25 @@ bool quorum_has_leader(const struct quorum *quorum, int64_t now_ms);
 
 /* Where the leader is contacted; the host is empty if unknown. Valid until the next event. */
 struct quorum_endpoint quorum_leader_address(const struct quorum *quorum);
+
+/* The last leader that lacked records which this node has committed. It is tried again, and the
+ * refusal ends when this node leads or has appended from a leader. */
+struct quorum_refusal {
+    int32_t leader_id; /* -1: there is none. */
+    int32_t epoch;
+    int64_t retry_ms; /* Until then a broker ignores it. */
+};
+struct quorum_refusal quorum_refusal(const struct quorum *quorum);
+
+/* As a follower: refuse the leader, because its snapshot is not of this node's history. */
+void quorum_refuse_leader(struct quorum *quorum, const struct quorum_event *event);
+
+/* The leader of this epoch even if it is refused, unlike quorum_leader(). -1: unknown. */
+int32_t quorum_followed(const struct quorum *quorum);
+
+/* Once after its request: a leader outside the voter set that knows this voter by another directory
+ * id. -1: none. */
+int32_t quorum_take_other_quorum(struct quorum *quorum);
 
 /* A literal that says why this node must stop, or NULL. */
 const char *quorum_failure(const struct quorum *quorum);

@@ -195,7 +195,10 @@ enum quorum_answer quorum_fetch(struct quorum *quorum,
     if (redirected) return QUORUM_ANSWERED;
     bool votes =
         quorum_voter_matches(quorum_voters_find(quorum_set(quorum), replica), replica, directory);
-    fetch_plan(quorum, in, wanted, votes ? event->log->end : quorum->high_watermark, read);
+    /* Followers verify a new leader (quorum_history.c) before it can have a high watermark. */
+    int64_t end =
+        replica < 0 ? MAX(quorum->high_watermark, quorum->epoch_start) : quorum->high_watermark;
+    fetch_plan(quorum, in, wanted, votes ? event->log->end : end, read);
     return QUORUM_READ;
 }
 
@@ -289,6 +292,12 @@ enum quorum_answer quorum_vote(struct quorum *quorum,
 {
     out->error_code = check_whole(quorum, ASKS_METADATA(in), in->cluster_id);
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
+    const struct vote_request_partition_data *vote = in->topics.items[0].partitions.items;
+    if (quorum_is_from_another_quorum(quorum, vote->replica_id, in->voter_id,
+                                      vote->voter_directory_id)) {
+        out->error_code = KAFKA_INVALID_VOTER_KEY;
+        return QUORUM_ANSWERED;
+    }
     int16_t error = accept_vote_request(quorum, event, in);
     enum quorum_answer answer = ANSWER_LEADER(quorum, event, out, vote_response, error);
     if (answer == QUORUM_ANSWERED && error == KAFKA_NONE)
@@ -329,10 +338,15 @@ enum quorum_answer quorum_begin_epoch(struct quorum *quorum,
 {
     out->error_code = check_whole(quorum, ASKS_METADATA(in), in->cluster_id);
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
-    int16_t error = accept_claim(quorum, event, REQUEST_CLAIM(quorum, in));
-    if (error == KAFKA_NONE)
-        error = check_voter_key(quorum, in->voter_id,
-                                in->topics.items[0].partitions.items[0].voter_directory_id);
+    struct quorum_claim claim = REQUEST_CLAIM(quorum, in);
+    struct uuid directory = in->topics.items[0].partitions.items[0].voter_directory_id;
+    if (quorum_is_from_another_quorum(quorum, claim.leader_id, in->voter_id, directory)) {
+        quorum->other_quorum_id = claim.leader_id;
+        out->error_code = KAFKA_INVALID_VOTER_KEY;
+        return QUORUM_ANSWERED;
+    }
+    int16_t error = accept_claim(quorum, event, claim);
+    if (error == KAFKA_NONE) error = check_voter_key(quorum, in->voter_id, directory);
     return ANSWER_LEADER(quorum, event, out, begin_quorum_epoch_response, error);
 }
 

@@ -1,7 +1,7 @@
 /* quorum_election.c - roles, votes and timeouts; the diagram is in quorum.h.
  *
  * Invariants: the epoch never falls; within an epoch a known leader never changes, and neither does
- * the vote while no leader is known. */
+ * the vote while no leader is known. The first two do not hold for a leader that was refused. */
 #include "core/raft/quorum_answer.h"
 #include "core/raft/quorum_internal.h"
 #include "gen/errors.h"
@@ -86,6 +86,8 @@ static void become_leader(struct quorum *q, const struct quorum_event *event)
     q->elected_ms = event->now_ms;
     q->elections_deferred = 0;
     q->update_failed = q->resigned_for_disk = false;
+    q->refused.leader_id = -1;
+    quorum_leader_found(q);
     q->dirty = true;
 }
 
@@ -103,6 +105,16 @@ void quorum_resign(struct quorum *quorum, const struct quorum_event *event)
     if (quorum->role != QUORUM_LEADER) return;
     enter_role(quorum, QUORUM_RESIGNED,
                quorum_sole_voter(quorum) ? 0 : election_deadline(quorum, event));
+}
+
+void quorum_forget_epoch(struct quorum *q, const struct quorum_event *event)
+{
+    assert(!q->is_voter);
+    q->epoch = event->log->last_epoch;
+    q->leader_id = -1;
+    q->leader = (struct quorum_endpoint){0};
+    q->dirty = true;
+    enter_role(q, QUORUM_UNATTACHED, election_deadline(q, event));
 }
 
 /* ---- what other nodes report ----------------------------------------------------------------- */
@@ -137,7 +149,13 @@ bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quo
         enter_role(q, QUORUM_UNATTACHED, waiting ? q->timeout_ms : election_deadline(q, event));
     }
     if (claim.leader_id < 0) return true;
-    if (q->leader_id >= 0 && q->leader_id != claim.leader_id) return false;
+    if (q->leader_id >= 0 && q->leader_id != claim.leader_id) {
+        if (!quorum_is_refused(q, q->epoch, q->leader_id) || claim.leader_id == quorum_self(q)->id)
+            return false;
+        q->leader_id = -1;
+        q->leader = (struct quorum_endpoint){0};
+        enter_role(q, QUORUM_UNATTACHED, q->timeout_ms);
+    }
     if (claim.leader_id == quorum_self(q)->id) return true; /* Perhaps with another directory. */
     bool was_known = q->leader.host.size > 0;
     if (q->leader_id < 0) q->dirty = true;
@@ -232,7 +250,8 @@ static void start(struct quorum *q, const struct quorum_event *event)
         quorum_count_votes(q, event); /* It may have stopped between its vote and its victory. */
         return;
     }
-    if (q->role == QUORUM_CANDIDATE && !may_stand(q)) q->role = QUORUM_UNATTACHED;
+    /* Voters repeat their votes, but a crash may have shortened the log that they voted for. */
+    if (q->role == QUORUM_CANDIDATE) q->role = QUORUM_UNATTACHED;
     q->timeout_ms = election_deadline(q, event);
     (void)quorum_learn(q, event,
                        (struct quorum_claim){.epoch = q->epoch, .leader_id = q->leader_id});
@@ -251,6 +270,7 @@ static void time_out(struct quorum *q, const struct quorum_event *event)
     } else if (q->role == QUORUM_PROSPECTIVE && q->leader.host.size > 0) {
         become_follower(q, event);
     } else {
+        q->elections++;
         enter_role(q, QUORUM_PROSPECTIVE, election_deadline(q, event));
         quorum_count_votes(q, event);
     }

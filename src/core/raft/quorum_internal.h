@@ -45,6 +45,9 @@ struct quorum_fetcher {
     bool discovering;   /* The Fetch in flight did. */
     bool bypass;        /* It, or the last one, bypasses the log. */
     bool voter_updated; /* kraft.version 0: the leader has our UpdateRaftVoter. */
+    bool verified;      /* The leader had this node's committed batch at `verified_ms`. */
+    int64_t verified_ms;
+    struct quorum_batch verifying; /* The Fetch in flight asks for it, unless `end` is 0. */
     int64_t fetched_ms;
     int64_t membership_ms;              /* When to compare the voter set with this node again. */
     struct quorum_snapshot_id snapshot; /* Being fetched, unless `end` is 0. */
@@ -112,6 +115,11 @@ struct quorum {
     int64_t bypass_ms;           /* From when a blocked log is bypassed; INT64_MAX: not blocked. */
     uint32_t elections_deferred; /* For a sick disk, since there last was a leader. */
     bool resigned_for_disk;
+
+    struct quorum_refusal refused;
+    int32_t other_quorum_id;           /* For quorum_take_other_quorum(). */
+    uint32_t elections;                /* Begun since this node last had a leader. */
+    uint8_t routes[QUORUM_VOTERS_MAX]; /* By voter: 0, or 1 + the bootstrap server to ask. */
 
     /* Of the leader. */
     int64_t epoch_start;
@@ -198,6 +206,40 @@ bool quorum_grant(struct quorum *q,
 
 void quorum_count_votes(struct quorum *q, const struct quorum_event *event);
 void quorum_become_candidate(struct quorum *q, const struct quorum_event *event);
+
+/* Only for a node that never votes: return to the epoch of its log, without a leader. */
+void quorum_forget_epoch(struct quorum *q, const struct quorum_event *event);
+
+/* ---- quorum_history.c ---- */
+
+/* Must the next Fetch ask for the committed batch instead of new records? */
+bool quorum_must_verify(const struct quorum *q, const struct quorum_event *event);
+
+/* The leader's response to that Fetch, which has no error. */
+struct fetch_response;
+void quorum_verify(struct quorum *q,
+                   const struct quorum_event *event,
+                   const struct fetch_response *response);
+
+bool quorum_is_refused(const struct quorum *q, int32_t epoch, int32_t leader_id);
+
+/* Does a node outside the voter set address this voter by another directory id? Then neither may
+ * adopt the other's epoch. */
+bool quorum_is_from_another_quorum(const struct quorum *q,
+                                   int32_t sender_id,
+                                   int32_t voter_id,
+                                   struct uuid voter_directory);
+
+/* ---- quorum_route.c ---- */
+
+/* Where to send the Vote of a voter's channel, or NULL for its address in the voter set. */
+const struct quorum_endpoint *quorum_route(const struct quorum *q, uint32_t channel);
+
+/* Try the next address if that Vote missed its voter. Returns the error that counts for it. */
+int16_t quorum_route_result(struct quorum *q, uint32_t channel, int16_t error);
+
+/* This node leads, or has fetched from the leader. */
+void quorum_leader_found(struct quorum *q);
 
 /* ---- quorum_leader.c ---- */
 

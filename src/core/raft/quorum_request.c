@@ -14,6 +14,8 @@
 #define FETCH_WAIT_MAX_MS 500
 #define FETCH_VERSION_MIN 13 /* Topic ids. */
 #define PRE_VOTE_VERSION  2
+#define VOTER_KEY_VERSION 1 /* Of Vote. */
+#define VERIFY_BYTES      1024
 
 /* ---- what is due ----------------------------------------------------------------------------- */
 
@@ -81,10 +83,13 @@ static const struct wire_message *plan_fetch(struct quorum *q,
         return NULL;
     if (fetcher->bypass != (mode == FETCH_BYPASS)) fetcher->snapshot.end = 0;
     fetcher->bypass = mode == FETCH_BYPASS;
+    fetcher->verifying =
+        quorum_must_verify(q, event) ? event->log->committed_batch : (struct quorum_batch){0};
     fetcher->discovering = (!follows || fetcher->leader_failed) && address_discovery(q, out);
     if (fetcher->discovering) return &wire_fetch_request;
     if (!follows) return NULL;
     out->to = q->leader;
+    if (fetcher->verifying.end > 0) return &wire_fetch_request;
     if (fetcher->snapshot.end > 0) return &wire_fetch_snapshot_request;
     if (fetcher->bypass || !fetcher->has_fetched || fetcher->membership_ms > event->now_ms)
         return &wire_fetch_request;
@@ -115,14 +120,17 @@ static const struct wire_message *plan_voter(struct quorum *q,
                                                                  : NULL;
     }
     if (channel->reply >= REPLY_GRANTED || !is_due(q, event, channel->due_ms)) return NULL;
-    return q->role == QUORUM_RESIGNED ? &wire_end_quorum_epoch_request : &wire_vote_request;
+    if (q->role == QUORUM_RESIGNED) return &wire_end_quorum_epoch_request;
+    if (quorum_route(q, out->channel) != NULL) out->to = *quorum_route(q, out->channel);
+    return &wire_vote_request;
 }
 
 static int16_t lowest_version(const struct quorum *q, const struct wire_message *message)
 {
     if (message == &wire_fetch_request) return FETCH_VERSION_MIN;
     if (message == &wire_add_raft_voter_request) return 1; /* AckWhenCommitted. */
-    return q->role == QUORUM_PROSPECTIVE ? PRE_VOTE_VERSION : 0;
+    if (q->role == QUORUM_PROSPECTIVE) return PRE_VOTE_VERSION;
+    return message == &wire_vote_request && q->kraft_version > 0 ? VOTER_KEY_VERSION : 0;
 }
 
 bool quorum_next_request(struct quorum *quorum,
@@ -185,11 +193,17 @@ static void build_fetch(const struct quorum *q,
     partition->replica_directory_id = quorum_self(q)->directory;
     partition->high_watermark = q->high_watermark;
     out->rack_id = quorum_disk_report(q, event);
-    if (!q->fetcher.bypass) return;
+    if (!q->fetcher.bypass && q->fetcher.verifying.end == 0) return;
+    /* Without a replica id, the leader does not take the offset for the end of this log. */
     out->replica_id = out->replica_state.replica_id = -1;
     partition->replica_directory_id = (struct uuid){{0}};
     partition->fetch_offset = partition->high_watermark = event->log->applied_end;
     partition->last_fetched_epoch = event->log->applied_epoch;
+    if (q->fetcher.verifying.end == 0) return;
+    out->max_wait_ms = 0;
+    out->max_bytes = VERIFY_BYTES;
+    partition->fetch_offset = q->fetcher.verifying.offset;
+    partition->last_fetched_epoch = q->fetcher.verifying.epoch;
 }
 
 static void build_fetch_snapshot(const struct quorum *q,

@@ -76,18 +76,18 @@ static struct summary summarize(int16_t api_key, const void *body)
 /* ---- the follower ---------------------------------------------------------------------------- */
 
 static bool on_divergence(struct quorum *q,
-                          const struct quorum_log *log,
+                          const struct quorum_event *event,
                           const struct fetch_response_partition_data *in,
                           struct quorum_update *out)
 {
+    const struct quorum_log *log = event->log;
     int32_t epoch;
     int64_t end;
     log->epoch_end(log->context, in->diverging_epoch.epoch, &epoch, &end);
     if (epoch == in->diverging_epoch.epoch) end = MIN(end, in->diverging_epoch.end_offset);
     end = MAX(end, 0);
     if (end < q->committed) {
-        q->failure =
-            "the leader lacks records that this node knows to be committed; the controllers have lost data or were formatted again";
+        quorum_refuse_leader(q, event);
         return false;
     }
     if (end >= log->end) return false;
@@ -96,26 +96,36 @@ static bool on_divergence(struct quorum *q,
     return true;
 }
 
+/* No record beyond the committed part of the log has a lower epoch. */
+static int32_t committed_epoch(const struct quorum *q, const struct quorum_log *log)
+{
+    return log->committed_batch.end <= q->committed ? log->committed_batch.epoch : 0;
+}
+
 /* False: the response is of no use. */
 static bool on_fetch(struct quorum *q,
-                     const struct quorum_log *log,
+                     const struct quorum_event *event,
                      const struct fetch_response *response,
                      struct quorum_update *out)
 {
     const struct fetch_response_partition_data *in = response->responses.items[0].partitions.items;
     q->fetcher.snapshot.end = q->fetcher.snapshot_position = 0;
     /* A bypass fetches from a committed offset; the next Fetch to the log judges a divergence. */
-    if (in->diverging_epoch.epoch >= 0) return !out->bypass && on_divergence(q, log, in, out);
+    if (in->diverging_epoch.epoch >= 0) return !out->bypass && on_divergence(q, event, in, out);
     if (in->snapshot_id.epoch >= 0 || in->snapshot_id.end_offset >= 0) {
-        if (in->snapshot_id.epoch < 0 || in->snapshot_id.epoch > q->epoch ||
-            in->snapshot_id.end_offset <= q->committed)
+        if (in->snapshot_id.epoch < 0 || in->snapshot_id.epoch > q->epoch) return false;
+        if (in->snapshot_id.end_offset <= q->committed ||
+            in->snapshot_id.epoch < committed_epoch(q, event->log)) {
+            if (!out->bypass) quorum_refuse_leader(q, event);
             return false;
+        }
         q->fetcher.snapshot =
             (struct quorum_snapshot_id){in->snapshot_id.end_offset, in->snapshot_id.epoch};
         return true;
     }
     /* Only now is the local log known to be a prefix of the leader's. */
     if (!out->bypass) q->high_watermark = MAX(q->high_watermark, in->high_watermark);
+    q->refused.leader_id = -1;
     out->kind = QUORUM_UPDATE_APPEND;
     out->bytes = in->records;
     out->offset = in->high_watermark;
@@ -176,14 +186,19 @@ static void on_fetch_channel(struct quorum *q,
     if (out->error == KAFKA_INCONSISTENT_CLUSTER_ID && fetcher->discovering)
         on_foreign_cluster(q, q->discovery);
     out->bypass = fetcher->bypass;
-    bool useful = out->error == KAFKA_NONE && q->role == QUORUM_FOLLOWER &&
-                  (api_key == API_FETCH ? on_fetch(q, event->log, body, out)
-                                        : on_fetch_snapshot(q, body, out));
+    if (out->error == KAFKA_NONE && fetcher->verifying.end > 0) {
+        quorum_verify(q, event, body);
+        return;
+    }
+    bool useful =
+        out->error == KAFKA_NONE && q->role == QUORUM_FOLLOWER &&
+        (api_key == API_FETCH ? on_fetch(q, event, body, out) : on_fetch_snapshot(q, body, out));
     fetcher->leader_failed = !useful && !fetcher->discovering;
     if (!useful) {
         if (api_key == API_FETCH_SNAPSHOT && body != NULL) fetcher->snapshot.end = 0;
         return;
     }
+    quorum_leader_found(q);
     fetcher->has_fetched = true;
     fetcher->fetched_ms = event->now_ms;
     q->timeout_ms = event->now_ms + q->config.fetch_timeout_ms;
@@ -238,9 +253,19 @@ static void on_voter_channel(struct quorum *q,
     quorum_count_votes(q, event);
 }
 
+/* A real successor announces itself. One that only responds so may lead a quorum of its own. */
+static bool only_claims_to_lead(const struct quorum *q, uint32_t channel, struct quorum_claim claim)
+{
+    const struct voter_set *set = quorum_set(q);
+    uint32_t index = channel - QUORUM_CHANNEL_VOTER;
+    return q->role == QUORUM_LEADER && channel >= QUORUM_CHANNEL_VOTER && index < set->count &&
+           claim.epoch > q->epoch && claim.leader_id == set->voters[index].id;
+}
+
 /* Follow the response's leader and epoch. Returns its error, which is never 0 for another epoch. */
 static int16_t learn_from(struct quorum *q,
                           const struct quorum_event *event,
+                          uint32_t channel,
                           int16_t api_key,
                           const void *body)
 {
@@ -249,6 +274,10 @@ static int16_t learn_from(struct quorum *q,
         api_key == API_REMOVE_RAFT_VOTER)
         return summary.error;
     if (summary.claim.epoch >= 0) q->cluster_confirmed = true;
+    if (only_claims_to_lead(q, channel, summary.claim)) return KAFKA_FENCED_LEADER_EPOCH;
+    if (!q->is_voter && event->now_ms < q->refused.retry_ms &&
+        quorum_is_refused(q, summary.claim.epoch, summary.claim.leader_id))
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (summary.claim.epoch < q->epoch || !quorum_epoch_plausible(q, summary.claim.epoch))
         return summary.error != KAFKA_NONE ? summary.error : KAFKA_UNKNOWN_LEADER_EPOCH;
     return quorum_learn(q, event, summary.claim) ? summary.error : KAFKA_INCONSISTENT_VOTER_SET;
@@ -266,7 +295,8 @@ struct quorum_update quorum_response(struct quorum *quorum,
     int16_t api_key = state->pending->api_key;
     state->pending = NULL;
     update.error = unsupported ? KAFKA_UNSUPPORTED_VERSION : KAFKA_NETWORK_EXCEPTION;
-    if (body != NULL) update.error = learn_from(quorum, event, api_key, body);
+    if (body != NULL) update.error = learn_from(quorum, event, channel, api_key, body);
+    if (api_key == API_VOTE) update.error = quorum_route_result(quorum, channel, update.error);
     if (state->stale) return update;
     state->due_ms = event->now_ms + quorum->config.retry_backoff_ms;
     switch (channel) {

@@ -213,7 +213,8 @@ static void test_initial_role(void **state)
         enum quorum_role role;
     } cases[] = {
         {2,  -1, QUORUM_RESIGNED  },
-        {-1, 2,  QUORUM_CANDIDATE },
+        {-1, 2,  QUORUM_UNATTACHED}, /* Its log may be shorter than when
+  it asked for votes. */
         {-1, 3,  QUORUM_UNATTACHED},
         {3,  1,  QUORUM_FOLLOWER  },
         {3,  2,  QUORUM_FOLLOWER  },

@@ -1,4 +1,4 @@
-/* quorum_voters.h - sets of voters as they stand at offsets of the log. Used by quorum*.c only. */
+/* quorum_voters.h - sets of voters as they stand at offsets of the log. */
 #pragma once
 
 #include "base/list.h"

@@ -1,0 +1,252 @@
+/* raft_history.c - what this node knows to be committed, so that no leader can take it away.
+ *
+ * KRaft does not store the high watermark. Two things replace it at startup:
+ *
+ *   - A leader appends metadata records only after its epoch's first batch is committed.
+ *   - The file dohle-committed names the last published batch. It is never synced, and counts only
+ *     if the log has exactly that batch. */
+#include <errno.h>
+
+#include "broker/raft/raft_inside.h"
+#include "gen/register_broker_record.h"
+#include "gen/topic_record.h"
+#include "log/disk.h"
+
+#define COMMITTED_FILE    "dohle-committed"
+#define COMMITTED_BYTES   20u /* Big-endian: base offset, leader epoch, base timestamp. */
+#define WRITE_INTERVAL_MS 200
+#define ERROR_INTERVAL_MS 60000
+#define TAIL_IDS_MAX      256u
+
+static struct quorum_batch batch_of(const struct batch_header *header)
+{
+    return (struct quorum_batch){.offset = header->base_offset,
+                                 .end = header->base_offset + header->last_offset_delta + 1,
+                                 .epoch = header->leader_epoch,
+                                 .timestamp_ms = header->base_timestamp};
+}
+
+static void note_committed(struct raft_history *history, struct quorum_batch batch)
+{
+    if (batch.end > history->committed.end) history->committed = batch;
+}
+
+/* ---- startup --------------------------------------------------------------------------------- */
+
+void raft_history_load(struct raft *raft)
+{
+    struct node *node = raft->node;
+    struct disk_bytes bytes;
+    raft->history.stored.offset = -1;
+    if (disk_read_whole(node->io, node->mem, disk_join(raft->dir, COMMITTED_FILE).text,
+                        COMMITTED_BYTES, &bytes) != 0)
+        return;
+    if (bytes.size_bytes == COMMITTED_BYTES)
+        raft->history.stored =
+            (struct quorum_batch){.offset = (int64_t)load_be64(bytes.data),
+                                  .epoch = (int32_t)load_be32(bytes.data + 8),
+                                  .timestamp_ms = (int64_t)load_be64(bytes.data + 12)};
+    disk_free(node->mem, &bytes);
+}
+
+static bool is_stored(const struct raft_history *history, struct quorum_batch batch)
+{
+    return batch.offset == history->stored.offset && batch.epoch == history->stored.epoch &&
+           batch.timestamp_ms == history->stored.timestamp_ms;
+}
+
+void raft_history_scan(struct raft *raft, struct view batches)
+{
+    struct raft_history *history = &raft->history;
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    for (struct view bytes; batch_next(&scan, &header, &bytes);) {
+        struct quorum_batch batch = batch_of(&header);
+        bool control = (header.attributes & BATCH_CONTROL) != 0;
+        if (control && batch.epoch > history->scanned_epoch) history->epoch_start = batch;
+        history->scanned_epoch = batch.epoch;
+        if (!control && batch.epoch == history->epoch_start.epoch)
+            note_committed(history, history->epoch_start);
+        if (is_stored(history, batch)) note_committed(history, batch);
+    }
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+void raft_history_published(struct raft *raft, struct view batches)
+{
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    for (struct view bytes; batch_next(&scan, &header, &bytes);)
+        note_committed(&raft->history, batch_of(&header));
+}
+
+static int64_t write_run(struct io *io, void *argument)
+{
+    const struct raft *raft = argument;
+    uint8_t bytes[COMMITTED_BYTES];
+    struct io_file *file = NULL;
+    store_be64(bytes, (uint64_t)raft->history.stored.offset);
+    store_be32(bytes + 8, (uint32_t)raft->history.stored.epoch);
+    store_be64(bytes + 12, (uint64_t)raft->history.stored.timestamp_ms);
+    int64_t result = io_disk_open(io, disk_join(raft->dir, COMMITTED_FILE).text,
+                                  IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
+    if (result != 0) return result;
+    result = io_disk_write(io, file, bytes, sizeof(bytes), 0);
+    io_disk_close(io, file);
+    return result;
+}
+
+/* After a failure, the next committed batch tries again; the log itself reports a bad disk. */
+static void write_done(struct io_op *op)
+{
+    struct raft *raft = container_of(op, struct raft, history.op);
+    raft->history.writing = false;
+    process_wake_metadata(raft->node->process);
+}
+
+static void report_refusal(struct raft *raft, int64_t now_ms)
+{
+    struct quorum_refusal refusal = quorum_refusal(raft->quorum);
+    if (refusal.leader_id < 0 || now_ms < raft->history.error_ms) return;
+    raft->history.error_ms = now_ms + ERROR_INTERVAL_MS;
+    say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
+        "refusing to follow node %d, the leader of epoch %d: it lacks metadata that this node has committed (below offset %lld), so it was formatted again or restored from an older copy. This node's data is unchanged; do not delete it. Unless that was intended, stop node %d. See \"A leader lacks committed metadata\" in docs/troubleshooting.md",
+        refusal.leader_id, refusal.epoch, (long long)raft->committed, refusal.leader_id);
+}
+
+static void report_other_quorum(struct raft *raft, int64_t now_ms)
+{
+    int32_t sender = quorum_take_other_quorum(raft->quorum);
+    if (sender < 0 || now_ms < raft->history.error_ms) return;
+    raft->history.error_ms = now_ms + ERROR_INTERVAL_MS;
+    say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
+        "node %d leads another quorum with this cluster id, which lists this node with another directory id. If this node was formatted after losing its disk, stop it, and see \"Replace a voter's disk\" in docs/troubleshooting.md",
+        sender);
+}
+
+int64_t raft_history_turn(struct raft *raft)
+{
+    struct raft_history *history = &raft->history;
+    int64_t now_ms = io_now_ms(raft->node->io);
+    report_refusal(raft, now_ms);
+    report_other_quorum(raft, now_ms);
+    /* A bypass publishes batches that the log lacks. A sole voter's whole log is committed. */
+    if (history->writing || history->committed.end == 0 || is_stored(history, history->committed) ||
+        history->committed.end > raft->committed || quorum_sole_voter(raft->quorum))
+        return INT64_MAX;
+    if (now_ms < history->write_ms) return history->write_ms;
+    history->write_ms = now_ms + WRITE_INTERVAL_MS;
+    history->stored = history->committed;
+    history->writing = true;
+    history->op.done = write_done;
+    log_job(raft->log, &history->op, write_run, raft);
+    return INT64_MAX;
+}
+
+/* ---- the leader's snapshot ------------------------------------------------------------------- */
+
+/* The random ids that this node knows: those of its image, and the first of the records beyond. */
+struct comparison {
+    const struct image *image;
+    struct arena arena;
+    bool collecting; /* The records are this node's own. */
+    struct uuid tail[TAIL_IDS_MAX];
+    uint32_t tail_count;
+    bool has_topics;
+    bool topics_only;
+    bool related;
+};
+
+static void compare_id(struct comparison *c, struct uuid id)
+{
+    for (uint32_t i = 0; !c->collecting && i < c->tail_count; i++)
+        c->related = c->related || uuid_equal(c->tail[i], id);
+    if (c->collecting && c->tail_count < TAIL_IDS_MAX) c->tail[c->tail_count++] = id;
+}
+
+static void compare_topic(struct comparison *c, const struct topic_record *record)
+{
+    c->has_topics = c->has_topics || c->collecting;
+    if (!c->collecting && image_topic_by_id(c->image, record->topic_id) != NULL) c->related = true;
+    compare_id(c, record->topic_id);
+}
+
+static void compare_broker(struct comparison *c, const struct register_broker_record *record)
+{
+    const struct image_node *known =
+        c->collecting ? NULL : image_broker(c->image, record->broker_id);
+    /* Before metadata.version 3.7-IV2, nothing in a registration outlasts a restart. */
+    if (record->log_dirs.count <= 0 || (known != NULL && known->directory_count == 0))
+        c->related = true;
+    for (int32_t k = 0; k < record->log_dirs.count; k++) {
+        compare_id(c, record->log_dirs.items[k]);
+        for (uint32_t i = 0; known != NULL && i < known->directory_count; i++)
+            c->related = c->related || uuid_equal(known->directories[i], record->log_dirs.items[k]);
+    }
+}
+
+static bool compare_record(void *context,
+                           const struct batch_header *batch,
+                           int64_t offset,
+                           bool control,
+                           struct view key,
+                           struct view value)
+{
+    struct comparison *c = context;
+    struct step_record record;
+    if (control) return true;
+    arena_reset(&c->arena);
+    if (!step_decode(value, &c->arena, &record)) return false;
+    if (record.value.message == &wire_topic_record) compare_topic(c, record.value.value);
+    if (record.value.message == &wire_register_broker_record && !c->topics_only)
+        compare_broker(c, record.value.value);
+    return !c->related;
+}
+
+static int compare_batches(struct raft *raft, struct comparison *c, struct view batches)
+{
+    int result = metadata_batches_read(raft->node->mem, batches,
+                                       &(struct metadata_reader){compare_record, c});
+    if (c->arena.failed) return -ENOMEM;
+    return c->related ? LOG_OK : result;
+}
+
+/* In a directory that Kafka has written, most of the last epoch is not known to be committed. */
+static int collect_tail(struct raft *raft, struct comparison *c)
+{
+    int result = LOG_OK;
+    for (int64_t offset = raft->committed;
+         result == LOG_OK && !c->related && offset < log_end_durable(raft->log);) {
+        struct raft_batches *batches = NULL;
+        result = raft_batches_read(raft, offset, log_end_durable(raft->log), &batches);
+        if (result != LOG_OK) break;
+        result = compare_batches(raft, c, view_of(batches->buf->data, batches->buf->size_bytes));
+        offset = batches->offset_end;
+        raft_batches_free(raft, batches);
+    }
+    return result;
+}
+
+int raft_history_check_snapshot(struct raft *raft, struct view snapshot)
+{
+    struct node *node = raft->node;
+    if (node->image_offset < raft->committed) return 0;
+    struct comparison c = {
+        .image = node->image,
+        .collecting = true,
+        .has_topics = image_count(node->image, IMAGE_TOPIC) > 0,
+        /* A format can reuse a directory id, so that is no proof for a leader that was refused. */
+        .topics_only = quorum_refusal(raft->quorum).leader_id == quorum_followed(raft->quorum),
+    };
+    arena_init(&c.arena, node->mem, 0);
+    int result = raft->rewrite.state == REWRITE_NONE ? collect_tail(raft, &c) : LOG_OK;
+    c.collecting = false;
+    if (result == LOG_OK && c.has_topics) result = compare_batches(raft, &c, snapshot);
+    arena_free(&c.arena);
+    if (result != LOG_OK) return MIN(result, 0);
+    if (c.related || !c.has_topics) return 1;
+    struct raft_event storage;
+    quorum_refuse_leader(raft->quorum, raft_event(raft, &storage));
+    return 0;
+}
