@@ -158,6 +158,10 @@ static void replay_epoch(struct replay *replay, const struct batch_header *heade
     if (batch_last_offset(header) < replay->part->start) return; /* No epoch is kept of these. */
     int32_t epoch = epochs_at(&replay->epochs, MAX(header->base_offset, replay->part->start));
     if (epoch == header->leader_epoch || header->leader_epoch == replay->epoch_said) return;
+    /* The metadata log starts at a snapshot, and no checkpoint says so. */
+    if (epoch < 0 && epochs_latest(&replay->epochs) >= header->leader_epoch &&
+        strcmp(replay->part->topic, "__cluster_metadata") == 0)
+        return;
     /* What the file lacks is found in the batches when they are recovered. */
     bool newer = header->leader_epoch > epochs_latest(&replay->epochs);
     if (newer && header->base_offset >= replay->part->recovery) return;
