@@ -15,6 +15,7 @@ extern const struct cli_command command_cluster_quorum;
 extern const struct cli_command command_cluster_rebalance;
 extern const struct cli_command command_cluster_add_controller;
 extern const struct cli_command command_cluster_remove_controller;
+extern const struct cli_command command_cluster_rewrite_voters;
 extern const struct cli_command command_cluster_unregister;
 extern const struct cli_command command_cluster_elect;
 extern const struct cli_command command_cluster_features;
@@ -82,6 +83,7 @@ const struct cli_command *const cli_commands[] = {
     &command_cluster_rebalance,
     &command_cluster_add_controller,
     &command_cluster_remove_controller,
+    &command_cluster_rewrite_voters,
     &command_cluster_unregister,
     &command_cluster_elect,
     &command_cluster_features,

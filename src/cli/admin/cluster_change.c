@@ -23,6 +23,8 @@
 #include "gen/remove_raft_voter_response.h"
 #include "gen/unregister_broker_request.h"
 #include "gen/unregister_broker_response.h"
+#include "gen/unregister_controller_request.h"
+#include "gen/unregister_controller_response.h"
 #include "gen/update_features_request.h"
 #include "gen/update_features_response.h"
 
@@ -211,6 +213,22 @@ static int await_remaining_voters(struct change *change,
     return CLI_FAILED;
 }
 
+/* A leader that has removed itself refuses this until another one is elected. */
+static int unregister_controller(struct change *change, const char *done)
+{
+    struct talk *talk = &change->talk;
+    struct unregister_controller_request in = {.controller_id = change->id};
+    for (int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;; (void)usleep(RETRY_US)) {
+        const struct unregister_controller_response *out =
+            send_request(talk, &wire_unregister_controller_request, &in);
+        if (out == NULL) return CLI_FAILED;
+        bool electing =
+            out->error_code == KAFKA_NOT_CONTROLLER || out->error_code == KAFKA_INVALID_REQUEST;
+        if (!electing || clock_now_ms() >= deadline_ms)
+            return finish(talk, out->error_code, out->error_message, done);
+    }
+}
+
 static int remove_controller(struct change *change)
 {
     struct talk *talk = &change->talk;
@@ -218,11 +236,14 @@ static int remove_controller(struct change *change)
     if (quorum == NULL) return CLI_FAILED;
     const struct describe_quorum_response_replica_state *voter =
         state_of(quorum->current_voters.items, quorum->current_voters.count, change->id);
+    bool unregisters = cli_has(talk->cli, "unregister");
+    if (voter == NULL && unregisters)
+        return unregister_controller(change, "unregistered the controller");
     if (voter == NULL) return cli_fail(talk->cli, CLI_FAILED, "node %d is not a voter", change->id);
     if (uuid_is_zero(voter->replica_directory_id))
         return cli_fail(
             talk->cli, CLI_FAILED,
-            "the quorum is static, so its voters cannot change; `dohle cluster features kraft.version=1` makes it dynamic");
+            "the quorum is static, so its voters cannot change; to replace a disk, see docs/troubleshooting.md. With all voters running, `dohle cluster features kraft.version=1` makes it dynamic for good");
     if (await_remaining_voters(change, quorum) != CLI_OK) return CLI_FAILED;
     struct remove_raft_voter_request in = {.cluster_id = talk->metadata->cluster_id,
                                            .voter_id = change->id,
@@ -230,7 +251,11 @@ static int remove_controller(struct change *change)
     const struct remove_raft_voter_response *out =
         send_request(talk, &wire_remove_raft_voter_request, &in);
     if (out == NULL) return CLI_FAILED;
-    return finish(talk, out->error_code, out->error_message, "removed the voter");
+    if (out->error_code != KAFKA_NONE || !unregisters)
+        return finish(talk, out->error_code, out->error_message, "removed the voter");
+    int code = unregister_controller(change, "removed the voter and unregistered the controller");
+    if (code != CLI_OK) cli_hint(talk->cli, "the voter was removed, but is still registered");
+    return code;
 }
 
 /* ---- brokers --------------------------------------------------------------------------------- */
@@ -255,7 +280,7 @@ static int unregister(struct change *change)
     struct talk *talk = &change->talk;
     const char *reason = still_in_use(talk->metadata, change->id);
     if (reason != NULL && !cli_has(talk->cli, "force"))
-        return cli_fail(talk->cli, CLI_FAILED, "broker %d %s, or use --force", change->id, reason);
+        return cli_fail(talk->cli, CLI_FAILED, "broker %d %s", change->id, reason);
     struct unregister_broker_request in = {.broker_id = change->id};
     const struct unregister_broker_response *out =
         send_request(talk, &wire_unregister_broker_request, &in);
@@ -467,6 +492,11 @@ static const struct cli_option add_options[] = {
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
+static const struct cli_option remove_options[] = {
+    CLI_FLAG("unregister", 0, "Also remove its registration, even if it is no longer a voter."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
 static const struct cli_option unregister_options[] = {
     CLI_FLAG("force", 0, "Even if the broker is running or has replicas."),
     TALK_OPTIONS,
@@ -518,10 +548,10 @@ const struct cli_command command_cluster_remove_controller = {
     .name = "cluster remove-controller",
     .group = CLI_TALK,
     .summary = "remove a voter from the quorum",
-    .arguments = "ID [-b HOST:PORT]",
+    .arguments = "ID [--unregister] [-b HOST:PORT]",
     .about =
-        "Remove it before you stop it. The command fails unless a majority of the remaining voters is running.",
-    .options = options,
+        "Remove it before you stop it. The command fails unless a majority of the remaining voters is running.\n\nUse --unregister for a controller that will not return: its registration would hold back feature upgrades. That needs metadata.version 4.4-IV2, and a controller that still runs registers again.",
+    .options = remove_options,
     .words_min = 1,
     .words_max = 1,
     .run = run_remove_controller,

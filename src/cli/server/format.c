@@ -1,5 +1,4 @@
 /* format.c - `dohle format`: the counterpart of `kafka-storage.sh format`. */
-#include <ctype.h>
 #include <errno.h>
 #include <unistd.h>
 
@@ -9,6 +8,7 @@
 #include "core/config.h"
 #include "core/metadata/feature.h"
 #include "io/posix/posix.h"
+#include "log/disk.h"
 #include "security/sasl/scram_argument.h"
 
 #define INITIAL_VOTERS_MAX 16u
@@ -29,18 +29,6 @@ struct format {
 
 /* ---- voters ---------------------------------------------------------------------------------- */
 
-/* The first of controller.listener.names, as the listeners spell it. */
-static struct view controller_listener(const struct settings *settings)
-{
-    struct view rest = config_list(settings_value(settings, "controller.listener.names")), name;
-    if (!config_list_next(&rest, &name)) return VIEW_NULL;
-    uint8_t *upper = arena_get(settings->config, name.size);
-    if (upper == NULL) return VIEW_NULL;
-    for (uint32_t i = 0; i < name.size; i++)
-        upper[i] = (uint8_t)toupper(name.data[i]);
-    return view_of(upper, name.size);
-}
-
 /* Returns what is wrong with the entry, or NULL. */
 static const char *add_voter(struct format *format, struct view entry)
 {
@@ -48,13 +36,13 @@ static const char *add_voter(struct format *format, struct view entry)
     if (index == INITIAL_VOTERS_MAX) return "too many controllers";
     struct settings_voter *address = &format->addresses[index];
     struct quorum_voter *voter = &format->voters[index];
-    struct view front, directory, listener = controller_listener(&format->settings);
+    struct view front, directory, listener = settings_controller_listener(&format->settings);
     if (listener.null) return "controller.listener.names is not set";
     if (!config_map_entry(entry, &front, &directory) || !settings_parse_voter(front, address) ||
         address->host[0] == '\0' || address->port == 0)
         return "expected ID@HOST:PORT:DIRECTORY-ID";
     if (!log_uuid_parse(directory, &voter->directory) || load_be64(voter->directory.bytes) == 0)
-        return "invalid directory id; `dohle format --random-uuid` prints one";
+        return "invalid directory id; for a new cluster, `dohle format --random-uuid` prints one";
     for (uint32_t i = 0; i < index; i++) {
         if (format->voters[i].id == address->id) return "duplicate node id";
         if (uuid_equal(format->voters[i].directory, voter->directory))
@@ -89,6 +77,39 @@ static int read_initial_voters(struct format *format, const char *list)
                            : "not listed; use --no-initial-controllers to add it later");
 }
 
+static bool note_entry(void *context, const char *name)
+{
+    *(bool *)context = true;
+    return false;
+}
+
+/* Will this format leave the metadata log as it is? */
+static bool keeps_metadata_log(const struct format *format)
+{
+    const struct node_options *options = &format->options;
+    const char *path = options->log_dirs[options->metadata_dir];
+    struct log_meta meta;
+    bool has_files = false;
+    char log[DISK_PATH_MAX];
+    if (snprintf(log, sizeof(log), "%s/" QUORUM_TOPIC "-0", path) < (int)sizeof(log))
+        (void)io_disk_list(options->io, log, note_entry, &has_files);
+    return has_files && cli_has(format->cli, "ignore-formatted") &&
+           log_meta_read(options->io, path, &meta) == LOG_META_OK;
+}
+
+/* A voter that has lost its disk would become a second, empty cluster with the same id. */
+static int refuse_standalone(struct cli *cli)
+{
+    (void)cli_fail(
+        cli, CLI_USAGE,
+        "--standalone creates a new, empty cluster, but controller.quorum.bootstrap.servers names other controllers");
+    cli_hint(cli, "to replace a disk or to join a cluster, use --no-initial-controllers");
+    cli_hint(
+        cli,
+        "only for a cluster that has never run, list its first voters, or just this node, in --initial-controllers");
+    return CLI_USAGE;
+}
+
 static int read_quorum(struct format *format)
 {
     static const char *const modes[] = {"standalone", "initial-controllers",
@@ -102,17 +123,24 @@ static int read_quorum(struct format *format)
         format->options.quorum = NODE_QUORUM_STATIC;
         if (!standalone && initial == NULL) return CLI_OK;
         return cli_fail(cli, CLI_USAGE,
-                        "--%s creates a dynamic quorum; omit it, or replace "
-                        "controller.quorum.voters with controller.quorum.bootstrap.servers",
+                        "--%s creates a dynamic quorum; omit it. For a new cluster with a dynamic "
+                        "quorum, replace controller.quorum.voters with "
+                        "controller.quorum.bootstrap.servers",
                         mode);
     }
     if (initial != NULL) return read_initial_voters(format, initial);
     if (standalone && settings->broker_only)
         return cli_fail(cli, CLI_USAGE, "--standalone requires the controller role");
     if (mode == NULL && !settings->broker_only)
-        return cli_fail(cli, CLI_USAGE,
-                        "a controller without controller.quorum.voters needs --standalone, "
-                        "--initial-controllers or --no-initial-controllers");
+        return cli_fail(
+            cli, CLI_USAGE, "a controller without controller.quorum.voters needs %s",
+            settings->quorum == NODE_QUORUM_JOIN
+                ? "--no-initial-controllers to join a cluster or to replace a disk, or "
+                  "--initial-controllers for a cluster that has never run"
+                : "--standalone or --initial-controllers for a new cluster; to join one, "
+                  "list its controllers in controller.quorum.bootstrap.servers");
+    if (standalone && settings->quorum == NODE_QUORUM_JOIN && !keeps_metadata_log(format))
+        return refuse_standalone(cli);
     if (!standalone && settings->quorum != NODE_QUORUM_JOIN)
         return cli_fail(cli, CLI_USAGE,
                         "--no-initial-controllers needs another node in "
@@ -198,6 +226,22 @@ static int read_credentials(struct format *format)
     return CLI_OK;
 }
 
+/* With a new id, a node can never join the cluster that its settings name. */
+static int require_cluster_id(struct format *format)
+{
+    struct cli *cli = format->cli;
+    if (cli_has(cli, "cluster-id")) return CLI_OK;
+    bool alone = format->settings.quorum == NODE_QUORUM_STANDALONE;
+    bool creates = cli_has(cli, "initial-controllers") || (alone && cli_has(cli, "standalone"));
+    (void)cli_fail(cli, CLI_USAGE, "--cluster-id is required");
+    cli_hint(
+        cli,
+        "an existing cluster's id is cluster.id in any node's meta.properties; `dohle cluster describe` shows it too");
+    if (creates && !cli_has(cli, "ignore-formatted"))
+        cli_hint(cli, "for a new cluster, `dohle format --random-uuid` prints one");
+    return CLI_USAGE;
+}
+
 static int read_options(struct format *format, struct io *io, const struct say *say)
 {
     struct cli *cli = format->cli;
@@ -207,10 +251,8 @@ static int read_options(struct format *format, struct io *io, const struct say *
     int at = 0;
     for (const char *text; (text = cli_next(cli, "set", &at)) != NULL;)
         set[source.set_count++] = text;
-    if (!cli_has(cli, "cluster-id"))
-        return cli_fail(cli, CLI_USAGE,
-                        "--cluster-id is required; `dohle format --random-uuid` prints a new one");
     int code = (int)start_load_settings(cli, source, &format->settings, &format->arena, say);
+    if (code == CLI_OK) code = require_cluster_id(format);
     if (code == CLI_OK) code = (int)start_options(cli, &format->settings, io, &format->options);
     format->contents = (struct node_format){.voters = format->voters, .features = format->features};
     format->options.format = &format->contents;
@@ -268,7 +310,7 @@ static int run(struct cli *cli)
 static const struct cli_option options[] = {
     CLI_OPTION("config", 'c', "FILE", "the node's server.properties"),
     CLI_OPTION("cluster-id", 't', "ID", "the same on every node of the cluster"),
-    CLI_FLAG("standalone", 's', "this node is the only initial controller"),
+    CLI_FLAG("standalone", 's', "a new cluster; the settings name no other controller"),
     CLI_OPTION("initial-controllers",
                'I',
                "LIST",
@@ -297,8 +339,9 @@ const struct cli_command command_format = {
         "Takes the options of `kafka-storage.sh format`, and never overwrites data. `dohle "
         "start` formats the empty directories of a standalone node, a broker or an observer; use "
         "this command for the voters of a cluster, feature levels and SCRAM users.\n\n"
-        "    dohle format --random-uuid\n"
-        "    dohle format -c server.properties -t $CLUSTER_ID --standalone",
+        "A new cluster of one controller, and a node that joins a cluster or has a new disk:\n\n"
+        "    dohle format -c server.properties -t $(dohle format --random-uuid) --standalone\n"
+        "    dohle format -c server.properties -t $CLUSTER_ID --no-initial-controllers",
     .options = options,
     .run = run,
 };

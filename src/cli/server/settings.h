@@ -86,6 +86,10 @@ void settings_check_quorum(struct settings *settings);
  * it once the node id is known, which may come from meta.properties. Negative: only the syntax. */
 bool settings_check_voter(struct settings *settings, int32_t node_id);
 
+/* The first of controller.listener.names, as the listeners spell it, in the settings' arena. Null
+ * if there is none, or without memory. */
+struct view settings_controller_listener(const struct settings *settings);
+
 /* "ID@HOST:PORT". False: it is malformed. */
 struct settings_voter {
     int32_t id;

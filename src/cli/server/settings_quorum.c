@@ -3,6 +3,7 @@
  * Only a node without any may format itself as the sole voter; otherwise a wiped controller would
  * become a second leader of its cluster. A voter is identified by its id, a bootstrap server by its
  * address. */
+#include <ctype.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -41,6 +42,17 @@ bool settings_parse_voter(struct view text, struct settings_voter *out)
     out->id = (int32_t)id;
     out->port = (uint16_t)port;
     return true;
+}
+
+struct view settings_controller_listener(const struct settings *settings)
+{
+    struct view rest = config_list(settings_value(settings, "controller.listener.names")), name;
+    if (!config_list_next(&rest, &name)) return VIEW_NULL;
+    uint8_t *upper = arena_get(settings->config, name.size);
+    if (upper == NULL) return VIEW_NULL;
+    for (uint32_t i = 0; i < name.size; i++)
+        upper[i] = (uint8_t)toupper(name.data[i]);
+    return view_of(upper, name.size);
 }
 
 static bool has_voter(struct view list, int32_t id)
