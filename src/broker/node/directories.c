@@ -128,7 +128,8 @@ static int directories_cluster(struct node *node)
                (node->options.broker_only || node->options.quorum != NODE_QUORUM_STANDALONE)) {
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "\"%s\" is not formatted, and the controller quorum has other nodes; give the "
-            "cluster's id with --cluster-id, or run `dohle format`",
+            "cluster's id with --cluster-id (cluster.id in another node's meta.properties). If this "
+            "node had data, mount its disk instead",
             node->options.log_dirs[node->options.metadata_dir]);
         return -EINVAL;
     } else if (id[0] == '\0') {
@@ -137,8 +138,8 @@ static int directories_cluster(struct node *node)
         memcpy(id, text, sizeof(text));
     } else if (asked != NULL && strcmp(id, asked) != 0) {
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "cluster id mismatch: the data directories belong to cluster %s, not to %s; omit the "
-            "cluster id or use other directories",
+            "cluster id mismatch: the data directories belong to cluster %s, not to %s; check the "
+            "cluster id, and that log.dirs names this node's directories",
             id, asked);
         return -EINVAL;
     }
@@ -190,7 +191,7 @@ static int directories_read(struct node *node, const char *path, bool optional, 
     if (*missing && directories_was_used(node, path)) {
         /* With a new directory id, the metadata would assign none of its replicas to it. */
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "log directory \"%s\" contains data but no meta.properties; restore that file, or empty the directory",
+            "log directory \"%s\" contains data but no meta.properties; restore that file. Only if other nodes have all of its data, move the directory aside instead",
             path);
         return -ENOENT;
     }
@@ -232,7 +233,7 @@ static int directories_check_voter(struct node *node, bool missing)
     bool new_cluster = options->format != NULL && options->format->new_cluster;
     if (missing && is_static && !new_cluster && directories_joins_quorum(options))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "\"%s\" is not formatted, and this node is one of several voters. For a new cluster, run `dohle format --config FILE --cluster-id ID` on each voter (in the container: `/etc/kafka/docker/run format`). Otherwise mount the disk; if it is lost, wait until the other voters have a leader, then run that command with --ignore-formatted",
+            "\"%s\" is not formatted, and this node is one of several voters. Mount its disk. If that is lost, wait until the other voters have a leader, then run `dohle format --config FILE --cluster-id ID --ignore-formatted` (in the container: `/etc/kafka/docker/run format --ignore-formatted`). Only for a cluster that has never run, run it on every voter at once",
             path);
     else if (!missing && directories_lost_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
@@ -410,8 +411,8 @@ static int directories_format_at_start(struct node *node, uint32_t i, bool optio
     if (result == 0 && i == node->options.metadata_dir && !node->options.broker_only &&
         node->options.quorum == NODE_QUORUM_JOIN)
         say(node->say, SAY_INFO, SAY_IN_NODE,
-            "formatted as an observer of an existing quorum; the controllers of a new cluster need "
-            "`dohle format` with --standalone or --initial-controllers instead");
+            "formatted as an observer of an existing quorum; `dohle cluster add-controller` makes "
+            "it a voter. Only for a cluster that has never run, format with --initial-controllers");
     return result;
 }
 

@@ -179,7 +179,7 @@ static void on_heartbeat(struct controller_call *call, int16_t error)
         say(node->say, SAY_WARN, SAY_IN_BROKER, "a heartbeat to the controller failed: %s%s",
             kafka_error_name(error),
             error == KAFKA_STALE_BROKER_EPOCH
-                ? "; the broker was unregistered or replaced; restart it to register again"
+                ? "; the broker was unregistered or replaced; if `dohle explain quorum` shows a leader, restart it to register again"
                 : "");
     broker_lifecycle_heartbeat(&life->machine, error, &life->response);
     process_wake_metadata(node->process);

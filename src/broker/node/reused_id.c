@@ -46,7 +46,7 @@ static bool endangers_a_partition(const struct node *node, bool report)
                 continue;
             if (report)
                 say(node->say, SAY_WARN, SAY_IN_NODE,
-                    "\"%s\" was formatted again with its former directory id, and has lost partitions such as %.*s-%d. The broker registers when other brokers lead all of them; for those that `dohle cluster health` lists as offline, restore the disk or run `dohle cluster elect TOPIC PARTITION --unclean`",
+                    "\"%s\" was formatted again with its former directory id, and has lost partitions such as %.*s-%d. The broker registers when other brokers lead all of them; for those that `dohle cluster health` lists as offline, restore the disk, or accept the loss of the records that only it had with `dohle cluster elect TOPIC PARTITION --unclean`",
                     directory.path, (int)topic->name.size, (const char *)topic->name.data, i);
             return true;
         }

@@ -424,8 +424,10 @@ void doctor_why_error(struct doctor *doctor, const char *hop, int16_t code, stru
                     message.null || message.size == 0 ? "" : " Error message: ",
                     message.null ? 0 : (int)message.size, (const char *)message.data);
     if (code == KAFKA_NOT_ENOUGH_REPLICAS || code == KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND) {
-        change(found, "restart the brokers that host the topic's replicas, or lower the "
-                      "topic's min.insync.replicas");
+        change(
+            found,
+            "start or repair the replicas that `dohle cluster health` names, and keep the others "
+            "running; a lower min.insync.replicas risks acknowledged records");
     } else if (code == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
                code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
         change(found,
