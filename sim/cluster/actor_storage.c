@@ -1,6 +1,6 @@
-/* actor_storage.c - an administrator of the logs. It creates the keyed topic and deletes its
- * records at any offset. It moves replicas of all topics between log directories, throttles the
- * moves, and removes the throttles when the faults end. */
+/* actor_storage.c - an administrator of the logs. It creates the keyed topic, changes its configs
+ * and deletes its records at any offset. It moves replicas of all topics between log directories,
+ * throttles the moves, and removes the throttles when the faults end. */
 #include "core/metadata/image.h"
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/alter_replica_log_dirs_response.h"
@@ -94,22 +94,41 @@ static void move_replica(struct actor *actor)
     actor_send(actor, node_id, API_ALTER_REPLICA_LOG_DIRS, 2, &request);
 }
 
-/* `rate` is in bytes per second; NULL removes the throttle. */
-static void send_throttle(struct actor *actor, int32_t node_id, const char *rate)
+static void send_config(struct actor *actor,
+                        int32_t node_id,
+                        int8_t resource_type,
+                        struct view resource_name,
+                        struct keyed_config change)
 {
     struct incremental_alter_configs_request_alterable_config config = {
-        .name = VIEW("replica.alter.log.dirs.io.max.bytes.per.second"),
-        .config_operation = rate != NULL ? CONFIG_SET : CONFIG_DELETE,
-        .value = rate != NULL ? view_of_string(rate) : VIEW_NULL};
-    char name = (char)('0' + node_id);
+        .name = view_of_string(change.name),
+        .config_operation = change.value != NULL ? CONFIG_SET : CONFIG_DELETE,
+        .value = change.value != NULL ? view_of_string(change.value) : VIEW_NULL};
     struct incremental_alter_configs_request_alter_configs_resource resource = {
-        .resource_type = IMAGE_RESOURCE_BROKER,
-        .resource_name = view_of(&name, 1),
+        .resource_type = resource_type,
+        .resource_name = resource_name,
         .configs.items = &config,
         .configs.count = 1};
     struct incremental_alter_configs_request request = {.resources.items = &resource,
                                                         .resources.count = 1};
+    world_trace(actor->world, "%s: sets %s=%s", actor->name, change.name,
+                change.value != NULL ? change.value : "default");
     actor_send(actor, node_id, API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+}
+
+static void change_config(struct actor *actor)
+{
+    if (actor->world->keyed.exists)
+        send_config(actor, world_any_broker(actor->world, &actor->chance), IMAGE_RESOURCE_TOPIC,
+                    VIEW(KEYED_NAME), keyed_draw_change(actor->world));
+}
+
+/* `rate` is in bytes per second; NULL removes the throttle. */
+static void send_throttle(struct actor *actor, int32_t node_id, const char *rate)
+{
+    char name = (char)('0' + node_id);
+    send_config(actor, node_id, IMAGE_RESOURCE_BROKER, view_of(&name, 1),
+                (struct keyed_config){"replica.alter.log.dirs.io.max.bytes.per.second", rate});
 }
 
 static void throttle_moves(struct actor *actor)
@@ -141,6 +160,8 @@ static void step(struct actor *actor)
         {FEATURE_MOVES,          move_replica        },
         {FEATURE_MOVES,          move_replica        },
         {FEATURE_MOVE_THROTTLES, throttle_moves      },
+        {FEATURE_CONFIG_CHANGES, change_config       },
+        {FEATURE_CONFIG_CHANGES, change_config       },
         {FEATURE_LOG_DIRS,       describe_directories},
     };
     struct storage_admin *self = container_of(actor, struct storage_admin, actor);
@@ -181,12 +202,13 @@ static void on_move(struct actor *actor, const struct alter_replica_log_dirs_res
     (void)actor_succeeded(actor, in->results.items[0].partitions.items[0].error_code);
 }
 
-static void on_throttle(struct storage_admin *self,
-                        const struct incremental_alter_configs_response *in)
+static void on_config(struct storage_admin *self,
+                      const struct incremental_alter_configs_response *in)
 {
     struct actor *actor = &self->actor;
     if (!actor_succeeded(actor, in->responses.items[0].error_code)) return;
-    actor->world->counts[COUNT_MOVE_THROTTLES]++;
+    bool of_topic = in->responses.items[0].resource_type == IMAGE_RESOURCE_TOPIC;
+    actor->world->counts[of_topic ? COUNT_CONFIG_CHANGES : COUNT_MOVE_THROTTLES]++;
     if (self->removing) self->throttled &= ~(1U << actor->node_id);
 }
 
@@ -205,7 +227,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     case API_DELETE_RECORDS: on_delete_records(actor, response); break;
     case API_ALTER_REPLICA_LOG_DIRS: on_move(actor, response); break;
     case API_DESCRIBE_LOG_DIRS: on_describe(actor, response); break;
-    default: on_throttle(container_of(actor, struct storage_admin, actor), response); break;
+    default: on_config(container_of(actor, struct storage_admin, actor), response); break;
     }
 }
 

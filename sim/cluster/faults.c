@@ -197,6 +197,9 @@ static void inject(struct world *world, struct server *server, enum count fault)
     } else if (fault == FAULT_KILL || fault == FAULT_POWER_CUT) {
         note(world, server, fault);
         servers_crash(world, server, fault == FAULT_KILL ? SIM_CRASH_KILL : power_cut_kind(world));
+    } else if (fault == FAULT_LOST_INDEXES) {
+        servers_crash(world, server, SIM_CRASH_KILL);
+        note(world, server, servers_lose_indexes(world, server) ? fault : FAULT_KILL);
     } else if (fault == FAULT_RESTART) {
         note(world, server, fault);
         servers_stop(world, server);

@@ -43,6 +43,9 @@ static const struct {
     [FEATURE_LARGE_OFFSETS] = {"large-offsets",         30},
     [FEATURE_IDLE_PARTITIONS] = {"idle-partitions",       40},
     [FEATURE_LONG_ABSENCE] = {"long-absence",          20},
+    [FEATURE_CONFIG_CHANGES] = {"config-changes",        25},
+    [FEATURE_FEW_OPEN_FILES] = {"few-open-files",        15},
+    [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
 
     [FEATURE_REASSIGNMENTS] = {"reassignments",         70},
     [FEATURE_THROTTLES] = {"throttles",             50},

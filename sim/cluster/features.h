@@ -45,6 +45,9 @@ enum feature {
     FEATURE_LARGE_OFFSETS,
     FEATURE_IDLE_PARTITIONS,
     FEATURE_LONG_ABSENCE,
+    FEATURE_CONFIG_CHANGES,
+    FEATURE_FEW_OPEN_FILES,
+    FEATURE_PARTIAL_RECOVERY, /* Recovery resumes inside a segment, as it does in large ones. */
 
     /* Administration. */
     FEATURE_REASSIGNMENTS,

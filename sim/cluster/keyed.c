@@ -16,20 +16,19 @@ static const struct choice {
     const char *name;
     const char *values[4];
 } choices[] = {
-    {FEATURE_KEYED_TOPIC,    "leader.replication.throttled.replicas",   {"*", "*", NULL, NULL}                     },
-    {FEATURE_KEYED_TOPIC,    "follower.replication.throttled.replicas", {"*", "*", NULL, NULL}                     },
-    {FEATURE_KEYED_TOPIC,    "file.delete.delay.ms",                    {"0", "300", NULL, NULL}                   },
-    {FEATURE_KEYED_TOPIC,    "message.timestamp.type",                  {"LogAppendTime", NULL, NULL, NULL}        },
-    {FEATURE_KEYED_TOPIC,    "segment.index.bytes",                     {"36", NULL, NULL, NULL}                   },
-    {FEATURE_TIME_ROLLS,     "segment.ms",                              {"50", "150", "300", "700"}                },
-    {FEATURE_TIME_ROLLS,     "segment.jitter.ms",                       {"40", NULL, NULL, NULL}                   },
-    {FEATURE_TIME_RETENTION, "retention.ms",                            {"200", "600", "1200", "2000"}             },
-    {FEATURE_SIZE_RETENTION, "retention.bytes",                         {"0", "500", "1500", "4000"}               },
-    {FEATURE_COMPACTION,     "min.cleanable.dirty.ratio",               {"0.01", "0.01", "0.5", "0.99"}            },
-    {FEATURE_COMPACTION,     "max.compaction.lag.ms",                   {"300", "3000", NULL, NULL}                },
-    {FEATURE_COMPACTION,     "min.compaction.lag.ms",                   {"200", NULL, NULL, NULL}                  },
-    {FEATURE_COMPACTION,     "delete.retention.ms",                     {"100", "500", "9223372036854775807", NULL}},
-    {FEATURE_COMPRESSION,    "compression.type",                        {"lz4", "uncompressed", NULL, NULL}        },
+    {FEATURE_KEYED_TOPIC,    "leader.replication.throttled.replicas",   {"*", "*", NULL, NULL}             },
+    {FEATURE_KEYED_TOPIC,    "follower.replication.throttled.replicas", {"*", "*", NULL, NULL}             },
+    {FEATURE_KEYED_TOPIC,    "file.delete.delay.ms",                    {"0", "300", NULL, NULL}           },
+    {FEATURE_KEYED_TOPIC,    "message.timestamp.type",                  {"LogAppendTime", NULL, NULL, NULL}},
+    {FEATURE_KEYED_TOPIC,    "segment.index.bytes",                     {"36", NULL, NULL, NULL}           },
+    {FEATURE_TIME_ROLLS,     "segment.ms",                              {"50", "150", "300", "700"}        },
+    {FEATURE_TIME_ROLLS,     "segment.jitter.ms",                       {"40", NULL, NULL, NULL}           },
+    {FEATURE_TIME_RETENTION, "retention.ms",                            {"200", "600", "1200", "2000"}     },
+    {FEATURE_SIZE_RETENTION, "retention.bytes",                         {"0", "500", "1500", "4000"}       },
+    {FEATURE_COMPACTION,     "min.cleanable.dirty.ratio",               {"0.01", "0.01", "0.5", "0.99"}    },
+    {FEATURE_COMPACTION,     "max.compaction.lag.ms",                   {"300", "3000", NULL, NULL}        },
+    {FEATURE_COMPACTION,     "min.compaction.lag.ms",                   {"200", NULL, NULL, NULL}          },
+    {FEATURE_COMPRESSION,    "compression.type",                        {"lz4", "uncompressed", NULL, NULL}},
 };
 
 static void add_config(struct world *world, const char *name, const char *value)
@@ -48,6 +47,9 @@ static void choose_configs(struct world *world)
     keyed->deletes = !keyed->compacted || chance_percent(&keyed->chance, 40);
     if (keyed->compacted)
         add_config(world, "cleanup.policy", keyed->deletes ? "compact,delete" : "compact");
+    static const char *const tombstone_ms[] = {"100", "500", "86400000", "9223372036854775807"};
+    if (keyed->compacted)
+        add_config(world, "delete.retention.ms", tombstone_ms[chance_below(&keyed->chance, 4)]);
     const char *small = chance_percent(&keyed->chance, 50) ? "1024" : "2048";
     add_config(world, "internal.segment.bytes", features[FEATURE_LARGE_BATCHES] ? "32768" : small);
     for (uint32_t i = 0; i < ARRAY_SIZE(choices); i++) {
@@ -55,6 +57,16 @@ static void choose_configs(struct world *world)
         if (features[choices[i].feature] && value != NULL)
             add_config(world, choices[i].name, value);
     }
+}
+
+struct keyed_config keyed_draw_change(struct world *world)
+{
+    const struct choice *choice;
+    do
+        choice = &choices[chance_below(&world->keyed.chance, ARRAY_SIZE(choices))];
+    while (!world->features[choice->feature]);
+    return (struct keyed_config){choice->name,
+                                 choice->values[chance_below(&world->keyed.chance, 4)]};
 }
 
 /* An idle partition starts late, stops early, or both, and then may never get a record. */

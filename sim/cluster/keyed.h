@@ -38,6 +38,9 @@ struct keyed {
 /* Draw the topic's settings from the seed's features, and add its clients. */
 void keyed_plan(struct world *world);
 
+/* A new value for one of the topic's configs; a NULL value stands for the default. */
+struct keyed_config keyed_draw_change(struct world *world);
+
 /* NULL until some node has published the topic. */
 struct world_partition *keyed_partition(struct world *world, uint32_t index);
 

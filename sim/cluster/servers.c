@@ -3,7 +3,12 @@
 
 #include <stdio.h>
 
+#include "broker/broker.h"
+#include "log/state.h"
 #include "sim/cluster/inspect.h"
+
+#define FEW_OPEN_FILES 6U
+#define RESUME_BYTES   512U
 
 /* Most restarts are quicker than a session, some slower. */
 static void schedule_start(struct world *world, struct server *server)
@@ -74,12 +79,23 @@ void servers_stop(struct world *world, struct server *server)
     node_shutdown(server->base.node);
 }
 
+/* Limits that no setting reaches, scaled down to the size of this world's logs. */
+static void scale_limits(const struct world *world, struct logs *logs)
+{
+    if (world->features[FEATURE_PARTIAL_RECOVERY]) logs->options.resume_bytes = RESUME_BYTES;
+    if (world->features[FEATURE_FEW_OPEN_FILES] && logs->options.open_files_max == 0) {
+        logs->options.open_files_max = FEW_OPEN_FILES;
+        log_files_resize(logs);
+    }
+}
+
 void servers_turn(struct world *world, struct server *server, const struct io *io)
 {
     struct process *process = server->base.node;
     uint32_t shard = 0;
     while (server->base.ios[shard] != io)
         shard++;
+    if (process->state == PROCESS_SERVING) scale_limits(world, process->peers[shard]->logs);
     keyed_jump(world, server, shard);
     (void)node_turn_shard(process, shard, INT64_MAX);
     if (sim_node_crashed(server->base.machine)) return;
@@ -123,15 +139,59 @@ static bool cut_last_segment(struct io *io, const char *directory)
     return cut;
 }
 
+/* Open the disk of a server that is down, and choose a partition directory. It may not exist. */
+static struct io *open_any_partition(struct world *world,
+                                     struct server *server,
+                                     struct disk_path *directory)
+{
+    const char *name =
+        world->partitions[chance_below(&world->faults, world->partition_count)].ledger.name;
+    sim_node_heal(server->base.machine);
+    struct io *io = sim_node_start(server->base.machine);
+    struct io_stat stat;
+    for (uint32_t i = 0; i < world->log_dir_count; i++) {
+        *directory = disk_join(cluster_log_dirs[i], name);
+        if (io_disk_stat(io, directory->text, &stat) == 0) break;
+    }
+    return io;
+}
+
+struct index_files {
+    const char *suffix;
+    struct segment_name names[8];
+    uint32_t count;
+};
+
+static bool note_index(void *context, const char *name)
+{
+    struct index_files *files = context;
+    const char *suffix = strchr(name, '.');
+    if (suffix != NULL && strcmp(suffix, files->suffix) == 0)
+        (void)snprintf(files->names[files->count++].text, sizeof(files->names[0].text), "%s", name);
+    return files->count < ARRAY_SIZE(files->names);
+}
+
+bool servers_lose_indexes(struct world *world, struct server *server)
+{
+    if (world->partition_count == 0) return false;
+    struct disk_path directory;
+    struct io *io = open_any_partition(world, server, &directory);
+    struct index_files files = {.suffix =
+                                    chance_percent(&world->faults, 50) ? ".index" : ".timeindex"};
+    bool lost = io_disk_list(io, directory.text, note_index, &files) == 0 && files.count > 0;
+    for (uint32_t i = 0; lost && i < files.count; i++)
+        lost = io_disk_unlink(io, disk_join(directory.text, files.names[i].text).text) == 0;
+    servers_crash(world, server, SIM_CRASH_ALL);
+    if (lost) world_trace(world, "%s has lost %s/*%s", server->name, directory.text, files.suffix);
+    return lost;
+}
+
 bool servers_damage(struct world *world, struct server *server)
 {
     if (world->partition_count == 0) return false;
-    const char *name =
-        world->partitions[chance_below(&world->faults, world->partition_count)].ledger.name;
-    struct disk_path directory =
-        disk_join(cluster_log_dirs[chance_below(&world->faults, world->log_dir_count)], name);
-    sim_node_heal(server->base.machine);
-    struct io *io = sim_node_start(server->base.machine);
+    struct disk_path directory;
+    struct io *io = open_any_partition(world, server, &directory);
+    const char *name = strrchr(directory.text, '/') + 1;
     bool removes = chance_percent(&world->faults, 40);
     bool damaged = removes ? io_disk_rename(io, directory.text, disk_join("", name).text) == 0
                            : cut_last_segment(io, directory.text);

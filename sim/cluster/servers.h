@@ -22,5 +22,8 @@ void servers_wipe(struct server *server);
  * there was nothing to damage. */
 bool servers_damage(struct world *world, struct server *server);
 
+/* Delete the offset or time indexes of a partition on a server that is down. False: it has none. */
+bool servers_lose_indexes(struct world *world, struct server *server);
+
 /* The id in its meta.properties. False: it has none. */
 bool servers_directory_id(const struct server *server, struct uuid *out);
