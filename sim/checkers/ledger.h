@@ -7,8 +7,8 @@
 #pragma once
 
 #include "record/batch.h"
+#include "sim/checkers/contents.h"
 #include "sim/checkers/outcomes.h"
-#include "sim/cluster/contents.h"
 
 #define LEDGER_EPOCHS_MAX 1024
 #define LEDGER_GAPS_MAX   16U

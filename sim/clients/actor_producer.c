@@ -81,6 +81,9 @@ static void step(struct actor *actor)
                    &request);
         return;
     }
+    /* A late DeleteTopics can remove the scratch topic for good. */
+    if (!actor->world->storm && producer->type == ACTOR_ACKS_1)
+        producer->window_count = producer->sent_count;
     if (producer->sent_count == producer->window_count) add_work(producer);
     while (producer->sent_count < producer->window_count) {
         const struct calls_batch *batch = &producer->window[producer->sent_count];

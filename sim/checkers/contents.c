@@ -1,5 +1,5 @@
 /* contents.c - see contents.h. */
-#include "sim/cluster/contents.h"
+#include "sim/checkers/contents.h"
 
 #include <stdlib.h>
 

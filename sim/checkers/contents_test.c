@@ -1,5 +1,5 @@
 /* contents_test.c - the checker of compacted logs accepts what compaction may do, and no more. */
-#include "sim/cluster/contents.h"
+#include "sim/checkers/contents.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
