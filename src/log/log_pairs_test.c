@@ -1,0 +1,264 @@
+/* log_pairs_test.c - background jobs do not disturb each other.
+ *
+ * For every ordered pair of jobs, in both durability modes and with two cleanup policies, the
+ * second starts at each of several moments of the first. Both must finish. The log must then equal
+ * its model and what a restart would load, take appends and shut down. PAIRS_DELAYS=N tries every
+ * delay below N event-loop iterations. */
+#include "log/jobs_rig_test.h"
+
+#define STALL_MS 300
+
+struct pair_run {
+    struct jobs *jobs;
+    uint32_t target;
+    bool deleted;
+    struct log_task deletion;
+};
+
+struct job {
+    const char *name;
+    void (*begin)(struct pair_run *run);
+    bool (*done)(struct pair_run *run);
+};
+
+static bool takes_changes(const struct pair_run *run)
+{
+    return log_is_ready(run->jobs->log) && !run->jobs->log->frozen;
+}
+
+/* ---- the jobs -------------------------------------------------------------------------------- */
+
+/* A segment is rolled while its sync is slow, and more records wait for that sync. */
+static void sync_begin(struct pair_run *run)
+{
+    struct jobs *jobs = run->jobs;
+    jobs_fill(jobs, 3);
+    jobs_await(jobs, jobs->log->written == jobs->log->end);
+    sim_node_fault(
+        jobs->node,
+        &(struct sim_fault){.kind = SIM_FAULT_STALL, .calls = SIM_CALL_SYNC, .stall_ms = STALL_MS});
+    jobs->log->directory->commit_wanted = true;
+    jobs_turns(jobs, 1);
+    if (takes_changes(run)) jobs_acknowledge(jobs);
+    jobs_roll(jobs);
+}
+
+static void append_begin(struct pair_run *run)
+{
+    sync_begin(run);
+    jobs_fill(run->jobs, 2);
+}
+
+static bool sync_done(struct pair_run *run)
+{
+    return run->jobs->log->durable == run->jobs->log->end;
+}
+
+static void compaction_begin(struct pair_run *run)
+{
+    jobs_compact(run->jobs, true);
+    run->jobs->rig->logs->next_clean_ms = 0;
+}
+
+static bool compaction_done(struct pair_run *run)
+{
+    const struct log *log = run->jobs->log;
+    bool nothing = !log->config.cleanup_compact || log->size_bytes == log_active(log)->size_bytes;
+    return log->cleaning == NULL && (nothing || log->logs->cleaned > 0);
+}
+
+static void retention_begin(struct pair_run *run)
+{
+    jobs_retain(run->jobs, 1500);
+}
+
+static bool retention_done(struct pair_run *run)
+{
+    const struct log *log = run->jobs->log;
+    return log->size_bytes < 1500 + log->segments[0]->size_bytes;
+}
+
+static void expiry_begin(struct pair_run *run)
+{
+    run->jobs->rig->config.retention_ms = 1;
+    log_configure(run->jobs->log, &run->jobs->rig->config);
+}
+
+static bool expiry_done(struct pair_run *run)
+{
+    return run->jobs->log->size_bytes == 0;
+}
+
+static void delete_records_begin(struct pair_run *run)
+{
+    jobs_delete_records(run->jobs, 25);
+}
+
+static bool delete_records_done(struct pair_run *run)
+{
+    const struct log *log = run->jobs->log;
+    return log->start >= MIN(25, log->end) &&
+           (log->segment_count == 1 || log->segments[1]->base > log->start);
+}
+
+static void move_begin(struct pair_run *run)
+{
+    run->target = 1 - log_directory(run->jobs->log);
+    jobs_move_begin(run->jobs);
+}
+
+static bool move_done(struct pair_run *run)
+{
+    return log_directory(run->jobs->log) == run->target && run->jobs->log->move == NULL;
+}
+
+static void truncation_begin(struct pair_run *run)
+{
+    jobs_await(run->jobs, takes_changes(run));
+    jobs_change_begin(run->jobs, log_truncate, MAX(run->jobs->log->end - 9, 30));
+}
+
+static void restart_begin(struct pair_run *run)
+{
+    jobs_change_begin(run->jobs, log_restart, 500);
+}
+
+static bool change_done(struct pair_run *run)
+{
+    return run->jobs->task.result == LOG_OK;
+}
+
+static void flush_begin(struct pair_run *run)
+{
+    run->jobs->rig->logs->next_checkpoint_ms = 0;
+}
+
+static bool flush_done(struct pair_run *run)
+{
+    return run->jobs->rig->logs->next_checkpoint_ms > 0 && list_empty(&run->jobs->log->works);
+}
+
+static void deletion_begin(struct pair_run *run)
+{
+    run->deleted = true;
+    run->deletion = (struct log_task){.done = task_over, .result = LOG_LATER};
+    logs_delete(run->jobs->rig->logs, run->jobs->log, &run->deletion);
+}
+
+static const struct job table[] = {
+    {"sync",                    sync_begin,           sync_done          },
+    {"append behind a sync",    append_begin,         sync_done          },
+    {"compaction",              compaction_begin,     compaction_done    },
+    {"retention",               retention_begin,      retention_done     },
+    {"retention of everything", expiry_begin,         expiry_done        },
+    {"DeleteRecords",           delete_records_begin, delete_records_done},
+    {"move",                    move_begin,           move_done          },
+    {"truncation",              truncation_begin,     change_done        },
+    {"restart",                 restart_begin,        change_done        },
+    {"checkpoint",              flush_begin,          flush_done         },
+    {"deletion",                deletion_begin,       NULL               },
+};
+
+/* ---- one pair -------------------------------------------------------------------------------- */
+
+/* Several segments with overwritten keys, tombstones, and transactions that span segments. */
+static void fill(struct jobs *jobs)
+{
+    for (int round = 0; round < 4; round++) {
+        struct entry txn = {.kind = TRANSACTIONAL, .producer_id = 20 + round % 2, .key = 1};
+        jobs_append(jobs, txn);
+        jobs_append(jobs, (struct entry){.kind = round % 2 == 0 ? PLAIN : TOMBSTONE});
+        jobs_append(jobs, (struct entry){.kind = IDEMPOTENT, .producer_id = 10 + round, .key = 2});
+        jobs_fill(jobs, 6);
+        txn.kind = round % 2 == 0 ? ABORT : COMMIT;
+        jobs_append(jobs, txn);
+        assert_int_equal(log_epoch_begin(jobs->log, ++jobs->epoch), LOG_OK);
+    }
+    jobs_await(jobs, jobs->log->written == jobs->log->end);
+    jobs->log->directory->commit_wanted = true;
+    jobs_commit(jobs);
+}
+
+static bool note_replica(void *context, const char *name)
+{
+    *(bool *)context |= strncmp(name, "t-0", 3) == 0;
+    return true;
+}
+
+static bool has_files(struct jobs *jobs)
+{
+    bool found = false;
+    assert_int_equal(io_disk_list(jobs->rig->io, jobs->rig->dir, note_replica, &found), 0);
+    assert_int_equal(io_disk_list(jobs->rig->io, jobs->rig->other, note_replica, &found), 0);
+    return found;
+}
+
+/* Nothing is left of the partition, and its name can be used again. */
+static void finish_deletion(struct pair_run *run)
+{
+    struct jobs *jobs = run->jobs;
+    jobs_await(jobs, run->deletion.result == LOG_OK && !has_files(jobs));
+    jobs_require(jobs, jobs->task.result != LOG_LATER);
+    jobs_stop(jobs);
+    jobs->count = 0;
+    jobs_start(jobs);
+    jobs_require(jobs, jobs->log->end == 0);
+}
+
+static bool both_done(struct pair_run *run, const struct job *first, const struct job *second)
+{
+    if (!takes_changes(run)) return false;
+    jobs_acknowledge(run->jobs);
+    return first->done(run) && second->done(run);
+}
+
+static void run_pair(const struct job *first, const struct job *second, int variant, int delay)
+{
+    enum log_ack ack = variant % 2 == 0 ? LOG_ACK_SYNC : LOG_ACK_REPLICATED;
+    struct jobs *jobs = jobs_new((uint64_t)delay, ack, variant >= 2);
+    struct pair_run run = {.jobs = jobs};
+    (void)snprintf(jobs->context, sizeof(jobs->context), "%s, then %s after %d iterations; %s, %s",
+                   first->name, second->name, delay, ack == LOG_ACK_SYNC ? "sync" : "replicated",
+                   variant >= 2 ? "compact,delete" : "delete");
+    jobs->rig->logs->options.resume_bytes = 1;
+    fill(jobs);
+    first->begin(&run);
+    jobs_turns(jobs, delay);
+    second->begin(&run);
+    if (run.deleted)
+        finish_deletion(&run);
+    else
+        jobs_await(jobs, both_done(&run, first, second));
+    jobs_check(jobs);
+    jobs_require(jobs, jobs->log->directory->unsynced_bytes == 0);
+
+    jobs->rig->config.retention_ms = LOG_RETENTION_UNLIMITED;
+    jobs_retain(jobs, LOG_RETENTION_UNLIMITED);
+    jobs_fill(jobs, 2);
+    jobs_stop_and_start(jobs);
+    jobs_check_model(jobs);
+    jobs_stop(jobs);
+    jobs_require(jobs, io_mem(jobs->rig->io)->used_bytes == 0);
+    jobs_free(jobs);
+}
+
+static void test_pairs(void **state)
+{
+    (void)state;
+    static const int sampled[] = {0, 3, 9, 27};
+    const char *text = getenv("PAIRS_DELAYS");
+    int delays = text == NULL ? (int)ARRAY_SIZE(sampled) : (int)strtol(text, NULL, 10);
+    for (const struct job *first = table; first->done != NULL; first++)
+        for (const struct job *second = table; second < table + ARRAY_SIZE(table); second++) {
+            bool compacts = first->begin == compaction_begin || second->begin == compaction_begin;
+            for (int i = 0; i < 2 * delays; i++)
+                run_pair(first, second, i % 2 + 2 * (compacts || i / 2 % 2 == 1),
+                         text == NULL ? sampled[i / 2] : i / 2);
+        }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_pairs)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
