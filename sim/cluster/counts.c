@@ -53,6 +53,7 @@ const char *counts_name(enum count count)
         [COUNT_ISR_CHANGES] = "ISR changes",
         [COUNT_TRUNCATIONS] = "truncations",
         [COUNT_BATCHES_COMPARED] = "batches compared",
+        [COUNT_LOGS_RELOADED] = "logs compared with a reload",
         [COUNT_IMAGES_COMPARED] = "images compared",
         [FAULT_KILL] = "kill",
         [FAULT_RESTART] = "controlled restart",

@@ -91,6 +91,7 @@ static void verify_log(struct world *world,
                     (long long)log->durable, (long long)log->end);
     world->counts[COUNT_TRUNCATIONS] += log->end < replica->end;
     replica->end = log->end;
+    reload_inspect(world, server, log, &replica->reload);
     if (partition->keyed && partition->ledger.end < log->segments[0]->base)
         verify_deleted(world, server, partition, log);
     int64_t start = partition->keyed ? MIN(log->start, partition->ledger.end) : log->start;

@@ -13,6 +13,7 @@
 #include "sim/cluster/counts.h"
 #include "sim/cluster/features.h"
 #include "sim/cluster/keyed.h"
+#include "sim/cluster/reload.h"
 #include "sim/harness/cluster.h"
 #include "sim/run.h"
 
@@ -72,6 +73,7 @@ struct world_partition {
         int64_t segment_base;                  /* Of the segment that has `verified`. */
         const struct log_directory *directory; /* Where it was last seen. */
         bool keys_checked;                     /* Since it last changed; see storage.h. */
+        struct reload_state reload;
     } replicas[WORLD_SERVERS_MAX];
 };
 

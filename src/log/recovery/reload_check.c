@@ -45,7 +45,8 @@ static bool same(struct reload_check *check, const char *what, int64_t memory, i
 bool reload_check_possible(const struct log *log)
 {
     bool moving = log->move != NULL && log->move->state >= MOVE_FROZEN;
-    return log_is_ready(log) && !log->future && !moving && !log->retain_failed &&
+    bool replaces = !log->has_folder && log_name_taken(log); /* The old directory is still there. */
+    return log_is_ready(log) && !log->future && !moving && !replaces && !log->retain_failed &&
            log->cleaning == NULL && log->durable == log->end && list_empty(&log->writes) &&
            list_empty(&log->works) && list_empty(&log->names);
 }

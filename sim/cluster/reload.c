@@ -1,0 +1,45 @@
+/* reload.c - see reload.h. */
+#include "sim/cluster/reload.h"
+
+#include "log/recovery/reload_check.h"
+#include "log/state.h"
+#include "sim/cluster/world.h"
+
+static void note_changes(struct reload_state *state, const struct log *log)
+{
+    int64_t first_base = log->segments[0]->base;
+    bool frequent = log->recovery.segments > 0;
+    if (state->seen) {
+        bool restarted = first_base > state->end || first_base < state->first_base;
+        state->due |= log_directory(log) != state->directory || log->end < state->end ||
+                      restarted || log->end - state->end > INT32_MAX;
+        frequent = log->start != state->start || first_base != state->first_base ||
+                   log->checkpoint_cleaner != state->cleaned;
+    }
+    if (frequent) {
+        state->due |= (state->changes & (state->changes + 1)) == 0;
+        state->changes++;
+    }
+    state->seen = true;
+    state->directory = log_directory(log);
+    state->start = log->start;
+    state->end = log->end;
+    state->first_base = first_base;
+    state->cleaned = log->checkpoint_cleaner;
+}
+
+void reload_inspect(struct world *world,
+                    const struct server *server,
+                    const struct log *log,
+                    struct reload_state *state)
+{
+    note_changes(state, log);
+    if (!state->due || !reload_check_possible(log)) return;
+    state->due = false;
+    world->counts[COUNT_LOGS_RELOADED]++;
+    struct reload_difference difference;
+    if (!reload_check_run(server->base.machine, log, &difference))
+        history_violation(&world->history, "%.*s-%d on %s differs from its files: %s",
+                          (int)log->topic.size, (const char *)log->topic.data, log->partition,
+                          server->name, difference.text);
+}
