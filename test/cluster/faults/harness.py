@@ -3,10 +3,11 @@ import random
 import time
 from collections import Counter
 
+from disks import FAST_DETECTION, Disks
 from dohle import SEED
 from network import CLIENTS, Network
-from nodes import FAST_FAILOVER, Cluster
-from workload import Workload, prepare
+from nodes import FAST_FAILOVER, Cluster, wait_for
+from workload import TOPIC, Workload, prepare
 
 D, K = "dohle", "kafka"
 LAYOUTS = {
@@ -18,7 +19,9 @@ LAYOUTS = {
     "one-kafka-voter": {"combined": [D, D, K], "dynamic": True},
     "two-kafka-voters": {"controllers": [D, K, K], "brokers": [D, D, D]},
 }
-SETTINGS = {**FAST_FAILOVER, "replica.socket.timeout.ms": 3000, "replica.fetch.backoff.ms": 200, "request.timeout.ms": 5000,
+# A disk that relapses often is held back for 64 times the recovery time.
+SETTINGS = {**FAST_FAILOVER, **FAST_DETECTION, "dohle.disk.recovery.ms": 30,
+            "replica.socket.timeout.ms": 3000, "replica.fetch.backoff.ms": 200, "request.timeout.ms": 5000,
             "socket.connection.setup.timeout.ms": 2000, "socket.connection.setup.timeout.max.ms": 2000,
             "initial.broker.registration.timeout.ms": 240000, "group.consumer.heartbeat.interval.ms": 1000,
             "group.consumer.min.heartbeat.interval.ms": 1000}
@@ -86,30 +89,78 @@ def block_clients(cluster, node):
     cluster.network.heal()
 
 
-def schedule(cluster, count, rng):
+def full_disk(cluster, node):
+    cluster.disks[node].fill()
+    yield
+    cluster.disks[node].heal()
+
+
+def hung_disk(cluster, node):
+    cluster.disks[node].hang()
+    yield
+    cluster.disks[node].heal()
+
+
+def slow_disk(cluster, node):
+    cluster.disks[node].slow()
+    yield
+    cluster.disks[node].heal()
+
+
+DISK_FAULTS = [full_disk, hung_disk, slow_disk]
+
+
+def has_stepped_aside(cluster, node):
+    """A dedicated controller notices its disk only when it writes, so it is given a change."""
+    healthy = next(broker for broker in cluster.brokers if broker is not node)
+    if node.is_controller and cluster.active_controller() is node:
+        configs = [{"Name": "retention.ms", "ConfigOperation": 0, "Value": str(time.time_ns() // 1000)}]
+        healthy.request("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 2, "ResourceName": TOPIC, "Configs": configs}]})
+        return False
+    return not any(node.id in partition["IsrNodes"] for partition in cluster.partitions(TOPIC, healthy))
+
+
+def schedule(cluster, count, rng, only_disks):
     """Yields faults and their nodes. Every kind occurs before any is repeated."""
     brokers_only = [node for node in cluster.brokers if not node.is_controller]
-    kinds, deck = [kill, restart, kill_two, pause, isolate, block_inbound, block_clients] + [wipe] * bool(brokers_only), []
+    # Nobody can take over from the only controller.
+    replaceable = [node for node in cluster.nodes if node.kind == D and [node] != cluster.controllers]
+    kinds, deck = DISK_FAULTS * bool(replaceable), []
+    if not only_disks:
+        kinds += [kill, restart, kill_two, pause, isolate, block_inbound, block_clients] + [wipe] * bool(brokers_only)
+    assert kinds, "disk faults need a layout with Dohle nodes"
     for _ in range(count):
         deck = deck or rng.sample(kinds, len(kinds))
         fault = deck.pop()
         candidates = {wipe: brokers_only, block_clients: cluster.brokers}.get(fault) or [*cluster.nodes, cluster.active_controller()]
-        yield fault, rng.choice(candidates)
+        yield fault, rng.choice([node for node in candidates if node in replaceable or fault not in DISK_FAULTS])
 
 
-def run(layout, count):
+def endure(load, fault, node, rng):
+    """Returns when the fault is over. Most disks stay sick until the clients make progress without them."""
+    seconds = rng.choice((rng.uniform(0, 1), rng.uniform(3, 5)))  # Below or above the session timeout.
+    lasts = fault in DISK_FAULTS and rng.random() < 0.8
+    print(f"{fault.__name__} {node.kind} node {node.id} {'until progress resumes' if lasts else f'for {seconds:.1f} s'}", flush=True)
+    for _ in fault(load.cluster, node):
+        if lasts:
+            wait_for(f"node {node.id} to step aside", lambda: has_stepped_aside(load.cluster, node))
+            load.wait_for_progress()
+        else:
+            time.sleep(seconds)
+
+
+def run(layout, count, only_disks):
     prepare()
     rng, controllers = random.Random(f"{SEED} {layout}"), Counter()
-    with Cluster(**LAYOUTS[layout], settings=SETTINGS, network=Network()) as cluster, Workload(cluster.start()) as load:
+    with Cluster(**LAYOUTS[layout], settings=SETTINGS, network=Network()) as cluster, \
+            Disks(cluster, 256, [node for node in cluster.nodes if node.kind == D]) as cluster.disks, Workload(cluster.start()) as load:
         features = cluster.request("ApiVersions", 3, {"ClientSoftwareName": "test", "ClientSoftwareVersion": "1"})["FinalizedFeatures"]
         assert {feature["Name"]: feature["MaxVersionLevel"] for feature in features}["transaction.version"] == 2
         load.wait_for_progress(consumers=True)
-        for number, (fault, node) in enumerate(schedule(cluster, count, rng), 1):
-            seconds = rng.choice((rng.uniform(0, 1), rng.uniform(3, 5)))  # Below or above the session timeout.
+        for number, (fault, node) in enumerate(schedule(cluster, count, rng, only_disks), 1):
             controllers[cluster.active_controller().kind] += 1
-            print(f"{time.strftime('%T')} {layout} {number}: {fault.__name__} {node.kind} node {node.id} for {seconds:.1f} s", flush=True)
-            for _ in fault(cluster, node):
-                time.sleep(seconds)
+            print(f"{time.strftime('%T')} {layout} {number}: ", end="")
+            endure(load, fault, node, rng)
             load.wait_for_progress()
             cluster.wait_in_sync()
             assert all(node.running for node in cluster.nodes), "a node exited"
@@ -120,9 +171,9 @@ def run(layout, count):
         assert load.stale_requests > 0
 
 
-def scenario(layout, count):
+def scenario(layout, count, only_disks=False):
     """A test function for Suite.run."""
     def test():
-        run(layout, count)
+        run(layout, count, only_disks)
     test.__name__ = f"{layout}, {count} faults"
     return test
