@@ -11,7 +11,7 @@ export const TIMEOUT_MS = 10000;
 const ANY_BROKER = -1;
 const CHUNK = 2500;
 const VERSIONS = {
-  Metadata: 12, DescribeCluster: 1, DescribeQuorum: 1, DescribeLogDirs: 4, DescribeConfigs: 4, IncrementalAlterConfigs: 1,
+  Metadata: 12, DescribeCluster: 1, DescribeQuorum: 2, DescribeLogDirs: 4, DescribeConfigs: 4, IncrementalAlterConfigs: 1,
   CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5, DescribeGroups: 5,
   ConsumerGroupDescribe: 0, ShareGroupDescribe: 1, StreamsGroupDescribe: 0, OffsetFetch: 8, DescribeShareGroupOffsets: 1,
   DeleteGroups: 2, ListTransactions: 0, DescribeTransactions: 0, DescribeAcls: 3, CreateAcls: 3, DeleteAcls: 3,
@@ -19,7 +19,7 @@ const VERSIONS = {
 /** @typedef {keyof typeof VERSIONS} Api */
 
 /** @type {Record<number, string>} */
-const errorNames = await (await fetch("/console/protocol/errors.json")).json();
+export const errorNames = await (await fetch("/console/protocol/errors.json")).json();
 
 /** @param {number} ms */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -2,12 +2,15 @@
 import { configs } from "./admin.js";
 import { LATEST, call, check, flatten, kafka, metadata, offsets, sum } from "./api.js";
 import { ratePlot, timeline } from "./charts.js";
+import { healthCheck, loadDisks } from "./health.js";
 import { healthOf, partitionColumns } from "./topics.js";
-import { Table, card, count, h, heading, link, pill, poll, section, size, table, tiles, time } from "./ui.js";
+import { Table, card, count, h, heading, link, notice, pill, poll, section, size, table, tiles, time } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 /** @import {Mark} from "./charts.js" */
+/** @import {Problem} from "./health.js" */
 
+const PROBLEMS_SHOWN = 5;
 /** @type {Record<string, string>} */
 const REASONS = {
   "nothing was heard of it for a session": "no heartbeat within the session timeout",
@@ -37,9 +40,32 @@ const brokerTable = () => new Table([
   ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas],
 ], "No broker is registered.");
 
+/** @param {Awaited<ReturnType<typeof loadCluster>>} cluster @param {Problem[]} problems */
+function verdict(cluster, problems) {
+  if (problems.some((problem) => problem.writesFail) || cluster.partitions.some((p) => p.leaderId < 0)) return pill("Degraded", "bad");
+  const degraded = problems.length || healthOf(cluster.partitions) !== "In sync" || cluster.nodes.some((b) => b.isFenced);
+  return degraded ? pill("Degraded", "warn") : pill("Healthy", "good");
+}
+
+/** The checks take up to a few seconds, so the page does not wait for them. @param {HTMLElement} state @param {HTMLElement} alerts */
+function watchHealth(state, alerts) {
+  const checkHealth = healthCheck(loadQuorum);
+  const list = alerts.appendChild(h("div"));
+  state.append(pill("Checking"));
+  void poll(alerts, 5000, async () => {
+    // The summary shows the error.
+    const cluster = await loadCluster().catch(() => state.replaceChildren());
+    if (!cluster) return;
+    const problems = await checkHealth(cluster.nodes.filter((b) => !b.isFenced).map((b) => b.brokerId), cluster.partitions);
+    state.replaceChildren(h("span", "muted", `Cluster ${cluster.clusterId}`), verdict(cluster, problems));
+    list.replaceChildren(...problems.slice(0, PROBLEMS_SHOWN).map((problem) => notice(problem.text, problem.writesFail ? "bad" : "warn")));
+    if (problems.length > PROBLEMS_SHOWN) list.append(notice(`And ${count(problems.length - PROBLEMS_SHOWN)} more; run dohle cluster health.`, "warn"));
+  });
+}
+
 /** @param {Page} page */
 export async function overview(page) {
-  const [state, summary, plots, nodes] = [h("span", "toolbar"), h("div"), h("div", "columns"), brokerTable()];
+  const [state, alerts, summary, plots, nodes] = [h("span", "toolbar"), h("div"), h("div"), h("div", "columns"), brokerTable()];
   /** @type {Table<Partition>} */
   const problems = new Table([["Topic", (p) => p.topic, (p) => link("topic", p.topic)], ...partitionColumns], "");
   const attention = card("Partitions that need attention", problems.element);
@@ -47,14 +73,13 @@ export async function overview(page) {
   let watched = [];
   heading(page, "Overview", state);
   attention.hidden = true;
-  page.root.append(h("div", "", summary), plots, card("Brokers", nodes.element), attention);
+  page.root.append(alerts, h("div", "", summary), plots, card("Brokers", nodes.element), attention);
+  watchHealth(state, alerts);
   await poll(summary.parentElement ?? page.root, 5000, async () => {
-    const cluster = await loadCluster().finally(() => state.replaceChildren());
+    const cluster = await loadCluster();
     const unhealthy = cluster.partitions.filter((p) => healthOf([p]) !== "In sync");
     const offline = unhealthy.filter((p) => p.leaderId < 0).length;
     const active = cluster.nodes.filter((b) => !b.isFenced).length;
-    const degraded = unhealthy.length > 0 || active < cluster.nodes.length;
-    state.append(h("span", "muted", `Cluster ${cluster.clusterId}`), degraded ? pill("Degraded", offline ? "bad" : "warn") : pill("Healthy", "good"));
     summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length,
       Partitions: cluster.partitions.length, "Under-replicated": unhealthy.length - offline, Offline: offline }));
     nodes.show(cluster.nodes);
@@ -130,12 +155,11 @@ export async function broker(page) {
   if (!/^\d+$/.test(id)) throw new Error("A broker id is a number.");
   heading(page, `Broker ${id}`);
   await Promise.all([section(page, "Log directories", async () => {
-    /** @type {Message[]} */
-    const directories = (await kafka("DescribeLogDirs", { topics: null }, Number(id))).results;
+    const directories = await loadDisks(Number(id), null);
     /** @param {Message} directory */
-    const used = (directory) => sum(flatten(directory.topics).map((p) => p.partitionSize));
+    const used = (directory) => sum(flatten(directory.topics ?? []).map((p) => p.partitionSize));
     return table(directories, [
-      ["Path", (d) => d.logDir], ["State", (d) => String(d.errorCode), (d) => (d.errorCode ? pill("Offline", "bad") : pill("Online", "good"))],
+      ["Path", (d) => d.path], ["State", (d) => d.state, (d) => pill(d.state[0].toUpperCase() + d.state.slice(1), d.tone)],
       ["Logs", used, (d) => size(used(d))], ["Free", (d) => d.usableBytes, (d) => size(d.usableBytes)],
     ], "The broker reports no directories.");
   }), configs(page, "Broker", id)]);

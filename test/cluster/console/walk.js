@@ -1,5 +1,6 @@
 // Uses every page of the console. run-interop prepares the cluster.
 import assert from "node:assert/strict";
+import { symlinkSync, unlinkSync } from "node:fs";
 import { browser, options, page } from "./browser.js";
 
 const { markup } = options;
@@ -194,6 +195,23 @@ async function withoutPermissions() {
   await login("admin");
 }
 
+async function hungDisk() {
+  const { id, directory, delay } = options.sick;
+  symlinkSync("-1", delay); // See test/lib/sync_delay.c.
+  try {
+    await open("");
+    await see(`Node ${id}: the log directory "${directory}" is hung`, ".notice");
+    await see("Degraded", ".pill");
+    await shot("hung-disk");
+    await open("broker", { id });
+    await see("Hung", ".pill");
+  } finally {
+    unlinkSync(delay);
+  }
+  await open("");
+  await see("Healthy", ".pill");
+}
+
 async function brokerFailure() {
   await open("brokers");
   await click("Light or dark");
@@ -209,7 +227,7 @@ async function brokerFailure() {
   await shot("narrow");
 }
 
-for (const step of [cluster, records, topics, groups, transactionsAndAcls, protocol, withoutPermissions, brokerFailure]) {
+for (const step of [cluster, records, topics, groups, transactionsAndAcls, protocol, withoutPermissions, hungDisk, brokerFailure]) {
   await step().catch(async (error) => {
     console.error(error.stack, (await page.locator("main").innerText()).slice(0, 600));
     problems.push(`${step.name} failed`);
