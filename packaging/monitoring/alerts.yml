@@ -69,11 +69,23 @@ groups:
         annotations:
           summary: A log directory or replica is offline; see the log of the node.
       - alert: DohleDiskFull
-        expr: dohle_log_directories_full > 0
+        expr: dohle_log_directory_condition{condition="full"} == 1 or on (job, instance) dohle_log_directories_full > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A log directory is full and rejects writes.
+          summary: The directory {{ $labels.directory }} is full and rejects writes; free some space.
+      - alert: DohleDiskHung
+        expr: dohle_log_directory_condition{condition="hung"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Syncs of the directory {{ $labels.directory }} do not return; check its disk.
+      - alert: DohleDiskPersistentlySlow
+        expr: dohle_log_directory_condition{condition="slow"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Syncs of the directory {{ $labels.directory }} keep exceeding dohle.disk.slow.ms; check its disk and its load.
       - alert: DohleMetadataRejected
         expr: rate(dohle_metadata_refused_total[5m]) > 0
         for: 1m
@@ -116,6 +128,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A transaction has blocked read_committed consumers for 20 minutes.
+      - alert: DohleHangingTransaction
+        expr: dohle_partitions_with_late_transactions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction has outlived transaction.max.timeout.ms and blocks read_committed consumers; run dohle explain partition.
       - alert: DohleFailedLogins
         expr: rate(dohle_sasl_authentications_failed_total[5m]) + rate(dohle_tls_handshakes_failed_total[5m]) > 0.1
         for: 10m

@@ -276,6 +276,7 @@ static void append_apply(struct append *append, struct log_write *write)
     struct log *log = append->log;
     struct segment *active = log_active(log);
     append_stamp(append);
+    log->producers.append_ms = io_now_ms(log->logs->io);
 
     struct view bytes = view_of(append_bytes(append), append->size_bytes);
     struct iovec piece = {append_bytes(append), append->size_bytes};

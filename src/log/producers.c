@@ -202,8 +202,10 @@ static void txn_begin(struct producers *producers, struct producer *producer, in
 {
     assert(!list_empty(&producers->spare));
     struct producer_txn *txn = container_of(list_pop(&producers->spare), struct producer_txn, link);
-    *txn = (struct producer_txn){
-        .producer_id = producer->id, .offset_first = offset, .offset_last = -1};
+    *txn = (struct producer_txn){.producer_id = producer->id,
+                                 .offset_first = offset,
+                                 .offset_last = -1,
+                                 .opened_ms = producers->append_ms};
     list_init(&txn->link);
     list_append(&producers->open, &txn->link);
     producer->txn_offset_first = offset;

@@ -50,6 +50,7 @@ struct producer_txn {
     int64_t producer_id;
     int64_t offset_first;
     int64_t offset_last; /* The marker's; -1 while open. */
+    int64_t opened_ms;   /* producers.append_ms at its first batch. */
 };
 
 struct producers {
@@ -57,9 +58,10 @@ struct producers {
     struct map map;
     struct list open;
     struct list ended;
-    struct list spare;                   /* Reserved transactions. */
-    int64_t offset_end;                  /* All batches below have been taken in. */
-    int64_t snapshot_end;                /* Of the newest snapshot file; -1: none. */
+    struct list spare;    /* Reserved transactions. */
+    int64_t offset_end;   /* All batches below have been taken in. */
+    int64_t append_ms;    /* Monotonic time of the latest append, set by the owner; 0: none. */
+    int64_t snapshot_end; /* Of the newest snapshot file; -1: none. */
     struct producers_snapshot *snapshot; /* In progress; or NULL. */
     bool mark;
 };

@@ -26,3 +26,11 @@ bool log_oldest_transaction(struct log *log, struct log_producer *out)
         container_of(log->producers.open.next, struct producer_txn, link);
     return log_producer_find(log, oldest->producer_id, out);
 }
+
+int64_t log_oldest_transaction_ms(const struct log *log)
+{
+    if (!log_is_ready(log) || list_empty(&log->producers.open)) return 0;
+    const struct producer_txn *oldest =
+        container_of(log->producers.open.next, struct producer_txn, link);
+    return io_now_ms(log->logs->io) - MAX(oldest->opened_ms, log->logs->started_ms);
+}

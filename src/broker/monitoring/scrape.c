@@ -88,6 +88,8 @@ enum scrape_status scrape_step(struct scrape *scrape, struct shard *shard)
     } else if (phases[scrape->phase](scrape)) {
         scrape->shard = (scrape->shard + 1) % shard->count;
         scrape->phase += scrape->shard == 0;
+    } else if (scrape->opening_until_ms != 0) {
+        status = SCRAPE_WAITING;
     }
     scrape->node = NULL;
     scrape->done = status == SCRAPE_DONE;

@@ -14,7 +14,7 @@ struct scrape;
 
 enum scrape_status {
     SCRAPE_MORE,
-    SCRAPE_WAITING, /* For partition leaders: pause briefly before the next step. */
+    SCRAPE_WAITING, /* For logs or partition leaders: pause briefly before the next step. */
     SCRAPE_DONE,
 };
 

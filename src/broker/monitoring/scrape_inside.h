@@ -24,7 +24,7 @@ struct scrape_topic {
     struct map_node node; /* The key is the name. */
     struct traffic_counts traffic;
     uint32_t traffic_shards; /* The shards below this index are counted. */
-    uint32_t replicas, under_replicated;
+    uint32_t replicas, under_replicated, late_transactions;
     uint64_t size_bytes;
     bool size_unknown;
     struct scrape_partition *wanted; /* Those whose leader is still to be asked. */
@@ -38,7 +38,7 @@ struct scrape_partition {
     bool counted, wanted;
     int64_t high_watermark;                /* -1: unknown. */
     const struct scrape_group *last_group; /* A sweep may visit an offset twice. */
-    struct scrape_partition *next_wanted;
+    struct scrape_partition *next_wanted, *next_opening;
 };
 
 /* The groups of one type and state. */
@@ -82,7 +82,10 @@ struct scrape {
     struct node *node; /* Only during a step. */
     uint32_t items;    /* Visited in this step. */
     uint32_t logs_opened;
-    struct scrape_group *unread; /* Groups of this shard whose offsets are still to be read. */
+    struct scrape_partition *opening; /* Of this shard: their logs are being opened, */
+    int64_t opening_until_ms;         /* and are waited for until then. 0: not waiting. */
+    int64_t late_ms;                  /* transaction.max.timeout.ms */
+    struct scrape_group *unread;      /* Groups of this shard whose offsets are still to be read. */
 
     /* ListOffsets requests; for the first shard. */
     struct scrape_topic *wanted;

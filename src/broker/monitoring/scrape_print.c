@@ -151,10 +151,12 @@ static bool lag_is_known(const void *entry)
 
 static void put_topics(struct scrape *scrape, const struct map *map, struct out *out)
 {
-    static const enum collected metrics[] = {
-        COLLECTED_TOPIC_PRODUCED_BYTES, COLLECTED_TOPIC_PRODUCED_RECORDS,
-        COLLECTED_TOPIC_CONSUMED_BYTES, COLLECTED_TOPIC_SIZE_BYTES,
-        COLLECTED_TOPIC_UNDER_REPLICATED_PARTITIONS};
+    static const enum collected metrics[] = {COLLECTED_TOPIC_PRODUCED_BYTES,
+                                             COLLECTED_TOPIC_PRODUCED_RECORDS,
+                                             COLLECTED_TOPIC_CONSUMED_BYTES,
+                                             COLLECTED_TOPIC_SIZE_BYTES,
+                                             COLLECTED_TOPIC_UNDER_REPLICATED_PARTITIONS,
+                                             COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS};
     struct selection topics =
         select_entries(scrape, map, (struct selector){topic_is_local, by_key, TOPICS_MAX});
     for (size_t m = 0; m < ARRAY_SIZE(metrics); m++) {
@@ -163,8 +165,11 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
             const struct scrape_topic *topic = topics.entries[i];
             const uint64_t values[] = {
                 topic->traffic.produced_bytes, topic->traffic.produced_records,
-                topic->traffic.consumed_bytes, topic->size_bytes, topic->under_replicated};
+                topic->traffic.consumed_bytes, topic->size_bytes,
+                topic->under_replicated,       topic->late_transactions};
             if (metrics[m] == COLLECTED_TOPIC_SIZE_BYTES && topic->size_unknown) continue;
+            if (metrics[m] == COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS && values[m] == 0)
+                continue;
             put_series(out, name, "topic", topic->node.key, TOPIC_NAME_MAX);
             out_format(out, "} %" PRIu64 "\n", values[m]);
         }

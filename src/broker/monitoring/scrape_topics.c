@@ -1,8 +1,11 @@
 /* scrape_topics.c - traffic, sizes and replication state of the partitions on a shard. */
 #include "broker/monitoring/scrape_inside.h"
+#include "log/producers_query.h"
 
-/* Logs open on first use, and only then know their size. A scrape opens this many. */
+/* Logs open on first use, and only then know their size and transactions. A scrape opens this many.
+ */
 #define LOGS_OPENED_MAX 128u
+#define OPENING_WAIT_MS 100 /* On each shard. Health checks share the HTTP thread. */
 
 static void visit_traffic(void *context, struct map_node *entry)
 {
@@ -28,6 +31,9 @@ static void read_leader(struct scrape *scrape,
         if (!log_has_files(replica->log) && !replica->replicated) partition->high_watermark = 0;
         return;
     }
+    bool late = log_oldest_transaction_ms(replica->log) > scrape->late_ms;
+    partition->topic->late_transactions += late;
+    scrape_add(scrape, COLLECTED_PARTITIONS_WITH_LATE_TRANSACTIONS, late);
     if (!replica->began) return;
     int64_t end = log_high_watermark(replica->log);
     scrape_max(scrape, COLLECTED_LAST_STABLE_OFFSET_LAG_MAX,
@@ -37,14 +43,47 @@ static void read_leader(struct scrape *scrape,
         partition->high_watermark = end;
 }
 
-static void read_size(struct scrape *scrape, struct log *log, struct scrape_topic *topic)
+/* Of an online replica. */
+static void read_log(struct scrape *scrape,
+                     const struct replica *replica,
+                     struct scrape_partition *partition)
 {
-    bool known = log_is_ready(log) || !log_has_files(log);
-    if (!known && scrape->logs_opened++ < LOGS_OPENED_MAX) known = log_open(log) == LOG_OK;
-    if (known)
-        topic->size_bytes += log_size_bytes(log);
+    if (replica_metadata(replica)->leader == scrape->node->options.node_id)
+        read_leader(scrape, replica, partition);
+    if (log_is_ready(replica->log) || !log_has_files(replica->log))
+        partition->topic->size_bytes += log_size_bytes(replica->log);
     else
-        topic->size_unknown = true;
+        partition->topic->size_unknown = true;
+}
+
+/* True: the log is being opened, and read_opened() reads it. */
+static bool open_log(struct scrape *scrape, struct log *log, struct scrape_partition *partition)
+{
+    if (log_is_ready(log) || !log_has_files(log) || scrape->logs_opened++ >= LOGS_OPENED_MAX ||
+        log_open(log) != LOG_LATER)
+        return false;
+    partition->next_opening = scrape->opening;
+    scrape->opening = partition;
+    return true;
+}
+
+/* True when all are read. Their topics may have been deleted meanwhile. */
+static bool read_opened(struct scrape *scrape)
+{
+    bool patient = io_now_ms(scrape->node->io) < scrape->opening_until_ms;
+    for (; scrape->opening != NULL; scrape->opening = scrape->opening->next_opening) {
+        struct scrape_partition *partition = scrape->opening;
+        const struct image_topic *topic =
+            image_topic(scrape->node->image, partition->topic->node.key);
+        const struct replica *replica =
+            topic == NULL ? NULL : replica_find(scrape->node, topic->id, partition->index);
+        if (replica == NULL || replica->log == NULL) continue;
+        if (patient && !log_is_ready(replica->log) && log_failure(replica->log) == LOG_OK)
+            return false;
+        read_log(scrape, replica, partition);
+    }
+    scrape->opening_until_ms = 0;
+    return true;
 }
 
 static void visit_replica(void *context, struct map_node *entry)
@@ -61,14 +100,18 @@ static void visit_replica(void *context, struct map_node *entry)
     partition->topic->replicas++;
     partition->topic->under_replicated +=
         scrape->replicas.under_replicated - before.under_replicated;
-    if (scrape->replicas.leaders > before.leaders) read_leader(scrape, replica, partition);
-    if (scrape->replicas.offline == before.offline)
-        read_size(scrape, replica->log, partition->topic);
+    if (scrape->replicas.offline == before.offline && !open_log(scrape, replica->log, partition))
+        read_log(scrape, replica, partition);
 }
 
 bool scrape_replicas(struct scrape *scrape)
 {
-    return scrape_sweep(scrape, &scrape->node->replicas->by_id, visit_replica);
+    if (scrape->opening_until_ms != 0) return read_opened(scrape);
+    if (!scrape->sweep.active)
+        scrape->late_ms = broker_setting_number(scrape->node, "transaction.max.timeout.ms");
+    if (!scrape_sweep(scrape, &scrape->node->replicas->by_id, visit_replica)) return false;
+    scrape->opening_until_ms = io_now_ms(scrape->node->io) + OPENING_WAIT_MS;
+    return read_opened(scrape);
 }
 
 void scrape_replicas_finish(struct scrape *scrape)

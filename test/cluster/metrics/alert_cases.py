@@ -39,6 +39,13 @@ CASES = {
     ],
     "DohleDiskFull": [
         ('dohle_log_directories_full{instance="a"}', "0x60", "1x60"),
+        ('dohle_log_directory_condition{instance="a",directory="/d",condition="full"}', "0x60", "1x60"),
+    ],
+    "DohleDiskHung": [
+        ('dohle_log_directory_condition{instance="a",directory="/d",condition="hung"}', "0x60", "1x60"),
+    ],
+    "DohleDiskPersistentlySlow": [
+        ('dohle_log_directory_condition{instance="a",directory="/d",condition="slow"}', "0x60", "1x60"),
     ],
     "DohleMetadataRejected": [
         ('dohle_metadata_refused_total{instance="a"}', "5x60", "0+60x60"),
@@ -62,6 +69,9 @@ CASES = {
     ],
     "DohleLongTransaction": [
         ('dohle_transaction_oldest_age_seconds{instance="a"}', "60x60", "0+60x60"),
+    ],
+    "DohleHangingTransaction": [
+        ('dohle_partitions_with_late_transactions{instance="a"}', "0x60", "1x60"),
     ],
     "DohleFailedLogins": [
         ('dohle_sasl_authentications_failed_total{instance="a"}', "5x60", "0+60x60"),
