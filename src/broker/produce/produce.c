@@ -281,6 +281,7 @@ struct produces *produces_new(struct node *node)
         return mem_put(node->mem, produces, sizeof(*produces));
     map_remove(&produces->queues, &probe);
     list_init(&produces->busy);
+    list_init(&produces->stalled);
     list_init(&produces->orphans);
     list_init(&produces->ids.waits);
     compress_work_init(&produces->compress, node->mem);

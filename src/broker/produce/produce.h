@@ -20,6 +20,7 @@ struct producer_ids {
 struct produces {
     struct map queues;   /* By connection id: its oldest request with unvalidated batches. */
     struct list busy;    /* Appends that wait for room in a log directory, oldest first. */
+    struct list stalled; /* The same for directories whose sync stalls; others overtake them. */
     struct list orphans; /* Unfinished requests whose connection has closed. */
     struct compress_work compress; /* For validation on the event loop. */
     uint64_t inline_units;         /* Budget units that it has spent in the iteration */

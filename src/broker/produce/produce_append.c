@@ -2,9 +2,11 @@
  *
  * acks=1 waits for the write. acks=all waits for the high watermark, which counts this node by its
  * flushed offset. */
+#include "broker/disks.h"
 #include "broker/produce/produce_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "log/directory/activity.h"
 
 #define LEADER_HINTS_SINCE 10
 
@@ -173,6 +175,20 @@ static void produce_appended(struct produce_part *part,
         produce_become(part, PRODUCE_WAITING);
 }
 
+/* Returns LOG_E_BUSY if it waits. Requests that piled up for a hung directory would use up the
+ * memory, and block the connections, that the other directories need. */
+static int produce_wait_for_room(struct produce_part *part)
+{
+    struct node *node = part->wait.replica->node;
+    uint32_t directory = log_directory(part->wait.replica->log);
+    bool stalled = logs_dir_stalled(node->logs, directory);
+    if (stalled && logs_dir_count(node->logs) > 1 &&
+        disks_report(node, directory).symptom == DISK_HUNG)
+        return LOG_E_FULL;
+    list_append(stalled ? &node->produces->stalled : &node->produces->busy, &part->busy);
+    return LOG_E_BUSY;
+}
+
 void produce_append(struct produce_part *part)
 {
     struct request *request = part->produce->request;
@@ -205,7 +221,7 @@ void produce_append(struct produce_part *part)
         };
         result = log_append(part->wait.replica->log, &in, &appended);
     }
-    if (result == LOG_E_BUSY) list_append(&node->produces->busy, &part->busy);
+    if (result == LOG_E_BUSY) result = produce_wait_for_room(part);
     if (result == LOG_OK || result == LOG_DUPLICATE)
         produce_appended(part, result, &appended);
     else if (result == LOG_LATER || result == LOG_E_BUSY)
@@ -232,7 +248,7 @@ void produce_wake(struct replica_wait *wait, struct replica *replica, int events
 
 bool produces_blocked(const struct node *node)
 {
-    return !list_empty(&node->produces->busy);
+    return !list_empty(&node->produces->busy) || !list_empty(&node->produces->stalled);
 }
 
 void produces_retry(struct node *node)
@@ -240,6 +256,8 @@ void produces_retry(struct node *node)
     struct list again;
     list_init(&again);
     struct list *link;
+    while ((link = list_pop(&node->produces->stalled)) != NULL)
+        list_append(&again, link);
     while ((link = list_pop(&node->produces->busy)) != NULL)
         list_append(&again, link);
     while ((link = list_pop(&again)) != NULL) {

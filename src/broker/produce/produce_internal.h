@@ -31,7 +31,7 @@ enum produce_state {
 struct produce_part {
     struct replica_wait wait;
     struct list opening; /* In replica->opening while QUEUED. */
-    struct list busy;    /* In produces->busy. */
+    struct list busy;    /* In produces->busy or ->stalled. */
     struct produce *produce;
     struct view records;
     const struct verification_guard *guard; /* NULL unless its batch is transactional. */

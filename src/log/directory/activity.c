@@ -75,6 +75,12 @@ void logs_dir_judge(struct logs *logs, uint32_t index, uint8_t rank, bool stalle
     logs->directories[index].activity.stalled = stalled;
 }
 
+bool logs_dir_stalled(const struct logs *logs, uint32_t index)
+{
+    assert(index < logs->directory_count);
+    return logs->directories[index].activity.stalled;
+}
+
 void log_directory_job(struct log_directory *directory,
                        struct io_op *op,
                        int64_t (*run)(struct io *io, void *argument),

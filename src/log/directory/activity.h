@@ -36,6 +36,7 @@ void logs_dir_probe(struct logs *logs, uint32_t index);
 /* New replicas go to the directories with the lowest `rank`, which is 0 at first. The backlog of a
  * `stalled` one does not make logs_dir_busy() true: that would stop the other directories too. */
 void logs_dir_judge(struct logs *logs, uint32_t index, uint8_t rank, bool stalled);
+bool logs_dir_stalled(const struct logs *logs, uint32_t index);
 
 /* The rest is for this folder. */
 
