@@ -9,7 +9,7 @@
 #define STALLED_MS      2000 /* A sync that runs for this long no longer pauses the sockets. */
 #define JOB_PROBE_MS    2000 /* Jobs that run for this long without a commit may be hung. */
 #define LATENCY_KEPT_MS 5000
-#define REFRESH_MS      1000
+#define REFRESH_MS      400
 
 struct disk {
     struct disk_health health;
@@ -106,6 +106,11 @@ struct disk_report disks_report(const struct node *node, uint32_t index)
 enum disk_condition disks_worst(const struct node *node)
 {
     return node->disks->worst;
+}
+
+int64_t disks_slow_ms(const struct node *node)
+{
+    return node->disks->items[0].health.options.slow_ms;
 }
 
 uint32_t disks_changes(const struct node *node)
@@ -228,7 +233,8 @@ int64_t disks_turn(struct node *node)
         const struct disk *disk = &disks->items[i];
         /* A directory that works again is better than one that does not. */
         uint8_t rank = (uint8_t)(disk->condition == DISK_HEALTHY ? 0 : 1 + disk->symptom);
-        logs_dir_judge(node->logs, i, rank, disk->health.running_ms >= STALLED_MS);
+        logs_dir_judge(node->logs, i, rank,
+                       disk->health.running_ms >= STALLED_MS || disk->health.symptom == DISK_HUNG);
     }
     return next_ms;
 }

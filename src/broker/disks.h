@@ -26,9 +26,12 @@ struct disk_report disks_report(const struct node *node, uint32_t index);
 /* The worst condition in log.dirs, as of the last disks_turn(). O(1). */
 enum disk_condition disks_worst(const struct node *node);
 
+/* dohle.disk.slow.ms. A directory with recent slow syncs reports at least this latency. */
+int64_t disks_slow_ms(const struct node *node);
+
 /* Counts the changes of conditions and symptoms. */
 uint32_t disks_changes(const struct node *node);
 
 /* Someone has asked for a report: probe the directories, so that the next one is true of idle ones
- * too. At most once a second. */
+ * too. Frequent calls are ignored. */
 void disks_refresh(struct node *node);

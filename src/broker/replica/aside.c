@@ -62,7 +62,7 @@ static bool decide(struct replica *replica,
         .at_limit = own->at_limit,
         .aside = aside,
         .has_leader = state->leader != IMAGE_NO_LEADER,
-        .waits_for_syncs = !node->options.ack_replicated,
+        .delays_acks = !node->options.ack_replicated && own->latency_ms > disks_slow_ms(node),
         .min_insync = (uint32_t)MAX(min_insync, 1),
     };
     for (uint32_t i = 0; i < isr.count && own->condition != DISK_HEALTHY; i++) {
@@ -220,9 +220,19 @@ static void end_pass(struct node *node)
     aside->due_ms = io_now_ms(node->io) + PASS_INTERVAL_MS;
 }
 
+/* Such a move would block the shard's other moves, and in its last step the partition's appends. */
+static void cancel_move_to_hung_directory(struct replica *replica)
+{
+    struct node *node = replica->node;
+    uint32_t target = replica->log == NULL ? LOG_DIRECTORY_ANY : log_move_target(replica->log);
+    if (target != LOG_DIRECTORY_ANY && disks_report(node, target).symptom == DISK_HUNG)
+        (void)!logs_move(node->logs, replica->log, log_directory(replica->log));
+}
+
 static void visit(struct replica *replica)
 {
     struct node *node = replica->node;
+    cancel_move_to_hung_directory(replica);
     if (by_fencing(node)) {
         count_for_fence(replica);
         return;
@@ -239,6 +249,7 @@ int64_t aside_turn(struct node *node)
     struct aside *aside = &replicas->aside;
     if (aside->changes_seen != disks_changes(node)) {
         aside->changes_seen = disks_changes(node);
+        peer_disks_forget(&aside->peers); /* The same cause may have hit them. */
         aside->active = true;
         aside->changed = aside->next != NULL;
         aside->due_ms = 0;

@@ -39,6 +39,14 @@ void peer_disks_free(struct node *node, struct peer_disks *peers)
     }
 }
 
+void peer_disks_forget(struct peer_disks *peers)
+{
+    list_foreach (link, &peers->brokers) {
+        struct peer *peer = container_of(link, struct peer, link);
+        peer->previous_ms = peer->answered_ms = INT64_MIN;
+    }
+}
+
 static void read_reports(struct peer *peer, const struct describe_log_dirs_response *response)
 {
     struct reader entries;

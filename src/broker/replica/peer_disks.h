@@ -24,6 +24,9 @@ void peer_disks_init(struct peer_disks *peers);
 /* No call may be in flight. */
 void peer_disks_free(struct node *node, struct peer_disks *peers);
 
+/* Use no response that has arrived so far. */
+void peer_disks_forget(struct peer_disks *peers);
+
 /* With PEER_DISK_REPORTED, `*out` describes `directory`, or the broker's worst log directory if it
  * has none of that id. It has no path. */
 enum peer_disk_state peer_disks_get(struct node *node,

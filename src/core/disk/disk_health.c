@@ -3,7 +3,7 @@
 
 #define POLL_MS         250
 #define POLL_GAP_MAX_MS 1000
-#define PROBE_GAP_MS    500
+#define PROBE_GAP_MS    200
 #define HOLD_FACTOR_MAX 64
 /* A directory that stays healthy for this many times its `hold_ms` starts anew. */
 #define STABLE_FACTOR 10

@@ -98,7 +98,7 @@ static void test_probes_judge_an_idle_directory(void **state)
     struct fixture f = fixture_new();
     syncs(&f, 1, 1500);
     assert_in_range(probe_until(&f, 1500, DISK_SLOW), 20000, 30000);
-    assert_in_range(probe_until(&f, 1, DISK_HEALTHY), 30000, 60000);
+    assert_in_range(probe_until(&f, 1, DISK_HEALTHY), 20000, 35000);
 }
 
 static void test_hung(void **state)

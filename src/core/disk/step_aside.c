@@ -43,6 +43,6 @@ bool step_aside_decide(const struct step_aside_facts *facts)
     if (facts->aside) return !can_write || facts->other_count >= facts->min_insync;
     if (!can_write) return facts->better_count > 0;
     bool hinders =
-        facts->symptom == DISK_FULL || (facts->symptom == DISK_SLOW && facts->waits_for_syncs);
+        facts->symptom == DISK_FULL || (facts->symptom == DISK_SLOW && facts->delays_acks);
     return hinders && facts->better_count >= facts->min_insync;
 }

@@ -21,7 +21,7 @@ struct step_aside_facts {
     bool at_limit;                          /* See struct disk_report: it can still follow. */
     bool aside;                             /* It has stepped aside. */
     bool has_leader;
-    bool waits_for_syncs;  /* dohle.ack.durability=sync. */
+    bool delays_acks;      /* Its latest syncs were slow, and acknowledgements wait for them. */
     uint32_t min_insync;   /* At most the number of replicas. */
     uint32_t other_count;  /* Members of the ISR on other brokers, */
     uint32_t better_count; /* and those of them that are active and in a better directory. */

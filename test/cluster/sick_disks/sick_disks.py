@@ -1,0 +1,235 @@
+"""Broker 1 has three shards and two log directories, and the second, `bad`, fills, hangs or becomes slow."""
+import contextlib
+import itertools
+import json
+import subprocess
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
+from disks import FAST_DETECTION, SLOW_MS, Disks
+from dohle import DOHLE
+from nodes import Cluster, wait_for
+from replicas import STEADY, Partition, bound, records
+
+KAFKA_STORAGE_ERROR = 56
+# Only stepping aside changes an ISR. The memory limit keeps the reserved disk space small.
+SETTINGS = {**STEADY, **FAST_DETECTION, "dohle.memory.max": 96 << 20, "min.insync.replicas": 2}
+numbers = itertools.count()
+
+
+class Rig:
+    def __init__(self, cluster, disks):
+        self.cluster, self.disks = cluster, disks
+        self.bad = disks.add(cluster[1])
+        self.good_dir, self.bad_dir = cluster[1].directory, self.bad.path / "data"
+        self.bad_dir.mkdir()
+        cluster[1].settings = {"dohle.shards": 3, "log.dirs": f"{self.good_dir},{self.bad_dir}"}
+
+    def move(self, name, directory):
+        request = {"Dirs": [{"Path": str(directory), "Topics": [{"Name": name, "Partitions": [0]}]}]}
+        return self.cluster[1].request("AlterReplicaLogDirs", 2, request)["Results"][0]["Partitions"][0]["ErrorCode"]
+
+    def partition(self, replicas, directory=None, configs=None):
+        """Broker 1 has its replica in `directory`, by default the bad one."""
+        name = f"t{next(numbers)}"
+        self.move(name, directory or self.bad_dir)
+        partition = Partition(self.cluster, name, replicas, configs)
+        partition.produce(replicas[0], records(b"first"))
+        assert ((directory or self.bad_dir) / f"{name}-0").exists()
+        return partition
+
+    def get(self, path, node=1):
+        with urllib.request.urlopen(f"http://{self.cluster[node].http}{path}", timeout=30) as response:
+            return response.read().decode()
+
+    def has(self, condition, node=1):
+        directory = self.bad_dir if node == 1 else self.cluster[node].directory
+        return f'dohle_log_directory_condition{{directory="{directory}",condition="{condition}"}} 1' in self.get("/metrics", node)
+
+    def spoil(self, condition, partition, leader=1):
+        {"full": self.bad.fill, "hung": self.bad.hang, "slow": self.bad.slow}[condition]()
+        wait_for(f"the directory to be {condition}", lambda: write_once(partition, leader) and self.has(condition))
+
+    def heal(self):
+        for disk in self.disks.all:
+            disk.heal()
+        self.cluster.wait_in_sync()
+        wait_for("healthy directories", lambda: not any(
+            line.startswith("dohle_log_directory_condition") and line.endswith(" 1") for node in self.cluster.brokers
+            if node.kind == "dohle" for line in self.get("/metrics", node.id).splitlines()))
+
+    def stored(self, partition, node):
+        directory = self.bad_dir if node == 1 else self.cluster[node].directory
+        return b"".join(path.read_bytes() for path in sorted((directory / f"{partition.name}-0").glob("*.log")))
+
+    def run(self, suite, test, *arguments):
+        def healed(unused):
+            try:
+                test(self, *arguments)
+            finally:
+                self.heal()
+        healed.__name__ = "_".join([test.__name__, *arguments])
+        if any(word in test.__name__ for word in sys.argv[1:] or [""]):
+            suite.run(bound(healed, self.cluster))
+
+
+@contextlib.contextmanager
+def started(controller="dohle", brokers=("dohle",) * 3, format_options=()):
+    with Cluster(controllers=[controller], brokers=brokers, settings=SETTINGS) as cluster, \
+            Disks(cluster, 48, [node for node in cluster.brokers if node.kind == "dohle"]) as disks:
+        rig = Rig(cluster, disks)
+        cluster[101].format(*format_options)
+        for node in reversed(cluster.nodes):
+            node.launch()
+        for node in cluster.brokers:  # An old metadata.version has no way to ask a controller.
+            node.wait_ready()
+        wait_for("all brokers", lambda: len(cluster.request("Metadata", 12, {"Topics": []})["Brokers"]) == len(brokers))
+        yield rig
+
+
+def explain(node, partition):
+    command = [DOHLE, "explain", "partition", partition.name, "0", "--http", node.http]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60).stdout
+
+
+def write_once(partition, node, size=8192):
+    """Does not wait for the disk. Returns the response."""
+    return partition.try_produce(node, records(bytes(size)), acks=1)
+
+
+def unchanged_for_a_while(partition, node, before):
+    """A broker decides twice a second, and needs two responses from the others first."""
+    end = time.monotonic() + 2
+    while time.monotonic() < end:
+        write_once(partition, before["LeaderId"])
+        assert partition.state(node) == before
+        time.sleep(0.1)
+
+
+def only_the_bad_directory_steps_aside(rig, condition):
+    led, followed, alone = rig.partition([1, 2, 3]), rig.partition([2, 1, 3]), rig.partition([1])
+    spared = rig.partition([1, 2, 3], rig.good_dir)
+    before = spared.state(2)
+    rig.spoil(condition, led)
+    for partition in (led, followed):
+        partition.wait_state(2, 2, {2, 3})
+        partition.produce(2, records(b"while the disk is bad"))
+    spared.produce(1, records(b"in the other directory"))
+    assert spared.state(2) == before
+    assert alone.state(2)["LeaderId"] == 1 and b"first" in alone.fetch(1)["Records"]
+
+    for _ in range(4):
+        new = Partition(rig.cluster, f"t{next(numbers)}", [1, 2, 3])
+        new.produce(1, records(b"new"))
+        assert (rig.good_dir / f"{new.name}-0").exists()
+    assert condition == "slow" or rig.move(spared.name, rig.bad_dir) == KAFKA_STORAGE_ERROR
+
+    wait_for("the log line", lambda: f'log directory "{rig.bad_dir}" is {condition}: ' in rig.cluster[1].output(10**6))
+    assert "dohle_replicas_stepped_aside 0" not in rig.get("/metrics")
+    assert f'log directory "{rig.bad_dir}" is {condition}' in explain(rig.cluster[1], led)
+    replicas = json.loads(rig.get(f"/explain/partition/{led.name}/0", 3))["replicas"]
+    assert replicas[0]["state"] == f"disk-{condition}", replicas
+    assert set(led.state(2)["IsrNodes"]) == {2, 3}
+
+    rig.heal()
+    for partition in (led, followed):
+        wait_for("identical replicas", lambda p=partition: rig.stored(p, 1) == rig.stored(p, 2))
+    wait_for("the preferred leader", lambda: led.elect(2) == 0)
+    led.wait_state(1, 1, {1, 2, 3})
+    led.produce(1, records(b"afterwards"))
+
+
+def backlog_of_a_hung_directory_spares_the_other(rig):
+    alone, spared = rig.partition([1]), rig.partition([1], rig.good_dir)
+    others = [rig.partition([1], rig.good_dir) for _ in range(5)]  # Some share its shard.
+    rig.spoil("hung", alone)
+    data = records(bytes(200000))
+    assert any(alone.try_produce(1, data, acks=1)["ErrorCode"] == KAFKA_STORAGE_ERROR for _ in range(30))
+    for partition in (spared, *others):
+        partition.produce(1, records(b"in the other directory"))
+
+
+def slow_replica_stays_if_it_is_needed(rig):
+    strict, usual = rig.partition([1, 2, 3], configs={"min.insync.replicas": 3}), rig.partition([2, 1, 3])
+    before = strict.state(2)
+    rig.spoil("slow", strict)
+    usual.wait_state(2, 2, {2, 3})
+    assert strict.state(2) == before
+    assert rig.cluster[3].stop() == 0
+    try:
+        usual.wait_state(2, 2, {1, 2})
+        usual.produce(2, records(b"with the slow replica"))
+    finally:
+        rig.cluster[3].start()
+    usual.wait_state(2, 2, {2, 3})
+
+
+def equal_disks_change_nothing(rig, condition):
+    partition = rig.partition([1, 2, 3])
+    before = partition.state(2)
+    for node in (3, 2, 1):
+        {"full": rig.disks[rig.cluster[node]].fill, "slow": rig.disks[rig.cluster[node]].slow}[condition]()
+    rig.spoil(condition, partition)
+    unchanged_for_a_while(partition, 2, before)
+    assert b"first" in partition.fetch(1)["Records"]
+    rig.heal()
+    partition.produce(1, records(b"afterwards"))
+
+
+def full_replica_leads_when_no_other_can(rig):
+    partition = rig.partition([1, 2])
+    rig.spoil("full", partition)
+    partition.wait_state(3, 2, {2})
+    assert rig.cluster[2].stop() == 0
+    try:
+        partition.wait_state(3, 1, {1})
+        wait_for("a read", lambda: b"first" in (partition.fetch(1)["Records"] or b""))
+    finally:
+        rig.cluster[2].start()
+    partition.wait_state(3, 2, {2})
+
+
+def restart_while_aside(rig, kind):
+    partition = rig.partition([1, 2, 3])
+    rig.spoil("full", partition)
+    partition.wait_state(2, 2, {2, 3})
+    assert rig.cluster[1].stop() == 0
+    partition.produce(2, records(b"meanwhile"))
+    if kind == "kafka":
+        rig.bad.heal()
+    rig.cluster[1].start(kind)
+    if kind == "dohle":
+        wait_for("the replica to step aside again", lambda: "dohle_replicas_stepped_aside 0" not in rig.get("/metrics"))
+        partition.produce(2, records(b"after the restart"))
+    rig.heal()
+    wait_for("the preferred leader", lambda: partition.elect(2) == 0)
+    partition.produce(1, records(b"afterwards"))
+
+
+def pause_is_no_hang(rig):
+    partition = rig.partition([1, 2, 3])
+    before, logged = partition.state(2), len(rig.cluster[1].output(10**7))
+    rig.bad.slow(SLOW_MS)
+    write_once(partition, 1)
+    rig.cluster[1].pause()
+    rig.bad.heal()
+    time.sleep(FAST_DETECTION["dohle.disk.hung.ms"] / 1000 + 0.5)
+    rig.cluster[1].resume()
+    partition.produce(1, records(b"after the pause"))
+    assert partition.state(2) == before
+    assert "is hung" not in rig.cluster[1].output(10**7)[logged:]
+
+
+def broker_is_fenced_without_directory_assignments(rig):
+    partition, alone = rig.partition([1, 2, 3]), rig.partition([1])
+    before = partition.state(2)
+    rig.spoil("full", partition)
+    unchanged_for_a_while(partition, 2, before)  # Fencing would take `alone` offline.
+    rig.cluster[2].request("DeleteTopics", 5, {"TopicNames": [alone.name], "TimeoutMs": 30000})
+    partition.wait_state(2, 2, {2, 3})
+    partition.produce(2, records(b"while the disk is bad"))
+    assert "asks to be fenced" in rig.cluster[1].output(10**6)
