@@ -51,6 +51,7 @@ const char *counts_name(enum count count)
         [COUNT_LEADER_EPOCHS] = "partition leader epochs",
         [COUNT_RAFT_EPOCHS] = "Raft leader epochs",
         [COUNT_ISR_CHANGES] = "ISR changes",
+        [COUNT_SICK_DISKS_SURVIVED] = "lasting disk faults survived",
         [COUNT_TRUNCATIONS] = "truncations",
         [COUNT_BATCHES_COMPARED] = "batches compared",
         [COUNT_LOGS_RELOADED] = "logs compared with a reload",
@@ -75,6 +76,7 @@ const char *counts_name(enum count count)
         [FAULT_DIRECTORY] = "failed log directory",
         [FAULT_DISK_FULL] = "disk full",
         [FAULT_SLOW_DISK] = "slow disk",
+        [FAULT_SICK_DISK] = "hung or slow directory",
         [FAULT_NO_MEMORY] = "no memory",
     };
     return names[count];

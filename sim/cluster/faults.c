@@ -3,6 +3,7 @@
 
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
+#include "sim/cluster/sick_disk.h"
 
 #define DISK_BYTES   (1U << 30)
 #define LONGEST_MS   1500U /* Of a fault: longer than every session and lag timeout. */
@@ -184,6 +185,10 @@ static bool disturb(struct world *world, struct server *server, enum count fault
     case FAULT_RESET: return sim_node_reset_stream(machine);
     case FAULT_HALF_OPEN: return sim_node_sever_stream(machine);
     case FAULT_SLOW_DISK: slow_disk(world, server); break;
+    case FAULT_SICK_DISK:
+        sick_disk_stall(world, server);
+        server->repair_us = later_us(world) + LONGEST_MS * 1000;
+        break;
     default: impair(world, server, fault); break;
     }
     return true;

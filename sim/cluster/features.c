@@ -46,6 +46,8 @@ static const struct {
     [FEATURE_CONFIG_CHANGES] = {"config-changes",        25},
     [FEATURE_FEW_OPEN_FILES] = {"few-open-files",        15},
     [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
+    [FEATURE_SICK_DISKS] = {"sick-disks",            30},
+    [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",     8 },
 
     [FEATURE_REASSIGNMENTS] = {"reassignments",         70},
     [FEATURE_THROTTLES] = {"throttles",             50},
@@ -64,6 +66,7 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_REPLICATED_DURABILITY:
     case FEATURE_UNCLEAN_ELECTIONS:
     case FEATURE_LONG_ABSENCE:
+    case FEATURE_LASTING_SICK_DISK:
     case FEATURE_REASSIGNMENTS:
     case FEATURE_THROTTLES:
     case FEATURE_PREFERRED_ELECTIONS: return 0;

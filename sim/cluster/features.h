@@ -48,6 +48,8 @@ enum feature {
     FEATURE_CONFIG_CHANGES,
     FEATURE_FEW_OPEN_FILES,
     FEATURE_PARTIAL_RECOVERY, /* Recovery resumes inside a segment, as it does in large ones. */
+    FEATURE_SICK_DISKS,
+    FEATURE_LASTING_SICK_DISK,
 
     /* Administration. */
     FEATURE_REASSIGNMENTS,

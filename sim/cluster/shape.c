@@ -4,6 +4,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/clients/workload.h"
+#include "sim/cluster/sick_disk.h"
 #include "sim/cluster/single.h"
 
 /* A setting has one of two values, the same on all nodes. */
@@ -180,6 +181,7 @@ static void configure(const struct world *world, struct cluster *base)
     cluster_set(base, "offsets.topic.replication.factor", (uint32_t)world->replication_factor);
     cluster_set(base, "transaction.state.log.replication.factor",
                 (uint32_t)world->replication_factor);
+    sick_disk_configure(world, base);
     if (world->features[FEATURE_INTERNAL_COMPACTION]) {
         cluster_set(base, "log.roll.ms", 300);
         cluster_set(base, "log.cleaner.delete.retention.ms", 500);
@@ -201,6 +203,7 @@ static void choose_faults(struct world *world, struct chance *chance)
     /* Errors destroy data that is written but not synced. */
     if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false;
     if (world->unsynced || world->log_dir_count == 1) world->enabled[FAULT_DIRECTORY] = false;
+    world->enabled[FAULT_SICK_DISK] = world->features[FEATURE_SICK_DISKS];
     world->enabled[FAULT_ABSENCE] = false; /* It is a feature, and happens once. */
     world->fault_interval_ms = 150 + chance_below(chance, 500);
     if (world_is_single(world)) single_choose_faults(world, chance);

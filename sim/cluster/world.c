@@ -9,6 +9,7 @@
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
+#include "sim/cluster/sick_disk.h"
 #include "sim/cluster/single.h"
 
 #define STORM_US       2000000 /* Twice as long in some seeds. */
@@ -130,6 +131,7 @@ static void run_phases(struct world *world)
 {
     /* Most seeds let the cluster form first, so that the faults meet data. */
     int64_t calm_us = chance_below(&world->faults, 600000);
+    if (world->features[FEATURE_LASTING_SICK_DISK]) sick_disk_phase(world, has_topic);
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
     int64_t end_us = sim_now_us(world->sim) + STORM_US;

@@ -190,7 +190,7 @@ static void advance(struct sim_world *world, int64_t to_us)
     while (world->event_count > 0 && world->heap[0].at_us <= world->now_us) {
         struct sim_event event = pop(world);
         switch (event.kind) {
-        case SIM_EVENT_OP: sim_op_run(event.shard, event.op); break;
+        case SIM_EVENT_OP: sim_op_due(event.shard, event.op); break;
         case SIM_EVENT_OP_DONE: sim_op_done(event.shard, event.op); break;
         case SIM_EVENT_NET: sim_packet_arrives(world, event.packet); break;
         }

@@ -195,9 +195,10 @@ struct sim_fault {
 void sim_node_fault(struct sim_node *node, const struct sim_fault *fault);
 void sim_node_heal(struct sim_node *node); /* Forget all faults arranged, those of memory too. */
 
-/* During the next `for_ms`, the syncs and jobs of a disk (io_set_disks) take `delay_ms` longer, at
- * most until that time ends; so with equal arguments the disk hangs. It outlives a restart. */
-void sim_node_slow_disk(struct sim_node *node, uint32_t disk, uint32_t delay_ms, uint32_t for_ms);
+/* The syncs and jobs of a disk (io_set_disks) take `delay_ms` longer, or wait until the next call
+ * or sim_node_heal(). Reads and writes are not affected. It outlives a restart. */
+#define SIM_DISK_HANGS UINT32_MAX
+void sim_node_slow_disk(struct sim_node *node, uint32_t disk, uint32_t delay_ms);
 
 /* The n-th allocation from now on fails (1: the next one), and all after it if `for_good`. */
 void sim_node_fail_memory(struct sim_node *node, uint64_t nth, bool for_good);

@@ -176,9 +176,6 @@ struct sim_memory {
 };
 
 struct sim_node {
-    struct sim_slow_disk {
-        int64_t delay_us, until_us;
-    } slow_disks[IO_DISKS_MAX];
     struct list link;
     struct sim_world *world;
     uint32_t id;
@@ -190,6 +187,7 @@ struct sim_node {
     struct sim_memory memory;
     struct list shards;
     struct list faults;
+    uint32_t disk_delays_ms[IO_DISKS_MAX]; /* See sim_node_slow_disk(). */
     uint32_t incarnation, shards_started;
     uint32_t ports;
     uint32_t files_max; /* Per shard; 0: opens are not limited. */
@@ -325,6 +323,7 @@ struct sim_inode *sim_disk_file(struct sim_disk *disk, const char *path); /* Or 
 
 /* sim_op.c: submitted operations. */
 void sim_submit(struct io *io, struct io_op *op);
+void sim_op_due(struct sim_shard *shard, struct sim_op *held);  /* Runs it unless its disk hangs. */
 void sim_op_run(struct sim_shard *shard, struct sim_op *held);  /* It takes effect. */
 void sim_op_done(struct sim_shard *shard, struct sim_op *held); /* It is there to be delivered. */
 uint32_t sim_ops_deliver(struct sim_shard *shard);

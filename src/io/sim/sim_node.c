@@ -299,6 +299,8 @@ void sim_node_heal(struct sim_node *node)
         arranged_drop(container_of(node->faults.next, struct sim_arranged, link));
     node->memory.fail_in = 0;
     node->memory.failing = false;
+    for (uint32_t i = 0; i < IO_DISKS_MAX; i++)
+        sim_node_slow_disk(node, i, 0);
 }
 
 /* Does it strike this call? Counts the call if it matches. */

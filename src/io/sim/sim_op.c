@@ -17,6 +17,7 @@ struct sim_op {
     uint64_t size;
     struct io_file **files;
     uint64_t *sequences; /* Of each file when the commit was asked for. */
+    int64_t hung_us;     /* Since when it waits for its disk; 0: it does not. */
     bool ran;
 };
 
@@ -93,6 +94,12 @@ static void lend_files(struct sim_op *held)
     }
 }
 
+static uint32_t disk_delay_ms(const struct sim_node *node, const struct io_op *op)
+{
+    bool syncs = op->kind == IO_DURABLE || (io_is_disk_job(op) && op->job.lane != IO_COMPUTE_READ);
+    return syncs ? node->disk_delays_ms[op->disk] : 0;
+}
+
 static int64_t delay_us(struct sim_node *node, const struct io_op *op)
 {
     const struct sim_options *options = &node->world->options;
@@ -105,20 +112,8 @@ static int64_t delay_us(struct sim_node *node, const struct io_op *op)
     } else if (op->kind == IO_DURABLE) {
         delay += (int64_t)sim_stall_ms(node, SIM_CALL_SYNC, op->durable.files[0]->path) * 1000;
     }
-    const struct sim_slow_disk *slow = &node->slow_disks[op->disk];
-    bool syncs = op->kind == IO_DURABLE || (io_is_disk_job(op) && op->job.lane != IO_COMPUTE_READ);
-    if (syncs && slow->until_us > node->world->now_us)
-        delay += MIN(slow->delay_us, slow->until_us - node->world->now_us);
-    return delay;
-}
-
-void sim_node_slow_disk(struct sim_node *node, uint32_t disk, uint32_t delay_ms, uint32_t for_ms)
-{
-    assert(disk < IO_DISKS_MAX);
-    node->slow_disks[disk] = (struct sim_slow_disk){
-        .delay_us = (int64_t)delay_ms * 1000,
-        .until_us = node->world->now_us + (int64_t)for_ms * 1000,
-    };
+    uint32_t slow_ms = disk_delay_ms(node, op);
+    return slow_ms == SIM_DISK_HANGS ? delay : delay + (int64_t)slow_ms * 1000;
 }
 
 void sim_submit(struct io *io, struct io_op *op)
@@ -198,6 +193,36 @@ void sim_op_run(struct sim_shard *shard, struct sim_op *held)
     *lane_us = MAX(*lane_us, at_us);
     sim_schedule(node->world, at_us,
                  (struct sim_event){.kind = SIM_EVENT_OP_DONE, .shard = shard, .op = held});
+}
+
+void sim_op_due(struct sim_shard *shard, struct sim_op *held)
+{
+    if (disk_delay_ms(shard->node, held->op) == SIM_DISK_HANGS)
+        held->hung_us = shard->node->world->now_us;
+    else
+        sim_op_run(shard, held);
+}
+
+/* They run at once, in the order of their submission, and so before those that are not due yet. */
+static void resume_disk(struct sim_shard *shard, uint32_t disk)
+{
+    list_foreach (link, &shard->ops) {
+        struct sim_op *held = container_of(link, struct sim_op, link);
+        if (held->hung_us == 0 || held->op->disk != disk) continue;
+        held->op->took_us += shard->node->world->now_us - held->hung_us;
+        held->hung_us = 0;
+        sim_op_run(shard, held);
+    }
+}
+
+void sim_node_slow_disk(struct sim_node *node, uint32_t disk, uint32_t delay_ms)
+{
+    assert(disk < IO_DISKS_MAX);
+    bool resumes = node->disk_delays_ms[disk] == SIM_DISK_HANGS && delay_ms != SIM_DISK_HANGS;
+    node->disk_delays_ms[disk] = delay_ms;
+    if (!resumes) return;
+    list_foreach (link, &node->shards)
+        resume_disk(container_of(link, struct sim_shard, link), disk);
 }
 
 void sim_op_done(struct sim_shard *shard, struct sim_op *held)

@@ -1,0 +1,140 @@
+/* sick_disk.c - see sick_disk.h. */
+#include "sim/cluster/sick_disk.h"
+
+#include <errno.h>
+
+#include "broker/broker.h"
+#include "broker/shard/shards.h"
+#include "core/disk/disk_health.h"
+#include "sim/cluster/inspect.h"
+
+#define SLOW_MS     250U
+#define DEADLINE_US 20000000
+
+struct sickness {
+    struct server *server;
+    uint32_t disk;
+    enum disk_condition condition;
+    int64_t ends[HISTORY_PARTITIONS_MAX]; /* Of the data partitions, when the replicas had left. */
+};
+
+void sick_disk_configure(const struct world *world, struct cluster *base)
+{
+    if (!world->features[FEATURE_SICK_DISKS] && !world->features[FEATURE_LASTING_SICK_DISK]) return;
+    cluster_set(base, "dohle.disk.hung.ms", 400);
+    cluster_set(base, "dohle.disk.slow.ms", 100);
+    cluster_set(base, "dohle.disk.slow.window.ms", 500);
+    cluster_set(base, "dohle.disk.recovery.ms", 50);
+}
+
+void sick_disk_stall(struct world *world, struct server *server)
+{
+    uint32_t disk = chance_below(&world->faults, server->base.shape.log_dir_count);
+    sim_node_slow_disk(server->base.machine, disk,
+                       chance_percent(&world->faults, 50) ? SLOW_MS : SIM_DISK_HANGS);
+}
+
+/* The only voter cannot give up the directory of its metadata log, and the voters of a dynamic
+ * quorum change. False: the server has no other. */
+static bool choose_disk(struct world *world, struct sickness *sickness)
+{
+    bool replaceable = !sickness->server->base.shape.controller ||
+                       (world->controller_count >= 3 && !world->dynamic_quorum);
+    uint32_t first = replaceable ? 0 : 1;
+    if (first == world->log_dir_count) return false;
+    sickness->disk = first + chance_below(&world->faults, world->log_dir_count - first);
+    return true;
+}
+
+static void begin(struct world *world, const struct sickness *sickness)
+{
+    struct sim_node *machine = sickness->server->base.machine;
+    world->history.troubles++;
+    world_trace(world, "fault: %s of %s stays %s", cluster_log_dirs[sickness->disk],
+                sickness->server->name, disk_condition_name(sickness->condition));
+    if (sickness->condition == DISK_FULL)
+        sim_node_fault(machine, &(struct sim_fault){.calls = SIM_CALL_WRITE | SIM_CALL_RESERVE,
+                                                    .under = cluster_log_dirs[sickness->disk],
+                                                    .for_good = true,
+                                                    .error = -ENOSPC});
+    else
+        sim_node_slow_disk(machine, sickness->disk,
+                           sickness->condition == DISK_SLOW ? SLOW_MS : SIM_DISK_HANGS);
+}
+
+static bool is_on_disk(const struct sickness *sickness, const struct world_partition *partition)
+{
+    const struct process *process = sickness->server->base.node;
+    const struct image_topic *topic =
+        process == NULL ? NULL : image_topic_by_id(process->peers[0]->image, partition->topic_id);
+    if (topic == NULL) return false;
+    const struct node *owner =
+        process->peers[shards_owner(process->peers[0], topic->name, partition->index)];
+    const struct log *log = logs_find(owner->logs, topic->name, partition->index);
+    return log != NULL && log_directory(log) == sickness->disk;
+}
+
+/* A partition of the data topic whose ISR still has a replica on the disk, or NULL. */
+static const struct world_partition *find_lingering(struct world *world,
+                                                    const struct sickness *sickness)
+{
+    for (uint32_t i = 0; i < world_data_partitions(world); i++) {
+        const struct world_partition *partition =
+            container_of(inspect_ledger(world, i), struct world_partition, ledger);
+        if ((partition->isr & 1U << sickness->server->id) != 0 &&
+            __builtin_popcount(partition->isr) > 2 && is_on_disk(sickness, partition))
+            return partition;
+    }
+    return NULL;
+}
+
+static const struct world_partition *find_stuck(struct world *world,
+                                                const struct sickness *sickness)
+{
+    for (uint32_t i = 0; i < world_data_partitions(world); i++)
+        if (inspect_ledger(world, i)->end <= sickness->ends[i])
+            return container_of(inspect_ledger(world, i), struct world_partition, ledger);
+    return NULL;
+}
+
+static void await_none(struct world *world,
+                       const struct sickness *sickness,
+                       const struct world_partition *(*find)(struct world *world,
+                                                             const struct sickness *sickness),
+                       const char *problem)
+{
+    int64_t deadline_us = sim_now_us(world->sim) + DEADLINE_US;
+    const struct world_partition *partition = NULL;
+    while (!history_violated(&world->history) && (partition = find(world, sickness)) != NULL) {
+        if (sim_now_us(world->sim) >= deadline_us)
+            history_violation(&world->history, "I23: %s %s while %s of %s is %s",
+                              partition->ledger.name, problem, cluster_log_dirs[sickness->disk],
+                              sickness->server->name, disk_condition_name(sickness->condition));
+        world_tick(world);
+    }
+}
+
+void sick_disk_phase(struct world *world, bool (*started)(struct world *world, bool required))
+{
+    struct sickness sickness = {
+        .server = &world->servers[world_any_broker(world, &world->faults) - 1],
+        .condition = DISK_SLOW + chance_below(&world->faults, DISK_HUNG),
+    };
+    if (world->replication_factor < 3 || !choose_disk(world, &sickness)) return;
+    /* Without waiting for syncs, a slow disk hinders nobody. */
+    if (world->unsynced && sickness.condition == DISK_SLOW) sickness.condition = DISK_HUNG;
+    /* A partition with two replicas may need the sick one. */
+    bool reassigns = world->features[FEATURE_REASSIGNMENTS];
+    world->features[FEATURE_REASSIGNMENTS] = false;
+    world_await(world, "startup", started);
+    world_pass(world, 300000 + chance_below(&world->faults, 500000));
+    if (history_violated(&world->history)) return;
+    begin(world, &sickness);
+    await_none(world, &sickness, find_lingering, "keeps the replica in its ISR");
+    for (uint32_t i = 0; i < world_data_partitions(world); i++)
+        sickness.ends[i] = inspect_ledger(world, i)->end;
+    await_none(world, &sickness, find_stuck, "commits nothing");
+    world->counts[COUNT_SICK_DISKS_SURVIVED]++;
+    sim_node_heal(sickness.server->base.machine);
+    world->features[FEATURE_REASSIGNMENTS] = reassigns;
+}
