@@ -6,6 +6,8 @@
 #include <cmocka.h>
 
 #include "broker/broker.h"
+#include "broker/raft/raft.h"
+#include "gen/remove_raft_voter_request.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
@@ -98,13 +100,76 @@ static void a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight(vo
     world_free(world);
 }
 
-/* In this seed the leader removes itself, and rejects the registration of the last voter's broker
- * as a duplicate. That broker must retry. */
+/* Sends one RemoveRaftVoter to the leader each time it is resumed. */
+struct remover {
+    struct actor actor;
+    const struct server *voter;
+};
+
+static void remove_voter(struct actor *actor)
+{
+    const struct server *voter = container_of(actor, struct remover, actor)->voter;
+    struct remove_raft_voter_request request = {.cluster_id = VIEW(CLUSTER_ID),
+                                                .voter_id = voter->id};
+    assert_true(servers_directory_id(voter, &request.voter_directory_id));
+    actor_send(actor, actor->world->metadata.leader, API_REMOVE_RAFT_VOTER, 0, &request);
+    actor->finished = true;
+}
+
+static void ignore_response(struct actor *actor, int16_t api, const void *response)
+{
+}
+
+static void start_removal(struct world *world, const struct server *voter)
+{
+    static const struct actor_kind kind = {.name = "remover",
+                                           .size_bytes = sizeof(struct remover),
+                                           .step = remove_voter,
+                                           .response = ignore_response};
+    struct remover *remover = actor_new(world, &kind);
+    remover->voter = voter;
+    remover->actor.next_ms = 0;
+    io_wake(world->client_io);
+}
+
+/* The leader removes itself and rejects the last voter's registration as a duplicate. Two pauses
+ * make both arrive together. Returns whether that node became the only voter. */
+static bool remove_leader_during_registration(struct world *world)
+{
+    world->storm = false;
+    converge(world);
+    struct server *leader = &world->servers[world->metadata.leader - 1];
+    struct server *last = &world->servers[leader->id % 3];
+    start_removal(world, &world->servers[last->id % 3]);
+    run_for(world, 300);
+    servers_crash(world, last, SIM_CRASH_KILL);
+    servers_start(world, last);
+    while (last->base.node->state < PROCESS_REGISTERING)
+        run_for(world, 1);
+    run_for(world, 30);
+    sim_node_pause(leader->base.machine, 250);
+    start_removal(world, leader);
+    run_for(world, 245);
+    sim_node_pause(last->base.machine, 60);
+    run_for(world, 100);
+    converge(world);
+    return raft_sole_voter(last->base.node->raft);
+}
+
 static void a_node_becomes_the_sole_voter_while_it_registers(void **state)
 {
-    struct run_result result;
-    world_run(&(struct run_options){.seed = 8623}, &result);
-    assert_string_equal(result.violation, "");
+    uint32_t reached = 0;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct world *world = world_new(&(struct run_options){.seed = seed,
+                                                              .world = RUN_CLUSTER,
+                                                              .voters = 3,
+                                                              .with = "dynamic-quorum",
+                                                              .without = "voter-removal",
+                                                              .no_clients = true});
+        if (world->first_broker == 0) reached += remove_leader_during_registration(world);
+        world_free(world);
+    }
+    assert_true(reached >= 5);
 }
 
 int main(void)
