@@ -111,3 +111,17 @@ static inline int64_t reader_varlong(struct reader *in)
     uint64_t v = reader_uvarlong(in);
     return (int64_t)(v >> 1) ^ -(int64_t)(v & 1);
 }
+
+/* Find one tagged field in the `tags` of a message struct. `*value` then reads its bytes. */
+static inline bool reader_find_tag(struct view tags, uint32_t wanted, struct reader *value)
+{
+    struct reader in = reader_of(tags);
+    while (reader_left(&in) > 0 && in.fault == READER_OK) {
+        uint32_t tag = reader_uvarint(&in), size = reader_uvarint(&in);
+        const uint8_t *bytes = reader_take(&in, size);
+        if (tag != wanted || in.fault != READER_OK) continue;
+        *value = reader_of(view_of(bytes, size));
+        return true;
+    }
+    return false;
+}

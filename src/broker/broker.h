@@ -31,6 +31,7 @@ struct node {
     /* This shard's view of the cluster. */
     struct image *image;     /* The committed one: what clients are told. */
     int64_t image_offset;    /* Next offset of the metadata log that it has not seen. */
+    bool image_was_on_disk;  /* image_offset has been exactly process.disk_metadata_end. */
     int16_t kraft_version;   /* It lives in control records, not in the image. */
     int64_t broker_epoch;    /* Of our registration; -1: none yet. */
     uint32_t config_changes; /* Of settings at run time, counted from 1. */
@@ -88,3 +89,10 @@ struct view broker_text(struct request *request, const char *format, ...) PRINTF
 
 /* ,name="value", escaped as in Prometheus text. */
 void broker_put_label(struct out *out, const char *name, struct view value);
+
+/* The shard's image now has the metadata log up to `offset`. */
+static inline void broker_set_image_offset(struct node *node, int64_t offset)
+{
+    node->image_offset = offset;
+    node->image_was_on_disk |= offset == node->process->disk_metadata_end;
+}

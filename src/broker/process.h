@@ -36,6 +36,8 @@ struct process {
     const struct api *apis;                   /* By key. */
     struct net_handler handlers[API_KEY_END]; /* The served ones, with shard routing applied. */
     uint32_t handler_count;
+    int64_t disk_metadata_end;   /* Of the metadata log when this process started, */
+    int32_t disk_metadata_epoch; /* and its last epoch. */
     struct listener_tls *tls;
 
     /* Owned by the first shard. */

@@ -1,5 +1,5 @@
 /* leader_epoch.c - OffsetForLeaderEpoch. It uses the log end offset, so it does not wait for a
- * sync. */
+ * sync. Only the leader responds, unless a replica's position is requested (log_comparison.h). */
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
@@ -52,6 +52,11 @@ static int16_t epoch_locate(struct replica_item *base, void *state, int32_t p, s
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     const struct image_topic *known = image_topic(node->image, topic->in->topic);
     if (known == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (log_position_is_requested(item->in->tags)) {
+        *out = replica_get(node, known, item->in->partition);
+        if (*out == NULL) return KAFKA_NOT_LEADER_OR_FOLLOWER;
+        return (*out)->log == NULL ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_NONE;
+    }
     int32_t current = item->in->current_leader_epoch; /* In this API only -1 means "none". */
     int16_t error = replica_leader(node, known, item->in->partition, current, out);
     return error == KAFKA_NONE && current < -1 ? KAFKA_FENCED_LEADER_EPOCH : error;
@@ -60,7 +65,15 @@ static int16_t epoch_locate(struct replica_item *base, void *state, int32_t p, s
 static enum replica_step epoch_step(struct replica_item *base)
 {
     struct epoch *item = container_of(base, struct epoch, base);
-    struct log_epoch_end end = log_epoch_end(base->wait.replica->log, item->in->leader_epoch);
+    const struct replica *replica = base->wait.replica;
+    if (log_position_is_requested(item->in->tags)) {
+        struct log_position position = replica_position(replica);
+        uint8_t *tags = broker_array(base->request, LOG_POSITION_TAGS_BYTES, 1);
+        if (tags != NULL) item->out->tags = log_position_write(&position, tags);
+    } else if (partition_role(replica->state) != PARTITION_LEADER) {
+        return replica_item_fail(base, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    }
+    struct log_epoch_end end = log_epoch_end(replica->log, item->in->leader_epoch);
     item->out->leader_epoch = end.epoch;
     item->out->end_offset = end.end;
     return REPLICA_STEP_DONE;
@@ -78,6 +91,7 @@ void handle_offset_for_leader_epoch(struct shard *shard, struct request *request
         .item_bytes = sizeof(struct epoch),
         .state_bytes = sizeof(struct current_topic),
         .timeout_error = KAFKA_NOT_LEADER_OR_FOLLOWER,
+        .followers_serve = true,
         .topic = start_topic,
         .locate = epoch_locate,
         .step = epoch_step,

@@ -72,6 +72,12 @@ static const struct partition_member *position_of(const struct subject *subject,
 static struct finding partition_finding(const struct subject *subject)
 {
     const uint16_t *counts = subject->state->counts;
+    if (log_comparison_broker(subject->node->image, subject->state) != IMAGE_NO_LEADER)
+        return (struct finding){
+            "offline",
+            "all eligible replicas have stopped or crashed. The last leader's broker compares their "
+            "logs and has the most complete one elected, so start it and the other replicas. If they "
+            "are lost, compare the rest with `dohle cluster elect TOPIC PARTITION --unclean --dry-run`"};
     if (subject->state->leader == IMAGE_NO_LEADER)
         return (struct finding){
             "offline",

@@ -7,6 +7,7 @@
 #include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
 #include "core/metadata/feature.h"
+#include "core/replication/log_comparison.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"
 #include "gen/broker_registration_request.h"
@@ -84,7 +85,10 @@ static void fill_features(struct lifecycle *life)
         life->features[i].max_supported_version = ranges[i].max;
     }
     life->registration.features.items = life->features;
-    life->registration.features.count = (int32_t)MIN(count, ARRAY_SIZE(life->features));
+    assert(count < ARRAY_SIZE(life->features));
+    life->features[count] = (struct broker_registration_request_feature){
+        .name = VIEW(LOG_COMPARISON_FEATURE), .max_supported_version = 1};
+    life->registration.features.count = (int32_t)count + 1;
 }
 
 struct directory_sets {

@@ -230,8 +230,10 @@ static int open_log(struct raft *raft)
     }
     raft->scan_offset = raft->committed = raft->newest.end;
     raft->published_epoch = raft->newest.epoch;
+    int64_t end = node->process->disk_metadata_end = log_end_assigned(raft->log);
+    node->process->disk_metadata_epoch = log_epoch_at(raft->log, end - 1);
     for (uint32_t i = 0; i < node->count; i++) {
-        node->process->peers[i]->image_offset = raft->committed;
+        broker_set_image_offset(node->process->peers[i], raft->committed);
         node->process->peers[i]->kraft_version = quorum_kraft_version(raft->quorum);
         image_keep_undo(node->process->peers[i]->image); /* Of the batch that is being applied. */
     }

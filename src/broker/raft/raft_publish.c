@@ -82,6 +82,10 @@ static int next_batches(struct raft *raft, struct raft_batches **out)
         offset_end = MIN(offset_end, (*out)->offset);
     }
     if (raft->rewrite.state != REWRITE_NONE) return LOG_LATER;
+    const struct process *process = raft->node->process;
+    if (offset < process->disk_metadata_end && /* Stop there, for node.image_was_on_disk. */
+        log_epoch_at(raft->log, process->disk_metadata_end - 1) == process->disk_metadata_epoch)
+        offset_end = MIN(offset_end, process->disk_metadata_end);
     int result = raft_batches_read(raft, offset, offset_end, out);
     if (result == LOG_OK) list_prepend(&raft->unpublished, &(*out)->link);
     return result;
@@ -138,7 +142,7 @@ static int publish_next(struct raft *raft)
     if (result != LOG_OK) return result;
     if (!batches->snapshot)
         raft_history_published(raft, view_of(batches->buf->data, batches->buf->size_bytes));
-    node->image_offset = batches->offset_end;
+    broker_set_image_offset(node, batches->offset_end);
     raft->published_epoch = last_epoch_of(batches);
     node->kraft_version = quorum_kraft_version(raft->quorum);
     subscribers_publish(node, &batches->letters, batches->buf, batches->offset_end,

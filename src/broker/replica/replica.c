@@ -40,6 +40,7 @@ void replicas_init(struct node *node)
     peer_disks_init(&node->replicas->aside.peers);
     map_init(&node->replicas->traffic.topics, node->mem, node->replicas->by_id.seed);
     throttle_init(&node->replicas->throttles);
+    comparisons_init(node);
     list_init(&node->replicas->deferred);
     node->replicas->configure_next = &node->replicas->all;
 }
@@ -176,6 +177,13 @@ const struct image_partition *replica_metadata(const struct replica *replica)
     return topic == NULL ? NULL : image_partition(topic, replica->partition);
 }
 
+struct log_position replica_position(const struct replica *replica)
+{
+    int64_t end = log_end_assigned(replica->log);
+    return (struct log_position){log_epoch_at(replica->log, end - 1), end,
+                                 log_high_watermark(replica->log)};
+}
+
 bool replica_is_candidate(const struct replica *replica)
 {
     const struct image_partition *state = replica_metadata(replica);
@@ -252,6 +260,7 @@ void replicas_free(struct node *node)
     map_free(&node->replicas->by_id);
     peer_disks_free(node, &node->replicas->aside.peers);
     traffic_free(&node->replicas->traffic);
+    comparisons_free(node);
 }
 
 static void replica_log_moved(struct log_watch *watch, struct log *log, int events);
@@ -362,6 +371,11 @@ static bool replica_take_role(struct replica *replica)
         replica->began = true;
     }
     replica->current = true;
+    if (state->leader != IMAGE_NO_LEADER) {
+        replica->was_in_sync |= image_ids_have(image_list(state, IMAGE_ISR), node->options.node_id);
+        replica->comparing_since_ms = 0;
+        replica->comparison_logged = false;
+    }
     recopy_protect(replica);
     replica_advance(replica);
     isr_note_recovered(replica);
@@ -497,6 +511,7 @@ static bool replica_defer(struct node *node, const struct image_change *change)
 
 void replicas_follow(struct node *node, const struct image_change *change)
 {
+    comparisons_follow(node, change);
     if (change->kind == IMAGE_TOPIC && change->now == NULL)
         traffic_topic_deleted(&node->replicas->traffic,
                               ((const struct image_topic *)change->before)->id);
@@ -652,6 +667,7 @@ int64_t replicas_turn(struct node *node)
     next_ms = sooner_ms(next_ms, replicas_review_some(node));
     next_ms = sooner_ms(next_ms, recopy_turn(node));
     next_ms = sooner_ms(next_ms, aside_turn(node));
+    next_ms = sooner_ms(next_ms, comparisons_turn(node));
     return sooner_ms(next_ms, isr_turn(node));
 }
 

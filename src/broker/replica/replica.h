@@ -12,10 +12,12 @@
 
 #include "broker/raft/follow.h"
 #include "broker/replica/aside.h"
+#include "broker/replica/comparison.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/throttle.h"
 #include "broker/replica/traffic.h"
 #include "core/replication/catch_up.h"
+#include "core/replication/log_comparison.h"
 #include "core/replication/partition.h"
 #include "log/log_manager.h"
 
@@ -78,6 +80,8 @@ struct replica {
     bool replicated;           /* The partition has other replicas. */
     bool had_files;            /* Its partition directory existed when the replica was created. */
     bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
+    bool was_in_sync;          /* It has led, or been in a leader's ISR, in this process. */
+    bool comparison_logged;    /* comparison.c has logged that it waits. */
     bool outdated;             /* See replica_recopy(). */
     bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
     uint32_t throttled_seen;        /* config_changes was this. */
@@ -85,6 +89,8 @@ struct replica {
     uint32_t min_insync_seen;       /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
+    int64_t comparing_since_ms;     /* When comparison.c began to look for a leader; or 0. */
+    uint32_t comparison_index;      /* Its item in the present round. */
     struct catch_up catch_up;       /* Owned by follower/. */
 };
 
@@ -104,6 +110,7 @@ struct replicas {
     uint64_t repair_count; /* Damaged replicas replaced since startup. */
     int64_t outdated_ms;   /* When recopy_turn() looks at the previous copies again, */
     bool has_outdated;     /* and whether there were any. */
+    struct comparisons comparisons;
     struct isr_changes isr;
     struct aside aside;
     struct throttles throttles;
@@ -190,6 +197,9 @@ bool replicas_registered(struct node *node);
 
 /* The offset below which this node's copy counts as stored, by dohle.ack.durability. */
 int64_t replica_stored_end(const struct replica *replica);
+
+/* Of the open log. */
+struct log_position replica_position(const struct replica *replica);
 
 /* Whether the metadata has this replica in the ISR or ELR, so that it may be elected. */
 bool replica_is_candidate(const struct replica *replica);

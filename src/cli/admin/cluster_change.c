@@ -1,5 +1,4 @@
-/* cluster_change.c - the commands that change a cluster's voters, brokers, leaders, features and
- * defaults.
+/* cluster_change.c - the commands that change a cluster's voters, brokers, features and defaults.
  */
 #include <ctype.h>
 #include <unistd.h>
@@ -14,8 +13,6 @@
 #include "gen/api_versions_response.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
-#include "gen/elect_leaders_request.h"
-#include "gen/elect_leaders_response.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/metadata_response.h"
@@ -34,7 +31,7 @@
 /* The words of a command, validated before anything is sent. */
 struct change {
     struct talk talk;
-    int32_t id; /* Of a node or a partition. */
+    int32_t id; /* Of a node. */
     struct dial_host address;
     struct update_features_request_feature_update_key features[CLI_WORDS_MAX];
     struct incremental_alter_configs_request_alterable_config configs[CLI_WORDS_MAX];
@@ -79,41 +76,6 @@ static int run_on_node(struct cli *cli, int (*action)(struct change *change))
                         change.address.name);
     change.id = (int32_t)id;
     return run_change(cli, &change, action);
-}
-
-/* ---- leaders --------------------------------------------------------------------------------- */
-
-static int elect(struct change *change)
-{
-    struct talk *talk = &change->talk;
-    struct elect_leaders_request_topic_partitions topic = {.topic =
-                                                               view_of_string(talk->cli->words[0]),
-                                                           .partitions.items = &change->id,
-                                                           .partitions.count = 1};
-    struct elect_leaders_request in = {.election_type = cli_has(talk->cli, "unclean") ? 1 : 0,
-                                       .topic_partitions.items = &topic,
-                                       .topic_partitions.count = 1,
-                                       .timeout_ms = talk->timeout_ms};
-    const struct elect_leaders_response *out = send_request(talk, &wire_elect_leaders_request, &in);
-    if (out == NULL) return CLI_FAILED;
-    if (out->error_code != KAFKA_NONE) return finish(talk, out->error_code, VIEW_NULL, "");
-    if (out->replica_election_results.count != 1 ||
-        out->replica_election_results.items->partition_result.count != 1)
-        return cli_fail(talk->cli, CLI_FAILED, "the response has no result for the partition");
-    const struct elect_leaders_response_partition_result *result =
-        out->replica_election_results.items->partition_result.items;
-    if (result->error_code == KAFKA_ELECTION_NOT_NEEDED)
-        return finish(talk, KAFKA_NONE, VIEW_NULL, "no election is needed");
-    return finish(talk, result->error_code, result->error_message, "elected a leader");
-}
-
-static int run_elect(struct cli *cli)
-{
-    int64_t index;
-    if (!config_parse_int64(view_of_string(cli->words[1]), &index) || index < 0 ||
-        index > INT32_MAX)
-        return cli_fail(cli, CLI_USAGE, "\"%s\" is not a partition number", cli->words[1]);
-    return run_change(cli, &(struct change){.id = (int32_t)index}, elect);
 }
 
 /* ---- voters ---------------------------------------------------------------------------------- */
@@ -508,27 +470,6 @@ static const struct cli_option set_options[] = {
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
-static const struct cli_option elect_options[] = {
-    CLI_FLAG("unclean", 0, "If there is no leader, elect a replica that may lack records."),
-    TALK_OPTIONS,
-    CLI_OPTIONS_END,
-};
-
-extern const struct cli_command command_cluster_elect;
-const struct cli_command command_cluster_elect = {
-    .name = "cluster elect",
-    .group = CLI_TALK,
-    .summary = "elect a partition's leader",
-    .arguments = "TOPIC PARTITION [--unclean] [-b HOST:PORT]",
-    .about =
-        "Elects the preferred replica. With --unclean, an offline partition gets its first available replica, and loses the records that this replica had not fetched.",
-    .options = elect_options,
-    .words_min = 2,
-    .words_max = 2,
-    .run = run_elect,
-    .destructive = true,
-};
-
 extern const struct cli_command command_cluster_add_controller;
 const struct cli_command command_cluster_add_controller = {
     .name = "cluster add-controller",

@@ -8,6 +8,7 @@
  * ISR, empties the ELR, and marks the partition as recovering. */
 #include "core/controller/change.h"
 
+#include "core/replication/log_comparison.h"
 #include "gen/partition_change_record.h"
 
 /* ---- lists of ids ---------------------------------------------------------------------------- */
@@ -66,8 +67,19 @@ bool change_acceptable(const struct change *change, int32_t broker)
     return change_directory_online(change, broker);
 }
 
+/* The last leader's disk may be an old snapshot, so its broker first compares the replicas. */
+static bool change_awaits_comparison(const struct change *change, int32_t last_leader)
+{
+    return change->election != CHANGE_UNCLEAN && change->now->leader == IMAGE_NO_LEADER &&
+           change->replicas.count > 1 &&
+           log_comparison_supported(change->cluster->image, last_leader);
+}
+
 static bool change_can_lead(const struct change *change, int32_t broker)
 {
+    if (log_comparison_broker(change->cluster->image, change->now) == broker &&
+        change_awaits_comparison(change, broker))
+        return false;
     bool in_sync = image_ids_have(change->isr, broker) ||
                    (change->isr.count == 0 && image_ids_have(change->elr, broker));
     return in_sync && change_acceptable(change, broker);
@@ -79,6 +91,7 @@ static int32_t change_last_known(const struct change *change)
     struct image_ids last = image_list(change->now, IMAGE_LAST_KNOWN_ELR);
     if (!cluster_elr_on(change->cluster)) return IMAGE_NO_LEADER;
     if (change->isr.count > 0 || change->elr.count > 0 || last.count != 1) return IMAGE_NO_LEADER;
+    if (change_awaits_comparison(change, last.items[0])) return IMAGE_NO_LEADER;
     return change_acceptable(change, last.items[0]) ? last.items[0] : IMAGE_NO_LEADER;
 }
 
@@ -87,6 +100,13 @@ static void change_elect(struct change *change)
     struct image_ids replicas = change->replicas;
     change->left_behind = false;
     change->leader = change->now->leader;
+    if (change->designated >= 0) {
+        if (!change_acceptable(change, change->designated)) return;
+        change->leader = change->designated;
+        change->left_behind = !image_ids_have(change->isr, change->leader) &&
+                              !image_ids_have(change->elr, change->leader);
+        return;
+    }
     if (change->election == CHANGE_PREFERRED && replicas.count > 0 &&
         change_can_lead(change, replicas.items[0])) {
         change->leader = replicas.items[0];
@@ -126,6 +146,7 @@ void change_begin(struct change *change,
         .dead = -1,
         .unclean = -1,
         .alive = -1,
+        .designated = -1,
         .losing = -1,
         .election =
             cluster_topic_unclean(cluster, place.topic->name) ? CHANGE_UNCLEAN : CHANGE_ONLINE,

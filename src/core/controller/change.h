@@ -27,10 +27,11 @@ struct change {
     const struct image_partition *now;
 
     /* Brokers whose liveness is other than the image has it, -1: none. */
-    int32_t dead;    /* Must not lead. */
-    int32_t unclean; /* The same, and may have lost data: not in the ELR either. */
-    int32_t alive;   /* May lead. */
-    int32_t losing;  /* This broker loses the directories below. */
+    int32_t dead;       /* Must not lead. */
+    int32_t unclean;    /* The same, and may have lost data: not in the ELR either. */
+    int32_t alive;      /* May lead. */
+    int32_t designated; /* Leads if it can, in sync or not (log_comparison.h). */
+    int32_t losing;     /* This broker loses the directories below. */
     const struct uuid *lost;
     uint32_t lost_count;
 

@@ -1,6 +1,7 @@
 /* cluster_elect.c - elections that no broker's change of state brings: asked for, and periodic. */
 #include "core/controller/change.h"
 
+#include "core/replication/log_comparison.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
 
@@ -12,7 +13,8 @@ enum elect_type { ELECT_PREFERRED = 0, ELECT_UNCLEAN = 1 };
 static int16_t elect_partition(struct cluster *cluster,
                                struct step *step,
                                struct change_place place,
-                               enum elect_type type)
+                               enum elect_type type,
+                               int32_t designated)
 {
     const struct image_partition *partition = image_partition(place.topic, place.index);
     if (partition == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -24,6 +26,7 @@ static int16_t elect_partition(struct cluster *cluster,
 
     struct change change;
     change_begin(&change, cluster, step, place);
+    change.designated = designated;
     change.election = type == ELECT_PREFERRED ? CHANGE_PREFERRED : CHANGE_UNCLEAN;
     switch (change_end(&change)) {
     case CHANGE_MADE: return KAFKA_NONE;
@@ -46,7 +49,7 @@ static enum step_result elect_pass(struct cluster *cluster, struct step *step, e
         for (int32_t i = 0; i < topic->partition_count; i++) {
             if (topic->partitions[i] == NULL) continue;
             if (step->record_count >= CLUSTER_ELECTIONS_MAX) return STEP_MORE;
-            if (elect_partition(cluster, step, (struct change_place){topic, i}, type) ==
+            if (elect_partition(cluster, step, (struct change_place){topic, i}, type, -1) ==
                 ELECT_E_MEMORY)
                 return STEP_E_MEMORY;
         }
@@ -81,12 +84,17 @@ static struct view elect_message(int16_t error)
     }
 }
 
+struct election {
+    enum elect_type type;
+    int32_t designated; /* The broker to elect (log_comparison.h); -1: any. */
+};
+
 /* Elect in `count` partitions of one topic (which may be unknown); with `all`, those that need no
  * election are not told. */
 static bool elect_topic(struct cluster *cluster,
                         struct step *step,
                         const struct elect_leaders_request_topic_partitions *in,
-                        enum elect_type type,
+                        struct election election,
                         struct elect_leaders_response_replica_election_result *out)
 {
     const struct image_topic *topic = image_topic(cluster->image, in->topic);
@@ -99,9 +107,10 @@ static bool elect_topic(struct cluster *cluster,
     out->partition_result.count = 0;
     for (int32_t i = 0; i < count; i++) {
         int32_t index = all ? i : in->partitions.items[i];
-        int16_t error = topic == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
-                                      : elect_partition(cluster, step,
-                                                        (struct change_place){topic, index}, type);
+        int16_t error = topic == NULL
+                            ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+                            : elect_partition(cluster, step, (struct change_place){topic, index},
+                                              election.type, election.designated);
         if (error == ELECT_E_MEMORY) return false;
         if (all && error == KAFKA_ELECTION_NOT_NEEDED) continue;
         out->partition_result.items[out->partition_result.count++] =
@@ -127,7 +136,8 @@ static enum step_result elect_all(struct cluster *cluster,
         };
         struct elect_leaders_response_replica_election_result *item =
             &out->replica_election_results.items[out->replica_election_results.count];
-        if (in.topic.null || !elect_topic(cluster, step, &in, type, item)) return STEP_E_MEMORY;
+        if (in.topic.null || !elect_topic(cluster, step, &in, (struct election){type, -1}, item))
+            return STEP_E_MEMORY;
         out->replica_election_results.count++; /* Without partitions too, as Kafka. */
     }
     return STEP_DONE;
@@ -186,10 +196,13 @@ enum step_result cluster_elect_leaders(struct cluster *cluster,
     if (in->election_type != ELECT_PREFERRED && in->election_type != ELECT_UNCLEAN)
         return elect_refuse(step, in, out, KAFKA_INVALID_REQUEST);
     if (all) return elect_all(cluster, step, type, out);
+    struct election election = {type, -1};
+    if (log_designated_read(in->tags, &election.designated) && election.designated >= 0)
+        election.type = ELECT_UNCLEAN;
     for (size_t i = 0; i < count; i++) {
         struct elect_leaders_response_replica_election_result *item =
             &out->replica_election_results.items[out->replica_election_results.count++];
-        if (!elect_topic(cluster, step, &in->topic_partitions.items[i], type, item))
+        if (!elect_topic(cluster, step, &in->topic_partitions.items[i], election, item))
             return STEP_E_MEMORY;
     }
     return STEP_DONE;

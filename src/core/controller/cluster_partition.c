@@ -2,6 +2,7 @@
  * replicas. The checks stand in Kafka's order. */
 #include "core/controller/change.h"
 
+#include "core/replication/log_comparison.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
 #include "gen/assign_replicas_to_dirs_request.h"
@@ -50,7 +51,9 @@ static int16_t altering_check_isr(const struct altering *altering,
         if (image_ids_have((struct image_ids){isr.items, i}, isr.items[i]) ||
             !image_ids_have(replicas, isr.items[i]))
             return KAFKA_INVALID_REQUEST;
-    if (!image_ids_have(isr, partition->leader)) return KAFKA_INVALID_REQUEST;
+    if (partition->leader == IMAGE_NO_LEADER ? isr.count > 1
+                                             : !image_ids_have(isr, partition->leader))
+        return KAFKA_INVALID_REQUEST;
     int8_t recovery = altering->in->leader_recovery_state;
     if (recovery != IMAGE_RECOVERED && recovery != IMAGE_RECOVERING) return KAFKA_INVALID_REQUEST;
     if (recovery == IMAGE_RECOVERING && (isr.count > 1 || partition->recovery == IMAGE_RECOVERED))
@@ -74,7 +77,10 @@ static int16_t altering_check(const struct altering *altering,
         in->partition_epoch > partition->partition_epoch)
         return KAFKA_NOT_CONTROLLER; /* It knows more than we do. */
     if (in->leader_epoch < partition->leader_epoch) return KAFKA_FENCED_LEADER_EPOCH;
-    if (altering->request->broker_id != partition->leader) return KAFKA_INVALID_REQUEST;
+    int32_t sender = partition->leader != IMAGE_NO_LEADER
+                         ? partition->leader
+                         : log_comparison_broker(altering->cluster->image, partition);
+    if (altering->request->broker_id != sender) return KAFKA_INVALID_REQUEST;
     if (in->partition_epoch < partition->partition_epoch) return KAFKA_INVALID_UPDATE_VERSION;
     return altering_check_isr(altering, partition);
 }
@@ -121,8 +127,12 @@ static bool altering_run(struct altering *altering,
     struct change change;
     change_begin(&change, altering->cluster, altering->step,
                  (struct change_place){topic, altering->in->partition_index});
-    change.isr = altering->isr;
-    change.recovery = altering->in->leader_recovery_state;
+    if (partition->leader == IMAGE_NO_LEADER) {
+        change.designated = altering->isr.items[0];
+    } else {
+        change.isr = altering->isr;
+        change.recovery = altering->in->leader_recovery_state;
+    }
     enum change_result result = change_end(&change);
     if (result == CHANGE_E_MEMORY) return false;
     struct change_outcome outcome = change_outcome(&change, result);

@@ -8,15 +8,7 @@ enum { FLAG_REPLICAS = 1, FLAG_METADATA = 2, FLAG_LIMIT = 4 };
 
 bool disk_report_find(struct view tags, struct reader *entries)
 {
-    struct reader in = reader_of(tags);
-    while (reader_left(&in) > 0) {
-        uint32_t tag = reader_uvarint(&in), size = reader_uvarint(&in);
-        const uint8_t *value = reader_take(&in, size);
-        if (tag != TAG || in.fault != READER_OK) continue;
-        *entries = reader_of(view_of(value, size));
-        return true;
-    }
-    return false;
+    return reader_find_tag(tags, TAG, entries);
 }
 
 /* A later release may know worse conditions. */

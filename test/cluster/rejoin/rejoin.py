@@ -214,6 +214,7 @@ def leader_keeps_tombstones_for_a_slow_copy(cluster, new, leader):
 def unclean_election_restores_compacted_values(cluster, former, second):
     partition = Partition(cluster, "unclean", [former, second], COMPACTED)
     partition.produce(former, keyed(b"key", b"older"))
+    partition.produce(former, keyed(b"kept"))
     assert cluster[second].stop() == 0
     partition.produce(former, keyed(b"key", b"lost"))
     compact_until(partition, former, lambda data: b"older" not in data)
@@ -223,4 +224,4 @@ def unclean_election_restores_compacted_values(cluster, former, second):
     partition.produce(second, keyed(b"new"))
     cluster[former].start()
     partition.wait_state(former, second, {former, second})
-    assert keys(partition, former) == {"key", "new"}
+    assert keys(partition, former) == {"key", "kept", "new"}

@@ -1,0 +1,421 @@
+/* comparison.c - see comparison.h. */
+#include "broker/replica/comparison.h"
+
+#include "broker/replica/relay.h"
+#include "broker/replica/replica.h"
+#include "broker/shard/rpc.h"
+#include "core/metadata/feature.h"
+#include "core/replication/log_comparison.h"
+#include "gen/alter_partition_request.h"
+#include "gen/alter_partition_response.h"
+#include "gen/offset_for_leader_epoch_request.h"
+#include "gen/offset_for_leader_epoch_response.h"
+
+#define PAUSE_MIN_MS         10
+#define PAUSE_MAX_MS         500
+#define WARN_AFTER_MS        5000
+#define TAGS_SINCE           4
+#define DEBUGGING_REPLICA_ID (-2)
+
+/* ---- what this broker's own disk shows ------------------------------------------------------- */
+
+struct led_alone {
+    struct map_node node;
+    struct replica_key key;
+};
+
+static struct map_node *find_led_alone(const struct node *node, struct replica_key key)
+{
+    return map_find(&node->replicas->comparisons.led_alone, view_of(&key, sizeof(key)));
+}
+
+static void forget_led_alone(struct node *node, struct map_node *found)
+{
+    map_remove(&node->replicas->comparisons.led_alone, found);
+    mem_put(node->mem, container_of(found, struct led_alone, node), sizeof(struct led_alone));
+}
+
+static bool has_other_candidate(const struct node *node, const struct image_partition *state)
+{
+    int32_t id = node->options.node_id;
+    uint32_t own = image_ids_have(image_list(state, IMAGE_ISR), id) +
+                   image_ids_have(image_list(state, IMAGE_ELR), id);
+    return (uint32_t)state->counts[IMAGE_ISR] + state->counts[IMAGE_ELR] > own;
+}
+
+/* Without memory, the partition waits for the other replicas. */
+static void note_led_alone(struct node *node,
+                           struct replica_key key,
+                           const struct image_partition *state)
+{
+    if (state == NULL || state->leader != node->options.node_id ||
+        state->counts[IMAGE_REPLICAS] < 2 || has_other_candidate(node, state))
+        return;
+    struct led_alone *entry = mem_get(node->mem, sizeof(*entry));
+    if (entry == NULL) return;
+    entry->key = key;
+    entry->node.key = view_of(&entry->key, sizeof(entry->key));
+    if (!map_insert(&node->replicas->comparisons.led_alone, &entry->node))
+        mem_put(node->mem, entry, sizeof(*entry));
+}
+
+/* `change` is the first one that was not on the disk. */
+static void scan_led_alone(struct node *node, const struct image_change *change)
+{
+    for (const struct image_object *object = NULL;
+         (object = image_next(node->image, IMAGE_TOPIC, object)) != NULL;) {
+        const struct image_topic *topic = (const struct image_topic *)object;
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            bool changed =
+                change->kind == IMAGE_PARTITION && change->topic == topic && change->partition == i;
+            note_led_alone(node, (struct replica_key){topic->id, i},
+                           changed ? (const struct image_partition *)change->before
+                                   : image_partition(topic, i));
+        }
+    }
+}
+
+void comparisons_init(struct node *node)
+{
+    map_init(&node->replicas->comparisons.led_alone, node->mem, node->replicas->by_id.seed);
+}
+
+void comparisons_free(struct node *node)
+{
+    struct map *map = &node->replicas->comparisons.led_alone;
+    for (struct map_node *at = map_next(map, NULL), *next = NULL; at != NULL; at = next) {
+        next = map_next(map, at);
+        forget_led_alone(node, at);
+    }
+    map_free(map);
+}
+
+void comparisons_follow(struct node *node, const struct image_change *change)
+{
+    struct comparisons *all = &node->replicas->comparisons;
+    if (!all->scanned && node->image_was_on_disk) {
+        all->scanned = true;
+        scan_led_alone(node, change);
+    }
+    if (change->kind != IMAGE_PARTITION && change->kind != IMAGE_BROKER) return;
+    all->next_ms = all->pause_ms = 0;
+    if (change->kind == IMAGE_BROKER || all->led_alone.count == 0) return;
+    const struct image_partition *now = (const struct image_partition *)change->now;
+    struct map_node *found =
+        find_led_alone(node, (struct replica_key){change->topic->id, change->partition});
+    if (found != NULL && (now == NULL || has_other_candidate(node, now)))
+        forget_led_alone(node, found);
+}
+
+/* ---- a round --------------------------------------------------------------------------------- */
+
+struct item {
+    struct replica_key key;
+    struct view topic;
+    int32_t partition_epoch;
+    struct log_comparison comparison;
+    struct log_peer *peers;
+};
+
+struct query {
+    struct list link;
+    struct rpc_call call;
+    struct round *round;
+    int32_t broker;
+    struct offset_for_leader_epoch_request request;
+};
+
+struct round {
+    struct relay relay;
+    struct node *node;
+    struct arena arena;
+    struct item *items;
+    uint32_t item_count;
+    struct list queries;
+    uint32_t pending; /* Queries without a response. */
+    struct alter_partition_request in;
+    struct alter_partition_response out;
+};
+
+static void round_end(struct round *round)
+{
+    struct node *node = round->node;
+    struct comparisons *all = &node->replicas->comparisons;
+    all->running = false;
+    all->next_ms = io_now_ms(node->io) + MAX(all->pause_ms, PAUSE_MIN_MS);
+    arena_free(&round->arena);
+    mem_put(node->mem, round, sizeof(*round));
+    io_wake(node->io);
+}
+
+/* The metadata shows the outcome; a refused election is repeated by the next round. */
+static void round_elected(struct relay *relay)
+{
+    round_end(container_of(relay, struct round, relay));
+}
+
+static void add_election(struct round *round, const struct replica *replica, int32_t leader)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    struct alter_partition_request_partition_data *part = arena_get(&round->arena, sizeof(*part));
+    struct alter_partition_request_broker_state *isr = arena_get(&round->arena, sizeof(*isr));
+    const struct image_node *broker = image_broker(round->node->image, leader);
+    if (part == NULL || isr == NULL || broker == NULL) return;
+    isr->broker_id = leader;
+    isr->broker_epoch = broker->epoch;
+    part->partition_index = replica->partition;
+    part->leader_epoch = state->leader_epoch;
+    part->partition_epoch = state->partition_epoch;
+    part->new_isr_with_epochs.items = isr;
+    part->new_isr_with_epochs.count = 1;
+    round->in.topics.items[round->in.topics.count++] = (struct alter_partition_request_topic_data){
+        .topic_id = replica->topic_id, .partitions = {part, 1}
+    };
+}
+
+static void item_decide(struct round *round, struct item *item)
+{
+    struct node *node = round->node;
+    struct replica *replica = replica_find(node, item->key.topic_id, item->key.partition);
+    const struct image_partition *state = replica == NULL ? NULL : replica_metadata(replica);
+    if (state == NULL || state->partition_epoch != item->partition_epoch) return;
+    int32_t awaited = IMAGE_NO_LEADER;
+    item->comparison.waited_ms = io_now_ms(node->io) - replica->comparing_since_ms;
+    int32_t leader = log_comparison_choose(&item->comparison, &awaited);
+    if (leader == IMAGE_NO_LEADER) {
+        if (replica->comparison_logged || item->comparison.waited_ms < WARN_AFTER_MS) return;
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "partition %.*s-%d stays offline until broker %d reports its log, which may have records "
+            "that this broker lacks; start that broker, or see `dohle explain partition`",
+            (int)item->topic.size, (const char *)item->topic.data, replica->partition, awaited);
+        replica->comparison_logged = true;
+        return;
+    }
+    if (leader != item->comparison.id)
+        say(node->say, SAY_INFO, SAY_IN_BROKER,
+            "partition %.*s-%d: proposing broker %d as the leader, because it has records after "
+            "offset %lld, where the last leader's log ends",
+            (int)item->topic.size, (const char *)item->topic.data, replica->partition, leader,
+            (long long)item->comparison.own.end);
+    add_election(round, replica, leader);
+}
+
+static void round_decide(struct round *round)
+{
+    struct node *node = round->node;
+    wire_defaults(&wire_alter_partition_request, &round->in);
+    wire_defaults(&wire_alter_partition_response, &round->out);
+    round->in.broker_id = node->options.node_id;
+    round->in.broker_epoch = node->broker_epoch;
+    round->in.topics.items =
+        arena_get(&round->arena, round->item_count * sizeof(*round->in.topics.items));
+    bool usable = !round->arena.failed && !process_closing(node->process);
+    for (uint32_t i = 0; usable && i < round->item_count; i++)
+        item_decide(round, &round->items[i]);
+    if (round->in.topics.count == 0) {
+        round_end(round);
+        return;
+    }
+    round->relay.call = (struct controller_call){
+        .api_key = wire_alter_partition_request.api_key,
+        .version = wire_alter_partition_request.version_max,
+        .in = &round->in,
+        .out = &round->out,
+        .arena = &round->arena,
+    };
+    round->relay.done = round_elected;
+    relay_submit(node, &round->relay);
+}
+
+static struct log_peer *peer_of(const struct item *item, int32_t broker)
+{
+    for (uint32_t i = 0; i < item->comparison.peer_count; i++)
+        if (item->peers[i].id == broker) return &item->peers[i];
+    return NULL;
+}
+
+static void peer_answered(struct log_peer *peer,
+                          const struct offset_for_leader_epoch_response_epoch_end_offset *result)
+{
+    peer->epoch = result->leader_epoch;
+    peer->epoch_end = result->end_offset;
+    if (result->error_code == KAFKA_NONE && log_position_read(result->tags, &peer->position))
+        peer->state = LOG_PEER_ANSWERED;
+    else if (result->error_code == KAFKA_KAFKA_STORAGE_ERROR)
+        peer->state = LOG_PEER_UNUSABLE;
+    else
+        peer->state = LOG_PEER_STARTING;
+}
+
+static struct item *find_item(const struct round *round, struct view topic, int32_t partition)
+{
+    const struct image_topic *known = image_topic(round->node->image, topic);
+    const struct replica *replica =
+        known == NULL ? NULL : replica_find(round->node, known->id, partition);
+    if (replica == NULL || replica->comparison_index >= round->item_count) return NULL;
+    struct item *item = &round->items[replica->comparison_index];
+    return memcmp(&item->key, &replica->key, sizeof(item->key)) == 0 ? item : NULL;
+}
+
+static void query_done(struct rpc_call *call, enum kafka_error error, const void *response)
+{
+    struct query *query = container_of(call, struct query, call);
+    struct round *round = query->round;
+    const struct offset_for_leader_epoch_response *in = response;
+    for (int32_t t = 0; error == KAFKA_NONE && t < in->topics.count; t++) {
+        const struct offset_for_leader_epoch_response_offset_for_leader_topic_result *topic =
+            &in->topics.items[t];
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            const struct item *item =
+                find_item(round, topic->topic, topic->partitions.items[p].partition);
+            struct log_peer *peer = item == NULL ? NULL : peer_of(item, query->broker);
+            if (peer != NULL) peer_answered(peer, &topic->partitions.items[p]);
+        }
+    }
+    if (--round->pending == 0) round_decide(round);
+}
+
+/* NULL: no memory. */
+static struct query *query_for(struct round *round, int32_t broker, uint32_t capacity)
+{
+    static const struct rpc_type type = {.api_key = API_OFFSET_FOR_LEADER_EPOCH,
+                                         .version_min = TAGS_SINCE,
+                                         .version_max = TAGS_SINCE};
+    list_foreach (link, &round->queries)
+        if (container_of(link, struct query, link)->broker == broker)
+            return container_of(link, struct query, link);
+    struct query *query = arena_get(&round->arena, sizeof(*query));
+    void *topics = arena_get(&round->arena, capacity * sizeof(*query->request.topics.items));
+    if (query == NULL || topics == NULL) return NULL;
+    query->call = (struct rpc_call){.type = &type, .request = &query->request, .done = query_done};
+    query->round = round;
+    query->broker = broker;
+    query->request.replica_id = DEBUGGING_REPLICA_ID;
+    query->request.topics.items = topics;
+    list_append(&round->queries, &query->link);
+    return query;
+}
+
+static void ask_peer(struct round *round,
+                     const struct item *item,
+                     int32_t broker,
+                     uint32_t capacity)
+{
+    struct query *query = query_for(round, broker, capacity);
+    struct offset_for_leader_epoch_request_offset_for_leader_partition *part =
+        arena_get(&round->arena, sizeof(*part));
+    if (query == NULL || part == NULL) return;
+    part->partition = item->key.partition;
+    part->current_leader_epoch = -1;
+    part->leader_epoch = item->comparison.own.last_epoch;
+    part->tags = LOG_POSITION_REQUEST;
+    query->request.topics.items[query->request.topics.count++] =
+        (struct offset_for_leader_epoch_request_offset_for_leader_topic){
+            .topic = item->topic, .partitions = {part, 1}
+    };
+}
+
+static struct log_peer peer_before_asking(const struct node *node,
+                                          const struct image_partition *state,
+                                          int32_t id)
+{
+    const struct image_node *broker = image_broker(node->image, id);
+    struct log_peer peer = {.id = id, .state = LOG_PEER_SILENT};
+    if (!log_comparison_supported(node->image, id))
+        peer.state = LOG_PEER_UNUSABLE;
+    else if (broker->fenced && broker->register_offset >= node->process->disk_metadata_end)
+        peer.state = LOG_PEER_STARTING;
+    peer.electable =
+        image_broker_active(node->image, id) && image_replica_online(node->image, state, id);
+    return peer;
+}
+
+/* Without the ELR, the controller does not tell a clean restart from a crash. */
+static bool is_trusted(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    struct log_dir_info directory;
+    logs_dir_info(node->logs, log_directory(replica->log), &directory);
+    return replica->was_in_sync || find_led_alone(node, replica->key) != NULL ||
+           (directory.clean && image_feature_level(node->image, VIEW(FEATURE_ELR)) == 0);
+}
+
+static void item_add(struct round *round, struct replica *replica, uint32_t capacity)
+{
+    struct node *node = round->node;
+    const struct image_partition *state = replica_metadata(replica);
+    struct image_ids ids = image_list(state, IMAGE_REPLICAS);
+    struct view topic = arena_copy(&round->arena, log_topic(replica->log));
+    struct log_peer *peers = arena_get(&round->arena, ids.count * sizeof(*peers));
+    if (topic.null || peers == NULL) return;
+    replica->comparison_index = round->item_count;
+    if (replica->comparing_since_ms == 0) replica->comparing_since_ms = io_now_ms(node->io);
+    struct item *item = &round->items[round->item_count++];
+    *item = (struct item){replica->key, topic, state->partition_epoch, .peers = peers};
+    item->comparison = (struct log_comparison){
+        .id = node->options.node_id,
+        .own = replica_position(replica),
+        .own_latest_epoch = log_epoch_latest(replica->log),
+        .trusted = is_trusted(replica),
+        .silent_wait_ms = broker_setting_number(node, "broker.session.timeout.ms"),
+        .peers = peers,
+    };
+    /* A log that this process has had in sync cannot have been restored since. */
+    for (uint32_t i = 0; i < ids.count && !replica->was_in_sync; i++) {
+        if (ids.items[i] == node->options.node_id) continue;
+        struct log_peer peer = peer_before_asking(node, state, ids.items[i]);
+        peers[item->comparison.peer_count++] = peer;
+        if (peer.state != LOG_PEER_UNUSABLE && !image_broker(node->image, peer.id)->fenced)
+            ask_peer(round, item, peer.id, capacity);
+    }
+}
+
+static bool is_due(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    if (!replica->replicated || replica->log == NULL) return false;
+    if (!replica->opened || !log_is_ready(replica->log)) return false;
+    const struct image_partition *state = replica_metadata(replica);
+    return state != NULL && log_comparison_broker(node->image, state) == node->options.node_id &&
+           image_replica_online(node->image, state, node->options.node_id);
+}
+
+static void round_start(struct node *node, uint32_t count)
+{
+    struct round *round = mem_get(node->mem, sizeof(*round));
+    if (round == NULL) return;
+    node->replicas->comparisons.running = true;
+    round->node = node;
+    arena_init(&round->arena, node->mem, 0);
+    list_init(&round->queries);
+    round->items = arena_get(&round->arena, count * sizeof(*round->items));
+    list_foreach (link, &node->replicas->all) {
+        struct replica *replica = container_of(link, struct replica, link);
+        if (round->items != NULL && is_due(replica)) item_add(round, replica, count);
+    }
+    list_foreach (link, &round->queries) {
+        struct query *query = container_of(link, struct query, link);
+        round->pending += rpc_send(node, (struct rpc_target){query->broker, 0}, &query->call);
+    }
+    if (round->pending == 0) round_decide(round);
+}
+
+int64_t comparisons_turn(struct node *node)
+{
+    struct comparisons *all = &node->replicas->comparisons;
+    if (image_leaderless(node->image) == 0 || all->running || process_closing(node->process))
+        return INT64_MAX;
+    if (!replicas_registered(node) || !image_broker_active(node->image, node->options.node_id))
+        return INT64_MAX;
+    int64_t now_ms = io_now_ms(node->io);
+    if (now_ms < MAX(all->next_ms, all->scanned_ms + PAUSE_MIN_MS))
+        return MAX(all->next_ms, all->scanned_ms + PAUSE_MIN_MS);
+    all->scanned_ms = now_ms;
+    all->pause_ms = MIN(MAX(2 * all->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+    all->next_ms = now_ms + all->pause_ms;
+    uint32_t count = 0;
+    list_foreach (link, &node->replicas->all)
+        count += is_due(container_of(link, struct replica, link));
+    if (count > 0) round_start(node, count);
+    return all->next_ms;
+}

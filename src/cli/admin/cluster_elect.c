@@ -1,0 +1,364 @@
+/* cluster_elect.c - `dohle cluster elect`: a preferred election, or an unclean one that chooses the
+ * most complete replica. */
+#include "cli/client/talk.h"
+#include "core/config.h"
+#include "core/replication/log_comparison.h"
+#include "gen/alter_partition_reassignments_request.h"
+#include "gen/alter_partition_reassignments_response.h"
+#include "gen/elect_leaders_request.h"
+#include "gen/elect_leaders_response.h"
+#include "gen/list_offsets_request.h"
+#include "gen/list_offsets_response.h"
+#include "gen/list_partition_reassignments_request.h"
+#include "gen/list_partition_reassignments_response.h"
+#include "gen/metadata_response.h"
+#include "gen/offset_for_leader_epoch_request.h"
+#include "gen/offset_for_leader_epoch_response.h"
+
+enum { PREFERRED = 0, UNCLEAN = 1 };
+enum { DEBUGGING_REPLICA_ID = -2, LATEST = -1, LIST_OFFSETS_VERSION_MAX = 7 };
+
+static const char broker_is_down[] = "its broker is down";
+
+struct candidate {
+    int32_t id;
+    const char *problem; /* Why it cannot be elected; NULL: it can. */
+    bool known;          /* `position` is set. */
+    struct log_position position;
+};
+
+struct election {
+    struct talk talk;
+    struct view topic;
+    int32_t partition;
+    const struct metadata_response_metadata_response_partition *state; /* NULL: unknown. */
+    struct candidate *candidates;
+    int32_t candidate_count;
+    const struct candidate *best;
+    int16_t error; /* Of the last request. */
+    struct view message;
+};
+
+static const void *ask(struct election *election,
+                       struct dial *dial,
+                       const struct wire_message *type,
+                       const void *body)
+{
+    int16_t version_max = type == &wire_list_offsets_request ? LIST_OFFSETS_VERSION_MAX : INT16_MAX;
+    return talk_ask(&election->talk, dial, &(struct talk_question){type, body, version_max, NULL});
+}
+
+static void find_state(struct election *election)
+{
+    const struct metadata_response *metadata = election->talk.metadata;
+    for (int32_t t = 0; t < metadata->topics.count; t++) {
+        const struct metadata_response_metadata_response_topic *topic = &metadata->topics.items[t];
+        if (!view_equal(topic->name, election->topic)) continue;
+        for (int32_t p = 0; p < topic->partitions.count; p++)
+            if (topic->partitions.items[p].partition_index == election->partition)
+                election->state = &topic->partitions.items[p];
+    }
+}
+
+/* ---- positions ------------------------------------------------------------------------------- */
+
+static bool ask_position(struct election *election, struct dial *dial, struct log_position *out)
+{
+    struct offset_for_leader_epoch_request_offset_for_leader_partition part = {
+        .partition = election->partition,
+        .current_leader_epoch = -1,
+        .tags = LOG_POSITION_REQUEST,
+    };
+    struct offset_for_leader_epoch_request_offset_for_leader_topic topic = {
+        .topic = election->topic, .partitions = {&part, 1}
+    };
+    struct offset_for_leader_epoch_request in = {
+        .replica_id = DEBUGGING_REPLICA_ID, .topics = {&topic, 1}
+    };
+    const struct offset_for_leader_epoch_response *response =
+        ask(election, dial, &wire_offset_for_leader_epoch_request, &in);
+    return response != NULL && response->topics.count == 1 &&
+           response->topics.items->partitions.count == 1 &&
+           log_position_read(response->topics.items->partitions.items->tags, out);
+}
+
+/* An Apache Kafka replica that does not lead tells only its end offset. */
+static bool ask_end(struct election *election, struct dial *dial, struct log_position *out)
+{
+    struct list_offsets_request_list_offsets_partition part = {
+        .partition_index = election->partition, .current_leader_epoch = -1, .timestamp = LATEST};
+    struct list_offsets_request_list_offsets_topic topic = {
+        .name = election->topic, .partitions = {&part, 1}
+    };
+    struct list_offsets_request in = {
+        .replica_id = DEBUGGING_REPLICA_ID, .topics = {&topic, 1}
+    };
+    const struct list_offsets_response *response =
+        ask(election, dial, &wire_list_offsets_request, &in);
+    if (response == NULL || response->topics.count != 1 ||
+        response->topics.items->partitions.count != 1 ||
+        response->topics.items->partitions.items->error_code != KAFKA_NONE)
+        return false;
+    *out = (struct log_position){-1, response->topics.items->partitions.items->offset, -1};
+    return true;
+}
+
+static void examine(struct election *election, struct candidate *candidate)
+{
+    const struct metadata_response *metadata = election->talk.metadata;
+    bool listed = false;
+    for (int32_t i = 0; i < metadata->brokers.count; i++)
+        listed = listed || metadata->brokers.items[i].node_id == candidate->id;
+    candidate->problem = broker_is_down;
+    struct dial *dial = listed ? talk_broker(&election->talk, candidate->id) : NULL;
+    if (listed) candidate->problem = "it did not report its log";
+    if (dial == NULL) return;
+    candidate->known = ask_position(election, dial, &candidate->position) ||
+                       ask_end(election, dial, &candidate->position);
+    if (candidate->known) candidate->problem = NULL;
+    struct image_ids offline = {election->state->offline_replicas.items,
+                                (uint32_t)MAX(election->state->offline_replicas.count, 0)};
+    if (image_ids_have(offline, candidate->id)) candidate->problem = "its replica is offline";
+}
+
+static bool examine_all(struct election *election)
+{
+    int32_t count = election->state->replica_nodes.count;
+    election->candidates = talk_get(&election->talk, (size_t)count * sizeof(struct candidate));
+    if (election->candidates == NULL) return false;
+    election->candidate_count = count;
+    for (int32_t i = 0; i < count; i++) {
+        struct candidate *candidate = &election->candidates[i];
+        candidate->id = election->state->replica_nodes.items[i];
+        examine(election, candidate);
+        if (candidate->problem == NULL &&
+            (election->best == NULL ||
+             log_position_is_later(&candidate->position, &election->best->position)))
+            election->best = candidate;
+    }
+    return true;
+}
+
+static void print_table(const struct election *election)
+{
+    struct out *out = &election->talk.cli->out;
+    out_text(out, "BROKER  LAST EPOCH  END OFFSET\n");
+    for (int32_t i = 0; i < election->candidate_count; i++) {
+        const struct candidate *candidate = &election->candidates[i];
+        out_format(out, "%-8d", candidate->id);
+        if (candidate->known && candidate->position.last_epoch >= 0)
+            out_format(out, "%-12d", candidate->position.last_epoch);
+        else
+            out_format(out, "%-12s", "-");
+        if (candidate->known)
+            out_format(out, "%-12lld", (long long)candidate->position.end);
+        else
+            out_format(out, "%-12s", "-");
+        if (candidate == election->best) out_text(out, "the most complete available replica");
+        if (candidate->problem != NULL) out_text(out, candidate->problem);
+        out_trim(out);
+        out_char(out, '\n');
+    }
+}
+
+static void print_json(const struct election *election)
+{
+    struct out *out = &election->talk.cli->out;
+    out_text(out, "{\"ok\":true");
+    if (election->best != NULL) out_format(out, ",\"leader\":%d", election->best->id);
+    for (int32_t i = 0; i < election->candidate_count; i++) {
+        const struct candidate *candidate = &election->candidates[i];
+        out_format(out, "%s{\"broker\":%d,\"available\":%s", i == 0 ? ",\"replicas\":[" : ",",
+                   candidate->id, candidate->problem == NULL ? "true" : "false");
+        if (candidate->known)
+            out_format(out, ",\"lastEpoch\":%d,\"endOffset\":%lld", candidate->position.last_epoch,
+                       (long long)candidate->position.end);
+        out_char(out, '}');
+    }
+    out_text(out, election->candidate_count > 0 ? "]}\n" : "}\n");
+}
+
+/* ---- elections ------------------------------------------------------------------------------- */
+
+/* False: no response, which was reported. Otherwise see election->error. */
+static bool elect(struct election *election, int8_t type, struct view tags)
+{
+    struct talk *talk = &election->talk;
+    struct elect_leaders_request_topic_partitions topic = {
+        .topic = election->topic, .partitions = {&election->partition, 1}
+    };
+    struct elect_leaders_request in = {
+        .election_type = type,
+        .topic_partitions = {&topic, 1},
+        .timeout_ms = talk->timeout_ms,
+        .tags = tags
+    };
+    const struct elect_leaders_response *out =
+        ask(election, &talk->boot, &wire_elect_leaders_request, &in);
+    if (out == NULL) return false;
+    election->error = out->error_code;
+    election->message = VIEW_NULL;
+    if (out->error_code != KAFKA_NONE) return true;
+    if (out->replica_election_results.count != 1 ||
+        out->replica_election_results.items->partition_result.count != 1) {
+        (void)cli_fail(talk->cli, CLI_FAILED, "the response has no result for the partition");
+        return false;
+    }
+    election->error = out->replica_election_results.items->partition_result.items->error_code;
+    election->message = out->replica_election_results.items->partition_result.items->error_message;
+    return true;
+}
+
+/* False: it failed, which was reported. */
+static bool reorder(struct election *election, int32_t first)
+{
+    struct talk *talk = &election->talk;
+    int32_t *ids = talk_get(talk, (size_t)election->candidate_count * sizeof(*ids));
+    if (ids == NULL) return false;
+    int32_t count = 0;
+    ids[count++] = first;
+    for (int32_t i = 0; i < election->candidate_count; i++)
+        if (election->candidates[i].id != first) ids[count++] = election->candidates[i].id;
+    struct alter_partition_reassignments_request_reassignable_partition part = {
+        .partition_index = election->partition, .replicas = {ids, count}
+    };
+    struct alter_partition_reassignments_request_reassignable_topic topic = {
+        .name = election->topic, .partitions = {&part, 1}
+    };
+    struct alter_partition_reassignments_request in = {
+        .timeout_ms = talk->timeout_ms,
+        .allow_replication_factor_change = true,
+        .topics = {&topic, 1}
+    };
+    const struct alter_partition_reassignments_response *out =
+        ask(election, &talk->boot, &wire_alter_partition_reassignments_request, &in);
+    if (out == NULL) return false;
+    int16_t error = out->error_code;
+    if (error == KAFKA_NONE && out->responses.count == 1 &&
+        out->responses.items->partitions.count == 1)
+        error = out->responses.items->partitions.items->error_code;
+    if (error != KAFKA_NONE) (void)talk_fail(talk, "changing the order of the replicas", error);
+    return error == KAFKA_NONE;
+}
+
+static bool may_reorder(struct election *election)
+{
+    struct talk *talk = &election->talk;
+    struct list_partition_reassignments_request_list_partition_reassignments_topics topic = {
+        .name = election->topic, .partition_indexes = {&election->partition, 1}
+    };
+    struct list_partition_reassignments_request in = {
+        .timeout_ms = talk->timeout_ms, .topics = {&topic, 1}
+    };
+    const struct list_partition_reassignments_response *out =
+        ask(election, &talk->boot, &wire_list_partition_reassignments_request, &in);
+    if (out == NULL) return false;
+    if (out->error_code != KAFKA_NONE)
+        (void)talk_fail(talk, "ListPartitionReassignments", out->error_code);
+    else if (out->topics.count > 0)
+        (void)cli_fail(talk->cli, CLI_FAILED,
+                       "the partition is being reassigned, so this controller cannot be told which "
+                       "replica to elect; stop the brokers before %d in the table, and try again",
+                       election->best->id);
+    return out->error_code == KAFKA_NONE && out->topics.count <= 0;
+}
+
+/* An Apache Kafka controller ignores the designated broker and finds the preferred replica out of
+ * sync. Its unclean election takes the first available replica, so the order changes meanwhile. */
+static bool elect_best(struct election *election)
+{
+    uint8_t tags[LOG_DESIGNATED_TAGS_BYTES];
+    if (!elect(election, PREFERRED, log_designated_write(election->best->id, tags))) return false;
+    if (election->error != KAFKA_PREFERRED_LEADER_NOT_AVAILABLE) return true;
+    const struct candidate *first = election->candidates;
+    while (first != election->best && first->problem == broker_is_down)
+        first++;
+    if (first == election->best) return elect(election, UNCLEAN, VIEW_EMPTY);
+    if (!may_reorder(election) || !reorder(election, election->best->id)) return false;
+    bool elected = elect(election, UNCLEAN, VIEW_EMPTY);
+    return reorder(election, election->candidates->id) && elected;
+}
+
+static int report(struct election *election, const char *done)
+{
+    struct cli *cli = election->talk.cli;
+    struct view message = election->message;
+    if (election->error == KAFKA_ELECTION_NOT_NEEDED) {
+        election->best = NULL;
+        done = "no election is needed";
+    } else if (election->error != KAFKA_NONE) {
+        return cli_fail(cli, CLI_FAILED, "%s%s%.*s", kafka_error_name(election->error),
+                        message.size > 0 ? ": " : "", (int)message.size,
+                        message.size > 0 ? (const char *)message.data : "");
+    }
+    if (cli_has(cli, "json"))
+        print_json(election);
+    else if (election->best != NULL)
+        out_format(&cli->out, "%s broker %d\n", done, election->best->id);
+    else
+        out_format(&cli->out, "%s\n", done);
+    return CLI_OK;
+}
+
+static int run_election(struct election *election)
+{
+    struct cli *cli = election->talk.cli;
+    find_state(election);
+    bool unclean = cli_has(cli, "unclean") && election->state != NULL;
+    if (unclean && election->state->leader_id >= 0) {
+        election->error = KAFKA_ELECTION_NOT_NEEDED;
+        return report(election, NULL);
+    }
+    if (!unclean && cli_has(cli, "dry-run"))
+        return talk_fail(&election->talk, "finding the partition",
+                         KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    if (!unclean)
+        return elect(election, PREFERRED, VIEW_EMPTY) ? report(election, "elected a leader")
+                                                      : CLI_FAILED;
+    if (!examine_all(election)) return CLI_FAILED;
+    if (!cli_has(cli, "json")) print_table(election);
+    if (election->best == NULL)
+        return cli_fail(cli, CLI_FAILED,
+                        "ELIGIBLE_LEADERS_NOT_AVAILABLE: no replica is available to become the "
+                        "leader; start a broker that has one");
+    if (cli_has(cli, "dry-run")) return report(election, "would elect");
+    return elect_best(election) ? report(election, "elected a leader:") : CLI_FAILED;
+}
+
+static int run_elect(struct cli *cli)
+{
+    int64_t index = 0;
+    if (!config_parse_int64(view_of_string(cli->words[1]), &index) || index < 0 ||
+        index > INT32_MAX)
+        return cli_fail(cli, CLI_USAGE, "\"%s\" is not a partition number", cli->words[1]);
+    if (cli_has(cli, "dry-run") && !cli_has(cli, "unclean"))
+        return cli_fail(cli, CLI_USAGE, "--dry-run needs --unclean");
+    struct election election = {.topic = view_of_string(cli->words[0]),
+                                .partition = (int32_t)index};
+    int code = (int)talk_open(cli, &election.talk);
+    if (code == CLI_OK) code = run_election(&election);
+    talk_close(&election.talk);
+    return code;
+}
+
+static const struct cli_option elect_options[] = {
+    CLI_FLAG("unclean", 0, "If there is no leader, elect a replica that may lack records."),
+    CLI_FLAG("dry-run", 0, "With --unclean: only show the replicas and the choice."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_cluster_elect;
+const struct cli_command command_cluster_elect = {
+    .name = "cluster elect",
+    .group = CLI_TALK,
+    .summary = "elect a partition's leader",
+    .arguments = "TOPIC PARTITION [--unclean [--dry-run]] [-b HOST:PORT]",
+    .about =
+        "Elects the preferred replica. With --unclean, it shows the last leader epoch and the end offset of each replica of an offline partition, and elects the most complete one that is available. Records that this replica had not fetched are lost.",
+    .options = elect_options,
+    .words_min = 2,
+    .words_max = 2,
+    .run = run_elect,
+    .destructive = true,
+};

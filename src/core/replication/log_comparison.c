@@ -1,0 +1,146 @@
+/* log_comparison.c - see log_comparison.h. */
+#include "core/replication/log_comparison.h"
+
+#include "base/reader.h"
+#include "core/metadata/feature.h"
+
+#define TAG              10001U
+#define TAG_HEAD_BYTES   3U
+#define STARTING_WAIT_MS 300000
+
+bool log_comparison_supported(const struct image *image, int32_t broker)
+{
+    const struct image_node *node = image_broker(image, broker);
+    for (uint32_t i = 0; node != NULL && i < node->feature_count; i++)
+        if (view_is(node->features[i].name, LOG_COMPARISON_FEATURE)) return true;
+    return false;
+}
+
+/* Without the ELR, the last leader stays in the ISR. */
+int32_t log_comparison_broker(const struct image *image, const struct image_partition *partition)
+{
+    if (partition->leader != IMAGE_NO_LEADER || partition->counts[IMAGE_REPLICAS] < 2)
+        return IMAGE_NO_LEADER;
+    bool elr = image_feature_level(image, VIEW(FEATURE_ELR)) > 0;
+    if (elr && partition->counts[IMAGE_ISR] + partition->counts[IMAGE_ELR] > 0)
+        return IMAGE_NO_LEADER;
+    struct image_ids last = image_list(partition, elr ? IMAGE_LAST_KNOWN_ELR : IMAGE_ISR);
+    return last.count == 1 && log_comparison_supported(image, last.items[0]) ? last.items[0]
+                                                                             : IMAGE_NO_LEADER;
+}
+
+bool log_position_is_later(const struct log_position *a, const struct log_position *b)
+{
+    if (a->last_epoch < 0 || b->last_epoch < 0 || a->last_epoch == b->last_epoch)
+        return a->end > b->end;
+    return a->last_epoch > b->last_epoch;
+}
+
+/* ---- the decision ---------------------------------------------------------------------------- */
+
+/* The last leader had every committed record, so a later epoch alone must not win: its records may
+ * have been overruled. A peer wins only if its log continues the last leader's, or if it knows of
+ * committed records that the last leader lacks. */
+static bool continues_own_log(const struct log_comparison *c, const struct log_peer *peer)
+{
+    const struct log_position *other = &peer->position;
+    if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
+    return c->own.last_epoch < 0 ||
+           (peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end);
+}
+
+static bool has_more_committed(const struct log_comparison *c, const struct log_peer *peer)
+{
+    const struct log_position *other = &peer->position;
+    if (other->last_epoch >= 0 && other->last_epoch < c->own_latest_epoch) return false;
+    bool diverges = other->last_epoch > c->own_latest_epoch && peer->epoch_end >= 0;
+    return other->high_watermark > (diverges ? MIN(peer->epoch_end, c->own.end) : c->own.end);
+}
+
+/* A peer that was in sync as far as the last leader's disk knows would show an older snapshot. */
+static bool vouches(const struct log_comparison *c, const struct log_peer *peer)
+{
+    return peer->state == LOG_PEER_ANSWERED &&
+           peer->position.end >= MAX(c->own.high_watermark, MIN(c->own.end, 1));
+}
+
+static bool is_awaited(const struct log_comparison *c, const struct log_peer *peer, bool vouched)
+{
+    if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
+    if (peer->state == LOG_PEER_UNUSABLE || c->trusted) return false;
+    if (!vouched) return true;
+    return c->waited_ms < (peer->state == LOG_PEER_STARTING ? STARTING_WAIT_MS : c->silent_wait_ms);
+}
+
+int32_t log_comparison_choose(const struct log_comparison *comparison, int32_t *awaited)
+{
+    const struct log_comparison *c = comparison;
+    const struct log_peer *best = NULL;
+    bool vouched = false;
+    for (uint32_t i = 0; i < c->peer_count; i++) {
+        const struct log_peer *peer = &c->peers[i];
+        assert(peer->id != c->id);
+        vouched = vouched || vouches(c, peer);
+        if (peer->state != LOG_PEER_ANSWERED || !peer->electable) continue;
+        if (!continues_own_log(c, peer) && !has_more_committed(c, peer)) continue;
+        if (best == NULL || log_position_is_later(&peer->position, &best->position)) best = peer;
+    }
+    for (uint32_t i = 0; i < c->peer_count; i++) {
+        const struct log_peer *peer = &c->peers[i];
+        bool covered = best != NULL && peer->state == LOG_PEER_ANSWERED &&
+                       peer->position.high_watermark <= best->position.end;
+        *awaited = peer->id;
+        if (!covered && is_awaited(c, peer, vouched)) return IMAGE_NO_LEADER;
+    }
+    return best == NULL ? c->id : best->id;
+}
+
+/* ---- the tagged fields ----------------------------------------------------------------------- */
+
+static uint8_t *put_head(uint8_t *out, uint32_t tags_bytes)
+{
+    memcpy(out, LOG_POSITION_REQUEST.data, TAG_HEAD_BYTES);
+    out[TAG_HEAD_BYTES - 1] = (uint8_t)(tags_bytes - TAG_HEAD_BYTES);
+    return out + TAG_HEAD_BYTES;
+}
+
+bool log_position_is_requested(struct view tags)
+{
+    struct reader value;
+    return reader_find_tag(tags, TAG, &value);
+}
+
+struct view log_position_write(const struct log_position *position,
+                               uint8_t out[LOG_POSITION_TAGS_BYTES])
+{
+    uint8_t *at = put_head(out, LOG_POSITION_TAGS_BYTES);
+    store_be32(at, (uint32_t)position->last_epoch);
+    store_be64(at + sizeof(int32_t), (uint64_t)position->end);
+    store_be64(at + sizeof(int32_t) + sizeof(int64_t), (uint64_t)position->high_watermark);
+    return view_of(out, LOG_POSITION_TAGS_BYTES);
+}
+
+bool log_position_read(struct view tags, struct log_position *out)
+{
+    struct reader value;
+    if (!reader_find_tag(tags, TAG, &value)) return false;
+    out->last_epoch = (int32_t)reader_be32(&value);
+    out->end = (int64_t)reader_be64(&value);
+    out->high_watermark = (int64_t)reader_be64(&value);
+    return value.fault == READER_OK;
+}
+
+struct view log_designated_write(int32_t broker, uint8_t out[LOG_DESIGNATED_TAGS_BYTES])
+{
+    store_be32(put_head(out, LOG_DESIGNATED_TAGS_BYTES), (uint32_t)broker);
+    return view_of(out, LOG_DESIGNATED_TAGS_BYTES);
+}
+
+bool log_designated_read(struct view tags, int32_t *broker)
+{
+    struct reader value;
+    if (!reader_find_tag(tags, TAG, &value)) return false;
+    int32_t id = (int32_t)reader_be32(&value);
+    if (value.fault == READER_OK) *broker = id;
+    return value.fault == READER_OK;
+}

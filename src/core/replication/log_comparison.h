@@ -1,0 +1,82 @@
+/* log_comparison.h - choosing a leader when no replica is known to have all committed records.
+ *
+ * After every eligible replica has crashed, Kafka elects the last leader, whose disk may have been
+ * restored from an older snapshot. Dohle's controller leaves such a partition offline if the last
+ * leader's broker has registered LOG_COMPARISON_FEATURE. That broker asks the other replicas for
+ * their positions and names the leader in an AlterPartition whose ISR is that replica alone.
+ *
+ * Two tagged fields, both numbered 10001, extend Kafka's protocol. Apache Kafka ignores them.
+ *
+ *   OffsetForLeaderEpoch request, partition    empty: any replica responds, with its position
+ *   OffsetForLeaderEpoch response, partition   int32 last epoch, int64 end, int64 high watermark
+ *   ElectLeaders request                       int32: the broker to elect, even if it is unclean
+ *
+ * Pure. */
+#pragma once
+
+#include "core/metadata/image.h"
+
+#define LOG_COMPARISON_FEATURE "dohle.log.comparison"
+
+/* The broker that must name the partition's leader; IMAGE_NO_LEADER: none. */
+int32_t log_comparison_broker(const struct image *image, const struct image_partition *partition);
+
+/* Whether this broker, as the last leader, would. */
+bool log_comparison_supported(const struct image *image, int32_t broker);
+
+struct log_position {
+    int32_t last_epoch; /* Of the last record; -1: unknown, or the log is empty. */
+    int64_t end, high_watermark;
+};
+
+/* Whether `a` has later records than `b`. */
+bool log_position_is_later(const struct log_position *a, const struct log_position *b);
+
+/* ---- the decision ---------------------------------------------------------------------------- */
+
+enum log_peer_state {
+    LOG_PEER_ANSWERED,
+    LOG_PEER_UNUSABLE, /* Its log is damaged or offline, or its broker cannot report positions. */
+    LOG_PEER_STARTING, /* Its broker has registered again, or is still recovering the log. */
+    LOG_PEER_SILENT,   /* Its broker is fenced or unreachable. */
+};
+
+struct log_peer {
+    int32_t id;
+    enum log_peer_state state;
+    bool electable; /* Its broker is active and the metadata has its replica online. */
+    /* If ANSWERED: its position, and its OffsetForLeaderEpoch result for `own.last_epoch`. */
+    struct log_position position;
+    int32_t epoch;
+    int64_t epoch_end;
+};
+
+struct log_comparison {
+    int32_t id; /* The last leader. */
+    struct log_position own;
+    int32_t own_latest_epoch; /* Also one in which it led and wrote nothing. */
+    bool trusted;             /* Its own disk shows that no silent peer can have more. */
+    int64_t waited_ms;
+    int64_t silent_wait_ms; /* How long a silent peer is awaited once another vouches. */
+    const struct log_peer *peers;
+    uint32_t peer_count;
+};
+
+/* The replica to elect. IMAGE_NO_LEADER: not yet; `*awaited` is then a peer that is missing. */
+int32_t log_comparison_choose(const struct log_comparison *comparison, int32_t *awaited);
+
+/* ---- the tagged fields ----------------------------------------------------------------------- */
+
+#define LOG_POSITION_REQUEST      VIEW("\x91\x4e\x00")
+#define LOG_POSITION_TAGS_BYTES   23U
+#define LOG_DESIGNATED_TAGS_BYTES 7U
+
+bool log_position_is_requested(struct view tags);
+
+/* Each writer returns a view of `out`, for a struct's `tags`. Each reader returns false if the
+ * field is missing or too short. */
+struct view log_position_write(const struct log_position *position,
+                               uint8_t out[LOG_POSITION_TAGS_BYTES]);
+bool log_position_read(struct view tags, struct log_position *out);
+struct view log_designated_write(int32_t broker, uint8_t out[LOG_DESIGNATED_TAGS_BYTES]);
+bool log_designated_read(struct view tags, int32_t *broker);
