@@ -221,6 +221,10 @@ static void fetched(struct net_call *call, struct net_response *response)
                 follower_fetched(follower, data, response->buf);
         }
     }
+    if (!fetcher->copying) return;
+    fetcher->copying = false;
+    list_foreach (link, &fetcher->members)
+        fetcher->copying |= follower_note_contact(container_of(link, struct follower, member));
 }
 
 /* ---- ListOffsets ----------------------------------------------------------------------------- */

@@ -160,6 +160,9 @@ void follower_resume(struct follower *follower)
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
     if (replica->fetch_paused) wait_ms = THROTTLE_CHECK_MS;
     if (wait_ms > 0)
+        wait_ms = MIN(wait_ms, catch_up_fetch_by_ms(&replica->catch_up, recopy_limits(replica)) -
+                                   io_now_ms(replica->node->io));
+    if (wait_ms > 0)
         delay(follower, MIN(wait_ms, THROTTLE_CHECK_MS));
     else
         enter(follower, FOLLOWER_READY);
@@ -357,6 +360,7 @@ static bool has_all_deletions(struct follower *follower,
     int64_t end = log_end_assigned(replica->log);
     replica->catch_up.empty |= end == 0;
     catch_up_received(&replica->catch_up, limits, follower->fetcher->sent_ms, now_ms);
+    follower->fetcher->copying |= replica->catch_up.continuous && data->high_watermark > end;
     if (data->high_watermark <= end && replica_is_candidate(replica)) return true;
     if (catch_up_is_recent(&replica->catch_up, limits, now_ms)) return true;
     if (!verify_has_gap(follower->fetch_offset, data->records)) return true;
@@ -408,6 +412,15 @@ static bool append(struct follower *follower, struct view records, struct buf *b
     follower_fail(follower, result == LOG_OK ? "the leader sent no complete batch of its epoch"
                                              : log_problem(result));
     return false;
+}
+
+bool follower_note_contact(struct follower *follower)
+{
+    struct replica *replica = follower->wait.replica;
+    if (replica->catch_up.continuous && follower->in_session && follower->state == FOLLOWER_READY)
+        catch_up_received(&replica->catch_up, recopy_limits(replica), follower->fetcher->sent_ms,
+                          io_now_ms(replica->node->io));
+    return replica->catch_up.continuous;
 }
 
 void follower_fetched(struct follower *follower,

@@ -68,6 +68,7 @@ struct fetcher {
     uint32_t ready_count;
     int32_t session_id, session_epoch; /* Of the next fetch; epoch 0 is a full fetch. */
     bool session_stale;                /* It has a partition that is no member any more. */
+    bool copying;                      /* A member may be copying its log from the start. */
     bool long_poll;                    /* The leader may hold the request in flight. */
     bool interrupted;                  /* The last long poll was cancelled. */
     uint64_t received_bytes;           /* The client's total when the request was sent. */
@@ -106,6 +107,10 @@ int32_t follower_max_bytes(const struct follower *follower);
 void follower_fetched(struct follower *follower,
                       const struct fetch_response_partition_data *data,
                       struct buf *buf);
+
+/* The leader has responded, perhaps without this partition because it is throttled. Returns whether
+ * the follower is copying its log from the start. */
+bool follower_note_contact(struct follower *follower);
 
 /* Apply the offset that FIND_START or FIND_END asked for. */
 void follower_listed(struct follower *follower, int64_t offset);

@@ -25,17 +25,21 @@ struct catch_up {
     bool was_empty;     /* `empty_ms` is set. */
     bool continuous;    /* The leader keeps tombstones for this copy. */
     int64_t empty_ms;   /* When the first records of the log were requested. */
-    int64_t request_ms; /* When the last records were requested. */
+    int64_t request_ms; /* When the last answered request was sent. */
 };
 
 /* How long after the last fetch of a copy the leader still keeps tombstones and markers. */
 int64_t catch_up_pause_ms(struct catch_up_limits limits);
 
-/* A response to a request sent at `request_ms` has arrived with records, not yet appended. */
+/* A response to a request sent at `request_ms` has arrived. Its records, if any, are not appended
+ * yet. */
 void catch_up_received(struct catch_up *catch_up,
                        struct catch_up_limits limits,
                        int64_t request_ms,
                        int64_t now_ms);
+
+/* When a throttled copy must fetch anyway to stay continuous. INT64_MAX: never. */
+int64_t catch_up_fetch_by_ms(const struct catch_up *catch_up, struct catch_up_limits limits);
 
 /* Whether a gap in those records cannot hide a deletion, whatever the age of the log. */
 bool catch_up_is_recent(const struct catch_up *catch_up,

@@ -33,6 +33,15 @@ static void test_a_slow_copy_ends(void **state)
     }
 }
 
+static void test_a_throttled_copy_fetches_in_time(void **state)
+{
+    struct catch_up catch_up = start_copy(0);
+    int64_t now_ms = catch_up_fetch_by_ms(&catch_up, limits);
+    catch_up_received(&catch_up, limits, now_ms, now_ms + 1000);
+    assert_true(catch_up_is_recent(&catch_up, limits, now_ms + 1000));
+    assert_true(catch_up_fetch_by_ms(&(struct catch_up){0}, limits) == INT64_MAX);
+}
+
 static void test_a_long_pause_ends_the_protection_for_good(void **state)
 {
     struct catch_up catch_up = start_copy(0);
@@ -62,6 +71,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_log_from_an_earlier_process_is_judged_by_its_age),
         cmocka_unit_test(test_a_slow_copy_ends),
+        cmocka_unit_test(test_a_throttled_copy_fetches_in_time),
         cmocka_unit_test(test_a_long_pause_ends_the_protection_for_good),
         cmocka_unit_test(test_a_copy_survives_a_leader_change_only_while_it_is_young),
         cmocka_unit_test(test_unlimited_retention_does_not_overflow),
