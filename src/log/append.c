@@ -192,32 +192,44 @@ static bool append_must_roll(const struct append *append, const struct segment *
     return waited_ms > segment_ms - active->jitter_ms;
 }
 
-/* Room in everything that takes in one of the batches. */
+/* Upper bounds of what an append adds. Capacity is kept, so one entry per batch would be waste. */
+struct append_entries {
+    uint32_t aborts, epochs;
+    int32_t last_epoch;
+};
+
+/* Count the batch's entries, and make room for its producer. */
 static bool append_reserve_batch(struct append *append,
-                                 struct segment *active,
-                                 const struct batch_header *header)
+                                 struct append_entries *entries,
+                                 const struct batch_header *header,
+                                 struct view batch)
 {
-    struct log *log = append->log;
-    struct mem *mem = log->logs->mem;
-    if (!producers_reserve(&log->producers, header->producer_id)) return false;
-    bool control = (header->attributes & BATCH_CONTROL) != 0;
-    return !control || index_reserve(mem, &active->txns, append->batch_count);
+    struct producer_marker marker;
+    if (header->attributes & BATCH_CONTROL)
+        entries->aborts += !producers_marker(header, batch, &marker) || !marker.commit;
+    entries->epochs += entries->epochs == 0 || header->leader_epoch != entries->last_epoch;
+    entries->last_epoch = header->leader_epoch;
+    return producers_reserve(&append->log->producers, header->producer_id);
 }
 
 static bool append_reserve_in(struct append *append, struct segment *active)
 {
     struct log *log = append->log;
     struct mem *mem = log->logs->mem;
-    if (!segment_note_reserve(mem, active, append->batch_count)) return false;
-    if (!epochs_reserve(mem, &log->epochs, append->batch_count)) return false;
-
-    struct batch_scan scan = batch_scan_of(view_of(append_bytes(append), append->size_bytes));
+    struct view batch = view_of(append_bytes(append), append->size_bytes);
+    struct batch_scan scan = batch_scan_of(batch);
     struct batch_header header;
-    struct view batch;
-    if (append->header != NULL) return append_reserve_batch(append, active, append->header);
-    while (batch_next(&scan, &header, &batch))
-        if (!append_reserve_batch(append, active, &header)) return false;
-    return true;
+    struct append_entries entries = {0};
+    if (append->header != NULL && !append_reserve_batch(append, &entries, append->header, batch))
+        return false;
+    while (append->header == NULL && batch_next(&scan, &header, &batch))
+        if (!append_reserve_batch(append, &entries, &header, batch)) return false;
+    /* More than index.interval.bytes lie between two index entries. */
+    uint64_t indexed = append->size_bytes / ((uint64_t)log->config.index_interval_bytes + 1) + 1;
+    indexed = MIN(indexed, (uint64_t)append->batch_count);
+    return segment_note_reserve(mem, active, (uint32_t)indexed) &&
+           epochs_reserve(mem, &log->epochs, entries.epochs) &&
+           (entries.aborts == 0 || index_reserve(mem, &active->txns, entries.aborts));
 }
 
 /* The roll comes last: after a gap, the new segment starts above the log end until the append. */

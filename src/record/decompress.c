@@ -19,6 +19,9 @@
 #include "record/crc.h"
 #include "record/xxhash.h"
 
+/* A larger buffer is freed after its stream. LZ4's largest block and zstd's default window fit. */
+#define KEEP_BYTES (5u * 1024u * 1024u)
+
 #define GZIP_WINDOW_BITS (15 + 16) /* The largest window, and gzip's header and trailer. */
 #define GZIP_HEAD_BYTES  10u       /* The fixed part of a member's header. */
 #define GZIP_FLAGS_AT    3u
@@ -506,6 +509,15 @@ uint32_t decompress_read(struct decompress *stream, uint8_t *out, uint32_t size_
 
 void decompress_end(struct decompress *stream)
 {
-    assert(stream->work->reading);
-    stream->work->reading = false;
+    struct compress_work *work = stream->work;
+    assert(work->reading);
+    work->reading = false;
+    if (work->block_in_bytes > KEEP_BYTES) {
+        work->block_in = mem_put(work->mem, work->block_in, work->block_in_bytes);
+        work->block_in_bytes = 0;
+    }
+    if (work->zstd_in != NULL && ZSTD_sizeof_DCtx(work->zstd_in) > KEEP_BYTES) {
+        (void)ZSTD_freeDCtx(work->zstd_in);
+        work->zstd_in = NULL;
+    }
 }

@@ -1,6 +1,8 @@
 /* sink.c - the growing block: powers of two from 256 bytes, never beyond the limit. */
 #include "record/sink.h"
 
+#include "base/limits.h"
+
 #define SINK_FIRST_BYTES 256u
 
 void sink_init(struct sink *sink, struct mem *mem, uint32_t limit_bytes)
@@ -19,6 +21,12 @@ void sink_reset(struct sink *sink)
 {
     sink->size_bytes = 0;
     sink->fault = SINK_OK;
+}
+
+void sink_trim(struct sink *sink)
+{
+    if (sink->capacity_bytes > ARENA_KEEP_BYTES) sink_free(sink);
+    sink_reset(sink);
 }
 
 static bool sink_grow(struct sink *sink, uint64_t wanted)

@@ -32,6 +32,9 @@ void sink_free(struct sink *sink);
 /* Forget the bytes and the fault, keep the memory. */
 void sink_reset(struct sink *sink);
 
+/* As sink_reset() for a sink that is reused, but frees a block above ARENA_KEEP_BYTES. */
+void sink_trim(struct sink *sink);
+
 /* Room may be asked for this much beyond the limit: who compresses does not know before how little
  * he needs. */
 #define SINK_SLACK_BYTES (128u * 1024u)

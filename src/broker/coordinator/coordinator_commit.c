@@ -136,12 +136,13 @@ static enum kafka_error append(struct coordinator_part *part,
         return KAFKA_NOT_COORDINATOR;
     if (!partition_enough_in_sync(replica->state, replica_min_insync(replica)))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (!build_batch(sink, step, options, &bytes))
-        return append_error(sink->fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY);
+    bool built = build_batch(sink, step, options, &bytes);
+    bool too_large = sink->fault == SINK_LIMIT;
+    struct buf *buf = built ? buf_new(part->node->mem, bytes.size) : NULL;
+    if (buf != NULL) memcpy(buf->data, bytes.data, bytes.size);
+    sink_trim(sink);
+    if (buf == NULL) return append_error(too_large ? LOG_E_SEGMENT : LOG_E_MEMORY);
     slice_spend(part->node->shard, step->record_count + bytes.size / 128);
-    struct buf *buf = buf_new(part->node->mem, bytes.size);
-    if (buf == NULL) return append_error(LOG_E_MEMORY);
-    memcpy(buf->data, bytes.data, bytes.size);
     struct log_append in = {
         .buf = buf,
         .size_bytes = bytes.size,

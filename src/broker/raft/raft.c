@@ -227,11 +227,11 @@ int raft_append(struct raft *raft, const struct step *step, int flags, struct ra
         .origin = LOG_COORDINATOR,
         .last_room = (flags & APPEND_LAST_ROOM) != 0,
     };
-    sink_reset(&raft->sink);
-    if (!metadata_batch_put(&raft->sink, step->arena, step, control, control ? offset : 0,
-                            in.leader_epoch))
-        return raft->sink.fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY;
-    int result = raft_batches_append(raft, sink_view(&raft->sink), in, control);
+    bool built = metadata_batch_put(&raft->sink, step->arena, step, control, control ? offset : 0,
+                                    in.leader_epoch);
+    int result = raft->sink.fault == SINK_LIMIT ? LOG_E_SEGMENT : LOG_E_MEMORY;
+    if (built) result = raft_batches_append(raft, sink_view(&raft->sink), in, control);
+    sink_trim(&raft->sink);
     if (result != LOG_OK) return result;
     *out = (struct raft_appended){
         offset, container_of(raft->unpublished.previous, struct raft_batches, link)->buf};
