@@ -6,9 +6,12 @@
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
+#include "broker/shard/log_dirs.h"
 #include "core/names.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
+
+#define INLINE_BYTES (256u * 1024u) /* A larger response is sorted on a worker thread. */
 
 struct dir_list {
     struct request *request;
@@ -23,7 +26,7 @@ struct dir_list {
 
 static void list_some(struct request *request);
 
-/* Each log gets a topic entry of its own; clients merge them. */
+/* Each log gets a topic entry of its own, until log_dirs_group(). */
 static void add_log(struct dir_list *list, const struct log *log)
 {
     struct describe_log_dirs_response_describe_log_dirs_result *dir =
@@ -123,6 +126,20 @@ static bool step_named(struct dir_list *list)
     return true;
 }
 
+/* Any thread. */
+static void list_group(struct request *request)
+{
+    const struct dir_list *list = request->parked;
+    for (int32_t i = 0; i < list->out->results.count; i++)
+        if (!log_dirs_group(&request->arena, &list->out->results.items[i])) return;
+}
+
+static void list_reply(struct request *request)
+{
+    const struct dir_list *list = request->parked;
+    request_reply_owned(request, list->out);
+}
+
 static void list_some(struct request *request)
 {
     const struct describe_log_dirs_request *in = request->message;
@@ -135,10 +152,13 @@ static void list_some(struct request *request)
         if (request_yield_if_due(request, list_some)) return;
     }
     replica_wait_end(&list->next);
+    request->gone = request_finish;
     if (request->arena.failed)
         request_close(request, "not enough memory for the response");
+    else if (request->errand != NULL) /* Grouped when the shards' responses are merged. */
+        list_reply(request);
     else
-        request_reply_owned(request, list->out);
+        request_offload(request, request->arena.used_bytes > INLINE_BYTES, list_group, list_reply);
 }
 
 static void list_gone(struct request *request)

@@ -6,6 +6,7 @@
  * back. A shard that leaves an item out (a group, or a partition in ListOffsets, that is named
  * twice) leaves it out of the whole.
  */
+#include "broker/shard/log_dirs.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
 #include "gen/alter_replica_log_dirs_response.h"
@@ -355,6 +356,10 @@ static bool join_topic(struct spread *spread,
     if (parts.count == 0) { /* Asked of nobody: its name is all there is to say. */
         struct view name = key_of(element(&asked, &rule->request, t), &rule->request);
         memcpy(out + rule->response.key, &name, sizeof(name));
+        if (spread->request->api->key == API_PRODUCE)
+            memcpy(out + offsetof(struct produce_response_topic_produce_response, topic_id),
+                   (const uint8_t *)element(&asked, &rule->request, t) + rule->topic_id,
+                   sizeof(struct uuid));
         all->count++;
     }
     array_set(out, rule->answers.at, answers);
@@ -550,7 +555,7 @@ static bool join_dir(struct spread *spread,
     }
     out->topics.items = topics;
     out->topics.count = count;
-    return true;
+    return log_dirs_group(&spread->request->arena, out);
 }
 
 void *spread_join_dirs(struct spread *spread)
