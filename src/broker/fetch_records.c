@@ -1,9 +1,6 @@
 /* fetch_records.c - see fetch_records.h. */
 #include "broker/fetch_records.h"
 
-/* Ranges up to this size are copied from the page cache: cheaper than a sendfile of their own. */
-#define FETCH_COPY_BYTES 16384u
-
 static void fetch_range_done(struct net_range *range)
 {
     struct fetch_range *mine = container_of(range, struct fetch_range, net);

@@ -3,6 +3,9 @@
 
 #include "broker/broker.h"
 
+/* Ranges up to this size are copied from the page cache: cheaper than a sendfile of their own. */
+#define FETCH_COPY_BYTES 16384u
+
 /* A file range on its way out, with the log's hold on the file. */
 struct fetch_range {
     struct net_range net;

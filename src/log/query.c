@@ -15,11 +15,13 @@ struct query_work {
     struct memory_share memory;
     struct log_watch watch; /* While an index is being loaded. */
     uint32_t from_bytes;
+    int64_t from_offset; /* The last offset of the batch there, by the index; -1: no entry. */
     uint32_t end_bytes;
-    int64_t expect_offset;    /* The batch that holds it (-1: none is to be checked) has this */
-    int64_t expect_ms;        /* largest timestamp, as the time index says. */
-    int64_t start;            /* The log's. */
-    int64_t max_timestamp_ms; /* Of the segment, for LOG_MAX_TIMESTAMP. */
+    struct scan_offsets offsets; /* Of the segment. */
+    int64_t expect_offset;       /* The batch that holds it (-1: none is to be checked) has this */
+    int64_t expect_ms;           /* largest timestamp, as the time index says. */
+    int64_t start;               /* The log's. */
+    int64_t max_timestamp_ms;    /* Of the segment, for LOG_MAX_TIMESTAMP. */
     bool watching;
     bool over_budget;
     uint64_t budget; /* For decompression. The walk moves to a compute lane to get a larger one. */
@@ -90,16 +92,22 @@ static int64_t query_run(struct io *io, void *argument)
     compress_work_budget(&compress, work->budget);
     int64_t expect_offset = work->expect_offset;
     scan_seek(&scan, work->file->file, work->from_bytes, work->end_bytes);
+    struct scan_offsets offsets = work->offsets;
+    bool at_entry = work->from_offset >= 0;
     int result = LOG_NOT_FOUND;
-    while (result == LOG_NOT_FOUND) {
-        enum scan_result next = scan_next(&scan);
+    for (; result == LOG_NOT_FOUND; at_entry = false) {
+        enum scan_result next = scan_next_verified(&scan, &offsets);
         if (next == SCAN_END) break;
-        if (next == SCAN_BATCH && query_misled(work, &scan.header))
+        bool wrong_entry = at_entry && (next != SCAN_BATCH ||
+                                        batch_last_offset(&scan.header) != work->from_offset);
+        if (next == SCAN_FAILED) {
+            result = scan_failure(&scan);
+        } else if (wrong_entry || (next == SCAN_BATCH && query_misled(work, &scan.header))) {
             scan_seek(&scan, work->file->file, 0, work->end_bytes); /* Without the index. */
-        else if (next == SCAN_BATCH)
-            result = query_look_in(query, &scan, &compress);
-        else
-            result = next == SCAN_FAILED ? scan_failure(&scan) : LOG_E_DAMAGED;
+            offsets = work->offsets;
+        } else {
+            result = next == SCAN_BATCH ? query_look_in(query, &scan, &compress) : LOG_E_DAMAGED;
+        }
     }
     work->expect_offset = expect_offset;
     work->over_budget = compress.over_budget;
@@ -155,7 +163,7 @@ static uint32_t query_from(const struct log_query *query, const struct segment *
     struct query_work *work = query->work;
     int64_t offset = query->log->start;
     struct index_time time;
-    work->expect_offset = -1;
+    work->expect_offset = work->from_offset = -1;
     if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
         offset = segment->most.max_offset;
     } else if (index_floor_time(&segment->times, query->timestamp_ms, &time) &&
@@ -167,6 +175,7 @@ static uint32_t query_from(const struct log_query *query, const struct segment *
     int64_t relative = MIN(offset - segment->base, (int64_t)INT32_MAX);
     if (relative < 0 || !index_floor_offset(&segment->offsets, (uint32_t)relative, &entry))
         return 0;
+    work->from_offset = segment->base + entry.relative;
     return entry.at_bytes;
 }
 
@@ -216,6 +225,7 @@ static void query_step(struct log_query *query)
     log_file_hold(work->file);
     work->from_bytes = query_from(query, segment);
     work->end_bytes = segment->written_bytes;
+    work->offsets = (struct scan_offsets){segment->base, segment->written_end, work->from_offset};
     work->start = log->start;
     work->max_timestamp_ms = segment->most.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);

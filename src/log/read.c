@@ -67,72 +67,80 @@ static struct log_hint read_floor_position(const struct log *log,
         const struct log_hint *hint = &log->hints[i];
         if (hint->segment != segment || hint->at_bytes > at_bytes) continue;
         if (hint->at_bytes < best.at_bytes) continue;
-        best.at_bytes = hint->at_bytes;
+        best = *hint;
         best.last_offset = -1;
     }
     return best;
 }
 
-/* Does the next batch lie behind the one that was found? The base offset is under no checksum: one
- * that is wrong would give its records other offsets. */
-static int read_next_behind(struct scan *scan, const struct read_find *find)
-{
-    enum scan_result result = scan_next(scan);
-    if (result == SCAN_FAILED) return scan_failure(scan);
-    bool behind = result != SCAN_BATCH || scan->header.magic < 2 ||
-                  scan->header.base_offset > find->last_offset;
-    return behind ? LOG_OK : LOG_E_DAMAGED;
-}
-
 int read_walk(struct scan *scan, struct read_find *find)
 {
+    struct scan_offsets offsets = {find->least, find->end > 0 ? find->end : INT64_MAX,
+                                   find->expect_last};
     for (;;) {
-        enum scan_result result = scan_next(scan);
+        enum scan_result result = scan_next_verified(scan, &offsets);
         if (result == SCAN_FAILED) return scan_failure(scan);
         if (result == SCAN_END) return LOG_NOT_FOUND;
-        if (result != SCAN_BATCH) return LOG_E_DAMAGED;
+        if (result != SCAN_BATCH) return find->expect_last >= 0 ? READ_BAD_INDEX : LOG_E_DAMAGED;
         uint32_t size = batch_size(&scan->header);
-        bool behind = scan->header.magic < 2 || scan->header.base_offset >= find->least;
-        if (!behind) return LOG_E_DAMAGED;
         find->at_bytes = (uint32_t)(scan->at - size);
         find->batch_bytes = size;
         find->base_offset = scan->header.base_offset;
         find->last_offset = batch_last_offset(&scan->header);
         if (find->expect_last >= 0 && find->expect_last != find->last_offset) return READ_BAD_INDEX;
         find->expect_last = -1;
-        find->least = find->last_offset + 1;
         if (find->by_position ? scan->at > find->position : find->last_offset >= find->offset)
-            return read_next_behind(scan, find);
+            return LOG_OK;
     }
 }
 
-/* Walk in the page cache; what is not there, or an index that does not bear out, goes to a job. */
-static int read_walk_cached(struct segment *segment,
-                            const struct log_hint *from,
-                            struct read_find *find)
+/* Walk in the page cache. What is not there is read by a job: LOG_LATER. */
+static int read_walk_from(struct segment *segment,
+                          const struct log_hint *from,
+                          struct read_find *find)
 {
     struct log *log = segment->log;
     struct scan scan;
     scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
     scan_seek(&scan, segment->file->file, from->at_bytes, segment->written_bytes);
     scan.cached = true;
-    find->least = segment->base;
+    find->least = from->batch_bytes > 0 ? from->base_offset : segment->base;
+    find->end = segment->written_end;
     find->expect_last = from->last_offset;
     int result = read_walk(&scan, find);
     scan_end(&scan);
-    if (result == READ_BAD_INDEX && segment->sealed) {
-        look_forget(segment);
-        index_unload(log->logs->mem, &segment->offsets);
-        index_unload(log->logs->mem, &segment->times);
-        segment->index_bad = true;
-        result = LOG_LATER;
-    }
-    if (result < 0 || result == LOG_E_DAMAGED || result == READ_BAD_INDEX)
+    if (result < 0 || result == LOG_E_DAMAGED)
         log_warn(log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
                  segment_path(segment).text);
-    if (result == READ_BAD_INDEX) return LOG_E_DAMAGED;
     if (result != LOG_LATER) return result;
     find->at_bytes = from->at_bytes;
+    find->expect_last = -1;
+    return look_start(log, segment, find);
+}
+
+/* As read_walk_from(). If an index entry and its batch disagree, a walk from the previous entry
+ * shows which is damaged. A rebuilt index ends at a damaged batch, so a good one must be kept. */
+static int read_walk_cached(struct segment *segment,
+                            const struct log_hint *from,
+                            struct read_find *find)
+{
+    struct log *log = segment->log;
+    int result = read_walk_from(segment, from, find);
+    if (result != READ_BAD_INDEX) return result;
+    if (from->at_bytes > 0) {
+        struct log_hint before = read_floor_position(log, segment, from->at_bytes - 1);
+        struct read_find entry = {.by_position = true, .position = from->at_bytes};
+        result = read_walk_from(segment, &before, &entry);
+        if (result != LOG_OK && result != READ_BAD_INDEX) return result;
+    }
+    if (!segment->sealed) {
+        log_warn(log->logs, -EBADMSG, "read a record batch from", segment_path(segment).text);
+        return LOG_E_DAMAGED;
+    }
+    look_forget(segment);
+    index_unload(log->logs->mem, &segment->offsets);
+    index_unload(log->logs->mem, &segment->times);
+    segment->index_bad = true;
     find->expect_last = -1;
     return look_start(log, segment, find);
 }
@@ -178,6 +186,31 @@ static int read_find_offset(struct log *log, struct segment *segment, struct rea
     return result;
 }
 
+/* The start of a walk at a batch that has been found. */
+static struct log_hint read_start_at(const struct read_find *found)
+{
+    return (struct log_hint){.at_bytes = found->at_bytes,
+                             .batch_bytes = found->batch_bytes,
+                             .base_offset = found->base_offset,
+                             .last_offset = -1};
+}
+
+/* The first batch of a read. The file may have been damaged since a hint was made. */
+static int read_find_first(struct log *log, struct segment *segment, struct read_find *find)
+{
+    if (!read_hinted(log, segment, find)) return read_find_offset(log, segment, find);
+    if (segment == log_active(log) &&
+        segment->written_bytes - find->at_bytes <= SCAN_UNVERIFIED_BYTES_MAX)
+        return LOG_OK;
+    struct log_hint hint = read_start_at(find);
+    struct read_find found = {.by_position = true, .position = find->at_bytes};
+    int result = read_walk_from(segment, &hint, &found);
+    if (result != LOG_OK) return result;
+    return found.batch_bytes == find->batch_bytes && found.last_offset == find->last_offset
+               ? LOG_OK
+               : LOG_E_DAMAGED;
+}
+
 /* Where the bytes below `offset_end` end in this segment, and the offset that follows them. */
 struct read_limit {
     uint32_t at_bytes;
@@ -215,20 +248,20 @@ static bool read_should_prefetch(const struct segment *segment,
            io_disk_cached(logs->io, segment->file->file, to_bytes, 1) == 0;
 }
 
-/* Lower the limit so that [from, limit) has at most max_bytes and ends between two batches. */
+/* Lower the limit so that [first, limit) has at most max_bytes and ends between two batches. */
 static int read_cut(struct log *log,
                     struct segment *segment,
-                    uint32_t from_bytes,
+                    const struct read_find *first,
                     uint32_t max_bytes,
                     struct read_limit *limit)
 {
+    uint32_t from_bytes = first->at_bytes;
     uint64_t cut = (uint64_t)from_bytes + max_bytes;
     if (cut >= limit->at_bytes) return LOG_OK;
     struct read_find find = {.by_position = true, .position = (uint32_t)cut, .expect_last = -1};
     if (!segment->offsets.loaded) return look_start(log, segment, &find);
     struct log_hint from = read_floor_position(log, segment, (uint32_t)cut);
-    if (from.at_bytes < from_bytes)
-        from = (struct log_hint){.at_bytes = from_bytes, .last_offset = -1};
+    if (from.at_bytes <= from_bytes) from = read_start_at(first);
     if (read_should_prefetch(segment, from_bytes, from.at_bytes)) {
         segment->missed_bytes = find.at_bytes = from.at_bytes;
         find.prefetch_bytes = from.at_bytes - from_bytes;
@@ -253,13 +286,18 @@ static int read_segment(struct log *log,
     bool held = segment->file != NULL && segment->file->ranges > 0;
     if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
-    if (result == LOG_OK) result = read_find_offset(log, segment, &first);
+    if (result == LOG_OK) result = read_find_first(log, segment, &first);
     if (result != LOG_OK) return result;
     if (first.base_offset >= in->offset_end) return LOG_OK; /* Empty: all lies above the end. */
-    result = read_end(log, segment, in->offset_end, &limit);
-    if (result != LOG_OK) return result;
     uint32_t max_bytes = in->min_one ? MAX(in->max_bytes, first.batch_bytes) : in->max_bytes;
-    result = read_cut(log, segment, first.at_bytes, max_bytes, &limit);
+    result = read_end(log, segment, in->offset_end, &limit);
+    if (result == LOG_OK) result = read_cut(log, segment, &first, max_bytes, &limit);
+    if (result == LOG_E_DAMAGED && first.last_offset < in->offset_end) {
+        /* The damage is further on. The reader gets there batch by batch. */
+        limit.at_bytes = first.at_bytes + (first.batch_bytes <= max_bytes ? first.batch_bytes : 0);
+        limit.offset_next = first.last_offset + 1;
+        result = LOG_OK;
+    }
     if (result != LOG_OK) return result;
 
     out->offset_first = first.base_offset;

@@ -5,6 +5,10 @@
 
 #include "record/crc.h"
 
+/* An event loop reads no larger batch to verify its length, and reads it in such pieces. */
+#define SCAN_VERIFY_BYTES_MAX   (4u * 1024u * 1024u)
+#define SCAN_VERIFY_PIECE_BYTES (64u * 1024u)
+
 /* Make [at, at + size) part of the window. `size` <= capacity, and within `end`. */
 static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
 {
@@ -126,6 +130,57 @@ enum scan_result scan_next(struct scan *scan)
     }
     scan->at += size;
     return SCAN_BATCH;
+}
+
+/* Check the CRC of the batch in `header`, which ends at `at`. */
+static enum scan_result scan_verify_crc(struct scan *scan)
+{
+    uint32_t size = batch_size(&scan->header);
+    bool match = false;
+    scan->at -= size;
+    if (!scan_grow(scan, MIN(size, SCAN_VERIFY_PIECE_BYTES)) || !scan_crc(scan, size, &match))
+        return SCAN_FAILED;
+    scan->at += size;
+    return match ? SCAN_BATCH : SCAN_BAD;
+}
+
+enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets)
+{
+    enum scan_result result = scan_next(scan);
+    if (result != SCAN_BATCH) return result;
+    struct batch_header batch = scan->header;
+    uint64_t batch_end = scan->at;
+    int64_t last = batch_last_offset(&batch);
+    if (last < batch.base_offset || last >= offsets->end) return SCAN_BAD;
+    if (batch.magic >= 2 && batch.base_offset < offsets->least) return SCAN_BAD;
+
+    enum scan_result next = scan_next(scan);
+    if (next == SCAN_FAILED) return next;
+    bool framed = next == SCAN_BATCH || next == SCAN_END;
+    int64_t following = next == SCAN_BATCH ? scan->header.base_offset : offsets->end;
+    /* One of two overlapping batches has a wrong base offset. */
+    bool confirmed = batch.base_offset == offsets->least || last == offsets->indexed_last;
+    if (following <= last && scan->header.magic >= 2 && !confirmed) return SCAN_BAD;
+    scan->header = batch;
+    scan->at = batch_end;
+    offsets->least = last + 1;
+    if (framed && following == last + 1) return SCAN_BATCH;
+    if (batch_size(&batch) <= SCAN_VERIFY_BYTES_MAX) return scan_verify_crc(scan);
+    return framed ? SCAN_BATCH : SCAN_BAD;
+}
+
+uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range)
+{
+    /* The window holds everything, so it is never filled, moved or replaced. */
+    struct scan scan = {.end = bytes.size,
+                        .window = (uint8_t *)(uintptr_t)bytes.data,
+                        .capacity = bytes.size,
+                        .window_bytes = bytes.size};
+    struct scan_offsets offsets = {range->offset_first, range->offset_next, -1};
+    uint32_t intact = 0;
+    while (scan_next_verified(&scan, &offsets) == SCAN_BATCH)
+        intact = (uint32_t)scan.at;
+    return intact;
 }
 
 struct view scan_batch(struct scan *scan)

@@ -15,6 +15,10 @@
 
 #define SCAN_WINDOW_LARGE (256u * 1024u)
 
+/* log_read() does no I/O for a read this close to the end of the log, so it cannot notice damage.
+ * Its caller must check the bytes, with scan_intact_bytes() or a verified scan. */
+#define SCAN_UNVERIFIED_BYTES_MAX 16384u
+
 enum scan_result {
     SCAN_BATCH,  /* `header` is set, the batch lies at `at` - its size. */
     SCAN_END,    /* Nothing more: exactly at the end. */
@@ -50,6 +54,23 @@ void scan_seek(struct scan *scan, struct io_file *file, uint64_t at, uint64_t en
 
 /* Read the next batch's header, and check its CRC if asked. */
 MUST_USE enum scan_result scan_next(struct scan *scan);
+
+/* The offsets that the remaining batches of a scan may have. */
+struct scan_offsets {
+    int64_t least;        /* Raised past each batch. */
+    int64_t end;          /* Exclusive; INT64_MAX: not known. */
+    int64_t indexed_last; /* The first batch's last offset according to an index, or -1. */
+};
+
+/* As scan_next(), but SCAN_BAD also if the length or base offset is damaged; the CRC covers
+ * neither. Normally the next header proves both by continuing the offsets. If it does not, the
+ * batch is read to check its CRC. After any result but SCAN_BATCH, `at` and `header` are undefined.
+ */
+MUST_USE enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets);
+
+/* The size of the longest prefix of `bytes`, a copy of the whole range, that scan_next_verified()
+ * accepts. Uses only the range's offsets. Any thread; no I/O, no allocation. */
+MUST_USE uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range);
 
 /* The bytes of the batch that scan_next() gave last; the window grows to hold them. The null view:
  * `error` says why (-ENOMEM, or reading failed). They last until the next call. */

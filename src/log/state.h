@@ -551,6 +551,7 @@ struct read_find {
     int64_t offset;
     int64_t expect_last; /* If >= 0: last offset of the first batch, as the index has it. */
     int64_t least;       /* No base offset lies below. */
+    int64_t end;         /* All batches end below this offset; 0: not known. */
     uint32_t at_bytes;   /* Found: where it begins, its size, its offsets. */
     uint32_t batch_bytes;
     int64_t base_offset;

@@ -11,8 +11,12 @@
 
 #include "broker/coordinator/coordinator_inside.h"
 #include "broker/replica/replica.h"
+#include "log/scan.h"
 #include "record/batch_build.h"
 #include "record/control.h"
+#include "record/legacy.h"
+
+#define CORRUPT_LOG "the log has a corrupt or unsupported record; inspect it with `dohle log dump`"
 
 struct coordinator_chunk {
     struct coordinator_part *part;
@@ -20,17 +24,40 @@ struct coordinator_chunk {
     struct io_op op;
     struct iovec iov;
     bool cancelled;
-    bool in_batch; /* `header` and `records` are in use. */
+    bool in_batch; /* `header` and, by its magic, `records` or `messages` are in use. */
     struct batch_scan batches;
     struct batch_header header;
     struct record_iter records;
+    struct legacy_iter messages; /* Internal topics of old clusters can have formats 0 and 1. */
     struct compress_work work;
 };
+
+static void records_begin(struct coordinator_chunk *chunk, struct view batch)
+{
+    if (chunk->header.magic < 2)
+        legacy_iter_begin(&chunk->messages, &chunk->work, batch);
+    else
+        record_iter_begin(&chunk->records, &chunk->work, &chunk->header, batch);
+    chunk->in_batch = true;
+}
+
+static bool records_next(struct coordinator_chunk *chunk, struct record *out)
+{
+    return chunk->header.magic < 2 ? legacy_next(&chunk->messages, out)
+                                   : record_next(&chunk->records, out);
+}
+
+static enum record_fault records_end(struct coordinator_chunk *chunk)
+{
+    chunk->in_batch = false;
+    return chunk->header.magic < 2 ? legacy_iter_end(&chunk->messages)
+                                   : record_iter_end(&chunk->records);
+}
 
 static void chunk_free(struct coordinator_part *part)
 {
     struct coordinator_chunk *chunk = part->chunk;
-    if (chunk->in_batch) (void)!record_iter_end(&chunk->records);
+    if (chunk->in_batch) (void)records_end(chunk);
     compress_work_free(&chunk->work);
     log_range_release(&chunk->range);
     part->chunk = mem_put(part->node->mem, chunk, sizeof(*chunk) + chunk->iov.iov_len);
@@ -50,6 +77,7 @@ static void read_failed(struct coordinator_part *part, int result)
 {
     const char *problem = result < 0 ? strerror(-result) : "the log cannot be read";
     if (result == LOG_E_MEMORY) problem = "out of memory (dohle.memory.max)";
+    if (result == LOG_E_DAMAGED) problem = CORRUPT_LOG;
     if (result == LOG_E_FULL) problem = "the log directory is full";
     if (coordinator_is_shortage(result))
         coordinator_part_retry(part, problem);
@@ -67,6 +95,9 @@ static void read_done(struct io_op *op)
     } else if (result != (int64_t)chunk->iov.iov_len) {
         chunk_free(part);
         read_failed(part, result < 0 ? (int)result : -EIO);
+    } else if (scan_intact_bytes(chunk->batches.bytes, &chunk->range) != result) {
+        chunk_free(part);
+        read_failed(part, LOG_E_DAMAGED);
     } else {
         part->load_offset = chunk->range.offset_next;
         log_range_release(&chunk->range);
@@ -147,16 +178,13 @@ static int replay_chunk(struct coordinator_part *part, struct coordinator_chunk 
         if (!chunk->in_batch) {
             if (!batch_next(&chunk->batches, &chunk->header, &batch))
                 return chunk->batches.fault == RECORD_OK ? 0 : -EBADMSG;
-            if (chunk->header.magic != 2 || !batch_crc_valid(&chunk->header, batch))
-                return -EBADMSG;
-            record_iter_begin(&chunk->records, &chunk->work, &chunk->header, batch);
-            chunk->in_batch = true;
-        } else if (record_next(&chunk->records, &record)) {
+            if (!batch_crc_valid(&chunk->header, batch)) return -EBADMSG;
+            records_begin(chunk, batch);
+        } else if (records_next(chunk, &record)) {
             int result = replay_record(part, &chunk->header, &record);
             if (result != 0) return result;
         } else {
-            enum record_fault fault = record_iter_end(&chunk->records);
-            chunk->in_batch = false;
+            enum record_fault fault = records_end(chunk);
             if (fault != RECORD_OK) return fault == RECORD_MEMORY ? -ENOMEM : -EBADMSG;
         }
     }
@@ -169,16 +197,15 @@ bool coordinator_load(struct coordinator_part *part)
     if (part->chunk != NULL) {
         if (part->chunk->op.in_flight) return false;
         switch (replay_chunk(part, part->chunk)) {
-        case 0: chunk_free(part); break;
+        case 0:
+            chunk_free(part);
+            arena_reset(&part->coordinator->arena); /* The last record may have been large. */
+            break;
         case -EAGAIN: coordinator_part_schedule(part); return false;
         case -ENOMEM: /* The record may be half applied: start over. */
             coordinator_part_reload(part);
             return false;
-        default:
-            coordinator_part_fail(
-                part,
-                "the log has a corrupt or unsupported record; inspect it with `dohle log dump`");
-            return false;
+        default: coordinator_part_fail(part, CORRUPT_LOG); return false;
         }
     }
     int result = read_next(part);

@@ -13,13 +13,14 @@
 #include "broker/fetch/fetch_old.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/quota/quotas.h"
-#include "broker/replica/replica.h"
+#include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
+#include "log/scan.h"
 #include "net/errand.h"
 
-#define FETCH_ABORTED_FIRST 16u
+_Static_assert(FETCH_COPY_BYTES >= SCAN_UNVERIFIED_BYTES_MAX, "unverified ranges are copied");
 
 /* Slice units (net/slice.h) of an item with records: it may need a few system calls. */
 #define FETCH_RECORDS_UNITS 5u
@@ -93,6 +94,24 @@ static int16_t fetch_diverging(struct fetch_item *item)
     return KAFKA_NONE;
 }
 
+/* In the same slice as the range was found. That stays readable if retention or compaction removes
+ * its segment, but the segment's transaction index does not. */
+static int fetch_find_aborted(struct fetch *fetch, struct fetch_item *item)
+{
+    struct log_read read = {.offset = item->wanted.fetch_offset,
+                            .offset_end = item->range.offset_next};
+    for (;;) {
+        int result = log_aborted_in(item->wait.replica->log, &read, item->aborted,
+                                    item->aborted_capacity, &item->aborted_count);
+        if (result != LOG_OK || item->aborted_count <= item->aborted_capacity) return result;
+        uint32_t capacity = MAX(item->aborted_count, 2 * item->aborted_capacity);
+        struct log_aborted *room = broker_array(fetch->request, capacity, sizeof(*room));
+        if (room == NULL) return LOG_E_MEMORY;
+        item->aborted = room;
+        item->aborted_capacity = capacity;
+    }
+}
+
 static int16_t fetch_find_range(struct fetch *fetch,
                                 struct fetch_item *item,
                                 struct log_read read,
@@ -103,16 +122,11 @@ static int16_t fetch_find_range(struct fetch *fetch,
     if (read.offset < read.offset_end) result = log_read(log, &read, &item->range);
     int64_t reached = item->range.size_bytes > 0 ? item->range.offset_next : read.offset;
     if (unsynced && reached >= item->high_watermark) fetch->pass.unsynced = true;
-    if (result == LOG_OK && fetch->read_committed && item->range.size_bytes > 0) {
-        uint32_t count; /* They may have to be read first. */
-        read.offset_end = item->range.offset_next;
-        if (log_aborted_in(log, &read, NULL, 0, &count) == LOG_LATER) {
-            log_range_release(&item->range);
-            result = LOG_LATER;
-        }
-    }
+    if (result == LOG_OK && fetch->read_committed && item->range.size_bytes > 0)
+        result = fetch_find_aborted(fetch, item);
+    if (result != LOG_OK) log_range_release(&item->range);
     item->opening = result == LOG_LATER;
-    return item->opening ? KAFKA_NONE : replica_error(result);
+    return item->opening ? KAFKA_NONE : replica_read_error(result);
 }
 
 /* NONE, also when the log is still being opened (`item->opening`), or the partition's error. */
@@ -196,63 +210,49 @@ static void fetch_aborted(struct fetch *fetch,
                   item->error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     /* Null for who did not ask, but empty, as by Kafka, where no log was asked at all. */
     out->aborted_transactions.count = fetch->read_committed || unread ? 0 : -1;
-    if (!fetch->read_committed || item->range.size_bytes == 0) return;
-    struct log_read read = {.offset = item->wanted.fetch_offset,
-                            .offset_end = item->range.offset_next};
-    uint32_t capacity = FETCH_ABORTED_FIRST, count = 0;
-    struct log_aborted *found = NULL;
-    for (;;) {
-        found = broker_array(fetch->request, capacity, sizeof(*found));
-        if (found == NULL ||
-            log_aborted_in(item->wait.replica->log, &read, found, capacity, &count) != LOG_OK) {
-            /* Without the list the client would take aborted records for good ones: send none. */
-            log_range_release(&item->range);
-            return;
-        }
-        if (count <= capacity) break;
-        capacity = count;
+    if (!fetch->read_committed || out->records.size == 0 || item->aborted_count == 0) return;
+    struct fetch_response_aborted_transaction *items =
+        broker_array(fetch->request, item->aborted_count, sizeof(*items));
+    if (items == NULL) return; /* The arena has failed, so no response is sent. */
+    for (uint32_t i = 0; i < item->aborted_count; i++) {
+        items[i].producer_id = item->aborted[i].producer_id;
+        items[i].first_offset = item->aborted[i].offset_first;
     }
-    out->aborted_transactions.items =
-        broker_array(fetch->request, count, sizeof(*out->aborted_transactions.items));
-    if (count > 0 && out->aborted_transactions.items == NULL) {
-        log_range_release(&item->range);
-        return;
-    }
-    out->aborted_transactions.count = (int32_t)count;
-    for (uint32_t i = 0; i < count; i++) {
-        out->aborted_transactions.items[i].producer_id = found[i].producer_id;
-        out->aborted_transactions.items[i].first_offset = found[i].offset_first;
-    }
-}
-
-/* The list goes with the errand that brought it; an answer that is an errand's own outlives that.
- */
-static void fetch_keep_aborted(struct request *request, struct fetch_response_partition_data *out)
-{
-    struct fetch_response_aborted_transaction *items;
-    if (request->errand == NULL || out->aborted_transactions.count <= 0) return;
-    items = broker_array(request, (uint32_t)out->aborted_transactions.count, sizeof(*items));
-    if (items == NULL) { /* Without the list a client would take aborted records for good ones. */
-        out->records = VIEW_EMPTY;
-        out->aborted_transactions.count = 0;
-        return;
-    }
-    memcpy(items, out->aborted_transactions.items,
-           (size_t)out->aborted_transactions.count * sizeof(*items));
     out->aborted_transactions.items = items;
+    out->aborted_transactions.count = (int32_t)item->aborted_count;
 }
 
-/* What another shard has answered; its bytes become this request's. */
+/* What another shard has answered, as far as the limits of the whole response allow. */
 static void fetch_fill_told(const struct fetch *fetch,
                             struct fetch_item *item,
                             struct fetch_response_partition_data *out)
 {
     *out = *item->told;
-    out->records =
-        item->range.size_bytes > 0 ? errand_value(item->errand, item->told->records) : VIEW_EMPTY;
-    if (out->records.size == 0 && out->aborted_transactions.count > 0)
-        out->aborted_transactions.count = 0;
-    fetch_keep_aborted(fetch->request, out);
+    out->records.size = item->range.size_bytes;
+    out->records = out->records.size > 0 ? errand_value(item->errand, out->records) : VIEW_EMPTY;
+    int32_t count = out->aborted_transactions.count;
+    if (count <= 0) return;
+    /* A copy, because this response may outlive the subrequest. */
+    const struct fetch_response_aborted_transaction *all = out->aborted_transactions.items;
+    struct fetch_response_aborted_transaction *kept =
+        broker_array(fetch->request, (uint32_t)count, sizeof(*kept));
+    out->aborted_transactions.items = kept;
+    out->aborted_transactions.count = 0;
+    for (int32_t i = 0; kept != NULL && out->records.size > 0 && i < count; i++)
+        if (all[i].first_offset < item->range.offset_next)
+            kept[out->aborted_transactions.count++] = all[i];
+}
+
+/* A copy ends before its first damaged batch. Of a range that is sent from the file, log_read() has
+ * verified the first. */
+static struct view fetch_item_records(struct fetch *fetch, struct fetch_item *item)
+{
+    if (fetch->old != NULL) return fetch_old_records(item);
+    struct view records = fetch_records(fetch->request, &item->range);
+    if (records.external || records.size == 0) return records;
+    records.size = scan_intact_bytes(records, &item->range);
+    if (records.size == 0) fetch_item_fail(item, KAFKA_CORRUPT_MESSAGE);
+    return records;
 }
 
 static void fetch_fill(struct fetch *fetch,
@@ -264,6 +264,7 @@ static void fetch_fill(struct fetch *fetch,
         return;
     }
     wire_struct_defaults(&wire_fetch_response_partition_data_shape, out);
+    out->records = fetch_item_records(fetch, item);
     /* Still being opened at the end of its wait: no high watermark is known. Without an error a
      * client would take -1 for one, and its position for the end. */
     if (item->high_watermark < 0 && item->error == KAFKA_NONE)
@@ -281,8 +282,6 @@ static void fetch_fill(struct fetch *fetch,
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fetch_aborted(fetch, item, out);
-    out->records =
-        fetch->old != NULL ? fetch_old_records(item) : fetch_records(fetch->request, &item->range);
     if (item->error != KAFKA_NONE) request_error(fetch->request, item->error);
 }
 

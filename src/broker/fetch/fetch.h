@@ -21,6 +21,9 @@ struct fetch_item {
     struct fetch_wanted wanted;
     int64_t sync_offset; /* The replica's acked_end when the request arrived; -1 before. */
     struct log_range range;
+    /* Of a read_committed fetch: the aborted transactions in `range`. In the request's arena. */
+    struct log_aborted *aborted;
+    uint32_t aborted_count, aborted_capacity;
     int64_t high_watermark, last_stable, log_start; /* -1 with an error. */
     int64_t diverging_end;
     int32_t diverging_epoch;

@@ -4,6 +4,7 @@
 #include "broker/fetch/fetch_old.h"
 
 #include "broker/replica/replica.h"
+#include "log/scan.h"
 #include "record/legacy.h"
 
 /* No further partition is converted once the response has this size. */
@@ -83,8 +84,11 @@ static int16_t convert_item(struct io *io, struct fetch_old *old, struct compres
     if (bytes == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     int64_t got = io_disk_read(io, range->file, bytes, range->size_bytes, range->at_bytes);
     int16_t error = KAFKA_KAFKA_STORAGE_ERROR;
-    if (got == (int64_t)range->size_bytes)
-        error = turn_error(convert_batches(old, work, view_of(bytes, range->size_bytes)));
+    if (got == (int64_t)range->size_bytes) {
+        uint32_t intact = scan_intact_bytes(view_of(bytes, range->size_bytes), range);
+        error = intact == 0 ? KAFKA_CORRUPT_MESSAGE
+                            : turn_error(convert_batches(old, work, view_of(bytes, intact)));
+    }
     mem_put(work->mem, bytes, range->size_bytes);
     return error;
 }

@@ -7,13 +7,16 @@
  * wakes for nothing more than a few times, and the answer comes with the append that completes it.
  *
  * The limits of the whole are kept here: items are taken in their order as long as they fit, the
- * first with data always; what does not fit is asked for again by the client. */
+ * first with data always. Copied records are cut to fit, as one shard would have read them. A file
+ * range that does not fit is left out, and the client asks for it again. */
 #include "broker/fetch/fetch.h"
+#include "broker/fetch/fetch_old.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/shard/shards.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "net/errand.h"
+#include "record/batch.h"
 
 #define FETCH_SESSIONS_SINCE 7
 #define ITEMS_PER_SLICE_UNIT 8u
@@ -86,7 +89,8 @@ static struct fetch_request *message_of(struct fetch_spread *spread, uint32_t sh
     *message = *(const struct fetch_request *)request->message;
     message->session_id = 0;
     message->session_epoch = -1;
-    message->max_bytes = (int32_t)fetch->max_bytes;
+    /* Records that are cut off later must not use up the room of the shard's next partitions. */
+    message->max_bytes = (int32_t)MIN(fetch->max_bytes + FETCH_COPY_BYTES, (uint32_t)INT32_MAX);
     message->forgotten_topics_data.count = 0;
     message->topics.items = topics;
     message->topics.count = 0;
@@ -94,6 +98,8 @@ static struct fetch_request *message_of(struct fetch_spread *spread, uint32_t sh
         if (spread->owners[i] == shard) {
             int32_t at = message->topics.count++;
             partition_of(&fetch->items[i].wanted, &topics[at], &parts[at]);
+            parts[at].partition_max_bytes =
+                MIN(parts[at].partition_max_bytes, (int32_t)fetch->max_bytes);
         }
     return message;
 }
@@ -182,6 +188,7 @@ static bool items_told(struct fetch_spread *spread)
         item->diverging = item->told->diverging_epoch.epoch >= 0;
         item->read_replica = item->told->preferred_read_replica;
         item->range.size_bytes = item->told->records.size;
+        item->range.offset_next = INT64_MAX;
     }
     return true;
 }
@@ -203,20 +210,35 @@ static bool spread_enough(struct fetch_spread *spread)
            spread->until_ms <= io_now_ms(fetch->node->io);
 }
 
-/* What the limits of the whole let through. */
+/* Keep the whole batches that fit in `max_bytes`, which is less than the item has. */
+static void item_cut(struct fetch_item *item, uint32_t max_bytes)
+{
+    item->range.size_bytes = 0;
+    if (item->told->records.external) return;
+    struct batch_scan scan = batch_scan_of(item->told->records);
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch)) {
+        item->range.offset_next = header.base_offset;
+        if (scan.at > max_bytes) return;
+        item->range.size_bytes = scan.at;
+    }
+}
+
+/* Each shard has let its first batch exceed the limits; only the first of all may. */
 static void items_limit(struct fetch *fetch)
 {
-    uint64_t left = fetch->max_bytes;
+    uint32_t left = fetch->max_bytes;
     bool first = true;
     for (uint32_t i = 0; i < fetch->item_count; i++) {
         struct fetch_item *item = &fetch->items[i];
         if (item->range.size_bytes == 0) continue;
-        if (!first && item->range.size_bytes > left) {
-            item->range.size_bytes = 0;
-            continue;
-        }
+        uint32_t max_bytes = left;
+        if (!fetch_is_old(fetch->request)) /* Conversion may have enlarged the records. */
+            max_bytes = MIN(left, (uint32_t)MAX(item->wanted.max_bytes, 0));
+        if (!first && item->range.size_bytes > max_bytes) item_cut(item, max_bytes);
         first = false;
-        left -= MIN(left, (uint64_t)item->range.size_bytes);
+        left -= MIN(left, item->range.size_bytes);
     }
 }
 

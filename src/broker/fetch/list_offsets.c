@@ -91,7 +91,7 @@ static enum replica_step listed_by_time(struct listed *item)
     }
     if (query->result == LOG_NOT_FOUND) return listed_at_end(item);
     if (query->result != LOG_OK)
-        return replica_item_fail(&item->base, replica_error(query->result));
+        return replica_item_fail(&item->base, replica_read_error(query->result));
     /* The largest timestamp is often in a record that arrived after this request. */
     if (replica_sync_pending(item->base.wait.replica, query->offset + 1)) return REPLICA_STEP_WAIT;
     if (query->offset >= listed_end(item)) return listed_at_end(item);

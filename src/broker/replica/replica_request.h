@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/replica/replica.h"
+#include "gen/errors.h"
 #include "net/request.h"
 
 struct replica_request;
@@ -59,6 +60,13 @@ enum replica_step replica_item_fail(struct replica_item *item, int16_t error);
 
 /* The item's job has finished. Not from inside `step`. */
 void replica_item_resume(struct replica_item *item);
+
+/* As replica_error(), for the result of reading records from an open log. */
+static inline int16_t replica_read_error(int log_result)
+{
+    if (log_result == LOG_E_DAMAGED) return KAFKA_CORRUPT_MESSAGE;
+    return replica_error(log_result);
+}
 
 /* Where a client should send its request instead (KIP-951). Valid until the image changes. */
 struct replica_hint {

@@ -1,6 +1,7 @@
 /* share_read.c - offers the log's batches to a share window. Only their headers are read; the
  * batches with acquired records are sent from the file. */
 #include "broker/fetch_records.h"
+#include "broker/replica/replica_request.h"
 #include "broker/share/share_inside.h"
 #include "log/scan.h"
 
@@ -154,10 +155,11 @@ static int offer_all(struct pass *pass)
     scan_seek(&scan, pass->range.file, pass->range.at_bytes,
               pass->range.at_bytes + pass->range.size_bytes);
     scan.cached = true;
+    struct scan_offsets offsets = {pass->range.offset_first, pass->range.offset_next, -1};
     for (uint32_t i = 0; i < BATCHES_MAX && result == LOG_OK && !pass->acquisition.stopped &&
                          pass->offset < pass->offset_end;
          i++) {
-        enum scan_result found = scan_next(&scan);
+        enum scan_result found = scan_next_verified(&scan, &offsets);
         if (found == SCAN_END) break;
         if (found == SCAN_FAILED)
             result = scan_failure(&scan);
@@ -166,8 +168,8 @@ static int offer_all(struct pass *pass)
         slice_spend(p->node->shard, 1);
     }
     if (result == LOG_LATER && pass->acquisition.records == 0) {
-        pass->range.at_bytes = scan.at;
-        pass->range.size_bytes = (uint32_t)MIN(scan.end - scan.at, WARM_BYTES);
+        pass->range.at_bytes = scan.window_at + scan.window_bytes; /* The first missing byte. */
+        pass->range.size_bytes = (uint32_t)MIN(scan.end - pass->range.at_bytes, WARM_BYTES);
         p->reading = share_read_range(p, &pass->range, warmed);
         if (!p->reading) result = LOG_E_MEMORY;
     }
@@ -222,7 +224,7 @@ void share_read_acquire(struct share_item *item)
         item->out.acquired_records.items = pass.acquisition.acquired;
         item->out.acquired_records.count = pass.acquisition.acquired_count;
     } else if (result != LOG_LATER) {
-        item->out.error_code = replica_error(result);
+        item->out.error_code = replica_read_error(result);
     }
     log_range_release(&pass.range);
     mem_put(p->node->mem, pass.aborted, pass.aborted_count * sizeof(*pass.aborted));

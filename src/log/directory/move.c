@@ -18,6 +18,7 @@
  * truncated or compacted since has its copy made anew. */
 #include <errno.h>
 
+#include "log/scan.h"
 #include "log/state.h"
 #include "sys/say.h"
 
@@ -356,9 +357,11 @@ static void move_read_done(struct io_op *op)
     struct log_move *move = container_of(op, struct log_move, op);
     move->logs->in_flight--;
     move->busy = false;
+    struct view bytes = view_of(move->buf->data, move->buf->size_bytes);
+    bool whole = op->result == (int64_t)bytes.size;
+    bool intact = whole && scan_intact_bytes(bytes, &move->range) == bytes.size;
     log_range_release(&move->range);
-    bool whole = op->result == (int64_t)move->buf->size_bytes;
-    if (!whole || move->dropped) {
+    if (!intact || move->dropped) {
         buf_release(move->buf);
         move->buf = NULL;
     }
@@ -369,6 +372,8 @@ static void move_read_done(struct io_op *op)
     else if (!whole)
         move_fail(move,
                   op->result < 0 ? say_errno((int)op->result) : "a segment file is truncated");
+    else if (!intact)
+        move_fail(move, "a record batch is corrupt; find it with `dohle log check`");
 }
 
 static int64_t move_rate(const struct log_move *move)

@@ -35,6 +35,7 @@ void look_index_free(struct look_index *look, struct mem *mem)
 
 static int look_rebuild(struct look_index *look, struct scan *scan)
 {
+    struct segment_times stored = look->most;
     look_index_free(look, scan->mem);
     look->offsets = index_new(INDEX_OFFSET_BYTES);
     look->times = index_new(INDEX_TIME_BYTES);
@@ -44,11 +45,13 @@ static int look_rebuild(struct look_index *look, struct scan *scan)
     scan_seek(scan, look->file->file, 0, look->bytes);
     uint32_t since = 0;
     int64_t previous = look->base - 1;
+    bool damaged;
     for (;;) {
         if (!index_reserve(scan->mem, &look->offsets, 1)) return -ENOMEM;
         if (!index_reserve(scan->mem, &look->times, 2)) return -ENOMEM;
         enum scan_result result = scan_next(scan);
         if (result == SCAN_FAILED) return (int)scan->error;
+        damaged = result != SCAN_END;
         if (result != SCAN_BATCH) break;
         uint32_t size = batch_size(&scan->header);
         int64_t last = batch_last_offset(&scan->header);
@@ -59,6 +62,11 @@ static int look_rebuild(struct look_index *look, struct scan *scan)
         segment_index_batch(&out, &scan->header, (uint32_t)(scan->at - size), due);
         since = due ? size : since + size;
     }
+    /* Behind a damaged batch only the old index knows the largest timestamp. Without it, a lookup
+     * by time would skip this segment and retention would delete it early. */
+    if (damaged && stored.max_offset >= look->most.max_offset &&
+        stored.max_timestamp_ms > look->most.max_timestamp_ms)
+        look->most = stored;
     segment_index_last_time(&out);
     int error = index_store(scan->io, look->offsets_path.text, &look->offsets);
     if (error == 0) error = index_store(scan->io, look->times_path.text, &look->times);
