@@ -54,8 +54,8 @@ bool contents_removable(const struct contents *contents, const struct contents_r
 {
     enum contents_outcome outcome = outcome_of(contents, record);
     if (record->marker || outcome == CONTENTS_ABORTED) return true;
-    return outcome == CONTENTS_COMMITTED &&
-           (record->tombstone || contents->keys[record->key].latest > record->offset);
+    return outcome == CONTENTS_COMMITTED && ((record->tombstone && !contents->keeps_tombstones) ||
+                                             contents->keys[record->key].latest > record->offset);
 }
 
 int64_t contents_last_stable(const struct contents *contents, int64_t high_watermark)
@@ -160,6 +160,7 @@ static void add_record(struct contents *contents,
     struct contents_record added = {.offset = record->offset,
                                     .timestamp_ms = record->timestamp_ms,
                                     .value_hash = contents_hash(record->value),
+                                    .headers_hash = contents_hash(record->header_bytes),
                                     .transaction = -1,
                                     .tombstone = record->value.null,
                                     .marker = (header->attributes & BATCH_CONTROL) != 0};
@@ -206,6 +207,7 @@ static bool is_same(const struct contents *contents,
 {
     return known->offset == record->offset && known->timestamp_ms == record->timestamp_ms &&
            known->value_hash == contents_hash(record->value) &&
+           known->headers_hash == contents_hash(record->header_bytes) &&
            (known->marker || contents->keys[known->key].hash == contents_hash(record->key));
 }
 

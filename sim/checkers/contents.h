@@ -4,8 +4,8 @@
  * compacted it. Replicas and consumers are then compared with this complete copy:
  *
  * - A record never changes, and no record appears that was not committed.
- * - Compaction removes only tombstones, markers, aborted records, and values whose key has a later
- *   committed record.
+ * - Compaction removes only expired tombstones, markers, aborted records, and records whose key has
+ * a later committed record.
  * - A replica that lacks a key's last tombstone has none of its older values, and one that has a
  *   record of a finished transaction has its marker.
  *
@@ -20,7 +20,7 @@ enum contents_outcome { CONTENTS_COMMITTED, CONTENTS_ABORTED, CONTENTS_OPEN };
 
 struct contents_record {
     int64_t offset, timestamp_ms;
-    uint64_t value_hash;
+    uint64_t value_hash, headers_hash;
     uint32_t key;        /* Index in `keys`; not used for markers. */
     int32_t transaction; /* Index in `transactions`, or -1. */
     uint32_t pass;       /* The last contents_pass() in which a witness had it. */
@@ -45,6 +45,7 @@ struct contents {
     } * transactions;
     uint32_t record_count, key_count, transaction_count;
     uint32_t pass;
+    bool keeps_tombstones; /* delete.retention.ms is longer than the run. */
     struct mem mem;
     struct compress_work work;
 };

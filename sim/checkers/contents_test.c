@@ -120,6 +120,15 @@ static void every_stage_of_compaction_is_accepted(void **state)
     assert_string_equal(check(*state, 7, "8"), "");
 }
 
+static void a_tombstone_stays_until_it_expires(void **state)
+{
+    struct fixture *f = *state;
+    f->contents.keeps_tombstones = true;
+    assert_string_equal(check(f, 0, "23678"), "");
+    assert_string_equal(check(f, 0, "2368"),
+                        "I4: t-0: node has lost the last value of a key at offset 7");
+}
+
 static const char *end_open_transaction(struct fixture *f, enum kind kind)
 {
     assert_string_equal(f->history.violation, "");
@@ -204,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(every_stage_of_compaction_is_accepted),
+        TEST(a_tombstone_stays_until_it_expires),
         TEST(an_aborted_record_replaces_no_value),
         TEST(a_value_is_lost_if_its_update_aborts),
         TEST(a_missing_record_is_lost_if_it_commits),

@@ -8,6 +8,7 @@
 #include "gen/find_coordinator_response.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
+#include "sim/cluster/inspect.h"
 
 #define BACKOFF_MIN_MS 60U
 #define BACKOFF_MAX_MS 400U
@@ -234,7 +235,10 @@ static void note_troubles(struct world *world)
     bool troubled = false;
     for (uint32_t i = 0; i < world->server_count; i++) {
         const struct server *server = &world->servers[i];
-        troubled |= server->impaired && (server->repair_us != 0 || server->stopping);
+        /* A shard that had no memory for metadata applies it some time after the repair. */
+        bool recovering = history->trouble_us == INT64_MAX &&
+                          !inspect_has_applied(world, server->id, world->metadata.ledger.end);
+        troubled |= server->impaired && (server->repair_us != 0 || server->stopping || recovering);
     }
     bool ended = history->trouble_us == INT64_MAX || history->troubles != world->troubles_noted;
     if (troubled || ended) history->trouble_us = troubled ? INT64_MAX : sim_now_us(world->sim);

@@ -1,8 +1,6 @@
 /* actor_classic.c - a group member that uses JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
  *
- * It rebalances eagerly: it gives up its partitions before it joins. The leader assigns
- * round-robin.
- */
+ * It gives up its partitions before it joins (eager rebalancing). The leader assigns in turn. */
 #include <stdio.h>
 
 #include "gen/consumer_protocol_assignment.h"

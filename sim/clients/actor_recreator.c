@@ -160,12 +160,13 @@ static void on_create(struct recreator *self, const struct create_topics_respons
         self->state = LOOK_UP;
 }
 
-/* A broker of a cluster may still have the deleted topic. */
+/* Another broker, or a shard without memory, may still have the deleted topic. */
 static void on_look_up(struct recreator *self, const struct metadata_response *in)
 {
     const struct metadata_response_metadata_response_topic *topic = in->topics.items;
+    bool current = world_is_single(self->actor.world) && !actor_troubled(&self->actor);
     if (actor_succeeded(&self->actor, topic->error_code) &&
-        (world_is_single(self->actor.world) || !is_old_id(self, topic->topic_id)))
+        (current || !is_old_id(self, topic->topic_id)))
         begin_topic(self, topic->topic_id);
 }
 

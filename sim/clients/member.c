@@ -8,6 +8,8 @@
 #include "gen/offset_fetch_request.h"
 #include "gen/offset_fetch_response.h"
 
+#define THROTTLE_MAX_US 1000000 /* Of a request_percentage quota. */
+
 static struct member *member_of(struct actor *actor)
 {
     return container_of(actor, struct member, actor);
@@ -19,12 +21,23 @@ static uint32_t random_ms(struct member *member, uint32_t percent)
     return chance_below(&member->actor.chance, group_unit_ms(member->actor.world) * percent / 100);
 }
 
+/* A waiting request postpones the member's timeout if the connection is known to be the member's,
+ * or if it is a heartbeat that no throttle holds (docs/liveness.md). */
+static int64_t possible_delay_us(const struct member *member, int16_t api)
+{
+    if (member->identified) return 0;
+    if (api == API_OFFSET_COMMIT && member->call_count > 0)
+        return member->actor.timeout_ms * 1000LL;
+    return member->membership->limited ? THROTTLE_MAX_US : 0;
+}
+
 void member_send(struct member *member, struct member_call call, const void *request)
 {
     struct actor *actor = &member->actor;
     int32_t node_id = actor->coordinators[ACTOR_GROUP];
     assert(member->call_count < WIRE_LINK_WAITS_MAX);
     call.deposed = !group_check_coordinator(member->group, node_id);
+    call.delay_us = possible_delay_us(member, call.api);
     call.sent_us = actor_now_us(actor);
     call.restarts = actor->world->history.restarts;
     member->calls[member->call_count++] = call;
@@ -49,6 +62,7 @@ void member_note(struct member *member, const struct member_call *call, int16_t 
 
 void member_renew(struct member *member, const struct member_call *call)
 {
+    member->identified = true;
     member->seat->restarts = call->restarts;
     membership_renew(member->membership, member->index, call->sent_us,
                      actor_now_us(&member->actor));
@@ -83,7 +97,7 @@ void member_end(struct member *member, const struct member_call *call)
 void member_removed(struct member *member, const struct member_call *call, int16_t error)
 {
     member->actor.world->counts[COUNT_MEMBER_REMOVALS]++;
-    membership_removed(member->membership, member->index, call->sent_us, error);
+    membership_removed(member->membership, member->index, call->sent_us + call->delay_us, error);
     member_end(member, call);
     actor_pause(&member->actor, 300);
 }
@@ -351,6 +365,7 @@ static void on_disconnect(struct actor *actor)
     member->unanswered += member->call_count;
     member->call_count = 0;
     member->send_all = true;
+    member->identified = false;
     if (member->state == MEMBER_SYNCING) member->state = MEMBER_JOINING;
     if (member->state == MEMBER_LEAVING) member_end(member, NULL);
 }

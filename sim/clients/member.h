@@ -16,7 +16,8 @@ struct member_call {
     bool zombie;  /* Sent with the identity in `member.zombie`. */
     bool deposed; /* The node was not the newest coordinator. */
     int64_t sent_us;
-    uint32_t restarts;                 /* Of the history. */
+    int64_t delay_us;  /* For so long it may wait on the server while the session runs on. */
+    uint32_t restarts; /* Of the history. */
     int64_t offsets[HISTORY_LOGS_MAX]; /* Of an OffsetCommit; 0: not that partition. */
 };
 
@@ -42,6 +43,7 @@ struct member {
     struct member_call calls[WIRE_LINK_WAITS_MAX]; /* Oldest first. */
     uint32_t call_count;
     uint32_t unanswered; /* Requests with an unknown effect since the last good response. */
+    bool identified;     /* The coordinator knows that the connection is this member's. */
     int16_t versions[API_CONSUMER_GROUP_HEARTBEAT + 1];
     uint32_t session_ms, rebalance_ms, interval_ms;
     int64_t heartbeat_ms, action_ms; /* When each is due. */

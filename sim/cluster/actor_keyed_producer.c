@@ -77,6 +77,9 @@ static void add_records(struct producer *self, struct batch_build *build)
                                       .key = view_of_string(key),
                                       .value = view_of(value, size)};
         if (chance_percent(&content, 25)) record.value = VIEW_NULL;
+        struct record_header header = {VIEW("h"), view_of(value, 4)};
+        record.headers = &header;
+        record.header_count = !many && chance_percent(&content, 30);
         if (i == 0) self->batch.first_value_hash = contents_hash(record.value);
         batch_build_add(build, &record);
     }

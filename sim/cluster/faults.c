@@ -4,6 +4,7 @@
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
 #include "sim/cluster/sick_disk.h"
+#include "sim/cluster/single.h"
 
 #define DISK_BYTES   (1U << 30)
 #define LONGEST_MS   1500U /* Of a fault: longer than every session and lag timeout. */
@@ -159,11 +160,11 @@ static void slow_disk(struct world *world, struct server *server)
     if (fault.for_good) server->repair_us = later_us(world);
 }
 
-/* A single node's clock is wrong by up to half an hour: a leader rejects records an hour ahead. */
 static void jump_wall_clock(struct world *world, struct server *server, int64_t by_ms)
 {
     if (world_is_single(world))
-        by_ms = (int64_t)chance_below(&world->faults, 3600000) - 1800000 - server->wall_error_ms;
+        by_ms = (int64_t)chance_below(&world->faults, 2 * SINGLE_WALL_ERROR_MS) -
+                SINGLE_WALL_ERROR_MS - server->wall_error_ms;
     server->wall_error_ms += by_ms;
     sim_node_wall_jump(server->base.machine, by_ms);
 }

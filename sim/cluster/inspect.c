@@ -174,6 +174,7 @@ static struct world_partition *add_partition(struct world *world,
                         topic_is_internal(topic->name);
     ledger->contents = &partition->contents;
     partition->contents = (struct contents){.history = &world->history, .name = ledger->name};
+    partition->contents.keeps_tombstones = partition->keyed && world->keyed.keeps_tombstones;
     (void)snprintf(ledger->name, sizeof(ledger->name), "%.*s-%d", (int)topic->name.size,
                    (const char *)topic->name.data, index);
     return partition;

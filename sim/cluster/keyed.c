@@ -48,8 +48,9 @@ static void choose_configs(struct world *world)
     if (keyed->compacted)
         add_config(world, "cleanup.policy", keyed->deletes ? "compact,delete" : "compact");
     static const char *const tombstone_ms[] = {"100", "500", "86400000", "9223372036854775807"};
-    if (keyed->compacted)
-        add_config(world, "delete.retention.ms", tombstone_ms[chance_below(&keyed->chance, 4)]);
+    uint32_t pick = chance_below(&keyed->chance, 4);
+    keyed->keeps_tombstones = pick >= 2;
+    if (keyed->compacted) add_config(world, "delete.retention.ms", tombstone_ms[pick]);
     const char *small = chance_percent(&keyed->chance, 50) ? "1024" : "2048";
     add_config(world, "internal.segment.bytes", features[FEATURE_LARGE_BATCHES] ? "32768" : small);
     for (uint32_t i = 0; i < ARRAY_SIZE(choices); i++) {

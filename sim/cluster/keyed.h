@@ -21,6 +21,7 @@ struct world_partition;
 struct keyed {
     bool exists;             /* In this seed. */
     bool compacted, deletes; /* cleanup.policy */
+    bool keeps_tombstones;   /* For longer than the run. */
     struct keyed_config {
         const char *name, *value; /* Literals. */
     } configs[KEYED_CONFIGS_MAX];

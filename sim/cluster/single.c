@@ -29,6 +29,13 @@ bool single_uses_setting(const char *name)
     return true;
 }
 
+void single_end_faults(struct world *world)
+{
+    struct server *server = &world->servers[0];
+    if (world->counts[FAULT_WALL_JUMP] == 0) return;
+    sim_node_wall_jump(server->base.machine, SINGLE_WALL_ERROR_MS - server->wall_error_ms);
+}
+
 void single_choose_faults(struct world *world, struct chance *chance)
 {
     static const enum count impossible[] = {FAULT_BLACKOUT, FAULT_WIPE, FAULT_DAMAGE, FAULT_ONE_WAY,

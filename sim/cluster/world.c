@@ -142,6 +142,7 @@ static void run_phases(struct world *world)
     world_pass(world, world_is_single(world) ? SINGLE_STORM_US : end_us - sim_now_us(world->sim));
     if (history_violated(&world->history)) return;
     faults_end(world);
+    if (world_is_single(world)) single_end_faults(world);
     world_await(world, "drain", clients_finished);
     audit(world);
     if (!history_violated(&world->history) &&
