@@ -1,0 +1,137 @@
+/* log_comparison_test.c - which replica leads after all eligible ones have crashed. */
+#include "core/replication/log_comparison.h"
+
+#include "core/core_test.h"
+
+enum { LAST_LEADER = 1, WAITS = IMAGE_NO_LEADER, GRACE_MS = 9000 };
+
+/* The last leader has 10 records, the last of them in epoch 2, and knows of 8 committed ones. */
+static struct log_comparison with_peers(const struct log_peer *peers, uint32_t count)
+{
+    return (struct log_comparison){.id = LAST_LEADER,
+                                   .own = {2, 10, 8},
+                                   .own_latest_epoch = 2,
+                                   .silent_wait_ms = GRACE_MS,
+                                   .peers = peers,
+                                   .peer_count = count};
+}
+
+/* `epoch_end` is where epoch 2 ends in its log. */
+static struct log_peer answered(int32_t id, struct log_position position, int64_t epoch_end)
+{
+    return (struct log_peer){id, LOG_PEER_ANSWERED, true, position, 2, epoch_end};
+}
+
+static int32_t choose(struct log_comparison comparison)
+{
+    int32_t awaited = 0;
+    return log_comparison_choose(&comparison, &awaited);
+}
+
+static void test_one_peer(void **state)
+{
+    static const struct {
+        struct log_position position;
+        int64_t epoch_end;
+        int32_t leader;
+    } rows[] = {
+        {{2, 10, 10}, 10, LAST_LEADER}, /* Equal. */
+        {{2, 7, 7}, 7, LAST_LEADER},    /* Behind. */
+        {{2, 25, 0}, 25, 2},            /* Longer, although its high watermark is stale. */
+        {{4, 25, 0}, 12, 2},            /* Continued by later leaders. */
+        {{3, 12, 9}, 9, LAST_LEADER},   /* A later epoch that may have been overruled. */
+        {{3, 10, 10}, 9, 2},            /* A later epoch that was committed. */
+        {{-1, 40, 40}, -1, 2},          /* Emptied by retention at a later offset. */
+        {{1, 30, 30}, -1, LAST_LEADER}, /* From before an unclean election. */
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct log_peer peer = answered(2, rows[i].position, rows[i].epoch_end);
+        assert_int_equal(choose(with_peers(&peer, 1)), rows[i].leader);
+    }
+}
+
+static void test_a_tail_that_the_last_leader_has_overruled_does_not_win(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){2, 12, 8}, 12);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.own_latest_epoch = 3;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
+static void test_the_most_complete_peer_wins(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){2, 30, 0}, 30),
+                               answered(3, (struct log_position){3, 25, 0}, 20),
+                               answered(4, (struct log_position){3, 24, 0}, 20)};
+    assert_int_equal(choose(with_peers(peers, 3)), 3);
+}
+
+static void test_silent_peers_are_awaited_until_one_vouches(void **state)
+{
+    struct log_peer peers[] = {{.id = 2, .state = LOG_PEER_SILENT},
+                               answered(3, (struct log_position){2, 5, 5}, 5)};
+    struct log_comparison comparison = with_peers(peers, 2);
+    comparison.waited_ms = INT32_MAX;
+    int32_t awaited = 0;
+    assert_int_equal(log_comparison_choose(&comparison, &awaited), WAITS);
+    assert_int_equal(awaited, 2);
+    peers[1] = answered(3, (struct log_position){2, 10, 5}, 10);
+    comparison.waited_ms = GRACE_MS - 1;
+    assert_int_equal(choose(comparison), WAITS);
+    comparison.waited_ms = GRACE_MS;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peers[0].state = LOG_PEER_STARTING;
+    assert_int_equal(choose(comparison), WAITS);
+}
+
+static void test_nobody_is_awaited_in_vain(void **state)
+{
+    struct log_peer peer = {.id = 2, .state = LOG_PEER_UNUSABLE};
+    struct log_comparison comparison = with_peers(&peer, 1);
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peer.state = LOG_PEER_SILENT;
+    comparison.trusted = true;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
+static void test_a_peer_that_cannot_lead_blocks_only_with_committed_records(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){2, 25, 10}, 25),
+                               answered(3, (struct log_position){2, 25, 0}, 25)};
+    peers[0].electable = false;
+    assert_int_equal(choose(with_peers(peers, 1)), LAST_LEADER);
+    peers[0].position.high_watermark = 11;
+    assert_int_equal(choose(with_peers(peers, 1)), WAITS);
+    assert_int_equal(choose(with_peers(peers, 2)), 3);
+}
+
+static void test_tagged_fields(void **state)
+{
+    uint8_t bytes[LOG_POSITION_TAGS_BYTES];
+    struct log_position position = {-1, INT64_C(1) << 40, 7}, read = {0};
+    struct view tags = log_position_write(&position, bytes);
+    assert_true(log_position_read(tags, &read));
+    assert_true(read.last_epoch == -1 && read.end == position.end && read.high_watermark == 7);
+    for (uint32_t size = 0; size < tags.size; size++)
+        assert_false(log_position_read(view_of(bytes, size), &read));
+    assert_true(log_position_is_requested(LOG_POSITION_REQUEST));
+    assert_false(log_position_is_requested(VIEW("\x90\x4e\x00")));
+    int32_t broker = -1;
+    assert_false(log_designated_read(LOG_POSITION_REQUEST, &broker));
+    assert_true(log_designated_read(log_designated_write(5, bytes), &broker));
+    assert_int_equal(broker, 5);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_one_peer),
+        cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
+        cmocka_unit_test(test_the_most_complete_peer_wins),
+        cmocka_unit_test(test_silent_peers_are_awaited_until_one_vouches),
+        cmocka_unit_test(test_nobody_is_awaited_in_vain),
+        cmocka_unit_test(test_a_peer_that_cannot_lead_blocks_only_with_committed_records),
+        cmocka_unit_test(test_tagged_fields),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

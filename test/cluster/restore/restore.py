@@ -1,0 +1,125 @@
+"""All replicas of a partition stop, and one returns with an older copy of its disk. Broker 4 has no replica and stays up."""
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
+from dohle import DOHLE
+from nodes import wait_for
+from replicas import STEADY, Partition, records
+
+SETTINGS = {**STEADY, "broker.session.timeout.ms": 3000}
+OBSERVER = 4
+AWAITS = "stays offline until broker"
+
+
+def write(partition, leader, count):
+    for _ in range(count):
+        partition.produce(leader, records(b"record"))
+
+
+def snapshot(node):
+    copy = node.directory.with_suffix(".snapshot")
+    node.pause()
+    shutil.copytree(node.directory, copy, ignore=shutil.ignore_patterns("*.sock"))
+    node.resume()
+    return copy
+
+
+def restore(node, copy):
+    node.wipe()
+    copy.rename(node.directory)
+
+
+def crash(partition, *nodes):
+    """The last of them is the last leader."""
+    for node in nodes[:-1]:
+        partition.cluster[node].kill()
+    partition.wait_state(OBSERVER, nodes[-1], {nodes[-1]})
+    partition.cluster[nodes[-1]].kill()
+    partition.wait_state(OBSERVER, -1)
+
+
+def end(partition):
+    def latest():
+        leader = partition.state(OBSERVER)["LeaderId"]
+        return leader > 0 and (found := partition.offset(leader))[0] == 0 and found
+    return wait_for("a leader", latest)[1]
+
+
+def elect(partition, *options):
+    command = [DOHLE, "cluster", "elect", partition.name, "0", "--unclean", *options, "-b", partition.cluster[OBSERVER].address]
+    return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+
+
+def restored_last_leader_waits_for_the_others(cluster, name="restored"):
+    partitions = [Partition(cluster, f"{name}-{count}", [1, 2, 3], {"min.insync.replicas": count}) for count in (1, 2)]
+    for partition in partitions:
+        write(partition, 1, 2)
+    copy = snapshot(cluster[3])
+    for partition in partitions:
+        partition.lead(1, 2)
+        write(partition, 2, 3)
+    crash(partitions[0], 1, 2, 3)
+    restore(cluster[3], copy)
+    cluster[3].start()
+    cluster[3].kill()  # Now its disk has the current metadata, which must not make it trust its logs.
+    cluster[3].start()
+    wait_for("the reason", lambda: f"{partitions[0].name}-0 {AWAITS}" in cluster[3].output(10**6))
+    assert [partition.state(OBSERVER)["LeaderId"] for partition in partitions] == [-1, -1]
+    cluster[1].start()
+    assert end(partitions[0]) == 5
+    cluster[2].start()
+    cluster.wait_in_sync()
+    assert [end(partition) for partition in partitions] == [5, 5]
+
+
+def sole_in_sync_replica_returns_without_the_other(cluster, name="alone"):
+    partition = Partition(cluster, name, [1, 2])
+    assert cluster[2].stop() == 0
+    partition.wait_state(1, 1, {1})
+    write(partition, 1, 2)
+    cluster.create_topic(f"{name}-later", assignment=[[1]])
+    cluster[1].kill()
+    cluster[1].start()
+    assert end(partition) == 2
+    cluster[2].start()
+    cluster.wait_in_sync()
+
+
+def operator_overrides_the_wait(cluster):
+    partition = Partition(cluster, "override", [1, 2])
+    write(partition, 1, 1)
+    copy = snapshot(cluster[1])
+    crash(partition, 2, 1)
+    restore(cluster[1], copy)
+    cluster[1].start()
+    done = elect(partition)
+    assert done.returncode == 0 and "its broker is down" in done.stdout and "elected a leader: broker 1" in done.stdout, done
+    assert end(partition) == 1
+    cluster[2].start()
+    cluster.wait_in_sync()
+
+
+def unclean_election_chooses_the_most_complete_replica(cluster):
+    partition = Partition(cluster, "choice", [1, 2, 3])
+    for count, node in ((1, 2), (2, 3), (4, 1)):
+        write(partition, 1, count)
+        assert cluster[node].stop() == 0
+    assert elect(partition).returncode == 1
+    cluster[2].start()
+    cluster[3].start()
+    wait_for("both brokers", lambda: len(cluster[OBSERVER].request("Metadata", 12, {"Topics": []})["Brokers"]) == 3)
+    rows = [line.split()[:3] for line in elect(partition, "--dry-run").stdout.splitlines()]
+    epochs = {node: "0" if cluster[node].kind == "dohle" else "-" for node in (2, 3)}
+    assert rows[1:] == [["1", "-", "-"], ["2", epochs[2], "1"], ["3", epochs[3], "3"], ["would", "elect", "broker"]], rows
+    assert partition.state(OBSERVER)["LeaderId"] == -1
+    result = json.loads(elect(partition, "--json").stdout)
+    assert result["ok"] and result["leader"] == 3 and [replica.get("endOffset") for replica in result["replicas"]] == [None, 1, 3], result
+    partition.wait_state(OBSERVER, 3, {2, 3})
+    assert end(partition) == 3 and partition.state(OBSERVER)["ReplicaNodes"] == [1, 2, 3]
+    cluster[1].start()
+    cluster.wait_in_sync()
