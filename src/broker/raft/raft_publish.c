@@ -4,6 +4,7 @@
 
 #include "broker/raft/raft_inside.h"
 #include "broker/raft/subscriber.h"
+#include "log/scan.h"
 
 #define READ_BYTES            (1u << 20)
 #define PUBLISH_SLICE_RECORDS 1000 /* No further batch is begun in an iteration after so many. */
@@ -35,7 +36,9 @@ static int read_range(struct raft *raft, const struct log_range *range, struct r
     if (*out == NULL) return LOG_E_MEMORY;
     int64_t got = io_disk_read(raft->node->io, range->file, (*out)->buf->data, range->size_bytes,
                                range->at_bytes);
-    if (got == range->size_bytes) return LOG_OK;
+    if (got == range->size_bytes &&
+        scan_intact_bytes(view_of((*out)->buf->data, range->size_bytes), range) == got)
+        return LOG_OK;
     raft_batches_free(raft, *out);
     return got < 0 ? (int)got : -EBADMSG;
 }
