@@ -7,6 +7,8 @@
 
 #define PEERS_MAX                (4u * QUORUM_VOTERS_MAX)
 #define RECONNECT_BACKOFF_MAX_MS 500
+#define FORMATTED_AGAIN                                                                            \
+    "; it may have been formatted again or restored from an older copy; see docs/troubleshooting.md"
 
 struct raft_peer {
     struct list link;
@@ -16,6 +18,7 @@ struct raft_peer {
     struct net_call call;
     struct arena arena; /* Of the request. */
     int64_t done_ms;    /* Of the last call; -1: none has ended. */
+    int64_t behind_ms;  /* Since when it has responded with a lower epoch; 0: it has not. */
     char error[200];    /* Why it failed, or empty. */
 };
 
@@ -46,22 +49,36 @@ static const char *likely_cause(const struct raft_peer *peer, int16_t error)
 {
     if (error == KAFKA_UNKNOWN_TOPIC_ID)
         return "; this address is a broker listener, not a controller listener";
+    if (error == KAFKA_INCONSISTENT_VOTER_SET)
+        return ": it names a second leader of this epoch" FORMATTED_AGAIN;
     if (error == KAFKA_UNKNOWN_SERVER_ERROR && peer->channel == QUORUM_CHANNEL_FETCH)
         return "; check that its node.id differs from this node's and, with ACLs, that its super.users includes this node";
     return "";
 }
 
+/* In an election, a lower epoch passes quickly. */
+static bool stays_behind(struct raft_peer *peer, int16_t error)
+{
+    const struct raft *raft = peer->raft;
+    int64_t now_ms = io_now_ms(raft->node->io);
+    bool behind = error == KAFKA_UNKNOWN_LEADER_EPOCH && peer->channel == QUORUM_CHANNEL_FETCH;
+    if (!behind || now_ms - peer->done_ms > raft->config.fetch_timeout_ms) peer->behind_ms = 0;
+    if (behind && peer->behind_ms == 0) peer->behind_ms = now_ms;
+    return behind && now_ms - peer->behind_ms > 2 * raft->config.fetch_timeout_ms;
+}
+
 static void note_outcome(struct raft_peer *peer, const struct net_response *response, int16_t error)
 {
     struct node *node = peer->raft->node;
-    bool rejected = needs_operator(error);
+    bool rejected = needs_operator(error), behind = stays_behind(peer, error);
     const char *failure = response->status == NET_CALL_UNSUPPORTED_VERSION ? "" : response->error;
     if (error == KAFKA_UNKNOWN_LEADER_EPOCH && peer->channel == QUORUM_CHANNEL_FETCH)
         failure = "its epoch is lower than this node's (UNKNOWN_LEADER_EPOCH)";
     peer->done_ms = io_now_ms(node->io);
     (void)snprintf(peer->error, sizeof(peer->error), "%s%s",
-                   rejected ? kafka_error_name(error) : failure, likely_cause(peer, error));
-    if (!rejected || !raft_may_warn(peer->raft)) return;
+                   rejected ? kafka_error_name(error) : failure,
+                   behind ? FORMATTED_AGAIN : likely_cause(peer, error));
+    if ((!rejected && !behind) || !raft_may_warn(peer->raft)) return;
     struct net_endpoint to = net_client_status(peer->client).endpoint;
     say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "the controller at %.*s:%u rejected %s: %s",
         (int)to.host.size, (const char *)to.host.data, to.port, wire_api(peer->call.api_key)->name,

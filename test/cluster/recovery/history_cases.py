@@ -114,6 +114,19 @@ def a_broker_refuses_a_controller_that_was_formatted_again():
         assert cluster.kcat("-Ceqt", "t") == b"kept\n"
 
 
+def a_broker_reports_a_controller_whose_epoch_stays_lower():
+    with Cluster(controllers=["dohle"], brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
+        broker, controller = cluster.start().nodes
+        controller.stop()
+        controller.start()
+        wait_for("the second epoch", lambda: view(broker)["epoch"] > 1)
+        controller.kill()
+        controller.wipe()
+        controller.format("--standalone")
+        controller.start()
+        wait_for("the warning", lambda: "may have been formatted again" in broker.output())
+
+
 def nodes_refuse_controllers_that_were_restored_from_a_backup():
     with Cluster(controllers=["dohle"] * 3, brokers=["dohle"], settings=QUICK) as cluster:
         cluster.start()
@@ -165,4 +178,4 @@ def so_do_voters_that_have_swapped_addresses():
 TESTS = (standalone_is_refused_where_other_controllers_are_named, a_voter_that_leads_a_quorum_of_its_own_is_ignored,
          so_is_one_with_its_former_directory_id, a_broker_refuses_a_controller_that_was_formatted_again,
          nodes_refuse_controllers_that_were_restored_from_a_backup, voters_that_have_all_moved_find_each_other,
-         so_do_voters_that_have_swapped_addresses)
+         so_do_voters_that_have_swapped_addresses, a_broker_reports_a_controller_whose_epoch_stays_lower)
