@@ -281,7 +281,7 @@ static int load_state(struct load *load)
     if (error == 0) error = load_ends(load);
     if (error < 0) return error;
     epochs_cut_end(&log->epochs, log->end);
-    if (load->unclean) error = load_epochs_extend(load);
+    if (load->unclean || log->unlisted) error = load_epochs_extend(load);
     if (error < 0) return error;
     epochs_cut_start(&log->epochs, log->start);
     if (load->recover_from == INT64_MAX || log->size_bytes == 0) {

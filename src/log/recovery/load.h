@@ -85,7 +85,7 @@ void load_close_file(struct load *load, struct io_file *file);
 MUST_USE int load_segment_recover(struct load *load, struct segment *segment, bool *cut);
 MUST_USE int load_epochs_rebuild(struct load *load);
 /* Add the epochs from the log start offset to the first entry: the file is cut when that offset
- * rises, and a crash can set it back. */
+ * rises. A crash can set it back, and the metadata log does not store it at all. */
 MUST_USE int load_epochs_extend(struct load *load);
 MUST_USE int load_producers_replay(struct load *load, int64_t from, int64_t to);
 /* After the replay: end the transactions whose markers compaction has removed. */
