@@ -55,14 +55,15 @@ static int load_open_all(struct load *load)
     return 0;
 }
 
-/* An index without its segment means lost records, unless a crash explains it: retention and
- * compaction leave .deleted files, and a segment from the recovery point on may not have been
- * synced. */
+/* An index without its segment means lost records, unless a crash or a failed retention explains
+ * it: retention and compaction leave .deleted files, and a segment from the recovery point on may
+ * not have been synced. */
 static void load_note_missing(struct load *load, const struct load_base *at)
 {
     if ((at->kinds & LOAD_LOG) != 0 || at->kinds == LOAD_SNAPSHOT) return;
-    if (load->unclean && (at->base <= load->deleted_max || at->base >= load->recovery_point))
-        return;
+    bool interrupted = load->unclean || at->base < load->log->checkpoint_start;
+    if (interrupted && at->base <= load->deleted_max) return;
+    if (load->unclean && at->base >= load->recovery_point) return;
     if (load->missing_count++ == 0) load->missing_first = at->base;
     load->missing_last = at->base;
 }
