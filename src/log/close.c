@@ -82,7 +82,14 @@ static int close_write_state(const struct close_job *job, struct io *io, struct 
 {
     const struct log *log = job->log;
     int error = 0;
-    if (log->producers.snapshot_end != log->end)
+    for (uint32_t i = 0; i + 1 < log->segment_count && error == 0; i++) {
+        struct producers_snapshot *pending = log->segments[i]->snapshot; /* Its seal has failed. */
+        if (pending != NULL)
+            error =
+                disk_write_synced(io, close_path(job, log->segments[i + 1]->base, ".snapshot").text,
+                                  producers_snapshot_bytes(pending));
+    }
+    if (error == 0 && log->producers.snapshot_end != log->end)
         error = sync_group_write(syncs, io, close_path(job, log->end, ".snapshot").text,
                                  sink_view(&job->snapshot.bytes));
     if (error < 0 || !log->epochs.dirty) return error;

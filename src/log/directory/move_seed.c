@@ -47,8 +47,10 @@ static void seed_finish(struct log_work *work, int64_t result)
 int move_seed(const struct log *log, struct log *future)
 {
     uint32_t at = log_segment_floor(log, log->start);
-    int64_t base = log->segments[at]->base;
     if (at > 0 && log->segments[at - 1]->sealing) return LOG_E_BUSY; /* That writes the snapshot. */
+    while (at > 0 && !log->segments[at - 1]->sealed)
+        at--;
+    int64_t base = log->segments[at]->base;
     if (base > 0 && !move_is_compacted(log, base)) {
         struct seed *seed = mem_get(log->logs->mem, sizeof(*seed));
         if (seed == NULL) return LOG_E_MEMORY;
