@@ -59,6 +59,11 @@ static inline void jobs_turns(struct jobs *jobs, int count)
         rig_turn(jobs->rig);
 }
 
+static inline bool jobs_writable(struct jobs *jobs)
+{
+    return log_open(jobs->log) == LOG_OK && !jobs->log->frozen && !jobs->log->directory->full;
+}
+
 /* ---- life cycle ------------------------------------------------------------------------------ */
 
 static inline void jobs_told(void *context, struct log *log, enum log_move_event event, uint32_t to)
@@ -145,6 +150,7 @@ static inline void jobs_free(struct jobs *jobs)
 
 static inline void jobs_stop(struct jobs *jobs)
 {
+    sim_node_heal(jobs->node);
     logs_stop(jobs->rig->logs);
     jobs_await(jobs, logs_idle(jobs->rig->logs));
     logs_close(jobs->rig->logs, 77);
@@ -160,7 +166,9 @@ static inline void jobs_stop_and_start(struct jobs *jobs)
 
 static inline void jobs_crash_and_start(struct jobs *jobs, enum sim_crash kind, uint64_t choice)
 {
-    int64_t durable = jobs->log->durable;
+    int64_t durable = jobs->task.result != LOG_OK ? 0 : jobs->log->durable;
+    jobs->task.result = LOG_OK;
+    sim_node_heal(jobs->node);
     sim_node_crash(jobs->node, kind, choice);
     jobs->rig->io = sim_node_start(jobs->node);
     jobs_start(jobs);
@@ -203,7 +211,7 @@ static inline int jobs_append_buf(struct jobs *jobs, struct buf *buf)
 /* Append as a follower does. Returns the batch's offset. */
 static inline int64_t jobs_append(struct jobs *jobs, struct entry entry)
 {
-    jobs_await(jobs, log_is_ready(jobs->log) && !jobs->log->frozen);
+    jobs_await(jobs, jobs_writable(jobs));
     entry.count = MAX(entry.count, 1);
     entry.offset = jobs->log->end + entry.gap;
     struct buf *buf = jobs_batch(jobs, &entry);
@@ -222,7 +230,7 @@ static inline void jobs_fill(struct jobs *jobs, int count)
 
 static inline void jobs_roll(struct jobs *jobs)
 {
-    jobs_await(jobs, log_is_ready(jobs->log) && !jobs->log->frozen);
+    jobs_await(jobs, jobs_writable(jobs));
     jobs_require(jobs, log_roll(jobs->log) == LOG_OK);
 }
 
@@ -243,7 +251,7 @@ static inline void jobs_commit(struct jobs *jobs)
 
 static inline void jobs_delete_records(struct jobs *jobs, int64_t offset)
 {
-    jobs_await(jobs, log_is_ready(jobs->log) && !jobs->log->frozen);
+    jobs_await(jobs, jobs_writable(jobs));
     jobs_require(jobs, log_delete_records(jobs->log, MIN(offset, jobs->log->watermark)) == LOG_OK);
 }
 
@@ -278,7 +286,7 @@ static inline void jobs_change_begin(struct jobs *jobs,
                                      void (*change)(struct log *, int64_t, struct log_task *),
                                      int64_t offset)
 {
-    jobs_await(jobs, log_is_ready(jobs->log) && !jobs->log->frozen);
+    jobs_await(jobs, jobs_writable(jobs));
     jobs->task = (struct log_task){.done = jobs_changed};
     change(jobs->log, offset, &jobs->task);
 }
@@ -287,8 +295,10 @@ static inline void jobs_change(struct jobs *jobs,
                                void (*change)(struct log *, int64_t, struct log_task *),
                                int64_t offset)
 {
-    jobs_change_begin(jobs, change, offset);
-    jobs_await(jobs, jobs->task.result != LOG_LATER);
+    do {
+        jobs_change_begin(jobs, change, offset);
+        jobs_await(jobs, jobs->task.result != LOG_LATER);
+    } while (jobs->task.result == LOG_E_FULL || jobs->task.result == LOG_E_MEMORY);
     jobs_require(jobs, jobs->task.result == LOG_OK);
 }
 

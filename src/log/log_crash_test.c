@@ -9,8 +9,10 @@
  *   - offsets follow one another without a hole;
  *   - the last durable idempotent batch is still known as a duplicate;
  *   - it can be appended to, stopped, and opened again with the same contents.
- * The environment variable CRASH_SEEDS (1) says how many seeds; CRASH_ONLY=script:nth shows one;
- * CRASH_TEST=crash_x runs one script. By default the calls are sampled: stride_rig_test.h. */
+ * After the worst outcome, or after all with CRASH_RELOADS=1, it also passes
+ * recovery/reload_check.h. The environment variable CRASH_SEEDS (1) says how many seeds;
+ * CRASH_ONLY=script:nth shows one; CRASH_TEST=crash_x runs one script. By default the calls are
+ * sampled: stride_rig_test.h. */
 #include "log/script_rig_test.h"
 #include "log/stride_rig_test.h"
 
@@ -31,6 +33,7 @@ static void judge_outcome(const struct crash_run *of,
     *model = *of->model;
     struct rig *rig = rig_on(node);
     struct crash_run run = {.rig = rig, .node = node, .model = model};
+    run.reloads = outcome->kind == SIM_CRASH_WORST || getenv("CRASH_RELOADS") != NULL;
     verdict->outcomes++;
     (void)judge(&run, verdict);
     sim_world_free(world);

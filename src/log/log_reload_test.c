@@ -505,7 +505,7 @@ static void random_append(struct jobs *jobs, uint64_t *random)
 
 static void random_step(struct jobs *jobs, uint64_t *random)
 {
-    jobs_await(jobs, log_is_ready(jobs->log) && !jobs->log->frozen);
+    jobs_await(jobs, jobs_writable(jobs));
     struct log *log = jobs->log;
     uint64_t step = draw(random, 44);
     if (getenv("RELOAD_TRACE") != NULL)
@@ -530,6 +530,10 @@ static void random_step(struct jobs *jobs, uint64_t *random)
         break;
     case 9: jobs_stop_and_start(jobs); break;
     case 10:
+        if (draw(random, 2) == 0) {
+            jobs_change_begin(jobs, log_truncate, draw_offset(random, jobs, jobs->committed));
+            jobs_turns(jobs, (int)draw(random, 12));
+        }
         jobs_crash_and_start(jobs, (enum sim_crash)draw(random, SIM_CRASH_KINDS), *random);
         jobs->epoch++;
         break;
@@ -539,6 +543,12 @@ static void random_step(struct jobs *jobs, uint64_t *random)
     case 14:
     case 15:
     case 16: jobs_acknowledge(jobs); break;
+    case 17:
+        sim_node_fault(jobs->node,
+                       &(struct sim_fault){.calls = SIM_CALL_OPEN | SIM_CALL_RENAME,
+                                           .nth = draw(random, 12),
+                                           .error = draw(random, 2) == 0 ? -ENOSPC : -ENOMEM});
+        break;
     default: random_append(jobs, random); break;
     }
     jobs_turns(jobs, (int)draw(random, 4));
