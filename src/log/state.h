@@ -242,7 +242,8 @@ struct log {
     struct log_hint *hints;        /* LOG_HINTS of them from the first one on; or NULL. */
     uint32_t gone_round;           /* gone_waits ends when the ballast moves on from this round. */
     uint32_t hint_next;
-    uint8_t key[]; /* Of node.key's size, and perhaps a byte more. */
+    uint32_t clean_waits; /* Sweeps that found it cleanable since its last compaction. */
+    uint8_t key[];        /* Of node.key's size, and perhaps a byte more. */
 };
 
 static inline uint32_t log_hint_count(const struct log *log)
@@ -439,8 +440,9 @@ struct logs {
     bool flush_timed;                /* flush_sweep was started by the checkpoint interval. */
     struct list expiring;            /* Logs whose producer ids are being expired. */
     struct log_sweep expiring_sweep; /* Over the producers of the first of them. */
-    struct log *clean_best;          /* The dirtiest log that clean_sweep has seen; or NULL. */
-    uint64_t clean_best_permil;
+    struct log *clean_best;          /* The most urgent log that clean_sweep has seen; or NULL. */
+    uint64_t clean_best_rank;
+    bool clean_was_overdue; /* The last log was chosen with max.compaction.lag.ms passed. */
 };
 
 /* ---- shared helpers, by file ------------------------------------------------------------------

@@ -59,8 +59,16 @@ static bool clean_eligible(const struct log *log)
            !log->times_loading && !log->future && !log_is_being_copied(log);
 }
 
-/* The dirtiest of the logs that are worth it; one whose timestamps are not known yet has them
- * loaded, and is looked at the next time. */
+/* The highest rank goes first: the log that has waited longest, and of those the dirtiest. An
+ * overdue log may jump the queue, but not right after another, so every log gets its turn. */
+static uint64_t clean_rank(const struct log *log, const struct clean_range *range)
+{
+    bool jumps = range->overdue && !log->logs->clean_was_overdue;
+    uint64_t permil = range->dirty_bytes * 1000 / (range->clean_bytes + range->dirty_bytes);
+    return (uint64_t)jumps << 48 | (uint64_t)log->clean_waits << 16 | permil;
+}
+
+/* A log whose timestamps are not known yet has them loaded, and is considered in the next sweep. */
 static void clean_consider(void *context, struct map_node *node)
 {
     struct logs *logs = context;
@@ -70,10 +78,11 @@ static void clean_consider(void *context, struct map_node *node)
         if (log_times_load(log) != LOG_OK) return;
     struct clean_range range = clean_look(log, io_wall_ms(logs->io));
     if (!clean_worth(log, &range)) return;
-    uint64_t permil = range.dirty_bytes * 1000 / (range.clean_bytes + range.dirty_bytes);
-    if (logs->clean_best != NULL && permil <= logs->clean_best_permil) return;
+    log->clean_waits++;
+    uint64_t rank = clean_rank(log, &range);
+    if (logs->clean_best != NULL && rank <= logs->clean_best_rank) return;
     logs->clean_best = log;
-    logs->clean_best_permil = permil;
+    logs->clean_best_rank = rank;
 }
 
 bool clean_select_step(struct logs *logs)
@@ -90,6 +99,9 @@ struct log *clean_select_result(struct logs *logs, struct clean_range *range)
     if (log != NULL) clean_consider(logs, &log->node);
     log = logs->clean_best;
     logs->clean_best = NULL;
-    if (log != NULL) *range = clean_look(log, io_wall_ms(logs->io));
+    if (log == NULL) return NULL;
+    *range = clean_look(log, io_wall_ms(logs->io));
+    log->clean_waits = 0;
+    logs->clean_was_overdue = range->overdue;
     return log;
 }
