@@ -11,8 +11,6 @@
 
 #include "log/compaction/clean_select.h"
 
-#define CLEAN_RETRY_MS INT64_C(250)
-
 /* ---- what the job is told ----------------------------------------------------------------------
  */
 
@@ -249,10 +247,12 @@ static void clean_end(struct clean *clean, int64_t result)
                    log_folder(log).text, corrupt ? "corrupt record batch" : say_errno((int)result));
     } else if (result == 0 && clean->phase == CLEAN_DONE) {
         log->checkpoint_cleaner = clean->map.offset_end;
+        log->clean_failures = 0;
         logs->cleaner_moved = true;
         logs->cleaned++;
         log_debug(log, "compacted up to offset %lld", (long long)clean->map.offset_end);
     } else if (result < 0 && result != -ECANCELED) {
+        clean_select_failed(log);
         log_error(log, result, "compact", NULL);
     }
     log->cleaning = NULL;
@@ -398,6 +398,7 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     struct log *log = clean_select_result(logs, &range);
     struct clean *clean = log == NULL ? NULL : clean_new(log, &range);
     if (clean == NULL) {
+        if (log != NULL) clean_select_failed(log);
         logs->next_clean_ms = now_ms + logs->options.cleaner_backoff_ms;
         return logs->next_clean_ms;
     }

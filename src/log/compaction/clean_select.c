@@ -1,6 +1,8 @@
 /* clean_select.c - see clean_select.h. */
 #include "log/compaction/clean_select.h"
 
+#define RETRY_DOUBLINGS_MAX 8U
+
 /* May this segment be cleaned: sealed, below the stable offset, old enough? */
 static bool clean_may(const struct log *log, uint32_t i, int64_t wall_ms)
 {
@@ -73,7 +75,7 @@ static void clean_consider(void *context, struct map_node *node)
 {
     struct logs *logs = context;
     struct log *log = container_of(node, struct log, node);
-    if (!clean_eligible(log)) return;
+    if (!clean_eligible(log) || io_now_ms(logs->io) < log->clean_retry_ms) return;
     if (log->config.min_compaction_lag_ms > 0 || log->config.max_compaction_lag_ms < INT64_MAX)
         if (log_times_load(log) != LOG_OK) return;
     struct clean_range range = clean_look(log, io_wall_ms(logs->io));
@@ -104,4 +106,11 @@ struct log *clean_select_result(struct logs *logs, struct clean_range *range)
     log->clean_waits = 0;
     logs->clean_was_overdue = range->overdue;
     return log;
+}
+
+void clean_select_failed(struct log *log)
+{
+    int64_t delay_ms = CLEAN_RETRY_MS << MIN(log->clean_failures, RETRY_DOUBLINGS_MAX);
+    log->clean_failures++;
+    log->clean_retry_ms = io_now_ms(log->logs->io) + delay_ms;
 }

@@ -3,6 +3,8 @@
 
 #include "log/state.h"
 
+#define CLEAN_RETRY_MS INT64_C(250)
+
 struct clean_range {
     int64_t dirty_from; /* First dirty offset. */
     int64_t dirty_end;  /* First uncleanable offset. */
@@ -16,3 +18,6 @@ bool clean_select_step(struct logs *logs);
 
 /* After the last step: the log to compact and its range, or NULL. */
 struct log *clean_select_result(struct logs *logs, struct clean_range *range);
+
+/* Leave the log out for CLEAN_RETRY_MS, doubled with each failure in a row up to 64 s. */
+void clean_select_failed(struct log *log);
