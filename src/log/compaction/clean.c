@@ -103,6 +103,13 @@ static void clean_copy_producer(void *context, struct map_node *node)
     };
 }
 
+/* A pass may have failed because the map left no memory for the rest, so the next one gets less. */
+static uint64_t clean_map_limit(const struct log *log)
+{
+    uint64_t bytes = log->logs->options.cleaner_map_bytes;
+    return MAX(bytes >> MIN(2 * log->clean_failures, 32U), MIN(bytes, CLEAN_BUFFER_BYTES_MIN));
+}
+
 static struct clean *clean_new(struct log *log, const struct clean_range *range)
 {
     struct logs *logs = log->logs;
@@ -117,7 +124,7 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     clean->watermark = log->watermark;
     clean->dirty_from = range->dirty_from;
     clean->dirty_end = range->dirty_end;
-    clean->map_bytes = logs->options.cleaner_map_bytes;
+    clean->map_bytes = clean_map_limit(log);
     clean->group_max = MAX(logs->files_max / 8, 2u);
     clean->map.hash_key[0] = io_random(logs->io, IO_RANDOM_HASH);
     clean->map.hash_key[1] = io_random(logs->io, IO_RANDOM_HASH);

@@ -94,8 +94,9 @@ void clean_free(struct clean *clean);
 /* Bytes of input in one slice: some milliseconds, so that other jobs get their turn. */
 #define CLEAN_SLICE_BYTES (4u * 1024u * 1024u)
 
-/* Output gathered before it is written. */
-#define CLEAN_BUFFER_BYTES (4u * 1024u * 1024u)
+/* Output gathered before it is written: the map's limit, within these bounds. */
+#define CLEAN_BUFFER_BYTES     (4u * 1024u * 1024u)
+#define CLEAN_BUFFER_BYTES_MIN (64u * 1024u)
 
 /* clean_filter.c: what stays of the batch that the scan has just read, into out.buffer. 0 or
  * -errno;

@@ -208,6 +208,7 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
         if (error < 0) return error;
         clean->begun = true;
     }
+    uint64_t buffer_bytes = MIN(MAX(clean->map_bytes, CLEAN_BUFFER_BYTES_MIN), CLEAN_BUFFER_BYTES);
     uint64_t bytes = 0;
     while (bytes < CLEAN_SLICE_BYTES) {
         enum scan_result result = clean_next(clean, io, clean->group_to);
@@ -225,7 +226,7 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
         bool kept;
         int error = clean_filter_batch(clean, &header, &kept);
         if (error == 0 && kept) error = clean_note(clean, &header);
-        if (error == 0 && clean->out.buffer.size_bytes >= CLEAN_BUFFER_BYTES)
+        if (error == 0 && clean->out.buffer.size_bytes >= buffer_bytes)
             error = clean_flush(clean, io);
         if (error < 0) return error;
     }
