@@ -281,6 +281,19 @@ struct times_load {
 /* Segments looked at in one job: each holds an open file meanwhile. */
 #define TIMES_PER_JOB 64u
 
+static int times_read_first(struct look_index *look, struct scan *scan)
+{
+    scan_seek(scan, look->file->file, 0, look->bytes);
+    enum scan_result result = scan_next(scan);
+    look->first_timestamp_ms = result == SCAN_BATCH ? scan->header.max_timestamp : -1;
+    return result == SCAN_FAILED ? (int)scan->error : 0;
+}
+
+static bool times_missing(const struct segment *segment)
+{
+    return !segment->times_known || !segment->first_known;
+}
+
 /* Job: what each segment's time index ends with, if its batches bear it out. */
 static int64_t times_run(struct io *io, void *argument)
 {
@@ -290,6 +303,7 @@ static int64_t times_run(struct io *io, void *argument)
     int error = 0;
     for (uint32_t i = 0; i < load->count && error == 0; i++) {
         error = look_index_load(&load->items[i], &scan);
+        if (error == 0) error = times_read_first(&load->items[i], &scan);
         look_index_free(&load->items[i], &load->work.memory.mem);
     }
     scan_end(&scan);
@@ -326,7 +340,8 @@ static void times_finish(struct log_work *work, int64_t result)
         if (at == UINT32_MAX || log->segments[at]->base != load->items[i].base) continue;
         struct segment *segment = log->segments[at];
         if (!segment->times_known) segment->most = load->items[i].most;
-        segment->times_known = true;
+        if (!segment->first_known) segment->first_timestamp_ms = load->items[i].first_timestamp_ms;
+        segment->times_known = segment->first_known = true;
         log->recovery.index_errors += load->items[i].rebuilt;
     }
     times_free(log, load);
@@ -338,7 +353,7 @@ int log_times_load(struct log *log)
     struct mem *mem = log->logs->mem;
     uint32_t unknown = 0;
     for (uint32_t i = 0; i < log->segment_count; i++)
-        unknown += !log->segments[i]->times_known;
+        unknown += times_missing(log->segments[i]);
     if (unknown == 0) return LOG_OK;
     if (log->times_loading) return LOG_LATER;
     if (log->times_error != 0) {
@@ -357,7 +372,7 @@ int log_times_load(struct log *log)
     }
     int result = LOG_OK;
     for (uint32_t i = 0; i < log->segment_count && result == LOG_OK; i++)
-        if (!log->segments[i]->times_known) result = times_take(load, log->segments[i]);
+        if (times_missing(log->segments[i])) result = times_take(load, log->segments[i]);
     if (result == LOG_LATER && load->count > 0) result = LOG_OK; /* The next job takes the rest. */
     if (result != LOG_OK) {
         times_free(log, load);

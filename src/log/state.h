@@ -606,7 +606,7 @@ void log_load_report(struct log *log);
 
 /* query.c */
 void log_queries_turn(struct log *log);       /* Go on with what waits. */
-MUST_USE int log_times_load(struct log *log); /* Know the largest timestamp of each segment. */
+MUST_USE int log_times_load(struct log *log); /* Know each segment's first and largest timestamp. */
 
 /* roll.c */
 MUST_USE int log_roll_to(struct log *log, int64_t base);

@@ -17,7 +17,8 @@ struct look_index {
     struct index offsets;
     struct index times;
     struct segment_times most;
-    bool rebuilt; /* They were made anew (and the files replaced). */
+    int64_t first_timestamp_ms; /* Set by log_times_load() only. */
+    bool rebuilt;               /* They were made anew (and the files replaced). */
 };
 
 /* Fill in what is asked for `segment`. */
