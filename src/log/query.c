@@ -134,12 +134,6 @@ static void query_ran(struct io_op *op)
 /* ---- which segment, and where in it -----------------------------------------------------------
  */
 
-static int64_t segment_largest(const struct segment *segment)
-{
-    if (segment->most.max_timestamp_ms >= 0) return segment->most.max_timestamp_ms;
-    return segment->modified_wall_ms;
-}
-
 static struct segment *query_segment(const struct log_query *query)
 {
     const struct log *log = query->log;
@@ -150,7 +144,7 @@ static struct segment *query_segment(const struct log_query *query)
         if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
             if (best == NULL || segment->most.max_timestamp_ms > best->most.max_timestamp_ms)
                 best = segment;
-        } else if (segment_largest(segment) >= query->timestamp_ms) {
+        } else if (segment_largest_ms(segment) >= query->timestamp_ms) {
             return segment;
         }
     }

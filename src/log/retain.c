@@ -170,10 +170,7 @@ static uint32_t retain_by_time(const struct log *log, uint32_t from, int64_t wal
     int64_t limit_ms = log->config.retention_ms;
     if (limit_ms < 0) return from;
     while (from < log->segment_count && retain_may(log, from)) {
-        const struct segment *segment = log->segments[from];
-        int64_t largest = segment->most.max_timestamp_ms >= 0 ? segment->most.max_timestamp_ms
-                                                              : segment->modified_wall_ms;
-        if (wall_ms - largest <= limit_ms) break;
+        if (wall_ms - segment_largest_ms(log->segments[from]) <= limit_ms) break;
         from++;
     }
     return from;

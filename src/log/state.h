@@ -85,6 +85,13 @@ struct segment {
     bool seal_awaits_sync;  /* `sealing` only until its last bytes are durable. */
 };
 
+/* The wall time that a segment's age counts from. Needs `times_known`. */
+static inline int64_t segment_largest_ms(const struct segment *segment)
+{
+    int64_t largest_ms = segment->most.max_timestamp_ms;
+    return largest_ms >= 0 ? largest_ms : segment->modified_wall_ms;
+}
+
 /* ---- writes ---------------------------------------------------------------------------------- */
 
 /* Bytes on their way to one segment's file, one behind the other. */

@@ -10,18 +10,22 @@ static bool clean_may(const struct log *log, uint32_t i, int64_t wall_ms)
     if (i + 1 >= log->segment_count || !segment->sealed || segment->sealing) return false;
     if (log->segments[i + 1]->base > log_last_stable(log)) return false;
     int64_t lag_ms = log->config.min_compaction_lag_ms;
-    if (lag_ms <= 0) return true;
-    int64_t largest = segment->most.max_timestamp_ms >= 0 ? segment->most.max_timestamp_ms
-                                                          : segment->modified_wall_ms;
-    return wall_ms - largest >= lag_ms;
+    return lag_ms <= 0 || wall_ms - segment_largest_ms(segment) >= lag_ms;
 }
 
-static bool clean_overdue(const struct log *log, uint32_t i, int64_t wall_ms)
+/* Is any closed dirty segment too old, whether or not it may be cleaned yet? */
+static bool clean_overdue(const struct log *log, int64_t dirty_from, int64_t wall_ms)
 {
-    const struct segment *segment = log->segments[i];
     int64_t lag_ms = log->config.max_compaction_lag_ms;
-    if (lag_ms == INT64_MAX || !segment->first_known) return false;
-    return segment->first_timestamp_ms > 0 && wall_ms - segment->first_timestamp_ms > lag_ms;
+    if (lag_ms == INT64_MAX) return false;
+    for (uint32_t i = 0; i + 1 < log->segment_count; i++) {
+        const struct segment *segment = log->segments[i];
+        if (log->segments[i + 1]->base <= dirty_from || segment->size_bytes == 0) continue;
+        int64_t first_ms = segment->first_timestamp_ms;
+        if (first_ms < 0) first_ms = segment_largest_ms(segment);
+        if (wall_ms - first_ms > lag_ms) return true;
+    }
+    return false;
 }
 
 static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
@@ -40,8 +44,8 @@ static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
         if (!clean_may(log, i, wall_ms)) break;
         range.dirty_bytes += segment->size_bytes;
         range.dirty_end = log->segments[i + 1]->base;
-        range.overdue |= clean_overdue(log, i, wall_ms);
     }
+    range.overdue = clean_overdue(log, range.dirty_from, wall_ms);
     return range;
 }
 
