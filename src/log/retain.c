@@ -183,7 +183,7 @@ int log_retain(struct log *log)
     if (log->retain_failed) return LOG_OK;
     if (log->cleaning != NULL || log->frozen) return LOG_OK; /* The next round. */
     bool ages = log->config.cleanup_delete && !log->future;  /* A copy follows what it copies. */
-    if (ages) {
+    if (ages || (log->config.cleanup_compact && !log->future)) { /* The cleaner needs them too. */
         int known = log_times_load(log);
         if (known != LOG_OK) return known;
     }
@@ -206,6 +206,11 @@ int log_retain(struct log *log)
     }
     if (count > 0 && !retain_delete(log, count, log->future)) return LOG_OK; /* The next round. */
     return result;
+}
+
+void log_retain_soon(struct log *log)
+{
+    if (list_empty(&log->retaining)) list_append(&log->logs->retaining, &log->retaining);
 }
 
 /* ---- for want of space ----------------------------------------------------------------------- */

@@ -156,7 +156,7 @@ static void park(struct log *log)
                 log->change_task != NULL || !list_empty(&log->watches) ||
                 !list_empty(&log->works) || !list_empty(&log->queries) ||
                 !list_empty(&log->writes) || !log->has_folder;
-    if (used) return;
+    if (used || log->config.cleanup_compact) return; /* The cleaner would open it again. */
     log_checkpoint_remember(log);
     log->checkpoint_recovery = log->durable;
     log_unload(log);
@@ -165,10 +165,10 @@ static void park(struct log *log)
 
 static void retain_visit(void *context, struct map_node *node)
 {
-    struct logs *logs = context;
+    (void)context;
     struct log *log = container_of(node, struct log, node);
     bool idle = (log->state == LOG_CLOSED && !log->has_folder) || log->future || !log->configured;
-    if (!idle && list_empty(&log->retaining)) list_append(&logs->retaining, &log->retaining);
+    if (!idle) log_retain_soon(log);
 }
 
 /* The logs whose retention is due, one after the other. Returns whether more can be done now. */

@@ -74,14 +74,24 @@ static uint64_t clean_rank(const struct log *log, const struct clean_range *rang
     return (uint64_t)jumps << 48 | (uint64_t)log->clean_waits << 16 | permil;
 }
 
-/* A log whose timestamps are not known yet has them loaded, and is considered in the next sweep. */
+/* Apply retention, as Kafka's cleaner does for compacted logs. That also opens a log that nobody
+ * has used and loads its timestamps; it is then considered in a later sweep. Returns whether it is
+ * ready. */
+static bool clean_retain(struct log *log)
+{
+    if (!log->configured || !log->config.cleanup_compact || !log->has_folder) return false;
+    if (log->future || log->directory->error != 0) return false;
+    int result = log->state == LOG_CLOSED ? LOG_LATER : log_retain(log);
+    if (result == LOG_LATER) log_retain_soon(log);
+    return log->state == LOG_READY && log_times_load(log) == LOG_OK;
+}
+
 static void clean_consider(void *context, struct map_node *node)
 {
     struct logs *logs = context;
     struct log *log = container_of(node, struct log, node);
-    if (!clean_eligible(log) || io_now_ms(logs->io) < log->clean_retry_ms) return;
-    if (log->config.min_compaction_lag_ms > 0 || log->config.max_compaction_lag_ms < INT64_MAX)
-        if (log_times_load(log) != LOG_OK) return;
+    if (!clean_retain(log) || !clean_eligible(log)) return;
+    if (io_now_ms(logs->io) < log->clean_retry_ms) return;
     struct clean_range range = clean_look(log, io_wall_ms(logs->io));
     if (!clean_worth(log, &range)) return;
     log->clean_waits++;
