@@ -438,6 +438,8 @@ struct logs {
     int64_t stop_retry_ms; /* While stopping: until when it is tried again; 0: not since. */
     int64_t started_ms;    /* Monotonic. */
     int64_t next_retention_ms;
+    int64_t
+        retention_wait_ms; /* Until then the first of `retaining` is waited for; 0: it is not. */
     int64_t next_checkpoint_ms;
     int64_t next_watermark_ms;
     int64_t next_clean_ms;

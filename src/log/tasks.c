@@ -17,6 +17,9 @@
 #define RETENTION_LOGS_MAX 128u
 #define EXPIRY_BUCKETS_MAX (4u * LOG_SWEEP_BUCKETS)
 
+/* How long retention waits for one log before it moves that log to the end of the queue. */
+#define RETENTION_WAIT_MS 1000
+
 int64_t log_recovery_point(const struct log *log)
 {
     if (log->state != LOG_READY && log->state != LOG_CHANGING) return log->checkpoint_recovery;
@@ -172,7 +175,7 @@ static void retain_visit(void *context, struct map_node *node)
 }
 
 /* The logs whose retention is due, one after the other. Returns whether more can be done now. */
-static bool retain_turn(struct logs *logs)
+static bool retain_turn(struct logs *logs, int64_t now_ms)
 {
     bool more = log_sweep_step(&logs->retention_sweep, &logs->map, retain_visit, logs);
     for (uint32_t count = 0; !list_empty(&logs->retaining); count++) {
@@ -182,9 +185,16 @@ static bool retain_turn(struct logs *logs)
         /* A truncation or move may be waiting for space that the other logs' retention frees. */
         int result = log->state == LOG_CHANGING ? LOG_OK : log_retain(log);
         log->background = background;
-        if (result == LOG_LATER) break; /* READY comes, and with it a turn. */
+        if (result == LOG_LATER) {
+            if (logs->retention_wait_ms == 0) logs->retention_wait_ms = now_ms + RETENTION_WAIT_MS;
+            if (now_ms < logs->retention_wait_ms) break; /* READY comes, and with it a turn. */
+        }
+        logs->retention_wait_ms = 0;
         list_remove(&log->retaining);
-        park(log);
+        if (result == LOG_LATER)
+            log_retain_soon(log);
+        else
+            park(log);
     }
     return more;
 }
@@ -298,7 +308,8 @@ int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
         logs->next_retention_ms = now_ms + logs->options.retention_interval_ms;
         logs->retention_sweep = LOG_SWEEP_START;
     }
-    if (logs->retention_sweep.active || !list_empty(&logs->retaining)) more |= retain_turn(logs);
+    if (logs->retention_sweep.active || !list_empty(&logs->retaining))
+        more |= retain_turn(logs, now_ms);
     int64_t space_ms = logs_counts_space(logs) ? logs_space_turn(logs, now_ms) : INT64_MAX;
     if (now_ms >= logs->next_expiry_ms && !logs->expiry_sweep.active) {
         logs->next_expiry_ms = now_ms + logs->options.expiry_interval_ms;
@@ -307,6 +318,7 @@ int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
     if (logs->expiry_sweep.active || !list_empty(&logs->expiring)) more |= expiry_turn(logs);
     int64_t next_ms = more ? now_ms : MIN(logs->next_checkpoint_ms, logs->next_expiry_ms);
     next_ms = MIN(next_ms, logs->next_retention_ms);
+    if (!list_empty(&logs->retaining)) next_ms = MIN(next_ms, logs->retention_wait_ms);
     if (logs->watermarks_moved) next_ms = MIN(next_ms, logs->next_watermark_ms);
     next_ms = MIN(next_ms, MIN(clean_ms, space_ms));
     if (!list_empty(&logs->recovering) && any_unrecovered(logs)) {
