@@ -59,6 +59,7 @@ struct logs_options {
     uint32_t unsynced_max_bytes; /* Per directory. 0: LOG_UNSYNCED_MAX. */
     uint64_t disk_max_bytes;     /* dohle.disk.max.bytes: of all segments together. 0: no bound. */
     int64_t retention_interval_ms;  /* log.retention.check.interval.ms. 0: 300000. */
+    int64_t initial_delay_ms;       /* log.initial.task.delay.ms: of the first check. 0: 30000. */
     int64_t expiry_interval_ms;     /* producer.id.expiration.check.interval.ms. 0: 600000. */
     int64_t checkpoint_interval_ms; /* log.flush.offset.checkpoint.interval.ms. 0: 60000. */
     uint32_t resume_bytes; /* Growth of a log's last segment that brings it what a recovery needs to

@@ -373,6 +373,7 @@ static void open_defaults(struct logs_options *options)
     uint32_t parts = options->part == NULL ? 1 : options->part->count;
     if (options->unsynced_max_bytes == 0) options->unsynced_max_bytes = LOG_UNSYNCED_MAX / parts;
     if (options->retention_interval_ms == 0) options->retention_interval_ms = 300000;
+    if (options->initial_delay_ms == 0) options->initial_delay_ms = 30000;
     if (options->expiry_interval_ms == 0) options->expiry_interval_ms = 600000;
     if (options->checkpoint_interval_ms == 0) options->checkpoint_interval_ms = 60000;
     if (options->resume_bytes == 0) options->resume_bytes = LOG_RESUME_BYTES;

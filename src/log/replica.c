@@ -250,7 +250,9 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     if (log->directory->error != 0) return log->directory->error;
     if (!uuid_is_zero(in->topic_id)) log->topic_id = in->topic_id;
     bool uncounted = !log->configured && logs_counts_space(logs) && log->has_folder;
-    if (uncounted) list_append(&logs->retaining, &log->retaining); /* That opens it. */
+    bool missed = !log->configured && log->has_folder &&
+                  io_now_ms(logs->io) - logs->started_ms >= logs->options.initial_delay_ms;
+    if (uncounted || missed) log_retain_soon(log); /* That opens it. */
     if (in->config != NULL) log_configure(log, in->config);
     log->configured = true;
     struct log *future = logs_find_future(logs, in->topic, in->partition);

@@ -251,7 +251,8 @@ void logs_tasks_start(struct logs *logs, int64_t now_ms)
     logs->started_ms = now_ms;
     logs->next_checkpoint_ms = now_ms + options->checkpoint_interval_ms;
     logs->next_watermark_ms = now_ms + options->high_watermark_interval_ms;
-    logs->next_retention_ms = now_ms + options->retention_interval_ms;
+    logs->next_retention_ms =
+        now_ms + MIN(options->retention_interval_ms, options->initial_delay_ms);
     logs->next_clean_ms = now_ms + options->cleaner_backoff_ms;
     logs->next_expiry_ms = now_ms + options->expiry_interval_ms;
 }

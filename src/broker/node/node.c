@@ -67,6 +67,7 @@ static int node_logs(struct node *node)
         .cleaner_map_bytes = node_memory_share(node, LOG_CLEANER_MAP_BYTES),
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),
+        .initial_delay_ms = MAX(broker_setting_number(node, "log.initial.task.delay.ms"), 1),
         .expiry_interval_ms =
             broker_setting_number(node, "producer.id.expiration.check.interval.ms"),
         .checkpoint_interval_ms =
