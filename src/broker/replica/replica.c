@@ -412,9 +412,10 @@ static void replica_update(struct replica *replica, const struct image_partition
         replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log)) {
         isr_note_recovered(replica); /* There is nothing to recover. */
-    } else if (replica->log != NULL && !replica->replicated &&
-               state->recovery == IMAGE_RECOVERING && log_is_ready(replica->log)) {
-        (void)!replica_open(replica); /* Recovery ended before the replica watched its log. */
+    } else if (replica->log != NULL && !replica->replicated && log_is_ready(replica->log)) {
+        /* Recovery ended before the replica watched its log. Retention and compaction need the
+         * high watermark even if no client comes. */
+        (void)!replica_open(replica);
     }
 }
 
