@@ -73,7 +73,7 @@ static void retain_finish(struct log_work *work, int64_t result)
     struct log *log = work->log;
     struct logs *logs = log->logs;
     int64_t delay_ms = retain->at_once ? 0 : log->config.file_delete_delay_ms;
-    int64_t at_ms = io_now_ms(logs->io) + delay_ms;
+    int64_t at_ms = log_after_ms(io_now_ms(logs->io), delay_ms);
     if (result == -ENOENT && log->state == LOG_GONE) result = 0;
     log->retentions--;
     if (result < 0) { /* The next start finds them, below the log start. */

@@ -459,6 +459,12 @@ struct logs {
 /* ---- shared helpers, by file ------------------------------------------------------------------
  */
 
+/* A setting's `delay_ms` (>= 0) after `at_ms`; INT64_MAX, for never, if that is out of range. */
+static inline int64_t log_after_ms(int64_t at_ms, int64_t delay_ms)
+{
+    return at_ms > INT64_MAX - delay_ms ? INT64_MAX : at_ms + delay_ms;
+}
+
 /* log.c */
 struct segment *log_active(const struct log *log);
 uint32_t log_segment_floor(const struct log *log, int64_t offset); /* Index; UINT32_MAX: none. */

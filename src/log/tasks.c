@@ -253,7 +253,7 @@ void logs_tasks_start(struct logs *logs, int64_t now_ms)
     logs->next_watermark_ms = now_ms + options->high_watermark_interval_ms;
     logs->next_retention_ms =
         now_ms + MIN(options->retention_interval_ms, options->initial_delay_ms);
-    logs->next_clean_ms = now_ms + options->cleaner_backoff_ms;
+    logs->next_clean_ms = log_after_ms(now_ms, options->cleaner_backoff_ms);
     logs->next_expiry_ms = now_ms + options->expiry_interval_ms;
 }
 
@@ -261,7 +261,8 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms)
 {
     backoff_ms = MAX(backoff_ms, 1);
     if (logs->options.cleaner_backoff_ms == backoff_ms) return;
-    int64_t soon_ms = logs->next_clean_ms - logs->options.cleaner_backoff_ms + backoff_ms;
+    int64_t soon_ms =
+        log_after_ms(logs->next_clean_ms - logs->options.cleaner_backoff_ms, backoff_ms);
     logs->next_clean_ms = MIN(logs->next_clean_ms, soon_ms);
     logs->options.cleaner_backoff_ms = backoff_ms;
 }
@@ -306,7 +307,7 @@ int64_t logs_tasks_turn(struct logs *logs, int64_t now_ms)
     if (logs->stopping) return INT64_MAX;
     bool more = tasks_checkpoints(logs, now_ms);
     if (now_ms >= logs->next_retention_ms && !logs->retention_sweep.active) {
-        logs->next_retention_ms = now_ms + logs->options.retention_interval_ms;
+        logs->next_retention_ms = log_after_ms(now_ms, logs->options.retention_interval_ms);
         logs->retention_sweep = LOG_SWEEP_START;
     }
     if (logs->retention_sweep.active || !list_empty(&logs->retaining))

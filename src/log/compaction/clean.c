@@ -189,7 +189,7 @@ static void clean_take_group(struct clean *clean)
     uint32_t count = clean->group_to - clean->group_from;
     struct segment *kept = log->segments[from];
     int64_t end = log->segments[from + count - 1]->written_end;
-    int64_t at_ms = io_now_ms(logs->io) + log->config.file_delete_delay_ms;
+    int64_t at_ms = log_after_ms(io_now_ms(logs->io), log->config.file_delete_delay_ms);
     log_hints_drop(log, NULL);
     for (uint32_t i = from; i < from + count; i++) {
         struct segment *segment = log->segments[i];
@@ -406,7 +406,7 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     struct clean *clean = log == NULL ? NULL : clean_new(log, &range);
     if (clean == NULL) {
         if (log != NULL) clean_select_failed(log);
-        logs->next_clean_ms = now_ms + logs->options.cleaner_backoff_ms;
+        logs->next_clean_ms = log_after_ms(now_ms, logs->options.cleaner_backoff_ms);
         return logs->next_clean_ms;
     }
     log->cleaning = clean;

@@ -238,8 +238,10 @@ static int filter_write(struct filter *filter, bool *kept)
     filter->horizon_ms = has_horizon ? filter->header.base_timestamp : -1;
     /* A tombstone's time starts only when the records that it deletes are gone. */
     bool mapped = batch_last_offset(&filter->header) < clean->map.offset_end;
-    bool new_horizon = !has_horizon && mapped && (filter->tombstones || filter->empty_marker);
-    if (new_horizon) filter->horizon_ms = clean->wall_ms + clean->config.delete_retention_ms;
+    int64_t horizon_ms = log_after_ms(clean->wall_ms, clean->config.delete_retention_ms);
+    bool new_horizon = !has_horizon && mapped && horizon_ms < INT64_MAX &&
+                       (filter->tombstones || filter->empty_marker);
+    if (new_horizon) filter->horizon_ms = horizon_ms;
     if (v2 && filter->dropped == 0 && !new_horizon) return filter_write_as_it_is(filter);
     return filter_rebuild(filter);
 }
