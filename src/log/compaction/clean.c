@@ -32,7 +32,6 @@ static int clean_gather_sources(struct clean *clean)
                            MAX(clean->config.index_interval_bytes, 64u) * INDEX_TIME_BYTES,
             .modified_wall_ms = segment->modified_wall_ms,
         };
-        if (segment->base < clean->dirty_from) clean->clean_modified_ms = segment->modified_wall_ms;
     }
     return 0;
 }

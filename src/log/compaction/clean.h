@@ -67,7 +67,6 @@ struct clean {
     int64_t dirty_from; /* First dirty offset. */
     int64_t dirty_end;  /* First uncleanable one: a segment's base. */
     uint64_t map_bytes;
-    int64_t clean_modified_ms; /* Of the last clean segment: magic 0 and 1 tombstones. */
 
     struct clean_map map;
     struct clean_txns txns;

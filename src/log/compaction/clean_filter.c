@@ -96,11 +96,7 @@ static bool filter_tombstone_stays(const struct filter *filter)
 {
     const struct clean *clean = filter->clean;
     if (clean->keep_deletions) return true;
-    if (filter->header.magic < 2) {
-        const struct clean_source *source = &clean->sources[clean->source];
-        return source->modified_wall_ms >
-               clean->clean_modified_ms - clean->config.delete_retention_ms;
-    }
+    if (filter->header.magic < 2) return true; /* It becomes a batch with a delete horizon. */
     if ((filter->header.attributes & BATCH_DELETE_HORIZON) == 0) return true;
     return clean->wall_ms < filter->header.base_timestamp;
 }
