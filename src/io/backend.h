@@ -35,6 +35,7 @@ struct io_backend {
                      size_t size,
                      uint64_t offset);
     int (*truncate)(struct io *io, struct io_file *file, uint64_t size);
+    void (*set_modified)(struct io_file *file, int64_t wall_ms);
     int (*reserve)(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
     int (*sync)(struct io *io, struct io_file *file);
     int (*sync_dir)(struct io *io, const char *path);

@@ -312,6 +312,11 @@ int io_disk_truncate(struct io *io, struct io_file *file, uint64_t size)
     return (int)counted(io, io->backend->truncate(io, file, size));
 }
 
+void io_disk_set_modified(struct io *io, struct io_file *file, int64_t wall_ms)
+{
+    io->backend->set_modified(file, wall_ms);
+}
+
 int io_disk_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)
 {
     return (int)counted(io, io->backend->reserve(io, file, offset, size));

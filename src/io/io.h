@@ -229,6 +229,8 @@ int64_t io_disk_write(struct io *io,
                       size_t size,
                       uint64_t offset);
 int io_disk_truncate(struct io *io, struct io_file *file, uint64_t size);
+/* Set the file's modification time. Best effort: a failure leaves the time as it was. */
+void io_disk_set_modified(struct io *io, struct io_file *file, int64_t wall_ms);
 int io_disk_reserve(struct io *io,
                     struct io_file *file,
                     uint64_t offset,

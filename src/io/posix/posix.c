@@ -514,6 +514,7 @@ const struct io_backend posix_backend = {
     .cached = posix_cached,
     .write = posix_write,
     .truncate = posix_truncate,
+    .set_modified = posix_set_modified,
     .reserve = posix_reserve,
     .sync = posix_sync,
     .sync_dir = posix_sync_dir,

@@ -158,6 +158,15 @@ int posix_truncate(struct io *io, struct io_file *file, uint64_t size)
     return TEMP_FAILURE_RETRY(ftruncate(file->fd, (off_t)size)) != 0 ? -errno : 0;
 }
 
+void posix_set_modified(struct io_file *file, int64_t wall_ms)
+{
+    const struct timespec times[] = {
+        {0,              UTIME_OMIT              },
+        {wall_ms / 1000, wall_ms % 1000 * 1000000}
+    };
+    (void)futimens(file->fd, times);
+}
+
 int posix_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)
 {
     (void)io;

@@ -149,6 +149,7 @@ int64_t posix_write(struct io *io,
                     size_t size,
                     uint64_t offset);
 int posix_truncate(struct io *io, struct io_file *file, uint64_t size);
+void posix_set_modified(struct io_file *file, int64_t wall_ms);
 int posix_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
 /* A thread with a lane's stack that takes no signals. False: there is none to be had. */
 bool posix_thread(pthread_t *thread, void *(*run)(void *), void *argument);

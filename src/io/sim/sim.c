@@ -385,6 +385,7 @@ const struct io_backend sim_backend = {
     .cached = sim_cached,
     .write = sim_write,
     .truncate = sim_truncate,
+    .set_modified = sim_set_modified,
     .reserve = sim_reserve,
     .sync = sim_sync,
     .sync_dir = sim_sync_dir,

@@ -253,6 +253,11 @@ int sim_truncate(struct io *io, struct io_file *file, uint64_t size)
     return (int)sim_visit_end(&visit, visit.error);
 }
 
+void sim_set_modified(struct io_file *file, int64_t wall_ms)
+{
+    file->inode->modified_wall_ms = wall_ms;
+}
+
 int sim_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_RESERVE, file->path);

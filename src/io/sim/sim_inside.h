@@ -308,6 +308,7 @@ int64_t sim_write(struct io *io,
                   size_t size,
                   uint64_t offset);
 int sim_truncate(struct io *io, struct io_file *file, uint64_t size);
+void sim_set_modified(struct io_file *file, int64_t wall_ms);
 int sim_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
 int sim_sync(struct io *io, struct io_file *file);
 int sim_sync_up_to(struct io *io, struct io_file *file, uint64_t sequence);

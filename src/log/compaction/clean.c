@@ -223,6 +223,7 @@ static void clean_take_group(struct clean *clean)
         (uint32_t)out->bytes;
     kept->written_end = kept->commit_end = kept->durable_end = end;
     kept->most = out->most;
+    kept->modified_wall_ms = clean->sources[clean->group_to - 1].modified_wall_ms;
     kept->first_timestamp_ms = out->first_timestamp_ms;
     kept->times_known = kept->first_known = true;
     kept->sealed = true;

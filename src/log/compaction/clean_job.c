@@ -273,6 +273,7 @@ static int clean_finish_output(struct clean *clean, struct io *io)
     int64_t base = clean_group_base(clean);
     segment_index_last_time(
         &(struct segment_indexes){base, &out->offsets, &out->times, &out->most});
+    io_disk_set_modified(io, out->file, clean->sources[clean->group_to - 1].modified_wall_ms);
     int error = io_disk_sync(io, out->file);
     if (error == 0)
         error = index_store(io, clean_with(clean, base, 1, ".cleaned").text, &out->offsets);
