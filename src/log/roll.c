@@ -143,7 +143,8 @@ bool log_roll_into(struct log *log, struct segment *segment)
     segment->modified_wall_ms = segment->created_wall_ms;
     segment->jitter_ms = segment_jitter(log);
     segment_finish_times(old);
-    old->modified_wall_ms = segment->created_wall_ms;
+    /* Without timestamps, retention counts from the last append. */
+    if (old->most.max_timestamp_ms >= 0) old->modified_wall_ms = segment->created_wall_ms;
     old->sealing = true;
     log_work_add(log, &seal->work);
     log_debug(log, "rolled a new segment at offset %lld", (long long)base);
