@@ -367,6 +367,10 @@ static void load_ready(struct load *load)
     log->watermark = MIN(MAX(log->checkpoint_watermark, log->start), log->end);
     producers_watermark(&log->producers, log->watermark);
     log_active(log)->jitter_ms = segment_jitter(log);
+    if (log->checkpoint_cleaner > log_active(log)->base) { /* The log has lost its tail. */
+        log->checkpoint_cleaner = log_active(log)->base;
+        log->logs->cleaner_moved = true;
+    }
     log->touched |= log->recover || log->recovery.index_errors > 0;
     log->retain_failed = false;
     if (log->recovery.durable_lost > 0 || load->missing_count > 0)
