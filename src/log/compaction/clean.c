@@ -303,8 +303,9 @@ static void clean_go_on(struct clean *clean)
         clean_end(clean, 0);
         return;
     }
-    bool stop = clean->abort || log_is_being_copied(log) || log->state != LOG_READY ||
-                log->change_task != NULL || log->logs->stopping || log->directory->error != 0;
+    bool stop = !log->config.cleanup_compact || clean->abort || log_is_being_copied(log) ||
+                log->state != LOG_READY || log->change_task != NULL || log->logs->stopping ||
+                log->directory->error != 0;
     if (stop && !(clean->phase == CLEAN_SWAP && clean->counts)) {
         if (clean->group_from < clean->source_count && clean->phase != CLEAN_MAP)
             clean_give_up(clean, -ECANCELED);
