@@ -74,6 +74,7 @@ struct clean {
     struct compress_work compress;
     struct io_file *file; /* Of the source that is being read. */
     uint32_t source;      /* Its index; during COPY: in the group. */
+    int64_t next_offset;  /* The least that the source's next batch may have. */
     uint32_t group_from;  /* Sources [from, to) become one segment. */
     uint32_t group_to;
     struct clean_output out;

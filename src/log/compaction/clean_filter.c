@@ -112,27 +112,35 @@ static bool filter_record_stays(const struct filter *filter, const struct record
     return !record->value.null || filter_tombstone_stays(filter);
 }
 
-/* Call `each` for every record of the batch, of any magic. */
-static enum record_fault filter_records(struct filter *filter,
-                                        void (*each)(struct filter *filter,
-                                                     const struct record *record,
-                                                     void *context),
-                                        void *context)
+/* Call `each` for every record of the batch, of any magic. 0, -ENOMEM, or -EBADMSG, also if the
+ * offsets do not rise within the batch's range. */
+static int filter_records(struct filter *filter,
+                          void (*each)(struct filter *filter,
+                                       const struct record *record,
+                                       void *context),
+                          void *context)
 {
     struct record record;
     struct compress_work *work = &filter->clean->compress;
-    if (filter->header.magic == 2) {
-        struct record_iter iter;
+    bool v2 = filter->header.magic == 2;
+    int64_t next =
+        v2 ? filter->header.base_offset : filter->clean->sources[filter->clean->source].base;
+    bool ordered = true;
+    struct record_iter iter;
+    struct legacy_iter legacy;
+    if (v2)
         record_iter_begin(&iter, work, &filter->header, filter->batch);
-        while (record_next(&iter, &record))
-            each(filter, &record, context);
-        return record_iter_end(&iter);
-    }
-    struct legacy_iter iter;
-    legacy_iter_begin(&iter, work, filter->batch);
-    while (legacy_next(&iter, &record))
+    else
+        legacy_iter_begin(&legacy, work, filter->batch);
+    while (v2 ? record_next(&iter, &record) : legacy_next(&legacy, &record)) {
+        ordered =
+            ordered && record.offset >= next && record.offset <= batch_last_offset(&filter->header);
+        if (!ordered) continue;
+        next = record.offset + 1;
         each(filter, &record, context);
-    return legacy_iter_end(&iter);
+    }
+    int error = filter_error(v2 ? record_iter_end(&iter) : legacy_iter_end(&legacy));
+    return error == 0 && !ordered ? -EBADMSG : error;
 }
 
 static void filter_count(struct filter *filter, const struct record *record, void *context)
@@ -196,13 +204,12 @@ static int filter_rebuild(struct filter *filter)
     struct batch_build build;
     struct view written;
     batch_build_begin(&build, &clean->compress, &clean->out.buffer, &options);
-    enum record_fault fault = filter_records(filter, filter_copy, &build);
-    if (fault != RECORD_OK) {
+    int error = filter_records(filter, filter_copy, &build);
+    if (error < 0) {
         batch_build_abort(&build);
-        return filter_error(fault);
+        return error;
     }
-    fault = batch_build_finish(&build, v2 ? header->last_offset_delta : -1, &written);
-    return filter_error(fault);
+    return filter_error(batch_build_finish(&build, v2 ? header->last_offset_delta : -1, &written));
 }
 
 /* Only the header: offsets, sequences, epochs and the greatest timestamp stay. */
@@ -256,7 +263,7 @@ int clean_filter_batch(struct clean *clean, struct batch_header *header, bool *k
     filter.keep_empty = (producer && filter_is_last_of_producer(&filter)) ||
                         batch_last_offset(&filter.header) + 1 == clean->watermark;
     if (filter.header.magic < 2 || filter.header.record_count > 0) {
-        if (!filter.discard) error = filter_error(filter_records(&filter, filter_count, NULL));
+        if (!filter.discard) error = filter_records(&filter, filter_count, NULL);
     }
     uint32_t at = clean->out.buffer.size_bytes;
     if (error == 0) error = filter_write(&filter, kept);
@@ -293,7 +300,7 @@ int clean_filter_map(struct clean *clean)
     int error = filter_transaction(&filter);
     if (error < 0 || batch_last_offset(header) < clean->dirty_from) return error;
     if (!filter.control && !filter.discard && (header->magic < 2 || header->record_count > 0))
-        error = filter_error(filter_records(&filter, filter_map, &mapping));
+        error = filter_records(&filter, filter_map, &mapping);
     if (error < 0) return error;
     if (mapping.full) return LOG_E_FULL;
     clean->map.offset_end = batch_last_offset(header) + 1;

@@ -39,7 +39,25 @@ static int clean_open_source(struct clean *clean, struct io *io)
     int error = io_disk_open(io, path.text, IO_OPEN_READ, &clean->file);
     if (error < 0) return error;
     scan_seek(&clean->scan, clean->file, 0, source->bytes);
+    clean->next_offset = source->base;
     return 0;
+}
+
+static int64_t clean_source_end(const struct clean *clean, uint32_t i)
+{
+    return i + 1 < clean->source_count ? clean->sources[i + 1].base : clean->dirty_end;
+}
+
+/* No CRC covers a batch's base offset, and a wrong one would make older records win. */
+static bool clean_in_order(struct clean *clean)
+{
+    const struct batch_header *header = &clean->scan.header;
+    int64_t end = clean_source_end(clean, clean->source);
+    if (header->base_offset < clean->next_offset || header->base_offset >= end) return false;
+    int64_t last = batch_last_offset(header);
+    clean->next_offset = last + 1;
+    return last >= header->base_offset && last < end &&
+           last - clean->sources[clean->source].base <= INT32_MAX;
 }
 
 /* The next batch of the sources [.., to). SCAN_END: all are read. */
@@ -52,6 +70,7 @@ static enum scan_result clean_next(struct clean *clean, struct io *io, uint32_t 
             if (clean->scan.error < 0) return SCAN_FAILED;
         }
         enum scan_result result = scan_next(&clean->scan);
+        if (result == SCAN_BATCH && !clean_in_order(clean)) return SCAN_BAD;
         if (result != SCAN_END) return result;
         clean_close_source(clean, io);
         clean->source++;
@@ -141,7 +160,7 @@ static void clean_group(struct clean *clean)
     uint32_t to = clean->group_from;
     while (to < clean->mapped_to && to - clean->group_from < clean->group_max) {
         const struct clean_source *source = &clean->sources[to];
-        int64_t end = to + 1 < clean->source_count ? clean->sources[to + 1].base : clean->dirty_end;
+        int64_t end = clean_source_end(clean, to);
         bytes += source->bytes;
         index_bytes += source->index_bytes;
         bool fits = bytes <= config->segment_bytes && index_bytes <= config->segment_index_bytes &&
