@@ -164,7 +164,7 @@ static void clean_group(struct clean *clean)
         bytes += source->bytes;
         index_bytes += source->index_bytes;
         bool fits = bytes <= config->segment_bytes && index_bytes <= config->segment_index_bytes &&
-                    end - 1 - clean_group_base(clean) <= INT32_MAX;
+                    (source->bytes == 0 || end - 1 - clean_group_base(clean) <= INT32_MAX);
         if (to > clean->group_from && !fits) break;
         to++;
     }
