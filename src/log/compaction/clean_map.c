@@ -123,8 +123,9 @@ void clean_txns_begin(struct clean_txns *txns,
 
 void clean_txns_end(struct clean_txns *txns)
 {
-    struct map_node *node;
-    while ((node = map_next(&txns->map, NULL)) != NULL) {
+    struct map_node *next;
+    for (struct map_node *node = map_next(&txns->map, NULL); node != NULL; node = next) {
+        next = map_next(&txns->map, node);
         map_remove(&txns->map, node);
         mem_put(txns->mem, container_of(node, struct clean_producer, node),
                 sizeof(struct clean_producer));
