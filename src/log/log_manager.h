@@ -100,6 +100,10 @@ int64_t logs_turn(struct logs *logs);
 /* From now on the cleaner looks for work after so long a pause (log.cleaner.backoff.ms). */
 void logs_clean_every(struct logs *logs, int64_t backoff_ms);
 
+/* From now on a compaction's offset map takes at most `map_bytes`, and compaction reads and writes
+ * at most `bytes_per_second` on average (0: no limit). */
+void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_second);
+
 /* Nothing is in flight and nothing waits to be written or synced. */
 bool logs_idle(const struct logs *logs);
 

@@ -453,7 +453,10 @@ struct logs {
     struct log_sweep expiring_sweep; /* Over the producers of the first of them. */
     struct log *clean_best;          /* The most urgent log that clean_sweep has seen; or NULL. */
     uint64_t clean_best_rank;
-    bool clean_was_overdue; /* The last log was chosen with max.compaction.lag.ms passed. */
+    uint64_t clean_rate;        /* Bytes per second; 0: no limit. */
+    uint64_t clean_slice_bytes; /* Read and written by the last slice of a compaction, */
+    int64_t clean_slice_ms;     /* which began at this monotonic time. */
+    bool clean_was_overdue;     /* The last log was chosen with max.compaction.lag.ms passed. */
 };
 
 /* ---- shared helpers, by file ------------------------------------------------------------------

@@ -166,6 +166,19 @@ static void apply_hosts(struct node *node, struct shard_limits *limits)
 }
 
 /* Directories that get no new replicas (KIP-1066); the controller hears it by heartbeat. */
+static void apply_cleaner(struct node *node)
+{
+    int64_t map_bytes = broker_setting_number(node, "log.cleaner.dedupe.buffer.size");
+    int64_t memory_bytes = broker_setting_number(node, "dohle.memory.max");
+    if (memory_bytes > 0) map_bytes = MIN(map_bytes, memory_bytes / 8 / node->count);
+    double rate = 0;
+    struct view text = broker_setting(node, VIEW("log.cleaner.io.max.bytes.per.second"));
+    bool limited = config_parse_double(text, &rate) && rate > 0 && rate < (double)INT64_MAX;
+    logs_clean_limit(node->logs, (uint32_t)MIN(MAX(map_bytes, 0), INT32_MAX),
+                     limited ? MAX((uint64_t)rate / node->count, 1U) : 0);
+    logs_clean_every(node->logs, broker_setting_number(node, "log.cleaner.backoff.ms"));
+}
+
 static void apply_cordons(struct node *node)
 {
     struct view names = broker_setting(node, VIEW("cordoned.log.dirs"));
@@ -208,7 +221,7 @@ void dynamic_apply(struct node *node)
     shard_limit(node->shard, &limits);
     dynamic_apply_listeners(node);
     private_of(node)->listeners_due = true;
-    logs_clean_every(node->logs, broker_setting_number(node, "log.cleaner.backoff.ms"));
+    apply_cleaner(node);
     apply_cordons(node);
 }
 

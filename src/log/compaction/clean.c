@@ -286,6 +286,34 @@ static void clean_give_up(struct clean *clean, int64_t why)
     log_directory_job(clean->log->directory, &clean->op, clean_undo_run, clean);
 }
 
+static bool clean_must_stop(const struct log *log)
+{
+    return !log->config.cleanup_compact || log_is_being_copied(log) || log->state != LOG_READY ||
+           log->change_task != NULL || log->logs->stopping || log->directory->error != 0;
+}
+
+/* Monotonic: when the rate limit allows the next slice. */
+static int64_t clean_allowed_ms(const struct logs *logs)
+{
+    if (logs->clean_rate == 0) return 0;
+    return logs->clean_slice_ms + (int64_t)(logs->clean_slice_bytes * 1000 / logs->clean_rate);
+}
+
+/* Start a slice that reads or copies, if the rate limit allows it. */
+static void clean_submit_throttled(struct clean *clean)
+{
+    struct logs *logs = clean->log->logs;
+    int64_t now_ms = io_now_ms(logs->io);
+    clean->throttled = now_ms < clean_allowed_ms(logs);
+    if (clean->throttled) return;
+    logs->clean_slice_ms = now_ms;
+    clean->slice_bytes = 0;
+    clean->slice_bytes_max = CLEAN_SLICE_BYTES;
+    if (logs->clean_rate > 0) /* A tenth of a second's worth. */
+        clean->slice_bytes_max = MIN(logs->clean_rate / 10 + 1, CLEAN_SLICE_BYTES);
+    clean_submit(clean, clean_run);
+}
+
 /* What comes after a slice that went well. */
 static void clean_go_on(struct clean *clean)
 {
@@ -303,9 +331,7 @@ static void clean_go_on(struct clean *clean)
         clean_end(clean, 0);
         return;
     }
-    bool stop = !log->config.cleanup_compact || clean->abort || log_is_being_copied(log) ||
-                log->state != LOG_READY || log->change_task != NULL || log->logs->stopping ||
-                log->directory->error != 0;
+    bool stop = clean_must_stop(log);
     if (stop && !(clean->phase == CLEAN_SWAP && clean->counts)) {
         if (clean->group_from < clean->source_count && clean->phase != CLEAN_MAP)
             clean_give_up(clean, -ECANCELED);
@@ -313,20 +339,22 @@ static void clean_go_on(struct clean *clean)
             clean_end(clean, -ECANCELED);
         return;
     }
-    if (clean->phase == CLEAN_SWAP) {
-        int result = clean_hold_sources(clean);
-        if (result != LOG_OK) {
-            clean_give_up(clean, result == LOG_E_MEMORY ? -ENOMEM : result);
-            return;
-        }
+    if (clean->phase != CLEAN_SWAP) {
+        clean_submit_throttled(clean);
+        return;
     }
-    clean_submit(clean, clean_run);
+    int result = clean_hold_sources(clean);
+    if (result == LOG_OK)
+        clean_submit(clean, clean_run);
+    else
+        clean_give_up(clean, result == LOG_E_MEMORY ? -ENOMEM : result);
 }
 
 static void clean_ran(struct io_op *op)
 {
     struct clean *clean = container_of(op, struct clean, op);
     clean->log->logs->in_flight--;
+    clean->log->logs->clean_slice_bytes = clean->slice_bytes;
     if (op->result >= 0) {
         clean_go_on(clean);
         return;
@@ -387,10 +415,23 @@ static void clean_prepare(struct clean *clean)
     }
 }
 
+void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_second)
+{
+    logs->options.cleaner_map_bytes = map_bytes;
+    logs->clean_rate = bytes_per_second;
+}
+
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
 {
     if (logs->cleaning != NULL && logs->cleaning->active_sweep.active) {
         clean_prepare(logs->cleaning);
+        return now_ms;
+    }
+    if (logs->cleaning != NULL && logs->cleaning->throttled) {
+        int64_t allowed_ms = clean_allowed_ms(logs);
+        if (now_ms < allowed_ms && !clean_must_stop(logs->cleaning->log)) return allowed_ms;
+        logs->cleaning->throttled = false;
+        clean_go_on(logs->cleaning);
         return now_ms;
     }
     if (logs->clean_again != NULL) {

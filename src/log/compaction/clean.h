@@ -49,7 +49,9 @@ struct clean {
     struct log *log;
     struct memory_share memory;
     enum clean_phase phase;
-    bool abort; /* The log is to change or go: stop at the next slice. */
+    bool throttled; /* Its next slice waits for the rate limit. */
+    uint64_t slice_bytes_max;
+    uint64_t slice_bytes; /* Read and written by this slice. */
 
     struct clean_source *sources;
     uint32_t source_count;
@@ -91,7 +93,7 @@ struct clean {
 /* clean.c */
 void clean_free(struct clean *clean);
 
-/* Bytes of input in one slice: some milliseconds, so that other jobs get their turn. */
+/* Bytes read and written in one slice: some milliseconds, so that other jobs get their turn. */
 #define CLEAN_SLICE_BYTES (4u * 1024u * 1024u)
 
 /* Output gathered before it is written: the map's limit, within these bounds. */

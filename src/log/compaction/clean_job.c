@@ -127,8 +127,7 @@ static int clean_slice_map(struct clean *clean, struct io *io)
         if (error < 0) return error;
         clean->begun = true;
     }
-    uint64_t bytes = 0;
-    while (bytes < CLEAN_SLICE_BYTES) {
+    while (clean->slice_bytes < clean->slice_bytes_max) {
         enum scan_result result = clean_next(clean, io, clean->source_count);
         if (result == SCAN_END) {
             /* All is in: what follows the last batch in a source is no gap in the map. */
@@ -138,7 +137,7 @@ static int clean_slice_map(struct clean *clean, struct io *io)
         }
         if (result == SCAN_FAILED) return (int)clean->scan.error;
         if (result != SCAN_BATCH) return -EBADMSG;
-        bytes += batch_size(&clean->scan.header);
+        clean->slice_bytes += batch_size(&clean->scan.header);
         int mapped = clean_filter_map(clean);
         if (mapped < 0) return mapped;
         if (mapped != LOG_E_FULL) continue;
@@ -216,6 +215,7 @@ static int clean_note(struct clean *clean, const struct batch_header *header)
     segment_index_batch(&indexes, header, (uint32_t)out->bytes, due);
     out->since_index_bytes = due ? batch_size(header) : out->since_index_bytes + batch_size(header);
     out->bytes += batch_size(header);
+    clean->slice_bytes += batch_size(header);
     out->last_offset = batch_last_offset(header);
     return out->bytes > INT32_MAX ? -EFBIG : 0;
 }
@@ -228,8 +228,7 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
         clean->begun = true;
     }
     uint64_t buffer_bytes = MIN(MAX(clean->map_bytes, CLEAN_BUFFER_BYTES_MIN), CLEAN_BUFFER_BYTES);
-    uint64_t bytes = 0;
-    while (bytes < CLEAN_SLICE_BYTES) {
+    while (clean->slice_bytes < clean->slice_bytes_max) {
         enum scan_result result = clean_next(clean, io, clean->group_to);
         if (result == SCAN_FAILED) return (int)clean->scan.error;
         if (result == SCAN_END) {
@@ -240,7 +239,7 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
             return 0;
         }
         if (result != SCAN_BATCH) return -EBADMSG;
-        bytes += batch_size(&clean->scan.header);
+        clean->slice_bytes += batch_size(&clean->scan.header);
         struct batch_header header;
         bool kept;
         int error = clean_filter_batch(clean, &header, &kept);
