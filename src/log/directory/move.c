@@ -327,6 +327,16 @@ static void move_follow(struct log_move *move)
     (void)result;
 }
 
+/* Roll the copy where the log has rolled: retention and compaction work on whole, closed segments.
+ */
+static int move_roll(struct log_move *move)
+{
+    const struct log *log = move->log;
+    uint32_t at = log_segment_floor(log, (int64_t)load_be64(move->buf->data));
+    bool rolled = at != UINT32_MAX && log->segments[at]->base >= move->future->end;
+    return rolled ? log_roll(move->future) : LOG_OK;
+}
+
 static void move_append(struct log_move *move)
 {
     struct log *future = move->future;
@@ -342,7 +352,8 @@ static void move_append(struct log_move *move)
     future->config = move->log->config;
     /* A batch was taken when segment.bytes was larger. */
     future->config.segment_bytes = MAX(future->config.segment_bytes, in.size_bytes);
-    int result = log_append(future, &in, &out);
+    int result = move_roll(move);
+    if (result == LOG_OK) result = log_append(future, &in, &out);
     if (result != LOG_OK) {
         move_refused(move, result);
         return;
