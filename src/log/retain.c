@@ -208,6 +208,11 @@ int log_retain(struct log *log)
     return result;
 }
 
+void log_retain_prepare(struct log *log)
+{
+    if (log->state == LOG_READY && log->has_folder && !log->frozen) log_seal_remaining(log);
+}
+
 void log_retain_soon(struct log *log)
 {
     if (list_empty(&log->retaining)) list_append(&log->logs->retaining, &log->retaining);

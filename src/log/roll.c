@@ -85,7 +85,7 @@ static void seal_finish(struct log_work *work, int64_t result)
         segment_snapshot_free(logs->mem, segment);
         log_names_dirty(log);
         log_seal_if_synced(segment);
-    } else if (!seal->skip) { /* It stays unsealed; the next checkpoint tries again. */
+    } else if (!seal->skip) { /* It stays unsealed; the next checkpoint or sweep tries again. */
         log_error(log, result, "write the indexes of", segment_path(segment).text);
     }
     mem_put(logs->mem, seal, sizeof(*seal));

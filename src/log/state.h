@@ -662,6 +662,9 @@ void log_change_done(struct log *log, int result); /* Ends the log's change task
 
 /* retain.c: LOG_OK: done for now; LOG_LATER: ask again after LOG_EVENT_READY. */
 MUST_USE int log_retain(struct log *log);
+/* Once per sweep: retry the sealing of segments where it failed. Only sealed ones are cleaned up.
+ */
+void log_retain_prepare(struct log *log);
 void log_retain_soon(struct log *log); /* Queue it for log_retain(), which opens it if need be. */
 /* May the log's first segment be deleted for want of space? / Delete it; false: no memory. */
 bool log_first_may_go(const struct log *log);

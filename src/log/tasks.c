@@ -171,7 +171,9 @@ static void retain_visit(void *context, struct map_node *node)
     (void)context;
     struct log *log = container_of(node, struct log, node);
     bool idle = (log->state == LOG_CLOSED && !log->has_folder) || log->future || !log->configured;
-    if (!idle) log_retain_soon(log);
+    if (idle) return;
+    log_retain_prepare(log);
+    log_retain_soon(log);
 }
 
 /* The logs whose retention is due, one after the other. Returns whether more can be done now. */

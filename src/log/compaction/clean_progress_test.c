@@ -283,6 +283,29 @@ static void a_waiting_log_does_not_block_retention(void **state)
     bench_close(&bench);
 }
 
+/* The disk is full when the segment's indexes are written. */
+static void a_failed_seal_is_retried(void **state)
+{
+    for (int compact = 0; compact < 2; compact++) {
+        struct bench bench;
+        bench_open(&bench, compact ? NEVER_MS : 1000);
+        bench.rig->config.cleanup_compact = compact;
+        bench.rig->config.cleanup_delete = !compact;
+        bench.rig->config.retention_bytes = 0;
+        bench_configure(&bench);
+        sim_node_fault(bench.node,
+                       &(struct sim_fault){.kind = SIM_FAULT_ERROR,
+                                           .error = -ENOSPC,
+                                           .under = "/tmp/d/t-0/00000000000000000000.index"});
+        bench_dirty(&bench, bench.log);
+        bench_run(&bench, 500);
+        assert_false(bench.log->segments[0]->sealed);
+        bench_run(&bench, 10000);
+        assert_int_equal(bench_records(&bench, bench.log), compact);
+        bench_close(&bench);
+    }
+}
+
 /* ---- transactions ---- */
 
 static int64_t first_offset_from(struct bench *bench, int64_t offset)
@@ -437,6 +460,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_throttled_pass_gives_way),
         cmocka_unit_test(retention_runs_between_passes),
         cmocka_unit_test(a_waiting_log_does_not_block_retention),
+        cmocka_unit_test(a_failed_seal_is_retried),
         cmocka_unit_test(an_open_transaction_bounds_compaction),
         cmocka_unit_test(the_high_watermark_bounds_compaction),
         cmocka_unit_test(aborted_transactions_go_in_steps),

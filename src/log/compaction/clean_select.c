@@ -81,6 +81,7 @@ static bool clean_retain(struct log *log)
 {
     if (!log->configured || !log->config.cleanup_compact || !log->has_folder) return false;
     if (log->future || log->directory->error != 0) return false;
+    log_retain_prepare(log);
     int result = log->state == LOG_CLOSED ? LOG_LATER : log_retain(log);
     if (result == LOG_LATER) log_retain_soon(log);
     return log->state == LOG_READY && log_times_load(log) == LOG_OK;
