@@ -379,6 +379,27 @@ static void the_high_watermark_bounds_compaction(void **state)
     bench_close(&bench);
 }
 
+/* The marker may still be truncated, which makes the transaction open again. */
+static void an_uncommitted_marker_bounds_compaction(void **state)
+{
+    for (enum event event = NOTHING; event <= MOVE; event++) {
+        struct bench bench;
+        bench_open(&bench, NEVER_MS);
+        bench_key(&bench, bench.log, 1);
+        put_in_transaction(&bench, 1, 0);
+        bench_roll(&bench, bench.log);
+        rig_marker(bench.rig, bench.log, 4, 0, true);
+        bench_run(&bench, 10000);
+        bench_event(&bench, event);
+        bench_run(&bench, SETTLE_MS);
+        assert_int_equal(bench_records(&bench, bench.log), 2);
+        log_set_high_watermark(bench.log, 3);
+        bench_run(&bench, SETTLE_MS);
+        assert_int_equal(bench_records(&bench, bench.log), 1);
+        bench_close(&bench);
+    }
+}
+
 /* Three passes with the event before each: an aborted transaction loses its records, then its
  * index entry, then its marker. The committed one after it stays whole. */
 static void aborted_transactions_go_in_steps(void **state)
@@ -463,6 +484,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_failed_seal_is_retried),
         cmocka_unit_test(an_open_transaction_bounds_compaction),
         cmocka_unit_test(the_high_watermark_bounds_compaction),
+        cmocka_unit_test(an_uncommitted_marker_bounds_compaction),
         cmocka_unit_test(aborted_transactions_go_in_steps),
         cmocka_unit_test(offsets_beyond_31_bits),
     };
