@@ -250,11 +250,11 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     if (log->directory->error != 0) return log->directory->error;
     if (!uuid_is_zero(in->topic_id)) log->topic_id = in->topic_id;
     bool uncounted = !log->configured && logs_counts_space(logs) && log->has_folder;
-    bool missed = !log->configured && log->has_folder &&
-                  io_now_ms(logs->io) - logs->started_ms >= logs->options.initial_delay_ms;
-    if (uncounted || missed) log_retain_soon(log); /* That opens it. */
+    if (uncounted) log_retain_soon(log); /* That opens it. */
+    bool was_configured = log->configured;
     if (in->config != NULL) log_configure(log, in->config);
     log->configured = true;
+    if (!was_configured) log_retain_if_missed(log);
     struct log *future = logs_find_future(logs, in->topic, in->partition);
     if (future != NULL && !future->move_target && log->move == NULL) log_move_resume(log, future);
     *out = log;

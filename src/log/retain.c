@@ -218,6 +218,14 @@ void log_retain_soon(struct log *log)
     if (list_empty(&log->retaining)) list_append(&log->logs->retaining, &log->retaining);
 }
 
+void log_retain_if_missed(struct log *log)
+{
+    const struct logs *logs = log->logs;
+    int64_t first_ms = MIN(logs->options.initial_delay_ms, logs->options.retention_interval_ms);
+    if (!log->configured || !log->has_folder || log->recover || log->future) return;
+    if (io_now_ms(logs->io) - logs->started_ms >= first_ms) log_retain_soon(log);
+}
+
 /* ---- for want of space ----------------------------------------------------------------------- */
 
 bool log_first_may_go(const struct log *log)

@@ -667,6 +667,8 @@ MUST_USE int log_retain(struct log *log);
 /* Once per sweep: retry the sealing of segments where it failed. Only sealed ones are cleaned up.
  */
 void log_retain_prepare(struct log *log);
+/* Retention checks skip a log until it is configured and recovered. Make up for the last one. */
+void log_retain_if_missed(struct log *log);
 void log_retain_soon(struct log *log); /* Queue it for log_retain(), which opens it if need be. */
 /* May the log's first segment be deleted for want of space? / Delete it; false: no memory. */
 bool log_first_may_go(const struct log *log);

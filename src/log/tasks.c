@@ -171,7 +171,7 @@ static void retain_visit(void *context, struct map_node *node)
     (void)context;
     struct log *log = container_of(node, struct log, node);
     bool idle = (log->state == LOG_CLOSED && !log->has_folder) || log->future || !log->configured;
-    if (idle) return;
+    if (idle || log->recover) return; /* Recovery opens logs in groups, which is much faster. */
     log_retain_prepare(log);
     log_retain_soon(log);
 }

@@ -80,9 +80,9 @@ static uint64_t clean_rank(const struct log *log, const struct clean_range *rang
 static bool clean_retain(struct log *log)
 {
     if (!log->configured || !log->config.cleanup_compact || !log->has_folder) return false;
-    if (log->future || log->directory->error != 0) return false;
+    if (log->future || log->recover || log->directory->error != 0) return false;
     log_retain_prepare(log);
-    int result = log->state == LOG_CLOSED ? LOG_LATER : log_retain(log);
+    int result = log->state == LOG_READY ? log_retain(log) : LOG_LATER;
     if (result == LOG_LATER) log_retain_soon(log);
     return log->state == LOG_READY && log_times_load(log) == LOG_OK;
 }

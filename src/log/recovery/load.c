@@ -386,7 +386,10 @@ static void load_ready(struct load *load)
     log->retain_failed = false;
     if (log->recovery.durable_lost > 0 || load->missing_count > 0)
         log->lost_end = log->end + log->recovery.durable_lost;
-    if (log->recover) log_recover_over(log);
+    if (log->recover) {
+        log_recover_over(log);
+        log_retain_if_missed(log);
+    }
     log->state = LOG_READY;
 }
 
