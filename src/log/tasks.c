@@ -184,8 +184,7 @@ static bool retain_turn(struct logs *logs, int64_t now_ms)
         if (count == RETENTION_LOGS_MAX) return true;
         struct log *log = container_of(logs->retaining.next, struct log, retaining);
         bool background = log->state == LOG_CLOSED || log->background;
-        /* A truncation or move may be waiting for space that the other logs' retention frees. */
-        int result = log->state == LOG_CHANGING ? LOG_OK : log_retain(log);
+        int result = log_retain(log);
         log->background = background;
         if (result == LOG_LATER) {
             if (logs->retention_wait_ms == 0) logs->retention_wait_ms = now_ms + RETENTION_WAIT_MS;
