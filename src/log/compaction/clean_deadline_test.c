@@ -353,6 +353,25 @@ static void records_after_a_truncation_are_dirty(void **state)
     bench_close(&bench);
 }
 
+/* The log has lost its tail, or the node crashed before the checkpoint followed a truncation. */
+static void a_checkpoint_above_the_log_is_lowered(void **state)
+{
+    struct bench bench;
+    bench_open(&bench, NEVER_MS);
+    struct rig *rig = bench.rig;
+    bench_key(&bench, bench.log, 1);
+    rig_stop(rig);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "cleaner-offset-checkpoint", VIEW("0\n1\nt 0 8\n")), 0);
+    bench_start(&bench);
+    bench.log = bench_replica(&bench, 0, false);
+    bench_put(&bench, bench.log, (struct rig_batch){.count = 10, .key_from = 1});
+    bench_roll(&bench, bench.log);
+    bench_run(&bench, SLACK_MS);
+    assert_int_equal(bench_records(&bench, bench.log), 10);
+    bench_close(&bench);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -367,6 +386,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_first_retention_check_comes_early),
         cmocka_unit_test(a_merged_segment_keeps_its_age),
         cmocka_unit_test(age_counts_from_the_last_append),
+        cmocka_unit_test(a_checkpoint_above_the_log_is_lowered),
         cmocka_unit_test(records_after_a_truncation_are_dirty),
     };
     if (argc > 1) cmocka_set_test_filter(argv[1]);
