@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "sim/clients/actor.h"
+#include "sim/cluster/cleanup.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
@@ -125,6 +126,7 @@ static void audit(struct world *world)
     world_await(world, "convergence", inspect_converged);
     actor_audit_all(world);
     world_await(world, "audit", clients_finished);
+    cleanup_await(world);
 }
 
 static void run_phases(struct world *world)
