@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/map.h"
+#include "log/cleanup.h"
 #include "log/commit.h"
 #include "log/directory/activity.h"
 #include "log/directory/checkpointer.h"
@@ -464,12 +465,6 @@ struct logs {
 /* ---- shared helpers, by file ------------------------------------------------------------------
  */
 
-/* A setting's `delay_ms` (>= 0) after `at_ms`; INT64_MAX, for never, if that is out of range. */
-static inline int64_t log_after_ms(int64_t at_ms, int64_t delay_ms)
-{
-    return at_ms > INT64_MAX - delay_ms ? INT64_MAX : at_ms + delay_ms;
-}
-
 /* log.c */
 struct segment *log_active(const struct log *log);
 uint32_t log_segment_floor(const struct log *log, int64_t offset); /* Index; UINT32_MAX: none. */
@@ -653,26 +648,10 @@ struct names_folder names_parse(const char *name);
 struct view names_deleted_topic(struct view topic, int32_t partition);
 struct disk_path log_aside(const struct log *log, const char *suffix); /* folder.UUID-suffix */
 
-/* clean.c */
-int64_t logs_clean_turn(struct logs *logs, int64_t now_ms);
-void logs_clean_abandon(struct logs *logs);
-
 /* change.c */
 enum change_kind { CHANGE_TRUNCATE, CHANGE_RESTART };
 void logs_changes_turn(struct logs *logs);
 void log_change_done(struct log *log, int result); /* Ends the log's change task, if it has one. */
-
-/* retain.c: LOG_OK: done for now; LOG_LATER: ask again after LOG_EVENT_READY. */
-MUST_USE int log_retain(struct log *log);
-/* Once per sweep: retry the sealing of segments where it failed. Only sealed ones are cleaned up.
- */
-void log_retain_prepare(struct log *log);
-/* Retention checks skip a log until it is configured and recovered. Make up for the last one. */
-void log_retain_if_missed(struct log *log);
-void log_retain_soon(struct log *log); /* Queue it for log_retain(), which opens it if need be. */
-/* May the log's first segment be deleted for want of space? / Delete it; false: no memory. */
-bool log_first_may_go(const struct log *log);
-MUST_USE bool log_first_goes(struct log *log);
 
 /* space.c */
 void logs_space_open(struct logs *logs);
