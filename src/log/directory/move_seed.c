@@ -31,7 +31,7 @@ static int64_t seed_run(struct io *io, void *argument)
     struct mem *mem = &seed->work.memory.mem;
     struct disk_bytes bytes;
     int error = disk_read_whole(io, mem, seed->from.text, SNAPSHOT_BYTES_MAX, &bytes);
-    if (error < 0) return io_is_shortage(error) ? error : 0;
+    if (error < 0) return disk_is_temporary(error) ? error : 0;
     error = disk_write_synced(io, seed->to.text, view_of(bytes.data, bytes.size_bytes));
     disk_free(mem, &bytes);
     return error;

@@ -144,7 +144,8 @@ static int load_store_snapshot(struct load *load, int64_t base)
     struct producers *producers = &load->log->producers;
     struct producers_snapshot snapshot;
     if (producers->offset_end != base && !list_empty(&producers->open)) return 0;
-    if (load->gap_in_transaction || producers->offset_end > base) return 0;
+    if (load->gap_in_transaction || producers->offset_end > base || producers->snapshot_end == base)
+        return 0;
     const char *path = load_path(load, segment_file_name(base, ".snapshot").text);
     struct io_stat stat;
     if (base <= load->recovery_point && io_disk_stat(load->io, path, &stat) == 0) return 0;
@@ -165,6 +166,7 @@ static int load_recover_all(struct load *load)
     int error = load_resume(load, log->segments[at]);
     if (error == 0 && load->resume_bytes == 0)
         error = load_producers_replay(load, log->producers.offset_end, log->segments[at]->base);
+    if (error == 0 && at > 0) error = load_store_snapshot(load, log->segments[at]->base);
     bool cut = false;
     for (; at < log->segment_count && error == 0; at++) {
         struct segment *segment = log->segments[at];
