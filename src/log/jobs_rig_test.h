@@ -298,7 +298,8 @@ static inline void jobs_change(struct jobs *jobs,
     do {
         jobs_change_begin(jobs, change, offset);
         jobs_await(jobs, jobs->task.result != LOG_LATER);
-    } while (jobs->task.result == LOG_E_FULL || jobs->task.result == LOG_E_MEMORY);
+    } while (jobs->task.result == LOG_E_FULL || jobs->task.result == LOG_E_MEMORY ||
+             disk_is_temporary(jobs->task.result));
     jobs_require(jobs, jobs->task.result == LOG_OK);
 }
 

@@ -174,10 +174,14 @@ static void test_jump_without_memory(void **state)
 static void test_truncation_into_gap(void **state)
 {
     struct jobs *jobs = *state;
-    jobs_fill(jobs, 2);
+    jobs_append(jobs, (struct entry){.kind = IDEMPOTENT, .producer_id = 7});
     int64_t offset = jobs_append(jobs, (struct entry){.gap = 10});
     jobs_change(jobs, log_truncate, offset);
     assert_int_equal(log_end_assigned(jobs->log), offset);
+    jobs_check(jobs);
+    jobs_commit(jobs);
+    jobs_delete_records(jobs, offset);
+    jobs_await(jobs, jobs->log->segment_count == 1);
     jobs_check(jobs);
 }
 
@@ -204,22 +208,27 @@ static void test_marker_below_log_start(void **state)
     jobs_check(jobs);
 }
 
+/* Truncate to the offset of a marker that compaction has removed, or past it. */
 static void test_marker_removed_by_compaction(void **state)
 {
-    struct jobs *jobs = *state;
-    jobs->rig->config.segment_bytes = 600; /* So that the cleaner merges no segments. */
-    log_configure(jobs->log, &jobs->rig->config);
-    transact(jobs, TRANSACTIONAL);
-    jobs_append(jobs, (struct entry){.count = 4});
-    jobs_roll(jobs);
-    transact(jobs, ABORT);
-    int64_t offset = jobs_append(jobs, (struct entry){.count = 4});
-    jobs_roll(jobs);
-    transact(jobs, TRANSACTIONAL);
-    transact(jobs, COMMIT);
-    compact_twice(jobs);
-    jobs_change(jobs, log_truncate, offset);
-    jobs_check(jobs);
+    (void)state;
+    for (int past = 0; past < 2; past++) {
+        struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, true);
+        jobs->rig->config.segment_bytes = 600; /* So that the cleaner merges no segments. */
+        log_configure(jobs->log, &jobs->rig->config);
+        transact(jobs, TRANSACTIONAL);
+        jobs_append(jobs, (struct entry){.count = 4});
+        jobs_roll(jobs);
+        int64_t marker = transact(jobs, ABORT);
+        jobs_append(jobs, (struct entry){.count = 4});
+        jobs_roll(jobs);
+        transact(jobs, TRANSACTIONAL);
+        transact(jobs, COMMIT);
+        compact_twice(jobs);
+        jobs_change(jobs, log_truncate, marker + past);
+        jobs_check(jobs);
+        jobs_free(jobs);
+    }
 }
 
 static void test_snapshot_below_first_segment(void **state)
@@ -283,6 +292,39 @@ static void test_snapshot_after_recovery(void **state)
     assert_int_equal(io_disk_unlink(jobs->rig->io, "/tmp/d/t-0/00000000000000000001.snapshot"), 0);
     jobs_crash_and_start(jobs, SIM_CRASH_ALL, 0);
     expect_producer_after_retention(jobs);
+}
+
+static void test_snapshot_after_failed_seal_and_shutdown(void **state)
+{
+    struct jobs *jobs = *state;
+    transact(jobs, IDEMPOTENT);
+    jobs_check(jobs);
+    fail_next(jobs, SIM_CALL_OPEN, "/tmp/d/t-0/00000000000000000000.index");
+    jobs_roll(jobs);
+    jobs_fill(jobs, 1);
+    jobs_stop_and_start(jobs);
+    expect_producer_after_retention(jobs);
+    jobs_change(jobs, log_truncate, 1);
+    assert_non_null(producers_find(&jobs->log->producers, 7));
+}
+
+static void test_shutdown_after_failed_retention(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 10);
+    jobs_commit(jobs);
+    sim_node_fault(jobs->node, &(struct sim_fault){.calls = SIM_CALL_RENAME,
+                                                   .under = "/tmp/d/t-0/00000000000000000000.index",
+                                                   .error = -ENOSPC});
+    jobs_delete_records(jobs, 9);
+    jobs_await(jobs, jobs->log->directory->full);
+    logs_stop(jobs->rig->logs);
+    sim_node_fault(jobs->node, &(struct sim_fault){.calls = SIM_CALL_RENAME,
+                                                   .under = "/tmp/d/t-0/00000000000000000000.index",
+                                                   .error = -ENOSPC});
+    jobs_await(jobs, jobs->log->retain_failed);
+    jobs_stop_and_start(jobs);
+    jobs_check(jobs);
 }
 
 /* ---- moves ----------------------------------------------------------------------------------- */
@@ -598,11 +640,13 @@ int main(int count, char **arguments)
         TEST(test_truncation_into_gap),
         TEST(test_truncation_keeps_max_timestamp),
         TEST(test_marker_below_log_start),
-        COMPACTED_TEST(test_marker_removed_by_compaction),
+        cmocka_unit_test(test_marker_removed_by_compaction),
         TEST(test_snapshot_below_first_segment),
         TEST(test_truncation_after_failed_seal),
         TEST(test_snapshot_after_failed_seal),
         TEST(test_snapshot_after_recovery),
+        TEST(test_snapshot_after_failed_seal_and_shutdown),
+        TEST(test_shutdown_after_failed_retention),
         TEST(test_move_keeps_producers_of_deleted_records),
         cmocka_unit_test(test_move_overtaken_by_deletion),
         COMPACTED_TEST(test_move_overtaken_by_compaction),
