@@ -90,7 +90,11 @@ static enum disk_condition wanted_by(struct replica *replica, const struct image
         repair_directory(replica, &unused))
         return DISK_HEALTHY;
     struct disk_report own = disks_report(node, log_directory(replica->log));
-    bool aside = decide(replica, state, &own, replica->aside != DISK_HEALTHY);
+    const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
+    bool before_restart =
+        !replica->was_aside &&
+        step_aside_condition(placed_recorded(node, topic, replica->partition)) != DISK_HEALTHY;
+    bool aside = decide(replica, state, &own, replica->aside != DISK_HEALTHY || before_restart);
     return aside ? own.condition : DISK_HEALTHY;
 }
 
@@ -196,13 +200,13 @@ static void log_pass(const struct node *node, const struct aside_pass *pass)
     struct disk_report worst = worst_directory(node);
     if (pass->left_count > 0)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
-            "log directory \"%.*s\" is %s: %u replicas step aside, giving up leadership and "
-            "leaving the ISR until it recovers",
+            "log directory \"%.*s\" is %s: %u of its replicas stepped aside, giving up "
+            "leadership and leaving the ISR until it recovers",
             (int)worst.path.size, (const char *)worst.path.data,
             disk_condition_name(worst.condition), pass->left_count);
     if (pass->returned_count > 0)
-        say(node->say, SAY_INFO, SAY_IN_BROKER, "%u replicas that had stepped aside return%s",
-            pass->returned_count,
+        say(node->say, SAY_INFO, SAY_IN_BROKER,
+            "%u of the replicas that had stepped aside returned%s", pass->returned_count,
             worst.condition == DISK_HEALTHY ? "" : ": they are needed, or their disk works again");
 }
 

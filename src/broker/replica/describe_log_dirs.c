@@ -206,13 +206,23 @@ static bool add_disk_reports(struct request *request, struct describe_log_dirs_r
     return true;
 }
 
+/* Brokers need no permission beyond ClusterAction to compare their disks. */
+static bool is_broker_asking_for_report(const struct request *request)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    struct reader unused;
+    return in->topics.count == 0 && disk_report_find(in->tags, &unused) &&
+           auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
+}
+
 void handle_describe_log_dirs(struct shard *shard, struct request *request)
 {
     const struct describe_log_dirs_request *in = request->message;
     struct node *node = node_of(shard);
     struct describe_log_dirs_response *out = broker_response(request);
     if (out == NULL) return;
-    if (!auth_allows(request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster"))) {
+    if (!is_broker_asking_for_report(request) &&
+        !auth_allows(request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster"))) {
         out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
         request_error(request, out->error_code);
         request_reply(request, out);

@@ -413,6 +413,27 @@ static void test_compute_lanes_are_independent(void **state)
     pthread_barrier_destroy(&barrier);
 }
 
+/* The first disk's threads are blocked until those of the second have run. */
+static void test_disks_are_independent(void **state)
+{
+    struct rig *rig = *state;
+    pthread_barrier_t barrier;
+    pthread_barrier_init(&barrier, NULL, 4);
+    struct waited jobs[4];
+    for (uint8_t i = 0; i < 4; i++) {
+        jobs[i] = (struct waited){.op.done = mark_done, .op.disk = i / 2};
+        if (i % 2 == 0)
+            io_job(rig->io, &jobs[i].op, meet, &barrier);
+        else
+            io_compute(rig->io, &jobs[i].op, IO_COMPUTE_COMMIT, meet, &barrier);
+    }
+    assert_int_equal(io_disk_job_count(rig->io, 1), 2);
+    for (size_t i = 0; i < ARRAY_SIZE(jobs); i++)
+        wait_for(rig, &jobs[i]);
+    assert_int_equal(io_disk_job_count(rig->io, 1), 0);
+    pthread_barrier_destroy(&barrier);
+}
+
 static void refuse(void *context, struct io_stream *stream, const struct io_address *peer)
 {
     struct rig *rig = ((void **)context)[0];
@@ -544,6 +565,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_writes_now, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_durable_fails, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_only_regular_files_open, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_disks_are_independent, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_compute_lanes_are_independent, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_wake, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_no_wake_is_lost, rig_open, rig_close),

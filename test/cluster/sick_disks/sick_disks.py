@@ -17,8 +17,14 @@ from replicas import STEADY, Partition, bound, records
 
 KAFKA_STORAGE_ERROR = 56
 # Only stepping aside changes an ISR. The memory limit keeps the reserved disk space small.
-SETTINGS = {**STEADY, **FAST_DETECTION, "dohle.memory.max": 96 << 20, "min.insync.replicas": 2}
+SETTINGS = {**STEADY, **FAST_DETECTION, "broker.heartbeat.interval.ms": 500, "dohle.http.trusted": "true",
+            "dohle.memory.max": 96 << 20, "min.insync.replicas": 2,
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"}
 numbers = itertools.count()
+
+
+def spoil(disk, condition):
+    {"full": disk.fill, "hung": disk.hang, "slow": disk.slow}[condition]()
 
 
 class Rig:
@@ -46,13 +52,15 @@ class Rig:
         with urllib.request.urlopen(f"http://{self.cluster[node].http}{path}", timeout=30) as response:
             return response.read().decode()
 
-    def has(self, condition, node=1):
-        directory = self.bad_dir if node == 1 else self.cluster[node].directory
-        return f'dohle_log_directory_condition{{directory="{directory}",condition="{condition}"}} 1' in self.get("/metrics", node)
+    def has(self, condition):
+        return f'dohle_log_directory_condition{{directory="{self.bad_dir}",condition="{condition}"}} 1' in self.get("/metrics")
 
-    def spoil(self, condition, partition, leader=1):
-        {"full": self.bad.fill, "hung": self.bad.hang, "slow": self.bad.slow}[condition]()
-        wait_for(f"the directory to be {condition}", lambda: write_once(partition, leader) and self.has(condition))
+    def spoil(self, condition, partition):
+        spoil(self.bad, condition)
+        self.wait_until_bad(condition, partition)
+
+    def wait_until_bad(self, condition, partition):
+        wait_for(f"the directory to be {condition}", lambda: write_once(partition, 1) and self.has(condition))
 
     def heal(self):
         for disk in self.disks.all:
@@ -82,6 +90,9 @@ def started(controller="dohle", brokers=("dohle",) * 3, format_options=()):
     with Cluster(controllers=[controller], brokers=brokers, settings=SETTINGS) as cluster, \
             Disks(cluster, 48, [node for node in cluster.brokers if node.kind == "dohle"]) as disks:
         rig = Rig(cluster, disks)
+        for node in cluster.nodes:
+            if node.kind == "kafka":  # Its high watermark waits this long even for a follower outside the ISR.
+                node.settings = {"replica.lag.time.max.ms": 5000}
         cluster[101].format(*format_options)
         for node in reversed(cluster.nodes):
             node.launch()
@@ -89,6 +100,14 @@ def started(controller="dohle", brokers=("dohle",) * 3, format_options=()):
             node.wait_ready()
         wait_for("all brokers", lambda: len(cluster.request("Metadata", 12, {"Topics": []})["Brokers"]) == len(brokers))
         yield rig
+
+
+def deny_describing_the_cluster(rig):
+    """ClusterAction must be enough for brokers to compare their disks."""
+    acl = {"ResourceType": 4, "ResourceName": "kafka-cluster", "ResourcePatternType": 3, "Principal": "User:*", "Host": "*"}
+    allow_all, deny_describe = {**acl, "Operation": 2, "PermissionType": 3}, {**acl, "Operation": 8, "PermissionType": 2}
+    rig.cluster.request("CreateAcls", 2, {"Creations": [allow_all, deny_describe]})
+    wait_for("the ACLs", lambda: all(node.request("DescribeLogDirs", 4, {"Topics": []})["ErrorCode"] for node in rig.cluster.brokers))
 
 
 def explain(node, partition):
@@ -106,7 +125,7 @@ def unchanged_for_a_while(partition, node, before):
     end = time.monotonic() + 2
     while time.monotonic() < end:
         write_once(partition, before["LeaderId"])
-        assert partition.state(node) == before
+        assert (state := partition.state(node)) == before, state
         time.sleep(0.1)
 
 
@@ -171,9 +190,13 @@ def slow_replica_stays_if_it_is_needed(rig):
 def equal_disks_change_nothing(rig, condition):
     partition = rig.partition([1, 2, 3])
     before = partition.state(2)
-    for node in (3, 2, 1):
-        {"full": rig.disks[rig.cluster[node]].fill, "slow": rig.disks[rig.cluster[node]].slow}[condition]()
-    rig.spoil(condition, partition)
+    for node in rig.cluster.brokers:  # No broker may see its disk go bad before the others do.
+        node.pause()
+    for disk in rig.disks.all:
+        spoil(disk, condition)
+    for node in rig.cluster.brokers:
+        node.resume()
+    rig.wait_until_bad(condition, partition)
     unchanged_for_a_while(partition, 2, before)
     assert b"first" in partition.fetch(1)["Records"]
     rig.heal()
@@ -205,6 +228,7 @@ def restart_while_aside(rig, kind):
     if kind == "dohle":
         wait_for("the replica to step aside again", lambda: "dohle_replicas_stepped_aside 0" not in rig.get("/metrics"))
         partition.produce(2, records(b"after the restart"))
+        assert rig.cluster[2].output(10**7).count(f"{partition.name}-0: broker 1 joined") == 0
     rig.heal()
     wait_for("the preferred leader", lambda: partition.elect(2) == 0)
     partition.produce(1, records(b"afterwards"))
