@@ -114,6 +114,24 @@ static void await_none(struct world *world,
     }
 }
 
+/* The first directory has the metadata log. Its node must give up the quorum's leadership, and must
+ * still apply what is committed. */
+static void await_metadata(struct world *world, const struct sickness *sickness)
+{
+    const struct server *server = sickness->server;
+    int64_t deadline_us = sim_now_us(world->sim) + DEADLINE_US;
+    int64_t committed = world->metadata.ledger.end;
+    while (!history_violated(&world->history)) {
+        bool leads = world->metadata.leader == server->id;
+        if (!leads && inspect_has_applied(world, server->id, committed)) return;
+        if (sim_now_us(world->sim) >= deadline_us)
+            history_violation(&world->history, "I23: %s %s while its metadata directory is %s",
+                              server->name, leads ? "leads the quorum" : "has stale metadata",
+                              disk_condition_name(sickness->condition));
+        world_tick(world);
+    }
+}
+
 void sick_disk_phase(struct world *world, bool (*started)(struct world *world, bool required))
 {
     struct sickness sickness = {
@@ -134,6 +152,7 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         sickness.ends[i] = inspect_ledger(world, i)->end;
     await_none(world, &sickness, find_stuck, "commits nothing");
+    if (sickness.disk == 0) await_metadata(world, &sickness);
     world->counts[COUNT_SICK_DISKS_SURVIVED]++;
     sim_node_heal(sickness.server->base.machine);
     world->features[FEATURE_REASSIGNMENTS] = reassigns;

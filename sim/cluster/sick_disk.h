@@ -4,7 +4,8 @@
  * return among all other faults. With FEATURE_LASTING_SICK_DISK, one directory also stays bad, and
  * nothing else fails, until these hold:
  * - its replicas have left every ISR that has two other members;
- * - every partition of the data topic has committed new records since. */
+ * - every partition of the data topic has committed new records since;
+ * - if it has the metadata log, its node does not lead the quorum, and has current metadata. */
 #pragma once
 
 #include "sim/cluster/world.h"
