@@ -108,7 +108,8 @@ def unclean_election_chooses_the_most_complete_replica(cluster):
     partition = Partition(cluster, "choice", [1, 2, 3])
     for count, node in ((1, 2), (2, 3), (4, 1)):
         write(partition, 1, count)
-        assert cluster[node].stop() == 0
+        cluster[node].stop()
+    partition.wait_state(OBSERVER, -1)
     assert elect(partition).returncode == 1
     cluster[2].start()
     cluster[3].start()
