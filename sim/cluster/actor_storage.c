@@ -68,6 +68,22 @@ static void delete_records(struct actor *actor)
     actor_send(actor, chosen->leader, API_DELETE_RECORDS, 2, &request);
 }
 
+static void send_move(struct actor *actor,
+                      int32_t node_id,
+                      struct world_partition *chosen,
+                      const char *path)
+{
+    struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
+        .name = view_of(chosen->ledger.name, (uint32_t)strcspn(chosen->ledger.name, "-")),
+        .partitions.items = &chosen->index,
+        .partitions.count = 1};
+    struct alter_replica_log_dirs_request_alter_replica_log_dir directory = {
+        .path = view_of_string(path), .topics.items = &topic, .topics.count = 1};
+    struct alter_replica_log_dirs_request request = {.dirs.items = &directory, .dirs.count = 1};
+    world_trace(actor->world, "%s: moves %s to %s", actor->name, chosen->ledger.name, path);
+    actor_send(actor, node_id, API_ALTER_REPLICA_LOG_DIRS, 2, &request);
+}
+
 /* The broker need not have a replica, and the directory may be the one that it is in. */
 static void move_replica(struct actor *actor)
 {
@@ -83,15 +99,7 @@ static void move_replica(struct actor *actor)
     if (node_id <= 0 || chance_percent(&actor->chance, 50))
         node_id = world_any_broker(world, &actor->chance);
     const char *path = cluster_log_dirs[chance_below(&actor->chance, world->log_dir_count)];
-    struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
-        .name = view_of(chosen->ledger.name, (uint32_t)strcspn(chosen->ledger.name, "-")),
-        .partitions.items = &chosen->index,
-        .partitions.count = 1};
-    struct alter_replica_log_dirs_request_alter_replica_log_dir directory = {
-        .path = view_of_string(path), .topics.items = &topic, .topics.count = 1};
-    struct alter_replica_log_dirs_request request = {.dirs.items = &directory, .dirs.count = 1};
-    world_trace(world, "%s: moves %s to %s", actor->name, chosen->ledger.name, path);
-    actor_send(actor, node_id, API_ALTER_REPLICA_LOG_DIRS, 2, &request);
+    send_move(actor, node_id, chosen, path);
 }
 
 static void send_config(struct actor *actor,
@@ -140,6 +148,23 @@ static void throttle_moves(struct actor *actor)
     send_throttle(actor, node_id, rates[chance_below(&actor->chance, ARRAY_SIZE(rates))]);
 }
 
+/* On each broker, a replica's move copies one slice and then waits until the faults end. */
+static void stall_move(struct storage_admin *self)
+{
+    struct actor *actor = &self->actor;
+    struct world *world = actor->world;
+    int32_t node_id = world_any_broker(world, &actor->chance);
+    struct world_partition *chosen = keyed_partition(world, 0);
+    actor_pause(actor, 100);
+    if ((self->throttled & 1U << node_id) == 0) {
+        self->throttled |= 1U << node_id;
+        send_throttle(actor, node_id, "1");
+    } else if (chosen != NULL && chosen->contents.record_count >= 10) {
+        send_move(actor, node_id, chosen,
+                  cluster_log_dirs[(uint32_t)node_id % world->log_dir_count]);
+    }
+}
+
 static void describe_directories(struct actor *actor)
 {
     struct describe_log_dirs_request request = {.topics.count = -1};
@@ -168,8 +193,11 @@ static void step(struct actor *actor)
     struct world *world = actor->world;
     if (world->keyed.exists && world->keyed.created_us == 0) {
         create_topic(actor);
+    } else if (world->storm && world->features[FEATURE_STALLED_MOVES]) {
+        stall_move(self);
     } else if (world->storm) {
         uint32_t pick = chance_below(&actor->chance, ARRAY_SIZE(operations));
+        if (world->features[FEATURE_EAGER_DELETION] && chance_percent(&actor->chance, 50)) pick = 0;
         if (world->features[operations[pick].feature]) operations[pick].send(actor);
         actor_pause(actor, self->pause_ms);
     } else if (self->throttled != 0) {

@@ -234,16 +234,46 @@ static struct server *choose_victim(struct world *world)
  */
 static void begin_absence(struct world *world)
 {
-    struct server *server = choose_victim(world);
+    const struct world_partition *keyed = keyed_partition(world, 0);
+    bool leads = world->features[FEATURE_RETURNING_LEADER] && keyed != NULL && keyed->leader > 0;
+    struct server *server = leads ? &world->servers[keyed->leader - 1] : choose_victim(world);
     if (server->base.node == NULL) return;
     if (server->base.shape.controller && world->controller_count == 1) return;
     world->absence_us = 0;
     note(world, server, FAULT_ABSENCE);
     server->absent_us = sim_now_us(world->sim) + 1500000 + chance_below(&world->faults, 2000000);
-    if (chance_percent(&world->faults, 50))
+    if (leads) /* Producers still reach it, and leave records that no follower gets. */
+        for (uint32_t i = 0; i < world->server_count; i++) {
+            cut_link(server, &world->servers[i], server->absent_us);
+            cut_link(&world->servers[i], server, server->absent_us);
+        }
+    else if (chance_percent(&world->faults, 50))
         servers_stop(world, server);
     else
         servers_crash(world, server, SIM_CRASH_KILL);
+}
+
+/* Until its disk is next repaired, a broker syncs the keyed topic more slowly than it compacts it.
+ */
+static void slow_keyed_syncs(struct world *world, struct server *server)
+{
+    struct sim_fault fault = {.kind = SIM_FAULT_STALL, .calls = SIM_CALL_SYNC, .for_good = true};
+    fault.stall_ms = 200 + chance_below(&world->faults, 400);
+    for (uint32_t i = 0; i < world->log_dir_count; i++) {
+        struct disk_path under = disk_join(cluster_log_dirs[i], KEYED_NAME);
+        fault.under = under.text;
+        sim_node_fault(server->base.machine, &fault);
+    }
+    note(world, server, FAULT_SLOW_DISK);
+}
+
+void faults_begin(struct world *world)
+{
+    if (world->features[FEATURE_LONG_ABSENCE])
+        world->absence_us = sim_now_us(world->sim) + 200000 + chance_below(&world->faults, 1000000);
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        if (world->features[FEATURE_SLOW_SYNCS] && chance_percent(&world->faults, 50))
+            slow_keyed_syncs(world, &world->servers[i]);
 }
 
 static void repair(struct world *world, struct server *server)

@@ -6,6 +6,9 @@
 
 #include "sim/cluster/world.h"
 
+/* Arrange the faults that belong to the seed's features. */
+void faults_begin(struct world *world);
+
 /* Inject, repair and restart what is due. */
 void faults_tick(struct world *world);
 

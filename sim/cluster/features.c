@@ -22,19 +22,19 @@ static const struct {
     [FEATURE_CONSUMER_GROUPS] = {"consumer-groups",       15},
     [FEATURE_QUOTAS] = {"quotas",                25},
     [FEATURE_OFFSET_LOOKUPS] = {"offset-lookups",        20},
-    [FEATURE_SHARE_GROUPS] = {"share-groups",          30},
+    [FEATURE_SHARE_GROUPS] = {"share-groups",          25},
 
     [FEATURE_SEVERAL_TOPICS] = {"several-topics",        8 },
     [FEATURE_RECREATED_TOPIC] = {"recreated-topic",       8 },
     [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         25},
     [FEATURE_UNCLEAN_ELECTIONS] = {"unclean-elections",     50},
-    [FEATURE_LOG_DIRS] = {"log-dirs",              45},
+    [FEATURE_LOG_DIRS] = {"log-dirs",              35},
     [FEATURE_MOVES] = {"moves",                 80},
     [FEATURE_MOVE_THROTTLES] = {"move-throttles",        40},
-    [FEATURE_KEYED_TOPIC] = {"keyed-topic",           60},
+    [FEATURE_KEYED_TOPIC] = {"keyed-topic",           40},
     [FEATURE_KEYED_TRANSACTIONS] = {"keyed-transactions",    55},
     [FEATURE_COMPACTION] = {"compaction",            65},
-    [FEATURE_INTERNAL_COMPACTION] = {"internal-compaction",   35},
+    [FEATURE_INTERNAL_COMPACTION] = {"internal-compaction",   25},
     [FEATURE_TIME_ROLLS] = {"time-rolls",            60},
     [FEATURE_TIME_RETENTION] = {"time-retention",        35},
     [FEATURE_SIZE_RETENTION] = {"size-retention",        35},
@@ -42,12 +42,18 @@ static const struct {
     [FEATURE_LARGE_BATCHES] = {"large-batches",         8 },
     [FEATURE_LARGE_OFFSETS] = {"large-offsets",         30},
     [FEATURE_IDLE_PARTITIONS] = {"idle-partitions",       40},
-    [FEATURE_LONG_ABSENCE] = {"long-absence",          20},
+    [FEATURE_LONG_ABSENCE] = {"long-absence",          10},
     [FEATURE_CONFIG_CHANGES] = {"config-changes",        25},
     [FEATURE_FEW_OPEN_FILES] = {"few-open-files",        15},
     [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
     [FEATURE_SICK_DISKS] = {"sick-disks",            30},
     [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",     8 },
+
+    [FEATURE_EAGER_COMPACTION] = {"eager-compaction",      4 },
+    [FEATURE_SLOW_SYNCS] = {"slow-syncs",            3 },
+    [FEATURE_STALLED_MOVES] = {"stalled-moves",         3 },
+    [FEATURE_EAGER_DELETION] = {"eager-deletion",        7 },
+    [FEATURE_RETURNING_LEADER] = {"returning-leader",      7 },
 
     [FEATURE_REASSIGNMENTS] = {"reassignments",         70},
     [FEATURE_THROTTLES] = {"throttles",             50},
@@ -66,6 +72,8 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_REPLICATED_DURABILITY:
     case FEATURE_UNCLEAN_ELECTIONS:
     case FEATURE_LONG_ABSENCE:
+    case FEATURE_SLOW_SYNCS:
+    case FEATURE_RETURNING_LEADER:
     case FEATURE_LASTING_SICK_DISK:
     case FEATURE_REASSIGNMENTS:
     case FEATURE_THROTTLES:
@@ -79,6 +87,18 @@ static uint32_t single_node_percent(enum feature feature)
     default: return table[feature].percent;
     }
 }
+
+/* Independent draws would rarely bring all of these together. A row may turn on a later row. */
+static const struct {
+    enum feature feature;
+    const char *needs;
+} groups[] = {
+    {FEATURE_SLOW_SYNCS,       "eager-compaction,replicated-durability"                      },
+    {FEATURE_STALLED_MOVES,    "eager-compaction,log-dirs,moves,move-throttles"              },
+    {FEATURE_EAGER_COMPACTION, "keyed-topic,compaction,time-rolls"                           },
+    {FEATURE_EAGER_DELETION,   "keyed-topic,keyed-transactions,delete-records"               },
+    {FEATURE_RETURNING_LEADER, "keyed-topic,compaction,time-rolls,large-offsets,long-absence"},
+};
 
 const char *features_name(enum feature feature)
 {
@@ -129,5 +149,8 @@ void features_draw(bool features[FEATURES],
             chance_percent(&chance, single_node ? single_node_percent(i) : table[i].percent);
     }
     force(features, with, true);
+    force(features, without, false);
+    for (uint32_t i = 0; i < ARRAY_SIZE(groups); i++)
+        if (features[groups[i].feature]) force(features, groups[i].needs, true);
     force(features, without, false);
 }

@@ -51,6 +51,13 @@ enum feature {
     FEATURE_SICK_DISKS,
     FEATURE_LASTING_SICK_DISK,
 
+    /* Each of these brings the other features that it needs. */
+    FEATURE_EAGER_COMPACTION,
+    FEATURE_SLOW_SYNCS,
+    FEATURE_STALLED_MOVES,
+    FEATURE_EAGER_DELETION,
+    FEATURE_RETURNING_LEADER,
+
     /* Administration. */
     FEATURE_REASSIGNMENTS,
     FEATURE_THROTTLES,

@@ -10,7 +10,8 @@
 #define JUMP_INTERVAL_US  2000000
 #define LONG_RETENTION_MS 3600000
 
-/* Unless the feature is off, a topic config has one of four values. NULL is the default. */
+/* Unless the feature is off, a topic config has one of four values. NULL is the default. Eager
+ * compaction takes the second value of each compaction and roll config. */
 static const struct choice {
     enum feature feature;
     const char *name;
@@ -44,17 +45,22 @@ static void choose_configs(struct world *world)
     struct keyed *keyed = &world->keyed;
     const bool *features = world->features;
     keyed->compacted = features[FEATURE_COMPACTION];
-    keyed->deletes = !keyed->compacted || chance_percent(&keyed->chance, 40);
+    keyed->deletes =
+        !keyed->compacted || features[FEATURE_EAGER_DELETION] || chance_percent(&keyed->chance, 40);
     if (keyed->compacted)
         add_config(world, "cleanup.policy", keyed->deletes ? "compact,delete" : "compact");
     static const char *const tombstone_ms[] = {"100", "500", "86400000", "9223372036854775807"};
-    uint32_t pick = chance_below(&keyed->chance, 4);
+    bool eager = features[FEATURE_EAGER_COMPACTION];
+    uint32_t pick = eager ? 0 : chance_below(&keyed->chance, 4);
     keyed->keeps_tombstones = pick >= 2;
     if (keyed->compacted) add_config(world, "delete.retention.ms", tombstone_ms[pick]);
     const char *small = chance_percent(&keyed->chance, 50) ? "1024" : "2048";
     add_config(world, "internal.segment.bytes", features[FEATURE_LARGE_BATCHES] ? "32768" : small);
     for (uint32_t i = 0; i < ARRAY_SIZE(choices); i++) {
         const char *value = choices[i].values[chance_below(&keyed->chance, 4)];
+        if (eager &&
+            (choices[i].feature == FEATURE_COMPACTION || choices[i].feature == FEATURE_TIME_ROLLS))
+            value = choices[i].values[1];
         if (features[choices[i].feature] && value != NULL)
             add_config(world, choices[i].name, value);
     }
@@ -183,6 +189,14 @@ static void complete_jump(struct world *world, const struct ledger *ledger, stru
             (void)append_at(world, replica, ledger->gaps[i].to);
 }
 
+/* A jump then hides where the new epoch began, as the compaction of its first records does. */
+static bool replaces_absent_leader(const struct world *world, const struct replica *replica)
+{
+    int32_t last_epoch = log_epoch_at(replica->log, log_end_assigned(replica->log) - 1);
+    return world->features[FEATURE_RETURNING_LEADER] && world->counts[FAULT_ABSENCE] > 0 &&
+           last_epoch >= 0 && last_epoch != partition_leader_epoch(replica->state);
+}
+
 void keyed_jump(struct world *world, struct server *server, uint32_t shard)
 {
     for (uint32_t i = 0; i < world->keyed.partition_count; i++) {
@@ -195,6 +209,8 @@ void keyed_jump(struct world *world, struct server *server, uint32_t shard)
             !log_is_ready(replica->log) || partition_role(replica->state) != PARTITION_LEADER)
             continue;
         complete_jump(world, &partition->ledger, replica);
-        if (world->storm && jump_us <= sim_now_us(world->sim)) jump(world, partition, replica);
+        bool due = jump_us <= sim_now_us(world->sim) || replaces_absent_leader(world, replica);
+        if (world->storm && due && partition->ledger.gap_count < LEDGER_GAPS_MAX)
+            jump(world, partition, replica);
     }
 }

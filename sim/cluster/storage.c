@@ -36,8 +36,8 @@ static void check_last_stable(struct world *world,
                               const struct world_partition *partition,
                               const struct log *log)
 {
-    int64_t stable = log_last_stable(log);
-    if (stable == log->watermark || log->watermark > partition->ledger.end) return;
+    int64_t stable = producers_first_unstable(&log->producers);
+    if (stable < 0 || partition->may_lose || log->watermark > partition->ledger.end) return;
     if (stable < contents_last_stable(&partition->contents, log->watermark))
         history_violation(
             &world->history,
@@ -99,12 +99,12 @@ void storage_inspect(struct world *world,
         (known->directory == NULL || known->directory->error != 0))
         partition->maybe_outdated[server->id - 1] |= offline_directories(log->logs);
     known->directory = log->directory;
+    check_last_stable(world, server, partition, log);
     bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose;
     if (!in_sync || is_swapping(log)) {
         known->keys_checked = false;
         return;
     }
-    check_last_stable(world, server, partition, log);
     /* A failed sync may have dropped written bytes before the log learns of it. */
     if (known->keys_checked || !partition->ledger.compacted || log->directory->error != 0 ||
         (server->impaired && log->durable < partition->ledger.end))

@@ -3,7 +3,7 @@
  *
  * - An in-sync replica of a compacted topic serves the committed value of every key (contents.h).
  *   This is checked when it joins the ISR, after each compaction or move, and in audits.
- * - An in-sync replica's last stable offset is held back only by a transaction that is open.
+ * - A replica's last stable offset is held back only by a transaction that is open.
  * - The keyed topic's start offset moves only as far as DeleteRecords or retention allows.
  * - In the end no move is unfinished, and the metadata has each replica's real directory. */
 #pragma once

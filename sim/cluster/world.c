@@ -139,8 +139,7 @@ static void run_phases(struct world *world)
     int64_t end_us = sim_now_us(world->sim) + STORM_US;
     if (chance_percent(&world->faults, 25) || world->features[FEATURE_LONG_ABSENCE])
         end_us += STORM_US;
-    if (world->features[FEATURE_LONG_ABSENCE])
-        world->absence_us = sim_now_us(world->sim) + 200000 + chance_below(&world->faults, 1000000);
+    faults_begin(world);
     world_pass(world, world_is_single(world) ? SINGLE_STORM_US : end_us - sim_now_us(world->sim));
     if (history_violated(&world->history)) return;
     faults_end(world);
