@@ -139,6 +139,9 @@ static void inspect_raft(struct world *world, const struct server *server, const
     const struct quorum *quorum = raft_quorum(raft);
     verify_log(world, server, &world->metadata, raft_log(raft),
                MIN(node->image_offset, raft_committed(raft)));
+    if (quorum_refusal(quorum).leader_id >= 0)
+        history_violation(&world->history, "I6: %s refuses the leader of Raft epoch %d",
+                          server->name, quorum_refusal(quorum).epoch);
     if (!quorum_leads(quorum)) return;
     world->counts[COUNT_RAFT_EPOCHS] += ledger_leader(ledger, quorum_epoch(quorum), server->id);
     if (quorum_epoch(quorum) < ledger->leader_epoch) return;
