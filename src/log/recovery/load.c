@@ -156,6 +156,18 @@ static int load_store_snapshot(struct load *load, int64_t base)
     return error;
 }
 
+/* A recovery point that was the log's end becomes the next segment's base by a roll. Sealing the
+ * segment before it writes the snapshot at that base last; without it, its indexes may be missing.
+ */
+static bool load_follows_unsealed(const struct load *load, const struct segment *segment)
+{
+    if (segment->base != load->recovery_point) return false;
+    for (uint32_t i = 0; i < load->base_count; i++)
+        if (load->bases[i].base == segment->base)
+            return (load->bases[i].kinds & LOAD_SNAPSHOT) == 0;
+    return false;
+}
+
 /* Read every batch of the segments from `recover_from` on. */
 static int load_recover_all(struct load *load)
 {
@@ -163,6 +175,7 @@ static int load_recover_all(struct load *load)
     uint32_t at = log_segment_floor(log, load->recover_from);
     if (at == UINT32_MAX) at = 0;
     if (at >= log->segment_count) return 0;
+    if (at > 0 && load_follows_unsealed(load, log->segments[at])) at--;
     int error = load_resume(load, log->segments[at]);
     if (error == 0 && load->resume_bytes == 0)
         error = load_producers_replay(load, log->producers.offset_end, log->segments[at]->base);
