@@ -270,6 +270,31 @@ static void expect_producer_after_retention(struct jobs *jobs)
     jobs_check(jobs);
 }
 
+/* The recovery point was checkpointed at the offset where the next segment then began. */
+static void test_crash_before_seal_at_recovery_point(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 1);
+    jobs_stop_and_start(jobs);
+    transact(jobs, TRANSACTIONAL);
+    transact(jobs, ABORT);
+    jobs_check(jobs);
+    assert_int_equal(log_recovery_point(jobs->log), 3);
+    assert_int_equal(disk_replace(jobs->rig->io, "/tmp/d", "recovery-point-offset-checkpoint",
+                                  VIEW("0\n1\nt 0 3\n")),
+                     0);
+    sim_node_fault(jobs->node, &(struct sim_fault){.under = "/tmp/d/t-0/00000000000000000000.index",
+                                                   .for_good = true,
+                                                   .error = -EMFILE});
+    jobs_roll(jobs);
+    jobs_fill(jobs, 1);
+    jobs_commit(jobs);
+    assert_false(jobs->log->segments[0]->sealed);
+    sim_node_heal(jobs->node);
+    jobs_crash_and_start(jobs, SIM_CRASH_KILL, 0);
+    jobs_check(jobs);
+}
+
 static void test_snapshot_after_failed_seal(void **state)
 {
     struct jobs *jobs = *state;
@@ -480,6 +505,28 @@ static void test_move_leaves_no_deleted_segments(void **state)
     assert_false(found);
 }
 
+/* The copy stays behind in the failed directory, and outlives several topics of its name. */
+static void test_topic_recreated_after_failed_move(void **state)
+{
+    struct jobs *jobs = *state;
+    struct logs *logs = jobs->rig->logs;
+    jobs_fill(jobs, 1);
+    jobs_commit(jobs);
+    sim_node_fault(jobs->node, &(struct sim_fault){.under = jobs->rig->other, .for_good = true});
+    jobs_move_begin(jobs);
+    for (uint8_t topic = 1; topic <= 3; topic++) {
+        struct logs_replica replica = {.topic = VIEW("t"),
+                                       .topic_id = {{topic, topic, topic, topic}},
+                                       .config = &jobs->rig->config,
+                                       .is_new = true};
+        jobs_await(jobs, jobs->log->move == NULL);
+        logs_delete(logs, jobs->log, NULL);
+        assert_int_equal(logs_replica(logs, &replica, &jobs->log), LOG_OK);
+        jobs_await(jobs, log_open(jobs->log) == LOG_OK);
+    }
+    assert_null(jobs->log->move);
+}
+
 static void test_changed_throttle(void **state)
 {
     struct jobs *jobs = *state;
@@ -643,6 +690,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(test_marker_removed_by_compaction),
         TEST(test_snapshot_below_first_segment),
         TEST(test_truncation_after_failed_seal),
+        TEST(test_crash_before_seal_at_recovery_point),
         TEST(test_snapshot_after_failed_seal),
         TEST(test_snapshot_after_recovery),
         TEST(test_snapshot_after_failed_seal_and_shutdown),
@@ -654,6 +702,7 @@ int main(int count, char **arguments)
         COMPACTED_TEST(test_resumed_move_after_compaction),
         TEST(test_resumed_move_keeps_aborted_transactions),
         TEST(test_move_leaves_no_deleted_segments),
+        TEST(test_topic_recreated_after_failed_move),
         TEST(test_changed_throttle),
         cmocka_unit_test(test_scripts),
         cmocka_unit_test(test_random_sequences),

@@ -202,7 +202,7 @@ static bool retain_turn(struct logs *logs, int64_t now_ms)
 
 void log_recover_later(struct log *log)
 {
-    assert(!log->recover);
+    if (log->recover) return; /* The copy of a move that failed before its recovery. */
     log->recover = true;
     log->directory->unrecovered++;
     list_append(&log->logs->recovering, &log->recovering);

@@ -181,7 +181,8 @@ void log_move_resume(struct log *log, struct log *future)
         logs_delete(log->logs, future, NULL);
         return;
     }
-    if (future->state != LOG_CLOSED || move_new(log, future) == NULL) return;
+    if (future->state != LOG_CLOSED || future->directory->error != 0) return;
+    if (move_new(log, future) == NULL) return;
     log->move->resumed = true;
     log_recover_later(future);
     move_tell(log, LOG_MOVE_BEGUN, future->directory->index);
