@@ -7,6 +7,7 @@
 
 #include "broker/broker.h"
 #include "broker/raft/raft.h"
+#include "broker/replica/replica.h"
 #include "gen/remove_raft_voter_request.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/inspect.h"
@@ -28,17 +29,56 @@ static void converge(struct world *world)
 }
 
 /* Brokers with some records under one controller; the clients have finished. */
-static struct world *quiet_cluster(uint32_t shards)
+static struct world *finished_cluster(uint64_t seed, uint32_t shards)
 {
     struct world *world =
-        world_new(&(struct run_options){.seed = 1, .voters = 1, .shards = shards});
+        world_new(&(struct run_options){.seed = seed, .voters = 1, .shards = shards});
     run_for(world, 1000);
     world->storm = false;
     for (uint32_t i = 0; i < world->actor_count; i++)
         while (!world->actors[i]->finished)
-            run_for(world, 100);
+            run_for(world, 5);
+    return world;
+}
+
+static struct world *quiet_cluster(uint32_t shards)
+{
+    struct world *world = finished_cluster(1, shards);
     converge(world);
     return world;
+}
+
+/* As a sick disk does. Returns how many followers still wait for their high watermark. */
+static uint32_t pause_followers(struct world *world, bool paused)
+{
+    uint32_t behind = 0;
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        struct node *node = world->servers[i].base.node->peers[0];
+        list_foreach (at, &node->replicas->all) {
+            struct replica *replica = container_of(at, struct replica, link);
+            if (replica->follower == NULL) continue;
+            behind += log_high_watermark(replica->log) < log_end_assigned(replica->log);
+            replica->fetch_paused = paused;
+            replica_moved(replica);
+        }
+        io_wake(node->io);
+    }
+    return behind;
+}
+
+/* A fetch session sends each high watermark once, and this one arrives during the pause. */
+static void a_paused_follower_gets_the_high_watermark_later(void **state)
+{
+    uint32_t reached = 0;
+    for (uint64_t seed = 1; reached < 3; seed++) {
+        assert_true(seed <= 40);
+        struct world *world = finished_cluster(seed, 1);
+        (void)pause_followers(world, true);
+        run_for(world, 400);
+        reached += pause_followers(world, false) > 0;
+        converge(world);
+        world_free(world);
+    }
 }
 
 static void a_shard_retries_metadata_during_the_startup(void **state)
@@ -178,6 +218,7 @@ int main(void)
         cmocka_unit_test(a_shard_retries_metadata_during_the_startup),
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
         cmocka_unit_test(a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight),
+        cmocka_unit_test(a_paused_follower_gets_the_high_watermark_later),
         cmocka_unit_test(a_node_becomes_the_sole_voter_while_it_registers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

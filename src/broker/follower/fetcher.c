@@ -217,8 +217,11 @@ static void fetched(struct net_call *call, struct net_response *response)
         for (int32_t p = 0; p < topic->partitions.count; p++) {
             const struct fetch_response_partition_data *data = &topic->partitions.items[p];
             struct follower *follower = member_of(fetcher, topic->topic_id, data->partition_index);
-            if (follower != NULL && follower->in_session && follower->state == FOLLOWER_READY)
+            if (follower == NULL || !follower->in_session) continue;
+            if (follower->state == FOLLOWER_READY)
                 follower_fetched(follower, data, response->buf);
+            else /* The leader takes these offsets as delivered, and would not send them again. */
+                fetcher->session_stale = true;
         }
     }
     if (!fetcher->copying) return;
