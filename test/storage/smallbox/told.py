@@ -56,7 +56,7 @@ class Story:
             said = refused.read().decode().splitlines()
         some = f" | grep -E '^({'|'.join(keep)})'" if keep else ""
         self.lines.append(f"$ curl -s 127.0.0.1:9644/{page}{some}")
-        self.lines += [line for line in said if keep is None or line.startswith(tuple(keep))]
+        self.lines += [self.shown(line) for line in said if keep is None or line.startswith(tuple(keep))]
 
     def log(self, wait):
         """What the node has said since, when this is among it."""
