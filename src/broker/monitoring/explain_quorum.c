@@ -101,6 +101,31 @@ static void text_voter(struct out *out, const struct explained *e, const struct 
     out_char(out, '\n');
 }
 
+/* Take the first line off `lines`. */
+static struct view take_line(struct view *lines)
+{
+    const uint8_t *end = memchr(lines->data, '\n', lines->size);
+    struct view line =
+        view_of(lines->data, end == NULL ? lines->size : (uint32_t)(end - lines->data));
+    *lines = end == NULL ? VIEW_EMPTY : view_of(end + 1, lines->size - line.size - 1);
+    return line;
+}
+
+static void put_sick_directories(struct out *out, const struct node *node, bool json)
+{
+    struct view lines = raft_sick_directories(node->process->raft);
+    for (uint32_t i = 0; lines.size > 0; i++) {
+        if (json) {
+            if (i > 0) out_char(out, ',');
+            out_quoted(out, take_line(&lines));
+        } else {
+            out_text(out, "  ");
+            out_escaped(out, take_line(&lines));
+            out_char(out, '\n');
+        }
+    }
+}
+
 int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
 {
     struct explained e;
@@ -125,6 +150,7 @@ int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
     out_format(out, "  log end offset %lld, applied up to %lld, last record in epoch %d\n",
                (long long)status->log_end, (long long)status->applied, e.last_epoch);
     out_format(out, "  cluster %s, directory %s\n", e.node->process->cluster_id, e.directory_id);
+    put_sick_directories(out, e.node, false);
     for (uint32_t i = 0; i < status->voter_count; i++)
         text_voter(out, &e, &e.voters[i]);
     for (uint32_t i = 0; i < e.contact_count; i++) {
@@ -181,6 +207,8 @@ int explain_quorum_json(struct shard *shard, struct view rest, struct out *out)
         explain_json_text(out, "error", view_of_string(e.contacts[i].error));
         out_format(out, ",\"agoMs\":%lld}", (long long)(e.now_ms - e.contacts[i].at_ms));
     }
+    out_text(out, "],\"sickDirectories\":[");
+    put_sick_directories(out, e.node, true);
     out_format(out, "],\"lastEpoch\":%d,\"refusedLeader\":%d,\"directoryId\":\"%s\"", e.last_epoch,
                e.refusal.leader_id, e.directory_id);
     explain_json_text(out, "clusterId", view_of_string(e.node->process->cluster_id));

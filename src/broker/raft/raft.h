@@ -143,6 +143,10 @@ struct raft_status {
 };
 struct raft_status raft_status(struct raft *raft);
 
+/* Lines that name the sick metadata directories that this node knows of: its own, and as the leader
+ * those of others. Borrowed until the next call on `raft`. */
+struct view raft_sick_directories(struct raft *raft);
+
 /* The outcome of the last request to another node. Borrowed until the next event. */
 struct raft_contact {
     struct view host;

@@ -21,3 +21,11 @@ void raft_disk_turn(struct raft *raft)
                    disk_condition_name(recovering ? report.condition : report.symptom),
                    recovering ? " and is recovering" : "");
 }
+
+struct view raft_sick_directories(struct raft *raft)
+{
+    struct raft_event storage;
+    if (raft->state != RAFT_JOINED) return VIEW_EMPTY;
+    arena_reset(&raft->arena);
+    return quorum_disk_reports(raft->quorum, raft_event(raft, &storage));
+}

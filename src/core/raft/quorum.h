@@ -284,6 +284,10 @@ int32_t quorum_take_other_quorum(struct quorum *quorum);
 /* A literal that says why this node must stop, or NULL. */
 const char *quorum_failure(const struct quorum *quorum);
 
+/* The `disk_text` of this node if it is sick, and of each that has lately reported to it as the
+ * leader, separated by newlines. In the event's arena; empty without memory. */
+struct view quorum_disk_reports(const struct quorum *q, const struct quorum_event *event);
+
 /* Did this node resign from its last leadership because of its disk? */
 bool quorum_resigned_for_disk(const struct quorum *quorum);
 

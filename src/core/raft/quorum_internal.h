@@ -273,9 +273,6 @@ enum disk_condition quorum_disk_reported(struct quorum *q,
                                          int32_t replica_id,
                                          struct view rack);
 
-/* A line for each sick node, this one included, in the event's arena. */
-struct view quorum_disk_reports(const struct quorum *q, const struct quorum_event *event);
-
 bool quorum_disk_should_resign(const struct quorum *q, const struct quorum_event *event);
 
 /* At an election timeout: does this voter leave the election to others? Counts the timeout. */
