@@ -15,6 +15,7 @@ import urllib.error
 import urllib.request
 
 from dohle import DOHLE, Node, Skip, free_port
+from nodes import wait_for
 from wire import Raw, fetch, metadata
 
 
@@ -120,17 +121,27 @@ def test_directory_with_other_things():
 
 
 def test_full_disk_at_the_start():
-    """Refused in words, and nothing is wrong with the directory when there is room."""
+    """The blocks that the metadata log has preallocated suffice. Without them the start is refused, and the directory is unharmed."""
+    def fill():
+        with contextlib.suppress(OSError), open(f"{folder}/filler", "ab", buffering=0) as filler:
+            while True:
+                filler.write(bytes(4096))
+
     with tempfile.TemporaryDirectory() as folder:
         mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", folder], stderr=subprocess.DEVNULL)
         if mounted.returncode != 0:
             raise Skip("needs root to mount a tmpfs")
         try:
+            segment = f"{folder}/data/__cluster_metadata-0/{0:020}.log"
             with Node(data=f"{folder}/data") as node:
+                wait_for("preallocated blocks", lambda: os.stat(segment).st_blocks * 512 > 4096)
                 node.kill()
-            with contextlib.suppress(OSError), open(f"{folder}/filler", "wb", buffering=0) as filler:
-                while True:
-                    filler.write(bytes(4096))
+            fill()
+            with Node(data=f"{folder}/data") as node:
+                assert "is full" in node.said()
+                node.kill()
+            os.truncate(segment, os.path.getsize(segment))
+            fill()
             done = run("start", "--data", f"{folder}/data", "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
                        "dohle.http.listener=")
             assert done.returncode == 1 and "is full" in done.stderr, done
