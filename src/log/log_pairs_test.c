@@ -138,6 +138,26 @@ static bool flush_done(struct pair_run *run)
     return run->jobs->rig->logs->next_checkpoint_ms > 0 && list_empty(&run->jobs->log->works);
 }
 
+/* A read that has to load a closed segment's indexes first. */
+static void lookup_begin(struct pair_run *run)
+{
+    struct log *log = run->jobs->log;
+    jobs_await(run->jobs, takes_changes(run) && !log->looking);
+    struct segment *segment = log->segments[0];
+    if (!segment->sealed) return;
+    look_forget(segment);
+    index_unload(log->logs->mem, &segment->offsets);
+    index_unload(log->logs->mem, &segment->times);
+    struct log_range range;
+    struct log_read in = {log->start + 1, INT64_MAX, 1, true};
+    if (log_read(log, &in, &range) == LOG_OK) log_range_release(&range);
+}
+
+static bool lookup_done(struct pair_run *run)
+{
+    return !run->jobs->log->looking;
+}
+
 static void deletion_begin(struct pair_run *run)
 {
     run->deleted = true;
@@ -156,6 +176,7 @@ static const struct job table[] = {
     {"truncation",              truncation_begin,     change_done        },
     {"restart",                 restart_begin,        change_done        },
     {"checkpoint",              flush_begin,          flush_done         },
+    {"index lookup",            lookup_begin,         lookup_done        },
     {"deletion",                deletion_begin,       NULL               },
 };
 
@@ -212,10 +233,14 @@ static bool both_done(struct pair_run *run, const struct job *first, const struc
     return first->done(run) && second->done(run);
 }
 
-static void run_pair(const struct job *first, const struct job *second, int variant, int delay)
+static void run_pair(const struct job *first,
+                     const struct job *second,
+                     int variant,
+                     int delay,
+                     uint64_t seed)
 {
     enum log_ack ack = variant % 2 == 0 ? LOG_ACK_SYNC : LOG_ACK_REPLICATED;
-    struct jobs *jobs = jobs_new((uint64_t)delay, ack, variant >= 2);
+    struct jobs *jobs = jobs_new(seed, ack, variant >= 2);
     struct pair_run run = {.jobs = jobs};
     (void)snprintf(jobs->context, sizeof(jobs->context), "%s, then %s after %d iterations; %s, %s",
                    first->name, second->name, delay, ack == LOG_ACK_SYNC ? "sync" : "replicated",
@@ -253,12 +278,23 @@ static void test_pairs(void **state)
             bool compacts = first->begin == compaction_begin || second->begin == compaction_begin;
             for (int i = 0; i < 2 * delays; i++)
                 run_pair(first, second, i % 2 + 2 * (compacts || i / 2 % 2 == 1),
-                         text == NULL ? sampled[i / 2] : i / 2);
+                         text == NULL ? sampled[i / 2] : i / 2, (uint64_t)i);
         }
+}
+
+/* The lookup must be in flight just when the cleaner replaces its segment. */
+static void test_lookup_during_compaction(void **state)
+{
+    (void)state;
+    static const struct job compaction = {"compaction", compaction_begin, compaction_done};
+    static const struct job lookup = {"index lookup", lookup_begin, lookup_done};
+    for (int i = 0; i < 160; i++)
+        run_pair(&compaction, &lookup, 2, i % 8, (uint64_t)i);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_pairs)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_pairs),
+                                       cmocka_unit_test(test_lookup_during_compaction)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

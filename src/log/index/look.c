@@ -120,7 +120,9 @@ static void look_done(struct io_op *op)
     struct log *log = look->job.log;
     struct mem *mem = log->logs->mem;
     struct segment *segment = look_ended(&look->job);
-    if (op->result == 0 && look->load && segment != NULL && !segment->offsets.loaded)
+    bool same_file =
+        segment != NULL && segment->file == look->index.file; /* Not compacted since. */
+    if (op->result == 0 && look->load && same_file && !segment->offsets.loaded)
         look_adopt(look, segment);
     look_index_free(&look->index, mem);
     log_file_release(look->index.file);
