@@ -592,6 +592,16 @@ static void random_append(struct jobs *jobs, uint64_t *random)
     jobs_append(jobs, entry);
 }
 
+static void random_crash(struct jobs *jobs, uint64_t *random)
+{
+    if (draw(random, 2) == 0) {
+        jobs_change_begin(jobs, log_truncate, draw_offset(random, jobs, jobs->committed));
+        jobs_turns(jobs, (int)draw(random, 12));
+    }
+    jobs_crash_and_start(jobs, (enum sim_crash)draw(random, SIM_CRASH_KINDS), *random);
+    jobs->epoch++;
+}
+
 static void random_step(struct jobs *jobs, uint64_t *random)
 {
     jobs_await(jobs, jobs_writable(jobs));
@@ -618,14 +628,7 @@ static void random_step(struct jobs *jobs, uint64_t *random)
                         draw_offset(random, jobs, 0) + (int64_t)draw(random, 50));
         break;
     case 9: jobs_stop_and_start(jobs); break;
-    case 10:
-        if (draw(random, 2) == 0) {
-            jobs_change_begin(jobs, log_truncate, draw_offset(random, jobs, jobs->committed));
-            jobs_turns(jobs, (int)draw(random, 12));
-        }
-        jobs_crash_and_start(jobs, (enum sim_crash)draw(random, SIM_CRASH_KINDS), *random);
-        jobs->epoch++;
-        break;
+    case 10: random_crash(jobs, random); break;
     case 11: log->logs->next_checkpoint_ms = 0; break;
     case 12:
     case 13: jobs_check(jobs); break;
