@@ -120,8 +120,11 @@ static void a_full_disk_refuses_changes(void **state)
     logs_dir_info(node_at(scene, 0)->logs, 0, &dir);
     assert_true(dir.full);
     expect(scene, "CreateTopics 7", "refused", "'errorCode':56"); /* KAFKA_STORAGE_ERROR */
-    expect(scene, "DeleteTopics 5", "before", "'errorCode':56");
     expect(scene, "Metadata 8", "before", "'errorCode':0");
+    /* The ballast is gone, but the metadata log has blocks of its own. */
+    expect(scene, "DeleteTopics 5", "before", "'errorCode':0");
+    expect(scene, "Metadata 8", "before", "'errorCode':3");
+    expect(scene, "CreateTopics 7", "refused", "'errorCode':56");
     stage_pass(&scene->stage, 60000); /* Heartbeats of its own broker part, periodic work. */
     assert_null(node_not_ready(scene->stage.cluster.node));
     assert_int_equal(controller_of(node_at(scene, 0))->refused, 2);
@@ -129,7 +132,7 @@ static void a_full_disk_refuses_changes(void **state)
     stage_pass(&scene->stage, 3000);
     assert_int_equal(controller_of(node_at(scene, 0))->refused, 0);
     expect(scene, "CreateTopics 7", "after", "'errorCode':0");
-    expect(scene, "DeleteTopics 5", "before", "'errorCode':0");
+    expect(scene, "DeleteTopics 5", "after", "'errorCode':0");
     expect(scene, "Metadata 8", "refused", "'errorCode':3");
     all_follow(scene);
     scene_end(scene);
