@@ -135,9 +135,7 @@ static void update_verified_end(struct follower *follower)
         replica->catch_up.continuous = false;
         replica->catch_up.empty &= log_size_bytes(replica->log) == 0; /* It may have led since. */
     }
-    if (follower->verified_end < end) return;
-    follower->verified_end = FOLLOWER_VERIFIED;
-    follower->start_unverified = false;
+    if (follower->verified_end >= end) follower->verified_end = FOLLOWER_VERIFIED;
 }
 
 void follower_resume(struct follower *follower)
@@ -278,8 +276,6 @@ static void truncate_to(struct follower *follower, int64_t offset)
         !replica_is_candidate(replica))
         recopy(follower, "an unclean leader election has removed committed records, and compaction "
                          "may have removed the older values of their keys");
-    else if (follower->start_unverified && offset <= follower->verified_end)
-        change_log(follower, log_restart, offset); /* The producer state may be wrong too. */
     else
         change_log(follower, log_truncate, offset);
 }
@@ -309,12 +305,10 @@ void follower_listed(struct follower *follower, int64_t offset)
             follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
     } else if (offset <= MIN(end, follower->verified_end)) {
         enter(follower, FOLLOWER_FIND_END);
-    } else if (offset >= end) {
-        change_log(follower, log_restart, offset);
     } else {
-        follower->verified_end = offset;
-        follower->start_unverified = true;
-        follower_resume(follower);
+        /* Records that the leader has deleted cannot be verified, and a fetch beyond them could
+         * put this replica into the ISR while it still has them. */
+        change_log(follower, log_restart, offset);
     }
 }
 
@@ -340,7 +334,6 @@ static void verify(struct follower *follower, const struct fetch_response_partit
     struct verify_result result = verify_tail(replica->log, follower->verified_end, data->records);
     throttle_record(replica, THROTTLE_FOLLOWER, data->records.size, is_in_sync(follower));
     follower->fetcher->all->fetched_bytes += data->records.size;
-    follower->start_unverified &= result.end == follower->verified_end;
     follower->verified_end = result.end;
     note_offsets(follower, data);
     if (result.end < log_end_assigned(replica->log) &&

@@ -38,13 +38,12 @@ struct follower {
     enum follower_state state;
     int32_t leader_epoch;
     bool in_session;
-    bool listing;          /* It is in fetcher.listing. */
-    bool warned;           /* About the current run of failures. */
-    bool opened;           /* `verified_end` is set. */
-    bool start_unverified; /* The leader has deleted records that were still to be verified. */
-    int64_t verified_end;  /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
-    int64_t fetch_offset;  /* As last sent. */
-    int64_t min_offset;    /* The leader's log start offset, if that is inside the first batch. */
+    bool listing;         /* It is in fetcher.listing. */
+    bool warned;          /* About the current run of failures. */
+    bool opened;          /* `verified_end` is set. */
+    int64_t verified_end; /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
+    int64_t fetch_offset; /* As last sent. */
+    int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
     int64_t high_watermark, log_start; /* The leader's, as of the last response that matched. */
     int64_t lag;
     int64_t retry_ms, backoff_ms;
