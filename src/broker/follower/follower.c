@@ -324,7 +324,9 @@ static void note_offsets(struct follower *follower,
     follower->high_watermark = data->high_watermark;
     follower->log_start = data->log_start_offset;
     if (follower->verified_end >= end) follower->lag = MAX(data->high_watermark, end) - end;
-    if (follower->lag == 0) replica->catch_up.continuous = false;
+    if (follower->lag != 0) return;
+    follower->copied |= replica->catch_up.continuous;
+    replica->catch_up.continuous = false;
 }
 
 /* Above the leader's high watermark, no further response may come. */
@@ -354,6 +356,10 @@ static bool has_all_deletions(struct follower *follower,
     replica->catch_up.empty |= end == 0;
     catch_up_received(&replica->catch_up, limits, follower->fetcher->sent_ms, now_ms);
     follower->fetcher->copying |= replica->catch_up.continuous && data->high_watermark > end;
+    /* A restarted leader's high watermark can be far below its compacted records. It removes
+     * nothing above it, so a complete copy stays complete for as long as it keeps ahead. */
+    follower->copied &= data->high_watermark <= end;
+    if (follower->copied) return true;
     if (data->high_watermark <= end && replica_is_candidate(replica)) return true;
     if (catch_up_is_recent(&replica->catch_up, limits, now_ms)) return true;
     if (!verify_has_gap(follower->fetch_offset, data->records)) return true;

@@ -41,6 +41,7 @@ struct follower {
     bool listing;         /* It is in fetcher.listing. */
     bool warned;          /* About the current run of failures. */
     bool opened;          /* `verified_end` is set. */
+    bool copied;          /* Its copy from the start has reached the high watermark and kept up. */
     int64_t verified_end; /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
     int64_t fetch_offset; /* As last sent. */
     int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
