@@ -305,10 +305,11 @@ void follower_listed(struct follower *follower, int64_t offset)
             follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
     } else if (offset <= MIN(end, follower->verified_end)) {
         enter(follower, FOLLOWER_FIND_END);
-    } else {
-        /* Records that the leader has deleted cannot be verified, and a fetch beyond them could
-         * put this replica into the ISR while it still has them. */
+    } else if (offset >= end || replica_is_candidate(follower->wait.replica)) {
         change_log(follower, log_restart, offset);
+    } else {
+        /* A fetch beyond those records could put this replica into the ISR while it has them. */
+        recopy(follower, "the leader has deleted records that this replica has yet to verify");
     }
 }
 
