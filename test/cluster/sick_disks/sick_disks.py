@@ -13,9 +13,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from disks import FAST_DETECTION, SLOW_MS, Disks
 from dohle import DOHLE
 from nodes import Cluster, wait_for
-from replicas import STEADY, Partition, bound, records
+from replicas import STEADY, Partition, bound, produced, records
 
 KAFKA_STORAGE_ERROR = 56
+STOPPED = (0, 143)  # The exit statuses of Dohle and of Kafka.
 # Only stepping aside changes an ISR. The memory limit keeps the reserved disk space small.
 SETTINGS = {**STEADY, **FAST_DETECTION, "broker.heartbeat.interval.ms": 500, "dohle.http.trusted": "true",
             "dohle.memory.max": 96 << 20, "min.insync.replicas": 2,
@@ -91,8 +92,9 @@ def started(controller="dohle", brokers=("dohle",) * 3, format_options=()):
             Disks(cluster, 48, [node for node in cluster.brokers if node.kind == "dohle"]) as disks:
         rig = Rig(cluster, disks)
         for node in cluster.nodes:
-            if node.kind == "kafka":  # Its high watermark waits this long even for a follower outside the ISR.
-                node.settings = {"replica.lag.time.max.ms": 5000}
+            # Kafka's high watermark waits for a follower outside the ISR, and its controller for a stopped broker's session.
+            if node.kind == "kafka":
+                node.settings = {"replica.lag.time.max.ms": 5000, "broker.session.timeout.ms": 15000}
         cluster[101].format(*format_options)
         for node in reversed(cluster.nodes):
             node.launch()
@@ -120,6 +122,12 @@ def write_once(partition, node, size=8192):
     return partition.try_produce(node, records(bytes(size)), acks=1)
 
 
+def commit(partition, node):
+    """A Kafka leader that has stopped waiting for a follower notices that at the next write."""
+    request = {**partition.produce_request(records(b"while the disk is bad")), "TimeoutMs": 1000}
+    wait_for("a write with acks=all", lambda: produced(partition.cluster[node].request("Produce", 11, request))["ErrorCode"] == 0)
+
+
 def unchanged_for_a_while(partition, node, before):
     """A broker decides twice a second, and needs two responses from the others first."""
     end = time.monotonic() + 2
@@ -136,7 +144,7 @@ def only_the_bad_directory_steps_aside(rig, condition):
     rig.spoil(condition, led)
     for partition in (led, followed):
         partition.wait_state(2, 2, {2, 3})
-        partition.produce(2, records(b"while the disk is bad"))
+        commit(partition, 2)
     spared.produce(1, records(b"in the other directory"))
     assert spared.state(2) == before
     assert alone.state(2)["LeaderId"] == 1 and b"first" in alone.fetch(1)["Records"]
@@ -178,7 +186,7 @@ def slow_replica_stays_if_it_is_needed(rig):
     rig.spoil("slow", strict)
     usual.wait_state(2, 2, {2, 3})
     assert strict.state(2) == before
-    assert rig.cluster[3].stop() == 0
+    assert rig.cluster[3].stop() in STOPPED
     try:
         usual.wait_state(2, 2, {1, 2})
         usual.produce(2, records(b"with the slow replica"))
@@ -207,7 +215,7 @@ def full_replica_leads_when_no_other_can(rig):
     partition = rig.partition([1, 2])
     rig.spoil("full", partition)
     partition.wait_state(3, 2, {2})
-    assert rig.cluster[2].stop() == 0
+    assert rig.cluster[2].stop() in STOPPED
     try:
         partition.wait_state(3, 1, {1})
         wait_for("a read", lambda: b"first" in (partition.fetch(1)["Records"] or b""))
@@ -220,7 +228,7 @@ def restart_while_aside(rig, kind):
     partition = rig.partition([1, 2, 3])
     rig.spoil("full", partition)
     partition.wait_state(2, 2, {2, 3})
-    assert rig.cluster[1].stop() == 0
+    assert rig.cluster[1].stop() in STOPPED
     partition.produce(2, records(b"meanwhile"))
     if kind == "kafka":
         rig.bad.heal()
@@ -255,5 +263,5 @@ def broker_is_fenced_without_directory_assignments(rig):
     unchanged_for_a_while(partition, 2, before)  # Fencing would take `alone` offline.
     rig.cluster[2].request("DeleteTopics", 5, {"TopicNames": [alone.name], "TimeoutMs": 30000})
     partition.wait_state(2, 2, {2, 3})
-    partition.produce(2, records(b"while the disk is bad"))
+    commit(partition, 2)
     assert "asks to be fenced" in rig.cluster[1].output(10**6)
