@@ -38,6 +38,8 @@ void raft_history_load(struct raft *raft)
     struct node *node = raft->node;
     struct disk_bytes bytes;
     raft->history.stored.offset = -1;
+    /* A control batch that continues the snapshot's epoch is a voter change, not its start. */
+    raft->history.scanned_epoch = raft->newest.epoch;
     if (disk_read_whole(node->io, node->mem, disk_join(raft->dir, COMMITTED_FILE).text,
                         COMMITTED_BYTES, &bytes) != 0)
         return;
