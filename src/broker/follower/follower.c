@@ -346,6 +346,15 @@ static void verify(struct follower *follower, const struct fetch_response_partit
         follower_resume(follower);
 }
 
+/* If it has also reached the high watermark, this fetch may have added it to the ISR. */
+static bool has_reached_leader_epoch(const struct follower *follower, struct view records)
+{
+    struct batch_scan scan = batch_scan_of(records);
+    struct batch_header header;
+    struct view batch;
+    return batch_next(&scan, &header, &batch) && header.leader_epoch == follower->leader_epoch;
+}
+
 /* False: the records must not be appended to this log, and the follower has left READY. */
 static bool has_all_deletions(struct follower *follower,
                               const struct fetch_response_partition_data *data)
@@ -361,7 +370,9 @@ static bool has_all_deletions(struct follower *follower,
      * nothing above it, so a complete copy stays complete for as long as it keeps ahead. */
     follower->copied &= data->high_watermark <= end;
     if (follower->copied) return true;
-    if (data->high_watermark <= end && replica_is_candidate(replica)) return true;
+    if (data->high_watermark <= end &&
+        (replica_is_candidate(replica) || has_reached_leader_epoch(follower, data->records)))
+        return true;
     if (catch_up_is_recent(&replica->catch_up, limits, now_ms)) return true;
     if (!verify_has_gap(follower->fetch_offset, data->records)) return true;
     int64_t written_ms;
