@@ -49,13 +49,13 @@ static void remove_if_duplicate(struct world *world,
     cluster_crash(&server->base, SIM_CRASH_ALL, 0);
 }
 
-/* A replica that was assigned again while its directory was offline exists twice when that returns.
- * It then stays offline until the operator removes the old copy; Kafka would not start. */
+/* A failed directory can return with a replica that was assigned again meanwhile, or whose move was
+ * undone. It then stays offline until the operator removes that copy; Kafka would not start. */
 static void remove_outdated_copies(struct world *world, struct server *server)
 {
     for (uint32_t i = 0; i < world->partition_count; i++) {
         uint8_t *suspects = &world->partitions[i].maybe_outdated[server->id - 1];
-        if (*suspects != 0)
+        if (*suspects != 0 && server->impaired)
             remove_if_duplicate(world, server, world->partitions[i].ledger.name, *suspects);
         *suspects = 0;
     }

@@ -98,6 +98,9 @@ void storage_inspect(struct world *world,
     if (known->directory != log->directory && !replica->had_files &&
         (known->directory == NULL || known->directory->error != 0))
         partition->maybe_outdated[server->id - 1] |= offline_directories(log->logs);
+    uint8_t *outdated = &partition->maybe_outdated[server->id - 1];
+    if (log->move != NULL) *outdated |= (uint8_t)(1U << log->move->future->directory->index);
+    *outdated &= (uint8_t) ~(1U << log->directory->index);
     known->directory = log->directory;
     check_last_stable(world, server, partition, log);
     bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose;

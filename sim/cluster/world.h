@@ -63,7 +63,7 @@ struct world_partition {
     uint32_t isr, elr; /* Bit i: node id i. */
     int64_t start;     /* Of the keyed topic: the highest log start offset of any replica, */
     int64_t deletable; /* and the highest that DeleteRecords has asked for. */
-    /* By server, bit i: the replica was created anew while log directory i was offline. */
+    /* By server, bit i: if log directory i fails, it may return with an old copy of the replica. */
     uint8_t maybe_outdated[WORLD_SERVERS_MAX];
     bool scratch, keyed, recreated;
     bool may_lose; /* After unclean elections, replicas are compared only once the ISR is full. */
