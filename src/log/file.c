@@ -7,7 +7,10 @@
  *                   the write queue, in order, for a commit to free a slot.
  *   held by ranges  a quarter; then only reads that must return a batch (min_one) get a new file.
  *                   Nothing waits for these, because a client decides how long they are held.
- *   held by jobs    the rest; further readers and writers wait for a job to end. */
+ *   held by jobs    the rest; further readers and writers wait for a job to end.
+ *
+ * A directory whose sync stalls may keep all write slots. The others then get another quarter, and
+ * its own logs leave the write queue until that sync ends. */
 #include "log/state.h"
 
 #define FILES_MIN 4u
@@ -37,7 +40,8 @@ static bool files_trim(struct logs *logs, uint32_t max)
         }
         /* A compaction can hold its files for as long as the disk is full. */
         bool swapping = file->segment != NULL && file->segment->swapping;
-        jobs |= !file->dirty && file->ranges == 0 && !swapping;
+        bool stalled = file->segment != NULL && file->segment->log->directory->activity.stalled;
+        jobs |= !file->dirty && file->ranges == 0 && !swapping && !stalled;
         log_file_used(file);
     }
     return true;
@@ -149,11 +153,19 @@ uint32_t log_files_reserve_recovery(struct logs *logs, uint32_t wanted)
     return logs->recovery_files;
 }
 
+static uint32_t write_slots(const struct log *log)
+{
+    const struct logs *logs = log->logs;
+    for (uint32_t i = 0; i < logs->directory_count && !log->directory->activity.stalled; i++)
+        if (logs->directories[i].activity.stalled) return logs->files_max / 2 + logs->files_max / 4;
+    return logs->files_max / 2;
+}
+
 static bool write_slot_free(const struct log *log)
 {
     struct logs *logs = log->logs;
     if (log->directory->commit.stalled && log->directory->error == 0) return false;
-    return logs->dirty_files + logs->metadata_files < logs->files_max / 2 &&
+    return logs->dirty_files + logs->metadata_files < write_slots(log) &&
            files_trim(logs, logs->files_max - 1);
 }
 
@@ -175,6 +187,10 @@ void log_files_turn(struct logs *logs)
 {
     for (uint32_t i = 0; i < RESUMED_MAX && !list_empty(&logs->write_queue); i++) {
         struct log *log = container_of(logs->write_queue.next, struct log, ready);
+        if (log->directory->activity.stalled) {
+            list_append(&log->directory->activity.parked, list_pop(&logs->write_queue));
+            continue;
+        }
         if (!write_slot_free(log)) break;
         log->write_queued = false;
         logs->write_granted = log;

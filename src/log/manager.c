@@ -395,6 +395,7 @@ static void open_directory(struct logs *logs, uint32_t index, const char *path)
     struct list *const lists[] = {&directory->dirty,
                                   &directory->names,
                                   &directory->outdated,
+                                  &directory->activity.parked,
                                   &directory->removals.delayed,
                                   &directory->removals.emptied,
                                   &directory->commit.segments,

@@ -15,6 +15,9 @@ void logs_watch_syncs(struct logs *logs, struct logs_sync_watch *watch)
 void log_directory_synced(struct log_directory *directory, int64_t duration_us)
 {
     struct logs_sync_watch *watch = directory->logs->sync_watch;
+    directory->activity.stalled = false;
+    for (struct list *link; (link = list_pop(&directory->activity.parked)) != NULL;)
+        list_append(&directory->logs->write_queue, link);
     if (watch != NULL) watch->synced(watch, directory->index, duration_us / 1000);
 }
 
@@ -72,7 +75,8 @@ void logs_dir_judge(struct logs *logs, uint32_t index, uint8_t rank, bool stalle
 {
     assert(index < logs->directory_count);
     logs->directories[index].activity.rank = rank;
-    logs->directories[index].activity.stalled = stalled;
+    logs->directories[index].activity.stalled =
+        stalled && logs_dir_sync_started_ms(logs, index) != INT64_MAX;
 }
 
 bool logs_dir_stalled(const struct logs *logs, uint32_t index)

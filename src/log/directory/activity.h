@@ -12,7 +12,8 @@ struct log_activity {
     int64_t commit_started_ms, probe_started_ms;
     struct io_op probe;
     uint8_t rank;
-    bool stalled;
+    bool stalled;       /* Until the running sync ends. */
+    struct list parked; /* Logs taken out of logs->write_queue meanwhile. */
 };
 
 struct logs_sync_watch {
