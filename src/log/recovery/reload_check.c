@@ -42,13 +42,21 @@ static bool same(struct reload_check *check, const char *what, int64_t memory, i
                                        (long long)memory, (long long)loaded);
 }
 
+/* An empty segment that an offset jump has closed gets its file when it is sealed. */
+static bool awaits_a_file(const struct log *log)
+{
+    for (uint32_t i = 0; i + 1 < log->segment_count; i++)
+        if (!log->segments[i]->made && !log->segments[i]->sealed) return true;
+    return false;
+}
+
 bool reload_check_possible(const struct log *log)
 {
     bool moving = log->move != NULL && log->move->state >= MOVE_FROZEN;
     bool replaces = !log->has_folder && log_name_taken(log); /* The old directory is still there. */
     return log_is_ready(log) && !log->future && !moving && !replaces && !log->retain_failed &&
            log->cleaning == NULL && log->durable == log->end && list_empty(&log->writes) &&
-           list_empty(&log->works) && list_empty(&log->names);
+           list_empty(&log->works) && list_empty(&log->names) && !awaits_a_file(log);
 }
 
 /* Replaying a log does not apply the expiration, and loading a snapshot does. */
