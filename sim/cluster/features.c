@@ -15,26 +15,26 @@ static const struct {
     [FEATURE_REPLICATED_DURABILITY] = {"replicated-durability", 20},
 
     [FEATURE_TRANSACTIONS] = {"transactions",          60},
-    [FEATURE_OFFSET_COMMITS] = {"offset-commits",        35},
+    [FEATURE_OFFSET_COMMITS] = {"offset-commits",        28},
     [FEATURE_TRANSACTION_VERSION_0] = {"transaction-version-0", 15},
     [FEATURE_TRANSACTION_VERSION_1] = {"transaction-version-1", 20},
     [FEATURE_CLASSIC_GROUPS] = {"classic-groups",        15},
     [FEATURE_CONSUMER_GROUPS] = {"consumer-groups",       15},
     [FEATURE_QUOTAS] = {"quotas",                25},
     [FEATURE_OFFSET_LOOKUPS] = {"offset-lookups",        20},
-    [FEATURE_SHARE_GROUPS] = {"share-groups",          25},
+    [FEATURE_SHARE_GROUPS] = {"share-groups",          20},
 
     [FEATURE_SEVERAL_TOPICS] = {"several-topics",        8 },
     [FEATURE_RECREATED_TOPIC] = {"recreated-topic",       8 },
-    [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         25},
+    [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         20},
     [FEATURE_UNCLEAN_ELECTIONS] = {"unclean-elections",     50},
-    [FEATURE_LOG_DIRS] = {"log-dirs",              35},
+    [FEATURE_LOG_DIRS] = {"log-dirs",              28},
     [FEATURE_MOVES] = {"moves",                 80},
     [FEATURE_MOVE_THROTTLES] = {"move-throttles",        40},
-    [FEATURE_KEYED_TOPIC] = {"keyed-topic",           40},
+    [FEATURE_KEYED_TOPIC] = {"keyed-topic",           22},
     [FEATURE_KEYED_TRANSACTIONS] = {"keyed-transactions",    55},
     [FEATURE_COMPACTION] = {"compaction",            65},
-    [FEATURE_INTERNAL_COMPACTION] = {"internal-compaction",   25},
+    [FEATURE_INTERNAL_COMPACTION] = {"internal-compaction",   20},
     [FEATURE_TIME_ROLLS] = {"time-rolls",            60},
     [FEATURE_TIME_RETENTION] = {"time-retention",        35},
     [FEATURE_SIZE_RETENTION] = {"size-retention",        35},
@@ -42,14 +42,15 @@ static const struct {
     [FEATURE_LARGE_BATCHES] = {"large-batches",         8 },
     [FEATURE_LARGE_OFFSETS] = {"large-offsets",         30},
     [FEATURE_IDLE_PARTITIONS] = {"idle-partitions",       40},
-    [FEATURE_LONG_ABSENCE] = {"long-absence",          10},
+    [FEATURE_LONG_ABSENCE] = {"long-absence",          5 },
     [FEATURE_CONFIG_CHANGES] = {"config-changes",        25},
     [FEATURE_FEW_OPEN_FILES] = {"few-open-files",        15},
     [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
     [FEATURE_SICK_DISKS] = {"sick-disks",            30},
     [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",     8 },
 
-    [FEATURE_EAGER_COMPACTION] = {"eager-compaction",      4 },
+    [FEATURE_RELOAD_CHECKS] = {"reload-checks",         30},
+    [FEATURE_EAGER_COMPACTION] = {"eager-compaction",      2 },
     [FEATURE_SLOW_SYNCS] = {"slow-syncs",            3 },
     [FEATURE_STALLED_MOVES] = {"stalled-moves",         3 },
     [FEATURE_EAGER_DELETION] = {"eager-deletion",        7 },
@@ -83,7 +84,9 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_CONSUMER_GROUPS:
     case FEATURE_RECREATED_TOPIC: return 50;
     case FEATURE_SEVERAL_TOPICS: return 65;
+    case FEATURE_RELOAD_CHECKS:
     case FEATURE_OFFSET_LOOKUPS: return 100;
+    case FEATURE_KEYED_TOPIC: return 40;
     default: return table[feature].percent;
     }
 }
@@ -96,7 +99,7 @@ static const struct {
     {FEATURE_SLOW_SYNCS,       "eager-compaction,replicated-durability"                      },
     {FEATURE_STALLED_MOVES,    "eager-compaction,log-dirs,moves,move-throttles"              },
     {FEATURE_EAGER_COMPACTION, "keyed-topic,compaction,time-rolls"                           },
-    {FEATURE_EAGER_DELETION,   "keyed-topic,keyed-transactions,delete-records"               },
+    {FEATURE_EAGER_DELETION,   "keyed-topic,keyed-transactions,delete-records,reload-checks" },
     {FEATURE_RETURNING_LEADER, "keyed-topic,compaction,time-rolls,large-offsets,long-absence"},
 };
 

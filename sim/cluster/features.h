@@ -51,6 +51,8 @@ enum feature {
     FEATURE_SICK_DISKS,
     FEATURE_LASTING_SICK_DISK,
 
+    FEATURE_RELOAD_CHECKS, /* The checker of reload.h, which is too slow for every seed. */
+
     /* Each of these brings the other features that it needs. */
     FEATURE_EAGER_COMPACTION,
     FEATURE_SLOW_SYNCS,

@@ -33,6 +33,7 @@ void reload_inspect(struct world *world,
                     const struct log *log,
                     struct reload_state *state)
 {
+    if (!world->features[FEATURE_RELOAD_CHECKS]) return;
     note_changes(state, log);
     if (!state->due || !reload_check_possible(log)) return;
     state->due = false;

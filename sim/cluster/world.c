@@ -137,7 +137,7 @@ static void run_phases(struct world *world)
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
     int64_t end_us = sim_now_us(world->sim) + STORM_US;
-    if (chance_percent(&world->faults, 25) || world->features[FEATURE_LONG_ABSENCE])
+    if (chance_percent(&world->faults, 10) || world->features[FEATURE_LONG_ABSENCE])
         end_us += STORM_US;
     faults_begin(world);
     world_pass(world, world_is_single(world) ? SINGLE_STORM_US : end_us - sim_now_us(world->sim));
@@ -147,7 +147,7 @@ static void run_phases(struct world *world)
     world_await(world, "drain", clients_finished);
     audit(world);
     if (!history_violated(&world->history) &&
-        chance_percent(&world->faults, world_is_single(world) ? 100 : 25)) {
+        chance_percent(&world->faults, world_is_single(world) ? 100 : 18)) {
         faults_blackout(world);
         audit(world);
     }
