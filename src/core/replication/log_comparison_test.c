@@ -8,12 +8,14 @@ enum { LAST_LEADER = 1, WAITS = IMAGE_NO_LEADER, GRACE_MS = 9000 };
 /* The last leader has 10 records, the last of them in epoch 2, and knows of 8 committed ones. */
 static struct log_comparison with_peers(const struct log_peer *peers, uint32_t count)
 {
-    return (struct log_comparison){.id = LAST_LEADER,
-                                   .own = {2, 10, 8},
-                                   .own_latest_epoch = 2,
-                                   .silent_wait_ms = GRACE_MS,
-                                   .peers = peers,
-                                   .peer_count = count};
+    return (struct log_comparison){
+        .id = LAST_LEADER,
+        .own = {2, 10, 8},
+        .own_latest_epoch = 2,
+        .silent_wait_ms = GRACE_MS,
+        .peers = peers,
+        .peer_count = count
+    };
 }
 
 /* `epoch_end` is where epoch 2 ends in its log. */
@@ -35,14 +37,14 @@ static void test_one_peer(void **state)
         int64_t epoch_end;
         int32_t leader;
     } rows[] = {
-        {{2, 10, 10}, 10, LAST_LEADER}, /* Equal. */
-        {{2, 7, 7}, 7, LAST_LEADER},    /* Behind. */
-        {{2, 25, 0}, 25, 2},            /* Longer, although its high watermark is stale. */
-        {{4, 25, 0}, 12, 2},            /* Continued by later leaders. */
-        {{3, 12, 9}, 9, LAST_LEADER},   /* A later epoch that may have been overruled. */
-        {{3, 10, 10}, 9, 2},            /* A later epoch that was committed. */
-        {{-1, 40, 40}, -1, 2},          /* Emptied by retention at a later offset. */
-        {{1, 30, 30}, -1, LAST_LEADER}, /* From before an unclean election. */
+        {{2, 10, 10},  10, LAST_LEADER}, /* Equal. */
+        {{2, 7, 7},    7,  LAST_LEADER}, /* Behind. */
+        {{2, 25, 0},   25, 2          }, /* Longer, although its high watermark is stale. */
+        {{4, 25, 0},   12, 2          }, /* Continued by later leaders. */
+        {{3, 12, 9},   9,  LAST_LEADER}, /* A later epoch that may have been overruled. */
+        {{3, 10, 10},  9,  2          }, /* A later epoch that was committed. */
+        {{-1, 40, 40}, -1, 2          }, /* Emptied by retention at a later offset. */
+        {{1, 30, 30},  -1, LAST_LEADER}, /* From before an unclean election. */
     };
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         struct log_peer peer = answered(2, rows[i].position, rows[i].epoch_end);
@@ -68,8 +70,11 @@ static void test_the_most_complete_peer_wins(void **state)
 
 static void test_silent_peers_are_awaited_until_one_vouches(void **state)
 {
-    struct log_peer peers[] = {{.id = 2, .state = LOG_PEER_SILENT},
-                               answered(3, (struct log_position){2, 5, 5}, 5)};
+    struct log_peer peers[] = {
+        {.id = 2, .state = LOG_PEER_SILENT},
+        answered(3, (struct log_position){ 2,      5,                        5},
+        5)
+    };
     struct log_comparison comparison = with_peers(peers, 2);
     comparison.waited_ms = INT32_MAX;
     int32_t awaited = 0;
