@@ -70,9 +70,15 @@ bool change_acceptable(const struct change *change, int32_t broker)
 /* The last leader's disk may be an old snapshot, so its broker first compares the replicas. */
 static bool change_awaits_comparison(const struct change *change, int32_t last_leader)
 {
-    return change->election != CHANGE_UNCLEAN && change->now->leader == IMAGE_NO_LEADER &&
-           change->replicas.count > 1 &&
-           log_comparison_supported(change->cluster->image, last_leader);
+    const struct image *image = change->cluster->image;
+    if (change->election == CHANGE_UNCLEAN || change->now->leader != IMAGE_NO_LEADER ||
+        !log_comparison_supported(image, last_leader))
+        return false;
+    for (uint32_t i = 0; i < change->replicas.count; i++) {
+        int32_t id = change->replicas.items[i];
+        if (id != last_leader && log_comparison_supported(image, id)) return true;
+    }
+    return false;
 }
 
 static bool change_can_lead(const struct change *change, int32_t broker)
