@@ -225,7 +225,8 @@ void classic_sync_all(struct classic *const *members, uint32_t count)
         classic_sync_send(members[i], (const struct classic *const *)members, leads ? count : 0);
     }
     for (uint32_t i = 0; i < count; i++)
-        run_need(members[i]->run, "sync of all", KAFKA_NONE, classic_sync_take(members[i], NULL));
+        run_need(members[i]->run, "SyncGroup of all members", KAFKA_NONE,
+                 classic_sync_take(members[i], NULL));
 }
 
 void classic_stable(struct classic *const *members, uint32_t count)
@@ -233,7 +234,7 @@ void classic_stable(struct classic *const *members, uint32_t count)
     for (uint32_t i = 0; i < count; i++)
         classic_enter(members[i]);
     for (uint32_t i = 0; i < count; i++)
-        classic_joined(members[i], "join of all");
+        classic_joined(members[i], "JoinGroup of all members");
     classic_sync_all(members, count);
 }
 
@@ -242,5 +243,5 @@ void classic_rejoin(struct classic *const *members, uint32_t count)
     for (uint32_t i = 0; i < count; i++)
         classic_join_send(members[i]);
     for (uint32_t i = 0; i < count; i++)
-        classic_joined(members[i], "join of all again");
+        classic_joined(members[i], "second JoinGroup of all members");
 }

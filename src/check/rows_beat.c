@@ -64,7 +64,7 @@ static void build(struct check_run *run, struct scene *scene, enum state state)
     classic_stable(all, ARRAY_SIZE(all));
     scene->former = scene->s.id;
     scene->s.id = VIEW_EMPTY;
-    run_need(run, "join of a static member that rejoins", KAFKA_NONE, classic_join(&scene->s));
+    run_need(run, "JoinGroup of a returning static member", KAFKA_NONE, classic_join(&scene->s));
     run_need_true(run, "the static member has a new id",
                   run->over || !view_equal(scene->former, scene->s.id));
     if (state != STABLE) classic_enter(&scene->j);
@@ -140,24 +140,24 @@ static void cell(struct check_run *run)
         CHECK_ROW(id " CompletingRebalance", what, cell), CHECK_ROW(id " Stable", what, cell)
 
 static const struct check_row rows[] = {
-    CELL("C1", "an instance that is not registered"),
-    CELL("C2", "another member's instance"),
-    CELL("C3", "another member's instance, pending member"),
-    CELL("C4", "another member's instance, unknown member"),
-    CELL("C5", "own instance, another generation"),
-    CELL("C6", "own instance, current generation"),
+    CELL("C1", "an unregistered instance id"),
+    CELL("C2", "another member's instance id"),
+    CELL("C3", "another member's instance id, pending member"),
+    CELL("C4", "another member's instance id, unknown member"),
+    CELL("C5", "own instance id, wrong generation"),
+    CELL("C6", "own instance id, current generation"),
     CELL("C7", "unknown or empty member id"),
     CELL("C8", "pending member id"),
-    CELL("C9", "dynamic member, another generation"),
+    CELL("C9", "dynamic member, wrong generation"),
     CELL("C10", "dynamic member, current generation"),
-    CELL("C11", "static member without instance, another generation"),
-    CELL("C12", "static member without instance, current generation"),
+    CELL("C11", "static member without instance id, wrong generation"),
+    CELL("C12", "static member without instance id, current generation"),
     CELL("C13", "a static member's former id"),
-    CELL("C14", "a static member's former id with its instance"),
+    CELL("C14", "a static member's former id with its instance id"),
 };
 
 const struct check_table rows_beat = {
-    "Heartbeat in a classic group (versions 0 to 4; with an instance 3 and 4)",
+    "Heartbeat in a classic group (versions 0 to 4; 3 and 4 with an instance id)",
     rows,
     ARRAY_SIZE(rows),
 };

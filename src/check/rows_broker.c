@@ -64,11 +64,11 @@ static void fenced_shuts_down(struct check_run *run)
 {
     struct registrant r;
     fenced(run, &r);
-    registrant_expect(&r, "wants shutdown", &SHUT_DOWN, IS_DOWN);
-    registrant_expect(&r, "wants both", &BOTH, IS_DOWN);
+    registrant_expect(&r, "requests shutdown", &SHUT_DOWN, IS_DOWN);
+    registrant_expect(&r, "requests fencing and shutdown", &BOTH, IS_DOWN);
     struct registrant_beat beat = SHUT_DOWN;
     beat.offset = -1;
-    registrant_expect(&r, "wants shutdown, no metadata replayed", &beat,
+    registrant_expect(&r, "requests shutdown, no metadata replayed", &beat,
                       (struct registrant_flags){false, true, true});
 }
 
@@ -87,23 +87,23 @@ static void unfenced_wants_fence(struct check_run *run)
 {
     struct registrant r;
     live(run, &r);
-    registrant_expect(&r, "wants fence", &FENCE, IS_FENCED);
-    registrant_expect(&r, "wants nothing", &NOTHING, IS_UNFENCED);
+    registrant_expect(&r, "requests fencing", &FENCE, IS_FENCED);
+    registrant_expect(&r, "plain heartbeat", &NOTHING, IS_UNFENCED);
 }
 
 static void unfenced_wants_both(struct check_run *run)
 {
     struct registrant r;
     live(run, &r);
-    registrant_expect(&r, "wants both", &BOTH, IS_DOWN);
+    registrant_expect(&r, "requests fencing and shutdown", &BOTH, IS_DOWN);
 }
 
 static void unfenced_shuts_down(struct check_run *run)
 {
     struct registrant r;
     live(run, &r);
-    registrant_expect(&r, "leads nothing", &SHUT_DOWN, IS_DOWN);
-    registrant_expect(&r, "comes back", &NOTHING, IS_UNFENCED);
+    registrant_expect(&r, "leads no partition", &SHUT_DOWN, IS_DOWN);
+    registrant_expect(&r, "the broker returns", &NOTHING, IS_UNFENCED);
 }
 
 /* Two live brokers and a topic on both, led by the first. */
@@ -119,7 +119,7 @@ static void led(struct check_run *run, struct two *two)
     registrant_init(&two->b, run, 1);
     registrant_live(&two->a);
     registrant_live(&two->b);
-    run_need(run, "creation of the topic", KAFKA_NONE, registrant_topic(both, 2, &two->topic));
+    run_need(run, "topic creation", KAFKA_NONE, registrant_topic(both, 2, &two->topic));
 }
 
 /* Beat until it may go: other brokers of the cluster must have read on as well. */
@@ -129,13 +129,14 @@ static void drained(struct registrant *r, const struct registrant_beat *beat)
     bool may_go = false;
     while (!r->run->over && !may_go && peer_now_ms() < limit_ms) {
         const struct broker_heartbeat_response *answer = registrant_beat(r, beat);
-        run_need(r->run, "heartbeat that waits for the others", KAFKA_NONE, answer->error_code);
+        run_need(r->run, "heartbeat while waiting for the other brokers", KAFKA_NONE,
+                 answer->error_code);
         may_go = answer->should_shut_down;
         run_need_true(r->run, "it is fenced only when shutdown is allowed",
                       r->run->over || answer->is_fenced == may_go);
         if (!may_go) run_wait(r->run, PAUSE_MS);
     }
-    run_expect_text(r->run, "all others have caught up", "shutdown allowed",
+    run_expect_text(r->run, "all other brokers have caught up", "shutdown allowed",
                     may_go ? VIEW("shutdown allowed") : VIEW("shutdown deferred"));
 }
 
@@ -144,12 +145,13 @@ static void leader_shuts_down(struct check_run *run)
     struct two two;
     led(run, &two);
     struct registrant_beat behind = {.offset = two.b.epoch};
-    registrant_expect(&two.b, "the other stays behind", &behind, IS_UNFENCED);
-    registrant_expect(&two.a, "leads one", &SHUT_DOWN, IS_UNFENCED);
-    registrant_expect(&two.a, "leads none, the other is behind", &SHUT_DOWN, IS_UNFENCED);
+    registrant_expect(&two.b, "the other broker still lags", &behind, IS_UNFENCED);
+    registrant_expect(&two.a, "leads one partition", &SHUT_DOWN, IS_UNFENCED);
+    registrant_expect(&two.a, "leads no partition, the other broker lags", &SHUT_DOWN, IS_UNFENCED);
     run_wait(run, 2500); /* Brokers that are not ours have beaten. */
-    registrant_expect(&two.a, "leads none, the other is still behind", &SHUT_DOWN, IS_UNFENCED);
-    registrant_expect(&two.b, "the other has caught up", &NOTHING, IS_UNFENCED);
+    registrant_expect(&two.a, "leads no partition, the other broker still lags", &SHUT_DOWN,
+                      IS_UNFENCED);
+    registrant_expect(&two.b, "the other broker has caught up", &NOTHING, IS_UNFENCED);
     drained(&two.a, &SHUT_DOWN);
 }
 
@@ -158,11 +160,11 @@ static void shutdown_is_not_withdrawn(struct check_run *run)
     struct two two;
     led(run, &two);
     struct registrant_beat behind = {.offset = two.b.epoch};
-    registrant_expect(&two.b, "the other stays behind", &behind, IS_UNFENCED);
-    registrant_expect(&two.a, "leads one", &SHUT_DOWN, IS_UNFENCED);
+    registrant_expect(&two.b, "the other broker still lags", &behind, IS_UNFENCED);
+    registrant_expect(&two.a, "leads one partition", &SHUT_DOWN, IS_UNFENCED);
     registrant_expect(&two.a, "shutdown no longer requested", &NOTHING, IS_UNFENCED);
-    registrant_expect(&two.a, "wants fence", &FENCE, IS_UNFENCED);
-    registrant_expect(&two.b, "the other has caught up", &NOTHING, IS_UNFENCED);
+    registrant_expect(&two.a, "requests fencing", &FENCE, IS_UNFENCED);
+    registrant_expect(&two.b, "the other broker has caught up", &NOTHING, IS_UNFENCED);
     drained(&two.a, &NOTHING);
 }
 
@@ -171,7 +173,7 @@ static void only_replica_shuts_down(struct check_run *run)
     struct registrant r;
     struct registrant *const alone[] = {&r};
     live(run, &r);
-    run_need(run, "creation of the topic", KAFKA_NONE, registrant_topic(alone, 1, NULL));
+    run_need(run, "topic creation", KAFKA_NONE, registrant_topic(alone, 1, NULL));
     registrant_expect(&r, "leads a partition with no other replica", &SHUT_DOWN, IS_UNFENCED);
     drained(&r, &SHUT_DOWN);
 }
@@ -180,9 +182,9 @@ static void fence_moves_leaders(struct check_run *run)
 {
     struct two two;
     led(run, &two);
-    registrant_expect(&two.a, "the leader wants fence", &FENCE, IS_FENCED);
+    registrant_expect(&two.a, "the leader requests fencing", &FENCE, IS_FENCED);
     registrant_expect(&two.a, "is back", &NOTHING, IS_UNFENCED);
-    registrant_expect(&two.a, "leads none any more", &SHUT_DOWN, IS_DOWN);
+    registrant_expect(&two.a, "no longer leads a partition", &SHUT_DOWN, IS_DOWN);
 }
 
 /* ---- errors -----------------------------------------------------------------------------------
@@ -238,7 +240,7 @@ static void unregistered(struct check_run *run)
     struct registrant r;
     live(run, &r);
     int64_t before = r.epoch;
-    run_expect(run, "UnregisterBroker of a live one", KAFKA_NONE, registrant_unregister(&r));
+    run_expect(run, "UnregisterBroker of a live broker", KAFKA_NONE, registrant_unregister(&r));
     expect_stale(&r, "heartbeat");
     run_expect(run, "UnregisterBroker again", KAFKA_BROKER_ID_NOT_REGISTERED,
                registrant_unregister(&r));
@@ -267,7 +269,7 @@ static void silence_short(struct check_run *run)
     struct registrant r;
     live(run, &r);
     run_wait(run, SESSION_MS - 1000);
-    expect_was_fenced(&r, "after 8 s of silence", false);
+    expect_was_fenced(&r, "after 8 s without a heartbeat", false);
 }
 
 static void silence_long(struct check_run *run)
@@ -275,7 +277,7 @@ static void silence_long(struct check_run *run)
     struct registrant r;
     live(run, &r);
     run_wait(run, SESSION_MS + LATE_MS);
-    expect_was_fenced(&r, "after 11.5 s of silence", true);
+    expect_was_fenced(&r, "after 11.5 s without a heartbeat", true);
     registrant_expect(&r, "is back", &NOTHING, IS_UNFENCED);
 }
 
@@ -298,9 +300,9 @@ static void stale_beats_keep_nobody(struct check_run *run)
     stale.epoch--;
     for (int64_t end_ms = peer_now_ms() + SESSION_MS + LATE_MS;
          !run->over && peer_now_ms() < end_ms; run_wait(run, 1000))
-        run_need(run, "heartbeat of another epoch", KAFKA_STALE_BROKER_EPOCH,
+        run_need(run, "heartbeat with a wrong epoch", KAFKA_STALE_BROKER_EPOCH,
                  registrant_beat(&stale, &NOTHING)->error_code);
-    expect_was_fenced(&r, "the session of the real epoch", true);
+    expect_was_fenced(&r, "session of the current epoch", true);
 }
 
 static void silence_moves_leaders(struct check_run *run)
@@ -311,8 +313,8 @@ static void silence_moves_leaders(struct check_run *run)
          !run->over && peer_now_ms() < end_ms; run_wait(run, 1000))
         registrant_expect(&two.b, "heartbeat of the other broker", &NOTHING, IS_UNFENCED);
     registrant_expect(&two.a, "the leader is back", &NOTHING, IS_UNFENCED);
-    registrant_expect(&two.a, "leads none any more", &SHUT_DOWN, IS_DOWN);
-    registrant_expect(&two.b, "the other leads", &SHUT_DOWN, IS_UNFENCED);
+    registrant_expect(&two.a, "no longer leads a partition", &SHUT_DOWN, IS_DOWN);
+    registrant_expect(&two.b, "the other broker leads", &SHUT_DOWN, IS_UNFENCED);
 }
 
 /* How long another incarnation is refused, from a beat on. */
@@ -321,8 +323,8 @@ static void refused_for_a_session(struct registrant *r, int64_t beat_ms)
     int16_t error;
     int64_t epoch = r->epoch;
     registrant_restart(r);
-    run_expect(r->run, "another incarnation at once", KAFKA_DUPLICATE_BROKER_REGISTRATION,
-               registrant_register(r));
+    run_expect(r->run, "another incarnation registers immediately",
+               KAFKA_DUPLICATE_BROKER_REGISTRATION, registrant_register(r));
     run_until(r->run, beat_ms + SESSION_MS - 1000);
     run_expect(r->run, "at 8 s", KAFKA_DUPLICATE_BROKER_REGISTRATION, registrant_register(r));
     do {
@@ -330,12 +332,12 @@ static void refused_for_a_session(struct registrant *r, int64_t beat_ms)
         error = registrant_register(r);
     } while (!r->run->over && error == KAFKA_DUPLICATE_BROKER_REGISTRATION &&
              peer_now_ms() < beat_ms + 2 * SESSION_MS);
-    run_expect(r->run, "after the session", KAFKA_NONE, error);
-    run_expect_within(r->run, "the session",
+    run_expect(r->run, "after session expiry", KAFKA_NONE, error);
+    run_expect_within(r->run, "session expiry",
                       (struct run_span){SESSION_MS - EARLY_MS, SESSION_MS + LATE_MS},
                       peer_now_ms() - beat_ms);
     run_need_true(r->run, "its epoch is newer", r->run->over || r->epoch > epoch);
-    registrant_expect(r, "it begins fenced", &FENCE, IS_FENCED);
+    registrant_expect(r, "it starts fenced", &FENCE, IS_FENCED);
 }
 
 static void duplicate_unfenced(struct check_run *run)
@@ -362,8 +364,8 @@ static void duplicate_fenced(struct check_run *run)
         return;
     }
     run_need_true(run, "its epoch is newer", run->over || next.epoch > epoch);
-    registrant_expect(&next, "it begins fenced", &FENCE, IS_FENCED);
-    run_expect(run, "a heartbeat of the one that stopped", KAFKA_STALE_BROKER_EPOCH,
+    registrant_expect(&next, "it starts fenced", &FENCE, IS_FENCED);
+    run_expect(run, "heartbeat of the stopped broker", KAFKA_STALE_BROKER_EPOCH,
                registrant_beat(&r, &SHUT_DOWN)->error_code);
 }
 
@@ -394,9 +396,9 @@ static void same_incarnation(struct check_run *run)
     run_expect(run, "the same incarnation again", KAFKA_NONE, registrant_register(&r));
     run_need_true(run, "the epoch is kept", run->over || r.epoch == epoch);
     struct registrant_beat beat = {.offset = epoch};
-    registrant_expect(&r, "the newer registration is not read", &beat,
+    registrant_expect(&r, "the newer registration is not replayed", &beat,
                       (struct registrant_flags){false, false, false});
-    registrant_expect(&r, "it is read", &NOTHING, IS_UNFENCED);
+    registrant_expect(&r, "the registration is replayed", &NOTHING, IS_UNFENCED);
 }
 
 /* ---- registration -----------------------------------------------------------------------------
@@ -472,16 +474,16 @@ static void feature_unknown(struct check_run *run)
     registrant_init(&r, run, 0);
     struct registrant_feature *more = &r.features[r.feature_count++];
     *more = (struct registrant_feature){VIEW("dohle.check"), 1, 7};
-    run_expect(run, "from 1 on", KAFKA_UNSUPPORTED_VERSION, registrant_register(&r));
+    run_expect(run, "levels from 1", KAFKA_UNSUPPORTED_VERSION, registrant_register(&r));
     more->min = 0;
-    run_expect(run, "from 0 on", KAFKA_NONE, registrant_register(&r));
+    run_expect(run, "levels from 0", KAFKA_NONE, registrant_register(&r));
 }
 
 static void directories(struct check_run *run)
 {
     struct registrant r, other;
     registrant_init(&other, run, 1);
-    run_need(run, "registration of another", KAFKA_NONE, registrant_register(&other));
+    run_need(run, "registration of another broker", KAFKA_NONE, registrant_register(&other));
     registrant_init(&r, run, 0);
     struct uuid own = r.dirs[0];
     r.dir_count = 0;
@@ -490,7 +492,8 @@ static void directories(struct check_run *run)
     r.dirs[0] = (struct uuid){{[15] = 1}};
     run_expect(run, "a reserved id", KAFKA_INVALID_REGISTRATION, registrant_register(&r));
     r.dirs[0] = other.dirs[0];
-    run_expect(run, "another broker's", KAFKA_INVALID_REGISTRATION, registrant_register(&r));
+    run_expect(run, "another broker's directory", KAFKA_INVALID_REGISTRATION,
+               registrant_register(&r));
     r.dir_count = 2;
     r.dirs[0] = r.dirs[1] = own;
     run_expect(run, "a duplicate directory", KAFKA_INVALID_REGISTRATION, registrant_register(&r));
@@ -510,7 +513,7 @@ static void offline(struct check_run *run, uint32_t dir, struct registrant_flags
     struct registrant_beat beat = {.offset = CAUGHT_UP, .offline = &two.a.dirs[dir]};
     registrant_expect(&two.a, "reports an offline directory", &beat, IS_UNFENCED);
     registrant_expect(&two.a, "reports it again", &beat, IS_UNFENCED);
-    registrant_expect(&two.a, "wants shutdown", &SHUT_DOWN, flags);
+    registrant_expect(&two.a, "requests shutdown", &SHUT_DOWN, flags);
 }
 
 static void offline_with_leader(struct check_run *run)
@@ -541,12 +544,12 @@ static void cordoned(struct check_run *run)
     live(run, &r);
     struct registrant_beat beat = {
         .offset = CAUGHT_UP, .cordoned = r.dirs, .cordoned_count = r.dir_count};
-    registrant_expect(&r, "all are cordoned", &beat, IS_UNFENCED);
-    run_expect(run, "a topic on it", KAFKA_INVALID_REPLICA_ASSIGNMENT,
+    registrant_expect(&r, "all directories are cordoned", &beat, IS_UNFENCED);
+    run_expect(run, "a topic on the broker", KAFKA_INVALID_REPLICA_ASSIGNMENT,
                registrant_topic(alone, 1, NULL));
     beat.cordoned_count = 1;
-    registrant_expect(&r, "one is cordoned", &beat, IS_UNFENCED);
-    run_expect(run, "a topic on it", KAFKA_NONE, registrant_topic(alone, 1, NULL));
+    registrant_expect(&r, "one directory is cordoned", &beat, IS_UNFENCED);
+    run_expect(run, "a topic on the broker", KAFKA_NONE, registrant_topic(alone, 1, NULL));
 }
 
 static void no_live_replica(struct check_run *run)
@@ -557,14 +560,17 @@ static void no_live_replica(struct check_run *run)
     run_expect(run, "a topic on a fenced broker", KAFKA_INVALID_REPLICA_ASSIGNMENT,
                registrant_topic(alone, 1, NULL));
     registrant_expect(&r, "unfenced", &NOTHING, IS_UNFENCED);
-    run_expect(run, "a topic on it", KAFKA_NONE, registrant_topic(alone, 1, NULL));
+    run_expect(run, "a topic on the broker", KAFKA_NONE, registrant_topic(alone, 1, NULL));
 }
 
 /* ---- the tables -------------------------------------------------------------------------------
  */
 
 static const struct check_row transitions[] = {
-    CHECK_ROW_EACH("fenced, wants fence", "stays fenced, caught up or not", fenced_wants_fence, 0),
+    CHECK_ROW_EACH("fenced, wants fence",
+                   "stays fenced, whether or not it has caught up",
+                   fenced_wants_fence,
+                   0),
     CHECK_ROW_EACH("fenced, wants nothing",
                    "unfenced once it has replayed its registration",
                    fenced_behind,
@@ -575,7 +581,7 @@ static const struct check_row transitions[] = {
                    unfenced_stays,
                    0),
     CHECK_ROW_EACH("unfenced, wants fence",
-                   "fenced at once, unfenced at once",
+                   "fenced immediately, then unfenced immediately",
                    unfenced_wants_fence,
                    0),
     CHECK_ROW_EACH("unfenced, wants both", "may shut down immediately", unfenced_wants_both, 0),
@@ -589,11 +595,11 @@ static const struct check_row transitions[] = {
                    0),
     CHECK_ROW("shutdown withdrawn", "controlled shutdown continues", shutdown_is_not_withdrawn),
     CHECK_ROW("shutdown of the last", "a partition with no other replica", only_replica_shuts_down),
-    CHECK_ROW("fence of a leader", "the other replica leads", fence_moves_leaders),
+    CHECK_ROW("fence of a leader", "the other replica becomes leader", fence_moves_leaders),
 };
 
 const struct check_table rows_broker_transitions = {
-    "BrokerHeartbeat: the transition table",
+    "BrokerHeartbeat: state transitions",
     transitions,
     ARRAY_SIZE(transitions),
 };
@@ -619,7 +625,7 @@ static const struct check_row sessions[] = {
     CHECK_ROW_EACH("11.5 s of silence", "fenced; a heartbeat unfences it", silence_long, 0),
     CHECK_ROW("14 s of beats", "a broker that sends heartbeats is not fenced", beats_keep),
     CHECK_ROW("beats of another epoch", "do not extend the session", stale_beats_keep_nobody),
-    CHECK_ROW("silence of a leader", "the other replica leads", silence_moves_leaders),
+    CHECK_ROW("silence of a leader", "the other replica becomes leader", silence_moves_leaders),
     CHECK_ROW("T11a",
               "a new incarnation of a live broker waits for session expiry",
               duplicate_unfenced),
@@ -632,13 +638,13 @@ static const struct check_row sessions[] = {
 };
 
 const struct check_table rows_broker_sessions = {
-    "Sessions and incarnations of brokers",
+    "Broker sessions and incarnations",
     sessions,
     ARRAY_SIZE(sessions),
 };
 
 static const struct check_row registrations[] = {
-    CHECK_ROW("T8 cluster", "another cluster's broker", wrong_cluster),
+    CHECK_ROW("T8 cluster", "a broker of another cluster", wrong_cluster),
     CHECK_ROW("T8 migration", "a migrating ZooKeeper broker", migrating),
     CHECK_ROW("T9 metadata.version", "the level must be in the broker's range", features),
     CHECK_ROW("T9 missing",
@@ -646,7 +652,7 @@ static const struct check_row registrations[] = {
               feature_left_out),
     CHECK_ROW("T9 none", "a broker without metadata.version", version_left_out),
     CHECK_ROW("T9 unknown", "a feature that the controller does not know", feature_unknown),
-    CHECK_ROW("T10", "which log directories may register", directories),
+    CHECK_ROW("T10", "which log directories a broker may register", directories),
 };
 
 const struct check_table rows_broker_registration = {
@@ -664,13 +670,18 @@ static const struct check_row dirs[] = {
                    "leaders in other directories are unchanged",
                    offline_without_leader,
                    1),
-    CHECK_ROW_EACH("T25 unknown", "a directory that is not the broker's", offline_unknown, 1),
-    CHECK_ROW_EACH("cordoned", "cordoned directories take no new replica", cordoned, 2),
-    CHECK_ROW("no live replica", "no topic on fenced brokers alone", no_live_replica),
+    CHECK_ROW_EACH("T25 unknown",
+                   "a directory that does not belong to the broker",
+                   offline_unknown,
+                   1),
+    CHECK_ROW_EACH("cordoned", "cordoned directories get no new replica", cordoned, 2),
+    CHECK_ROW("no live replica",
+              "a topic cannot be created on fenced brokers only",
+              no_live_replica),
 };
 
 const struct check_table rows_broker_dirs = {
-    "Directories and placement",
+    "Log directories and replica placement",
     dirs,
     ARRAY_SIZE(dirs),
 };

@@ -187,18 +187,18 @@ static void not_without_followers(struct check_run *run)
 
 static const struct check_row rows[] = {
     CHECK_ROW_EACH("A1", "not authorized to read the group", no_right, 0),
-    CHECK_ROW("A2", "the coordinator starts or stops", not_from_outside),
+    CHECK_ROW("A2", "the coordinator is starting or stopping", not_from_outside),
     CHECK_ROW_EACH("A3", "an empty group id", no_group_id, 0),
-    CHECK_ROW_EACH("A4", "a group of another node", of_another_node, 0),
+    CHECK_ROW_EACH("A4", "a group with another coordinator", of_another_node, 0),
     CHECK_ROW("A6", "earlier writes time out", not_without_followers),
     CHECK_ROW("A7", "the coordinator moves while the heartbeat waits", not_without_followers),
-    CHECK_ROW_EACH("B1", "no such group", no_group, 0),
+    CHECK_ROW_EACH("B1", "unknown group id", no_group, 0),
     CHECK_ROW_EACH("B2 share", "a share group", share_group, 0),
     CHECK_ROW_EACH("B2 streams", "a streams group", streams_group, 0),
 };
 
 const struct check_table rows_coordinator = {
-    "Heartbeat before a classic group",
+    "Heartbeat: checks before the group is consulted",
     rows,
     ARRAY_SIZE(rows),
 };

@@ -28,9 +28,9 @@ static void first_join(struct check_run *run)
     const struct join_group_response *answer = classic_join_take(&a);
     run_expect(run, "first join", KAFKA_MEMBER_ID_REQUIRED, answer->error_code);
     run_expect_number(run, "generation", -1, answer->generation_id);
-    run_need_true(run, "the id begins with the client's id",
+    run_need_true(run, "the member id begins with the client id",
                   run->over || (a.id.size == 6 + 36 && memcmp(a.id.data, "check-", 6) == 0));
-    run_expect(run, "join with the id", KAFKA_NONE, classic_join(&a));
+    run_expect(run, "join with the assigned member id", KAFKA_NONE, classic_join(&a));
     run_expect_number(run, "generation", 1, a.generation);
     run_expect_number(run, "members", 1, a.member_count);
     run_need_true(run, "it leads", run->over || view_equal(a.leader, a.id));
@@ -81,12 +81,13 @@ static void protocols_that_do_not_fit(struct check_run *run)
     stable(run, &a, 1);
     classic_init(&b, run, NULL);
     b.protocol_type = "connect";
-    run_expect(run, "another type", KAFKA_INCONSISTENT_GROUP_PROTOCOL, classic_join(&b));
+    run_expect(run, "another protocol type", KAFKA_INCONSISTENT_GROUP_PROTOCOL, classic_join(&b));
     b.protocol_type = "consumer";
     b.protocols[0] = "foo";
     run_expect(run, "no common protocol", KAFKA_INCONSISTENT_GROUP_PROTOCOL, classic_join(&b));
     a.protocols[0] = "foo";
-    run_expect(run, "the only member's own", KAFKA_INCONSISTENT_GROUP_PROTOCOL, classic_join(&a));
+    run_expect(run, "the only member changes its protocol", KAFKA_INCONSISTENT_GROUP_PROTOCOL,
+               classic_join(&a));
 }
 
 /* The vote: three members with their preferences. */
@@ -116,7 +117,7 @@ static void follower_joins_again(struct check_run *run)
     run_expect_number(run, "members", 0, follower->member_count);
     classic_change_send(follower);
     struct classic *leader = follower == &m[0] ? &m[1] : &m[0];
-    run_expect(run, "other metadata: heartbeat of the leader", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "changed metadata: heartbeat of the leader", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat_changed(leader, 4));
 }
 
@@ -146,15 +147,15 @@ static void joins_before_the_sync(struct check_run *run)
     classic_joined(&m[0], "join");
     classic_joined(&m[1], "join");
     uint32_t l = view_equal(m[0].leader, m[0].id) ? 0 : 1;
-    run_expect(run, "the leader again", KAFKA_NONE, classic_join(&m[l]));
+    run_expect(run, "the leader rejoins", KAFKA_NONE, classic_join(&m[l]));
     run_expect_number(run, "members", 2, m[l].member_count);
-    run_expect(run, "the follower again", KAFKA_NONE, classic_join(&m[1 - l]));
+    run_expect(run, "the follower rejoins", KAFKA_NONE, classic_join(&m[1 - l]));
     run_expect_number(run, "members", 0, m[1 - l].member_count);
     run_expect_number(run, "generation", 1, m[1 - l].generation);
     classic_sync_send(&m[1 - l], NULL, 0);
     run_wait(run, 100);
     classic_enter(&c);
-    run_expect(run, "waiting sync when a third joins", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "waiting sync when a third member joins", KAFKA_REBALANCE_IN_PROGRESS,
                classic_sync_take(&m[1 - l], NULL));
 }
 
@@ -215,9 +216,9 @@ static void one_leaves(struct check_run *run)
     struct classic m[2];
     stable(run, m, 2);
     run_expect(run, "leave", KAFKA_NONE, classic_leave(&m[1]));
-    run_expect(run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat of the remaining member", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat_changed(&m[0], 1));
-    run_expect(run, "join of the member that stays", KAFKA_NONE, classic_join(&m[0]));
+    run_expect(run, "join of the remaining member", KAFKA_NONE, classic_join(&m[0]));
     run_expect_number(run, "generation", 2, m[0].generation);
     run_expect(run, "heartbeat of the member that left", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&m[1], 1));
@@ -230,7 +231,7 @@ static void pending_leaves(struct check_run *run)
     p.join_version = CLASSIC_JOIN_NEWEST;
     run_need(run, "first join", KAFKA_MEMBER_ID_REQUIRED, classic_join(&p));
     run_expect(run, "leave", KAFKA_NONE, classic_leave(&p));
-    run_expect(run, "join with the id", KAFKA_UNKNOWN_MEMBER_ID, classic_join(&p));
+    run_expect(run, "join with the assigned member id", KAFKA_UNKNOWN_MEMBER_ID, classic_join(&p));
 }
 
 static void leave_of_no_group(struct check_run *run)
@@ -249,20 +250,26 @@ static void leave_of_no_group(struct check_run *run)
 }
 
 static const struct check_row rows[] = {
-    CHECK_ROW("T35", "the first join gets a member id, the second becomes leader", first_join),
+    CHECK_ROW("T35",
+              "the first join returns a member id, the second makes the member leader",
+              first_join),
     CHECK_ROW("T37", "old JoinGroup versions need no member id", join_without_id),
     CHECK_ROW("T38", "a join with an unknown member id", join_of_nobody),
-    CHECK_ROW("T41", "bounds of the session timeout", session_bounds),
+    CHECK_ROW("T41", "limits of the session timeout", session_bounds),
     CHECK_ROW("T42", "inconsistent group protocols", protocols_that_do_not_fit),
     CHECK_ROW("T43", "the protocol with the most votes is selected", vote),
-    CHECK_ROW("T45", "a follower joins again: as before, and changed", follower_joins_again),
-    CHECK_ROW("T46", "the leader joins again: a rebalance", leader_joins_again),
+    CHECK_ROW("T45",
+              "a follower rejoins with unchanged, then changed metadata",
+              follower_joins_again),
+    CHECK_ROW("T46", "the leader's rejoin triggers a rebalance", leader_joins_again),
     CHECK_ROW("T48",
-              "joins before the sync; a waiting sync when another joins",
+              "rejoins before the sync; a new member joins while a sync waits",
               joins_before_the_sync),
-    CHECK_ROW("T51", "assignments come from the leader alone, and are kept", syncs),
-    CHECK_ROW("T54", "syncs of another generation, member, protocol", syncs_that_do_not_fit),
-    CHECK_ROW("T55", "a sync in a rebalance", sync_in_rebalance),
+    CHECK_ROW("T51", "only the leader's assignments are used, and they are stored", syncs),
+    CHECK_ROW("T54",
+              "SyncGroup with a wrong generation, member or protocol",
+              syncs_that_do_not_fit),
+    CHECK_ROW("T55", "SyncGroup during a rebalance", sync_in_rebalance),
     CHECK_ROW("T62", "one member leaves, the other remains", one_leaves),
     CHECK_ROW("T66", "a pending member leaves", pending_leaves),
     CHECK_ROW("T67", "LeaveGroup for an unknown group", leave_of_no_group),

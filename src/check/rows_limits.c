@@ -49,9 +49,10 @@ static void one_more_for_a_full_group(struct check_run *run)
     }
     classic_stable(all, limit);
     m[limit].join_version = CLASSIC_JOIN_NEWEST;
-    run_expect(run, "first join of one more", KAFKA_GROUP_MAX_SIZE_REACHED,
+    run_expect(run, "first join of an extra member", KAFKA_GROUP_MAX_SIZE_REACHED,
                classic_join(&m[limit]));
-    run_expect(run, "heartbeat of the others: no rebalance", KAFKA_NONE, classic_beat(&m[0], 4));
+    run_expect(run, "heartbeat of the other members: no rebalance", KAFKA_NONE,
+               classic_beat(&m[0], 4));
 }
 
 static void modern_members(struct check_run *run)

@@ -34,9 +34,9 @@ static void joins(struct check_run *run)
     m.owned = m.assigned;
     run_expect(run, "short heartbeat", KAFKA_NONE, modern_short(&m, 2));
     run_expect_number(run, "epoch", 2, m.epoch);
-    run_expect_number(run, "an assignment comes", 0, m.assignment_came);
+    run_expect_number(run, "an assignment arrives", 0, m.assignment_came);
     run_expect(run, "full heartbeat", KAFKA_NONE, modern_full(&m, 2));
-    run_expect_number(run, "an assignment comes", 1, m.assignment_came);
+    run_expect_number(run, "an assignment arrives", 1, m.assignment_came);
     run_expect_text(run, "assignment", "0,1,2,3,4,5", view_of_string(modern_set(run, m.assigned)));
 }
 
@@ -96,7 +96,7 @@ static void invalid(struct check_run *run)
     expect_invalid(&m, "an empty member id");
     m.id = id;
     run_expect(run, "join without a subscription", KAFKA_INVALID_REQUEST, modern_short(&m, 0));
-    run_expect(run, "epoch -2 without instance", KAFKA_INVALID_REQUEST, modern_short(&m, -2));
+    run_expect(run, "epoch -2 without an instance id", KAFKA_INVALID_REQUEST, modern_short(&m, -2));
 }
 
 static void unknown_assignor(struct check_run *run)
@@ -142,8 +142,8 @@ static void two_share(struct check_run *run)
     first(run, &a);
     joined(run, &b);
     modern_settle(both, 2);
-    run_expect_number(run, "partitions of the first", 3, count_of(a.owned));
-    run_expect_number(run, "partitions of the second", 3, count_of(b.owned));
+    run_expect_number(run, "partitions of the first member", 3, count_of(a.owned));
+    run_expect_number(run, "partitions of the second member", 3, count_of(b.owned));
 }
 
 static void leaves(struct check_run *run)
@@ -159,7 +159,7 @@ static void leaves(struct check_run *run)
     run_expect(run, "heartbeat of the member that left", KAFKA_UNKNOWN_MEMBER_ID,
                modern_short(&b, 3));
     modern_settle(alone, 1);
-    run_expect_number(run, "partitions of the member that stays", MODERN_PARTITIONS,
+    run_expect_number(run, "partitions of the remaining member", MODERN_PARTITIONS,
                       count_of(a.owned));
 }
 
@@ -197,12 +197,12 @@ static void silence(struct check_run *run)
     joined(run, &b);
     int64_t start_ms = peer_now_ms();
     run_expect(run, "heartbeat", KAFKA_NONE, modern_short(&a, a.epoch));
-    run_need(run, "heartbeat of the other", KAFKA_NONE, modern_full(&b, b.epoch));
+    run_need(run, "heartbeat of the other member", KAFKA_NONE, modern_full(&b, b.epoch));
     run_until(run, start_ms + MODERN_SESSION_MS - 2000);
-    run_expect(run, "the other, in its session", KAFKA_NONE, modern_full(&b, b.epoch));
+    run_expect(run, "the other member, within its session", KAFKA_NONE, modern_full(&b, b.epoch));
     run_until(run, start_ms + MODERN_SESSION_MS + 5000);
-    run_expect(run, "after the session", KAFKA_UNKNOWN_MEMBER_ID, modern_short(&a, a.epoch));
-    run_expect(run, "the other lives", KAFKA_NONE, modern_full(&b, b.epoch));
+    run_expect(run, "after session expiry", KAFKA_UNKNOWN_MEMBER_ID, modern_short(&a, a.epoch));
+    run_expect(run, "the other member remains", KAFKA_NONE, modern_full(&b, b.epoch));
 }
 
 /* What a member says after its answer was lost: the epoch before, with what it owns. */
@@ -214,7 +214,7 @@ static void lost_answers(struct check_run *run)
     int32_t before = a.epoch;
     joined(run, &b);
     modern_settle(both, 2);
-    run_need_true(run, "the epoch is the next", run->over || a.epoch == before + 1);
+    run_need_true(run, "the epoch is incremented", run->over || a.epoch == before + 1);
     uint32_t owned = a.owned;
     a.owned = owned & (owned - 1); /* One less than it has. */
     run_expect(run, "a subset of its partitions", KAFKA_NONE, modern_full(&a, before));
@@ -240,17 +240,17 @@ static void assignment_interval(struct check_run *run)
         int64_t joined_ms = peer_now_ms();
         int32_t epoch = a.epoch;
         modern_join(&b);
-        run_need(run, "short heartbeat of the first", KAFKA_NONE, modern_short(&a, epoch));
+        run_need(run, "short heartbeat of the first member", KAFKA_NONE, modern_short(&a, epoch));
         bool in_time = peer_now_ms() - start_ms < interval_ms;
         if (in_time) {
-            run_expect_number(run, "epoch of the first", epoch, a.epoch);
-            run_expect_number(run, "an assignment comes", 0, a.assignment_came);
-            run_expect_number(run, "epoch of the second", epoch, b.epoch);
+            run_expect_number(run, "epoch of the first member", epoch, a.epoch);
+            run_expect_number(run, "an assignment arrives", 0, a.assignment_came);
+            run_expect_number(run, "epoch of the second member", epoch, b.epoch);
             run_expect_text(run, "its assignment", "", view_of_string(modern_set(run, b.assigned)));
             run_until(run, joined_ms + interval_ms + 500);
             run_expect(run, "heartbeat after the interval", KAFKA_NONE, modern_short(&b, epoch));
             run_expect_number(run, "epoch", epoch + 1, b.epoch);
-            run_expect_number(run, "an assignment comes", 0, b.assignment_came);
+            run_expect_number(run, "an assignment arrives", 0, b.assignment_came);
             return;
         }
         run_need(run, "leave", KAFKA_NONE, modern_short(&a, -1));
@@ -299,19 +299,20 @@ static void static_stays_away(struct check_run *run)
     int64_t start_ms = peer_now_ms();
     run_expect(run, "temporary leave", KAFKA_NONE, modern_short(&m, -2));
     while (!run->over && peer_now_ms() < start_ms + MODERN_SESSION_MS - 3000) {
-        run_need(run, "heartbeat of the other", KAFKA_NONE, modern_full(&n, n.epoch));
+        run_need(run, "heartbeat of the other member", KAFKA_NONE, modern_full(&n, n.epoch));
         n.owned = n.assigned;
         run_wait(run, 2000);
     }
-    run_expect_number(run, "partitions of the other", 3, count_of(n.owned));
+    run_expect_number(run, "partitions of the other member", 3, count_of(n.owned));
     int32_t epoch = n.epoch;
     modern_settle(alone, 1);
     run_expect_number(run, "after the session timeout", MODERN_PARTITIONS, count_of(n.owned));
-    run_need_true(run, "not before the session's end",
+    run_need_true(run, "not before the session expires",
                   run->over || peer_now_ms() - start_ms >= MODERN_SESSION_MS - 50);
     run_expect_number(run, "epoch", epoch + 1, n.epoch);
     modern_init(&y, run, "i1");
-    run_expect(run, "another process joins, too late", KAFKA_NONE, modern_full(&y, 0));
+    run_expect(run, "another process joins after the session expired", KAFKA_NONE,
+               modern_full(&y, 0));
     run_expect_text(run, "assignment", "", view_of_string(modern_set(run, y.assigned)));
 }
 
@@ -385,10 +386,10 @@ static void beats_in_a_mixed_group(struct check_run *run)
                classic_beat_as(&mixed.a, run->version, &beat));
     if (run->version < 3) return;
     beat = (struct classic_beat){mixed.s.id, VIEW("nobody"), 1};
-    run_expect(run, "D2: an instance that is not registered", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "D2: an unregistered instance id", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat_as(&mixed.a, run->version, &beat));
     beat = (struct classic_beat){mixed.a.id, VIEW("i1"), 1};
-    run_expect(run, "D3: another member's instance", KAFKA_FENCED_INSTANCE_ID,
+    run_expect(run, "D3: another member's instance id", KAFKA_FENCED_INSTANCE_ID,
                classic_beat_as(&mixed.a, run->version, &beat));
 }
 
@@ -406,9 +407,11 @@ static void classic_member_goes_on(struct check_run *run)
 }
 
 static const struct check_row rows[] = {
-    CHECK_ROW("T84", "joins alone: the epoch, all partitions; short and full heartbeats", joins),
+    CHECK_ROW("T84",
+              "the first member gets an epoch and all partitions; short and full heartbeats",
+              joins),
     CHECK_ROW("T87", "heartbeat and leave for an unknown group", no_group),
-    CHECK_ROW("T88", "unknown member, other epochs", wrong_epochs),
+    CHECK_ROW("T88", "an unknown member and wrong epochs", wrong_epochs),
     CHECK_ROW("T89", "a member whose response was lost", lost_answers),
     CHECK_ROW("T90", "invalid requests", invalid),
     CHECK_ROW("T91", "an unsupported assignor", unknown_assignor),
@@ -416,19 +419,19 @@ static const struct check_row rows[] = {
     CHECK_ROW("T93", "one member leaves, the other gets all partitions", leaves),
     CHECK_ROW("T94", "a member is removed at its session timeout", silence),
     CHECK_ROW("T95", "a member that does not revoke partitions is removed", holds_on),
-    CHECK_ROW("T96", "an instance that is in use", static_unreleased),
+    CHECK_ROW("T96", "an instance id that is in use", static_unreleased),
     CHECK_ROW("T98", "a static member rejoins and keeps its assignment", static_returns),
     CHECK_ROW("T99", "the former id of a static member", static_fenced),
     CHECK_ROW("T100", "a static member that does not rejoin", static_stays_away),
-    CHECK_ROW("T164", "the interval between two assignments", assignment_interval),
+    CHECK_ROW("T164", "the minimum interval between two assignments", assignment_interval),
     CHECK_ROW("T160", "a member that lost its response joins again", joins_again),
-    CHECK_ROW("T171", "topics by regular expression", regex),
+    CHECK_ROW("T171", "subscription by regular expression", regex),
     CHECK_ROW("T173", "an invalid regular expression", bad_regex),
     CHECK_ROW_EACH("D4",
-                   "Heartbeat of a member of the consumer protocol",
+                   "Heartbeat from a member that uses the consumer protocol",
                    beats_of_consumer_member,
                    0),
-    CHECK_ROW_EACH("D1-D6", "Heartbeat in a group of both protocols", beats_in_a_mixed_group, 0),
+    CHECK_ROW_EACH("D1-D6", "Heartbeat in a mixed group", beats_in_a_mixed_group, 0),
     CHECK_ROW_EACH("D10",
                    "a classic member keeps working in a mixed group",
                    classic_member_goes_on,
@@ -436,7 +439,7 @@ static const struct check_row rows[] = {
 };
 
 const struct check_table rows_modern = {
-    "Consumer groups (ConsumerGroupHeartbeat), and Heartbeat in them",
+    "Consumer groups: ConsumerGroupHeartbeat and Heartbeat",
     rows,
     ARRAY_SIZE(rows),
 };

@@ -44,7 +44,7 @@ static void while_it_loads(struct check_run *run)
         unknowing += error == KAFKA_NONE;
     }
     run_need(run, "heartbeat of an unknown member after loading", KAFKA_UNKNOWN_MEMBER_ID, error);
-    if (unknowing == 0) run_skip(run, "it had loaded the group before the first heartbeat came");
+    if (unknowing == 0) run_skip(run, "the group was loaded before the first heartbeat arrived");
     run_expect(run, "heartbeat of an unknown member during loading", KAFKA_NONE, KAFKA_NONE);
     run_expect(run, "and then", KAFKA_UNKNOWN_MEMBER_ID, error);
     run_expect(run, "heartbeat of the member", KAFKA_NONE, classic_beat(&a, 1));
@@ -77,14 +77,14 @@ static void silent_behind_it(struct check_run *run)
     int64_t loaded_ms = peer_now_ms();
     int16_t error;
     int64_t at_ms = classic_beat_until(&a, 1, SESSION_MS * 3, &error);
-    run_expect(run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS, error);
+    run_expect(run, "heartbeat of the remaining member", KAFKA_REBALANCE_IN_PROGRESS, error);
     /* Its session begins when the group is loaded, and that was between the two. */
     run_need_true(run, "no member is removed before its session timeout",
                   run->over || at_ms - start_ms >= SESSION_MS);
     run_expect_within(run, "session after loading", (struct run_span){0, SESSION_MS + 5000},
                       at_ms - loaded_ms);
     connect_again(&b);
-    run_expect(run, "heartbeat of the member that was silent", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "heartbeat of the member that sent none", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&b, 1));
 }
 
@@ -97,7 +97,7 @@ static void parked_join(struct check_run *run)
     classic_init(&b, run, NULL);
     classic_stable(both, 2);
     classic_change_send(&a);
-    run_need(run, "heartbeat of the other", KAFKA_REBALANCE_IN_PROGRESS,
+    run_need(run, "heartbeat of the other member", KAFKA_REBALANCE_IN_PROGRESS,
              classic_beat_changed(&b, 1));
     restart_wait(run);
     struct classic old = a;
@@ -141,7 +141,7 @@ static const struct check_row rows[] = {
                    silent_behind_it,
                    CHECK_OVER_RESTART),
     CHECK_ROW_WHEN("T72 restart",
-                   "a join that waits when the server stops",
+                   "a join that is waiting when the server stops",
                    parked_join,
                    CHECK_OVER_RESTART),
     CHECK_ROW_WHEN("T85 restart",

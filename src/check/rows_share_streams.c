@@ -78,12 +78,12 @@ static void session(struct check_run *run, heartbeat *send, const char *setting)
     struct client a = {"a", 0, run_peer(run)}, b = {"b", 0, run_peer(run)};
     run_need(run, "join", KAFKA_NONE, send(run, &a, 0));
     int64_t start_ms = peer_now_ms(), session_ms = run_setting(run, setting);
-    run_need(run, "join of the other", KAFKA_NONE, send(run, &b, 0));
+    run_need(run, "join of the other member", KAFKA_NONE, send(run, &b, 0));
     run_until(run, start_ms + session_ms * 9 / 10);
-    run_expect(run, "the other, in its session", KAFKA_NONE, send(run, &b, b.epoch));
+    run_expect(run, "the other member, within its session", KAFKA_NONE, send(run, &b, b.epoch));
     run_until(run, start_ms + session_ms * 11 / 10);
-    run_expect(run, "after the session", KAFKA_UNKNOWN_MEMBER_ID, send(run, &a, a.epoch));
-    run_expect(run, "the other is still a member", KAFKA_NONE, send(run, &b, b.epoch));
+    run_expect(run, "after session expiry", KAFKA_UNKNOWN_MEMBER_ID, send(run, &a, a.epoch));
+    run_expect(run, "the other member is still in the group", KAFKA_NONE, send(run, &b, b.epoch));
     run_expect(run, "leave", KAFKA_NONE, send(run, &b, -1));
 }
 

@@ -35,7 +35,7 @@ static void first_join(struct check_run *run)
     classic_init(&a, run, "i1");
     run_expect(run, "join", KAFKA_NONE, classic_join(&a));
     run_expect_number(run, "generation", 1, a.generation);
-    run_need_true(run, "the id begins with the instance",
+    run_need_true(run, "the member id begins with the instance id",
                   run->over || (a.id.size == 3 + 36 && memcmp(a.id.data, "i1-", 3) == 0));
 }
 
@@ -49,7 +49,7 @@ static void leader_returns(struct check_run *run)
     const struct join_group_response *answer = classic_join_take(&scene.l);
     run_expect(run, "join", KAFKA_NONE, answer->error_code);
     run_expect_number(run, "generation", 1, answer->generation_id);
-    run_need_true(run, "it leads under its new id",
+    run_need_true(run, "it is the leader under its new id",
                   run->over || view_equal(answer->leader, scene.l.id));
     run_expect_number(run, "members", 2, answer->members.count);
     run_expect_number(run, "skip the assignment", 1, answer->skip_assignment);
@@ -70,7 +70,8 @@ static void leader_returns_old(struct check_run *run)
     classic_join_send(&scene.l);
     const struct join_group_response *answer = classic_join_take(&scene.l);
     run_expect(run, "join", KAFKA_NONE, answer->error_code);
-    run_need_true(run, "the leader is its old id", run->over || view_equal(answer->leader, old.id));
+    run_need_true(run, "the leader field has its old id",
+                  run->over || view_equal(answer->leader, old.id));
     run_expect_number(run, "members", 0, answer->members.count);
     classic_sync_send(&scene.l, NULL, 0);
     run_expect(run, "sync", KAFKA_NONE, classic_sync_take(&scene.l, &assignment));
@@ -156,11 +157,11 @@ static void kept_without_joining(struct check_run *run)
     int64_t start_ms = peer_now_ms();
     classic_enter(&d);
     const struct join_group_response *answer = classic_join_take(&d);
-    run_expect(run, "join of another", KAFKA_NONE, answer->error_code);
+    run_expect(run, "join of another member", KAFKA_NONE, answer->error_code);
     run_expect_within(run, "end of the rebalance", (struct run_span){9950, 14000},
                       peer_now_ms() - start_ms);
     run_expect_number(run, "generation", 2, answer->generation_id);
-    run_expect_number(run, "members: the static ones are kept", 3, answer->members.count);
+    run_expect_number(run, "static members are kept", 3, answer->members.count);
     run_need_true(run, "it leads", run->over || view_equal(answer->leader, d.id));
 }
 
@@ -170,14 +171,14 @@ static void fenced_everywhere(struct check_run *run)
     struct classic old, without;
     build(run, &scene);
     forget(&scene.l, &old);
-    run_need(run, "join of a static member that rejoins", KAFKA_NONE, classic_join(&scene.l));
+    run_need(run, "JoinGroup of a returning static member", KAFKA_NONE, classic_join(&scene.l));
     run_expect(run, "sync", KAFKA_FENCED_INSTANCE_ID, classic_sync(&old));
     run_expect(run, "join", KAFKA_FENCED_INSTANCE_ID, classic_join(&old));
     run_expect(run, "leave", KAFKA_FENCED_INSTANCE_ID, classic_leave(&old));
     without = old;
     without.instance = VIEW_NULL;
-    run_expect(run, "sync without instance", KAFKA_UNKNOWN_MEMBER_ID, classic_sync(&without));
-    run_expect(run, "join without instance", KAFKA_UNKNOWN_MEMBER_ID, classic_join(&without));
+    run_expect(run, "sync without an instance id", KAFKA_UNKNOWN_MEMBER_ID, classic_sync(&without));
+    run_expect(run, "join without an instance id", KAFKA_UNKNOWN_MEMBER_ID, classic_join(&without));
 }
 
 static void leave_by_instance(struct check_run *run)
@@ -186,12 +187,12 @@ static void leave_by_instance(struct check_run *run)
     build(run, &scene);
     struct view id = scene.f.id;
     scene.f.id = VIEW_EMPTY;
-    run_expect(run, "leave by instance alone", KAFKA_NONE, classic_leave(&scene.f));
+    run_expect(run, "leave by instance id only", KAFKA_NONE, classic_leave(&scene.f));
     run_expect(run, "again", KAFKA_UNKNOWN_MEMBER_ID, classic_leave(&scene.f));
     scene.f.id = id;
     run_expect(run, "heartbeat of the member that left", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&scene.f, 3));
-    run_expect(run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat of the remaining member", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat(&scene.l, 3));
 }
 
@@ -206,13 +207,13 @@ static void silent_in_rebalance(struct check_run *run)
     classic_stable(both, 2);
     int64_t start_ms = peer_now_ms();
     run_expect(run, "heartbeat", KAFKA_NONE, classic_beat(&l, 3));
-    run_expect(run, "leave of the other", KAFKA_NONE, classic_leave(&d));
+    run_expect(run, "leave of the other member", KAFKA_NONE, classic_leave(&d));
     run_until(run, start_ms + 9000);
     /* A refused sync tells the state without keeping the session. */
     run_expect(run, "state after the rebalance timeout", KAFKA_REBALANCE_IN_PROGRESS,
                classic_sync(&l));
     run_until(run, start_ms + 16000);
-    run_expect(run, "after the session", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&l, 3));
+    run_expect(run, "after session expiry", KAFKA_UNKNOWN_MEMBER_ID, classic_beat(&l, 3));
 }
 
 static const struct check_row rows[] = {
@@ -224,9 +225,9 @@ static const struct check_row rows[] = {
     CHECK_ROW("T79", "the leader rejoins before its sync", returns_before_the_sync),
     CHECK_ROW("T80", "rejoining fences the member's waiting join", returns_in_rebalance),
     CHECK_ROW("T81", "a rebalance keeps static members that do not rejoin", kept_without_joining),
-    CHECK_ROW("T82", "a static member alone is kept until its session ends", silent_in_rebalance),
-    CHECK_ROW("T83", "the old id is fenced everywhere", fenced_everywhere),
-    CHECK_ROW("T64", "a leave by instance alone", leave_by_instance),
+    CHECK_ROW("T82", "a lone static member is kept until its session expires", silent_in_rebalance),
+    CHECK_ROW("T83", "the old member id is fenced in every API", fenced_everywhere),
+    CHECK_ROW("T64", "LeaveGroup by instance id only", leave_by_instance),
 };
 
 const struct check_table rows_static = {

@@ -52,7 +52,7 @@ static int64_t told_to_rejoin(struct pair *pair, int64_t from_ms)
 {
     int16_t answer;
     int64_t at_ms = classic_beat_until(&pair->b, 1, 30000, &answer);
-    run_expect(pair->b.run, "heartbeat of the member that stays", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(pair->b.run, "heartbeat of the remaining member", KAFKA_REBALANCE_IN_PROGRESS,
                answer);
     return at_ms - from_ms;
 }
@@ -91,13 +91,13 @@ static void refused_beats(struct check_run *run, const struct classic_beat *beat
     struct classic_beat wrong = *beat;
     wrong.member = pair.a.id;
     int64_t last_ms = peer_now_ms();
-    run_expect(run, "good heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
+    run_expect(run, "accepted heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     run_until(run, last_ms + SESSION_MS / 2);
-    run_expect(run, "refused heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
+    run_expect(run, "rejected heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
     run_until(run, last_ms + SESSION_MS * 9 / 10);
-    run_expect(run, "refused heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
+    run_expect(run, "rejected heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
     int64_t took_ms = told_to_rejoin(&pair, last_ms);
-    run_expect_within(run, "expiry after the good heartbeat", around(SESSION_MS), took_ms);
+    run_expect_within(run, "expiry after the accepted heartbeat", around(SESSION_MS), took_ms);
 }
 
 static void refused_generation(struct check_run *run)
@@ -115,7 +115,7 @@ static void refused_instance(struct check_run *run)
 static void beat_on(struct classic *m, enum kafka_error error, int64_t end_ms)
 {
     while (!m->run->over && peer_now_ms() < end_ms) {
-        run_need(m->run, "heartbeat that keeps the session", error,
+        run_need(m->run, "heartbeat that extends the session", error,
                  classic_beat(m, m->run->version));
         run_until(m->run, MIN(end_ms, peer_now_ms() + 2000));
     }
@@ -130,11 +130,11 @@ static void beats_without_rejoining(struct check_run *run)
     run_need(run, "heartbeat while its join is waiting", KAFKA_REBALANCE_IN_PROGRESS,
              classic_beat_changed(&pair.b, 1));
     beat_on(&pair.a, KAFKA_REBALANCE_IN_PROGRESS, start_ms + REBALANCE_MS - SURE_MS);
-    run_expect(run, "heartbeat long after the session", KAFKA_REBALANCE_IN_PROGRESS,
+    run_expect(run, "heartbeat long after the session timeout", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat(&pair.a, run->version));
-    classic_joined(&pair.b, "join of the other");
+    classic_joined(&pair.b, "join of the other member");
     run_expect_within(run, "end of the rebalance", around(REBALANCE_MS), peer_now_ms() - start_ms);
-    run_expect(run, "heartbeat of the member that never joined again", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "heartbeat of the member that never rejoined", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&pair.a, run->version));
     run_expect_number(run, "members", 1, pair.b.member_count);
 }
@@ -175,7 +175,7 @@ static void beats_without_syncing(struct check_run *run)
     }
     int16_t answer;
     run_until(run, start_ms + REBALANCE_MS - SURE_MS);
-    run_expect(run, "heartbeat long after the session", KAFKA_NONE,
+    run_expect(run, "heartbeat long after the session timeout", KAFKA_NONE,
                classic_beat(&pair.a, run->version));
     (void)classic_beat_until(&pair.a, run->version, 10000, &answer);
     run_expect(run, "heartbeat of A", KAFKA_UNKNOWN_MEMBER_ID, answer);
@@ -225,10 +225,10 @@ static void silent_in_rebalance(struct check_run *run)
     int64_t last_ms = peer_now_ms();
     run_need(run, "heartbeat", KAFKA_NONE, classic_beat(&pair.a, 1));
     classic_change_send(&pair.b);
-    classic_joined(&pair.b, "join of the member that is left");
+    classic_joined(&pair.b, "join of the remaining member");
     run_expect_within(run, "end of the rebalance", around(SESSION_MS), peer_now_ms() - last_ms);
     run_expect_number(run, "members", 1, pair.b.member_count);
-    run_expect(run, "heartbeat of the silent one", KAFKA_UNKNOWN_MEMBER_ID,
+    run_expect(run, "heartbeat of the inactive member", KAFKA_UNKNOWN_MEMBER_ID,
                classic_beat(&pair.a, 1));
 }
 
@@ -245,7 +245,7 @@ static void parked_join_outlasts(struct check_run *run)
     }
     run_need_true(run, "the join is still waiting", !run_answered(run, pair.a.work, 0));
     classic_join_send(&pair.b);
-    run_expect(run, "join after more than a session of waiting", KAFKA_NONE,
+    run_expect(run, "join after waiting longer than the session timeout", KAFKA_NONE,
                classic_join_take(&pair.a)->error_code);
     classic_joined(&pair.b, "join of B");
     run_expect(run, "heartbeat", KAFKA_NONE, classic_beat(&pair.a, 1));
@@ -261,7 +261,7 @@ static void beat_while_parked(struct check_run *run)
     struct pair pair;
     pair_stable(run, &pair, NULL);
     classic_change_send(&pair.b);
-    run_need(run, "heartbeat of the other", KAFKA_REBALANCE_IN_PROGRESS,
+    run_need(run, "heartbeat of the other member", KAFKA_REBALANCE_IN_PROGRESS,
              classic_beat_changed(&pair.a, 1));
     run_expect(run, "heartbeat while its join is waiting", KAFKA_REBALANCE_IN_PROGRESS,
                classic_beat(&pair.b, run->version));
@@ -289,7 +289,7 @@ static void pending_expires(struct check_run *run)
     run_expect(run, "first join", KAFKA_MEMBER_ID_REQUIRED, classic_join(&p));
     run_expect(run, "join that waits for it", KAFKA_NONE, classic_join(&a));
     run_expect_within(run, "its session", around(SESSION_MS), peer_now_ms() - start_ms);
-    run_expect(run, "join with the id", KAFKA_UNKNOWN_MEMBER_ID, classic_join(&p));
+    run_expect(run, "join with the assigned member id", KAFKA_UNKNOWN_MEMBER_ID, classic_join(&p));
 }
 
 static void pending_joins(struct check_run *run)
@@ -304,7 +304,7 @@ static void pending_joins(struct check_run *run)
     classic_join_send(&a);
     run_need_true(run, "the leader's join waits for the pending member",
                   run->over || !run_answered(run, a.work, 2000));
-    run_expect(run, "join with the id", KAFKA_NONE, classic_join(&p));
+    run_expect(run, "join with the assigned member id", KAFKA_NONE, classic_join(&p));
     run_expect(run, "join of the leader", KAFKA_NONE, classic_join_take(&a)->error_code);
     run_expect_number(run, "generation", 2, a.generation);
     run_expect_number(run, "members", 2, a.member_count);
@@ -352,25 +352,28 @@ static const struct check_row rows[] = {
                    0),
     CHECK_ROW_EACH("C6 session", "a static member's session expires too", silence_static, 3),
     CHECK_ROW_EACH("C9 session",
-                   "a heartbeat of another generation does not extend the session",
+                   "a heartbeat with a wrong generation does not extend the session",
                    refused_generation,
                    0),
     CHECK_ROW_EACH("C1 session",
-                   "a heartbeat of an unregistered instance does not extend the session",
+                   "a heartbeat with an unregistered instance id does not extend the session",
                    refused_instance,
                    3),
-    CHECK_ROW_EACH("C10 rebalance",
-                   "heartbeats without a rejoin last until the rebalance timeout",
-                   beats_without_rejoining,
-                   0),
+    CHECK_ROW_EACH(
+        "C10 rebalance",
+        "a member that heartbeats but does not rejoin is removed at the rebalance timeout",
+        beats_without_rejoining,
+        0),
     CHECK_ROW_EACH("C10 sync",
-                   "heartbeats without a sync last until the sync timeout",
+                   "a member that heartbeats but does not sync is removed at the sync timeout",
                    beats_without_syncing,
                    0),
     CHECK_ROW("T57", "the sync timeout: the leader has synced", leader_syncs_alone),
     CHECK_ROW_EACH("T58", "the sync timeout: only followers have synced", followers_sync_alone, 0),
     CHECK_ROW("T25", "a session expires during a rebalance", silent_in_rebalance),
-    CHECK_ROW("T26", "a waiting join outlasts its member's session", parked_join_outlasts),
+    CHECK_ROW("T26",
+              "a waiting join keeps its member past the session timeout",
+              parked_join_outlasts),
     CHECK_ROW_EACH("7.4 parked",
                    "a heartbeat while its join or sync is waiting",
                    beat_while_parked,
@@ -379,7 +382,10 @@ static const struct check_row rows[] = {
               "a pending member delays a rebalance until its session timeout",
               pending_expires),
     CHECK_ROW("T59", "a rebalance waits for a pending member", pending_joins),
-    CHECK_ROW_WHEN("T61", "a new member's join waits for long", parked_for_long, CHECK_IF_LONG),
+    CHECK_ROW_WHEN("T61",
+                   "a new member's join waits up to five minutes",
+                   parked_for_long,
+                   CHECK_IF_LONG),
     CHECK_ROW_EACH("T63 beat", "the last member has left", emptied, 0),
 };
 

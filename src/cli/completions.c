@@ -146,7 +146,7 @@ static void family_words(struct out *out, const struct cli_family *family)
 static void bash(struct out *out)
 {
     out_text(out,
-             "# bash completion for dohle: source it, or put it into bash-completion's folder.\n"
+             "# bash completion for dohle: source it, or copy it to bash-completion's directory.\n"
              "_dohle_apis=\"");
     put_names(out, false);
     out_text(out, "\"\n_dohle_messages=\"");
@@ -235,7 +235,7 @@ static void zsh_option(struct out *out, const struct cli_option *o)
 static void zsh_command(struct out *out, const struct cli_command *command)
 {
     enum subject subject = word_subject(command);
-    out_format(out, "        \"%s\")\n            _arguments '--help[tell all about it]'",
+    out_format(out, "        \"%s\")\n            _arguments '--help[show help for this command]'",
                command->name);
     for (const struct cli_option *o = command->options; o != NULL && o->name != NULL; o++)
         zsh_option(out, o);
@@ -260,14 +260,13 @@ static void zsh(struct out *out)
 {
     out_text(
         out,
-        "#compdef dohle\n# zsh completion for dohle: put it into a folder of $fpath as _dohle.\n"
+        "#compdef dohle\n# zsh completion for dohle: save it as _dohle in a directory of $fpath.\n"
         "_dohle_apis=\"");
     put_names(out, false);
     out_text(out, "\"\n_dohle_messages=\"");
     put_names(out, true);
-    out_text(out,
-             "\"\n_dohle() {\n    local -a entries\n"
-             "    if ((CURRENT == 2)); then\n        entries=('help:tell all about a command'");
+    out_text(out, "\"\n_dohle() {\n    local -a entries\n"
+                  "    if ((CURRENT == 2)); then\n        entries=('help:show help for a command'");
     for (int i = 0; i < cli_command_count; i++)
         if (is_first_word(cli_commands[i]))
             zsh_entry(out, cli_commands[i]->name, cli_commands[i]->summary);
@@ -305,8 +304,7 @@ static int run(struct cli *cli)
     } else if (strcmp(cli->words[0], "zsh") == 0) {
         zsh(&cli->out);
     } else {
-        return cli_fail(cli, CLI_USAGE, "there are completions for bash and zsh, not \"%s\"",
-                        cli->words[0]);
+        return cli_fail(cli, CLI_USAGE, "unknown shell \"%s\"; use bash or zsh", cli->words[0]);
     }
     return CLI_OK;
 }
@@ -314,7 +312,7 @@ static int run(struct cli *cli)
 const struct cli_command command_completions = {
     .name = "completions",
     .group = CLI_CHECK,
-    .summary = "completions of command lines for bash or zsh",
+    .summary = "print the completion script for bash or zsh",
     .arguments = "bash|zsh",
     .about = "  source <(dohle completions bash)            # now\n"
              "  dohle completions bash > ~/.local/share/bash-completion/completions/dohle\n"

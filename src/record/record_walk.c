@@ -84,7 +84,7 @@ static void number(struct walk *walk, const struct number *what)
 
 static const char *codec_text(uint8_t codec)
 {
-    return codec < CODEC_COUNT ? compress_name((enum codec)codec) : "no such codec";
+    return codec < CODEC_COUNT ? compress_name((enum codec)codec) : "unknown codec";
 }
 
 static int64_t size_of(struct view bytes)
@@ -444,6 +444,6 @@ enum record_fault record_walk(struct compress_work *work,
     if (scan.fault != RECORD_OK)
         fault(&walk, scan.fault, 0);
     else if (scan.at < bytes.size)
-        oddity(&walk, "the last batch is cut", 0, bytes.size - scan.at);
+        oddity(&walk, "the last batch is truncated", 0, bytes.size - scan.at);
     return walk.fault;
 }

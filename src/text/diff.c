@@ -94,9 +94,9 @@ const char *diff_words(enum diff_kind kind)
     case DIFF_ADDED: return "is new";
     case DIFF_REMOVED: return "is gone";
     case DIFF_NULLABLE: return "may be null";
-    case DIFF_NOT_NULLABLE: return "may not be null any more";
-    case DIFF_TAGGED: return "is a tagged field now";
-    case DIFF_NOT_TAGGED: return "is no tagged field any more";
+    case DIFF_NOT_NULLABLE: return "is no longer nullable";
+    case DIFF_TAGGED: return "is now a tagged field";
+    case DIFF_NOT_TAGGED: return "is no longer a tagged field";
     case DIFF_FLEXIBLE: return "is flexible: compact lengths and tagged fields";
     case DIFF_NOT_FLEXIBLE: return "is not flexible: plain lengths, no tagged fields";
     }

@@ -34,8 +34,7 @@ static uint32_t envelope_of(const struct frame_kind *kind, struct envelope out[3
 {
     const struct wire_message *message = kind->message;
     uint32_t version = (uint32_t)kind->version, type = (uint32_t)message->api_key, count = 0;
-    struct envelope versioned = {"version", "version in which the record is written", false,
-                                 version};
+    struct envelope versioned = {"version", "schema version of the record", false, version};
 
     switch ((enum wire_kind)message->kind) {
     case WIRE_METADATA:
@@ -43,12 +42,12 @@ static uint32_t envelope_of(const struct frame_kind *kind, struct envelope out[3
         if (strncmp(message->name, "Remote", 6) != 0)
             out[count++] = (struct envelope){"frame_version", "version of these three fields", true,
                                              METADATA_FRAME_VERSION};
-        out[count++] = (struct envelope){"type", "number of this kind of record", true, type};
+        out[count++] = (struct envelope){"type", "record type", true, type};
         versioned.varint = true;
         out[count++] = versioned;
         return count;
     case WIRE_COORDINATOR_KEY:
-        out[count++] = (struct envelope){"type", "number of this kind of record", false, type};
+        out[count++] = (struct envelope){"type", "record type", false, type};
         return count;
     case WIRE_COORDINATOR_VALUE: out[count++] = versioned; return count;
     case WIRE_DATA:
@@ -234,14 +233,14 @@ static void add_frame(struct node_list *list, struct view frame)
 {
     struct node node = {.name = "Frame",
                         .type = "",
-                        .about = "tells where the message ends",
+                        .about = "length prefix of the message",
                         .length = MIN(frame.size, (uint32_t)SIZE_BYTES),
                         .depth = 1,
                         .part = NODE_FRAME};
     node_add(list, &node);
     node.name = "size";
     node.type = "int32";
-    node.about = "how many bytes follow, filled in last";
+    node.about = "number of bytes that follow";
     node.depth = 2;
     if (frame.size < SIZE_BYTES) {
         node.value = "??";

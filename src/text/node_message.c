@@ -248,8 +248,8 @@ static void visit_tags(struct builder *b, const struct wire_event *event)
     node.name = "tagged_fields";
     node.type = "uvarint";
     node.value = node_format(b->list, "%lld", (long long)event->integer);
-    node.about = b->in->snake_names ? "how many tagged fields the header has"
-                                    : "how many tagged fields this struct has";
+    node.about = b->in->snake_names ? "number of tagged fields in the header"
+                                    : "number of tagged fields in this struct";
     node.part = NODE_TAGS;
     open_one(b, event, &node);
     b->tags_open++;
@@ -263,7 +263,7 @@ static void visit_tag(struct builder *b, const struct wire_event *event)
     node.value = node_format(b->list, "%u (%s), size %lld", event->tag,
                              event->field == NULL ? "unknown" : wire_text(event->field->name),
                              (long long)event->integer);
-    node.about = "a tagged field: its number, the size of its value, its value";
+    node.about = "a tagged field: tag, size and value";
     node.field = NULL;
     open_one(b, event, &node);
     if (event->field != NULL || event->bytes.data == NULL) return;

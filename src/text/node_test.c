@@ -126,12 +126,12 @@ static void test_problems_have_their_place(void **state)
         "last byte\n");
     expect_problem("HeartbeatResponse", 4,
                    FRAME(0, 0, 0, 15, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7, 4, 1),
-                   "f: damaged at 0x0012 in tag 7: the value ends behind the last byte\n");
+                   "f: damaged at 0x0012 in tag 7: the value extends past the end of the data\n");
     /* Metadata v1 request: the second topic's name is null. */
     expect_problem(
         "MetadataRequest", 1,
         FRAME(0, 0, 0, 19, 0, 3, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1, 'a', 255, 255),
-        "f: damaged at 0x0017 in Topics[1].Name: null, where the schema has none\n");
+        "f: damaged at 0x0017 in Topics[1].Name: the field is null but not nullable\n");
 }
 
 /* One batch with one record {key "k", value "v", header "h" = null}, CRC wrong. */

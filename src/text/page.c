@@ -66,9 +66,9 @@ static const char *kind_text(const struct wire_message *message)
 {
     switch ((enum wire_kind)message->kind) {
     case WIRE_METADATA: return "metadata record";
-    case WIRE_COORDINATOR_KEY: return "key of a coordinator's record";
-    case WIRE_COORDINATOR_VALUE: return "value of a coordinator's record";
-    case WIRE_HEADER: return "header of frames";
+    case WIRE_COORDINATOR_KEY: return "coordinator record key";
+    case WIRE_COORDINATOR_VALUE: return "coordinator record value";
+    case WIRE_HEADER: return "frame header";
     default: return "data";
     }
 }
@@ -187,8 +187,8 @@ void page_lead(struct out *out, const struct page *page)
                            : "not flexible: there are no tagged fields, strings begin with their "
                              "length as int16, bytes and arrays with theirs as int32.");
     out_text(out, page->subject.api == NULL
-                      ? " The size counts what stands before it where Kafka keeps it."
-                      : " All sizes count the four bytes of the frame's own length.");
+                      ? " The size includes the prefix that Kafka stores before it."
+                      : " All sizes include the frame's four-byte length prefix.");
 }
 
 /* ---- the page as text ------------------------------------------------------------------------ */

@@ -41,10 +41,11 @@ void page_html_foot(struct out *out, bool alone)
     struct page_asset assets[PAGE_ASSETS];
 
     page_assets(assets);
-    out_text(out,
-             "<footer>Names, types and versions are those of Apache Kafka 4.4 and 3.9; the words "
-             "are Dohle's. Apache Kafka is a trademark of the Apache Software Foundation, which "
-             "has no part in this.</footer>\n");
+    out_text(
+        out,
+        "<footer>Names, types and versions are those of Apache Kafka 4.4 and 3.9; the descriptions "
+        "are Dohle's. Apache Kafka is a trademark of the Apache Software Foundation, which "
+        "is not affiliated with Dohle.</footer>\n");
     if (alone) {
         out_text(out, "<script>\n");
         out_view(out, assets[1].bytes);
@@ -150,16 +151,16 @@ static void put_records(struct out *out)
         const char *id, *title;
     } groups[] = {
         {WIRE_METADATA,          "metadata",           "Metadata records"                        },
-        {WIRE_COORDINATOR_KEY,   "coordinator-keys",   "Keys of coordinators' records"           },
-        {WIRE_COORDINATOR_VALUE, "coordinator-values", "Values of coordinators' records"         },
+        {WIRE_COORDINATOR_KEY,   "coordinator-keys",   "Coordinator record keys"                 },
+        {WIRE_COORDINATOR_VALUE, "coordinator-values", "Coordinator record values"               },
         {WIRE_DATA,              "data",               "Control records, files and embedded data"},
-        {WIRE_HEADER,            "headers",            "Headers of frames"                       },
+        {WIRE_HEADER,            "headers",            "Frame headers"                           },
     };
     for (size_t i = 0; i < ARRAY_SIZE(groups); i++) {
         out_format(out,
                    "<h2 id=\"%s\">%s</h2>\n<div class=\"scroll\"><table class=\"apis\"><thead><tr>"
                    "<th scope=\"col\">type</th><th scope=\"col\">name</th>"
-                   "<th scope=\"col\">what it is for</th><th scope=\"col\">versions</th>"
+                   "<th scope=\"col\">purpose</th><th scope=\"col\">versions</th>"
                    "<th scope=\"col\">flexible</th></tr></thead>\n<tbody>\n",
                    groups[i].id, groups[i].title);
         put_messages(out, groups[i].kind);
@@ -171,11 +172,11 @@ void page_html_errors(struct out *out)
 {
     page_html_head(out, "Error codes", false);
     out_text(out,
-             "<main class=\"index\">\n<h1>Error codes</h1>\n<p class=\"lead\">What the "
-             "ErrorCode fields of the responses can say. A client may try again what is "
-             "retriable, often after it has asked for fresh metadata.</p>\n"
+             "<main class=\"index\">\n<h1>Error codes</h1>\n<p class=\"lead\">The values of "
+             "the ErrorCode fields in responses. A client may retry after an error that is "
+             "retriable, often after refreshing its metadata.</p>\n"
              "<div class=\"scroll\"><table class=\"apis\"><thead><tr><th scope=\"col\">code</th>"
-             "<th scope=\"col\">name</th><th scope=\"col\">what it means</th>"
+             "<th scope=\"col\">name</th><th scope=\"col\">meaning</th>"
              "<th scope=\"col\">try again</th></tr></thead>\n<tbody>\n");
     for (uint32_t i = 0; i < kafka_error_count; i++) {
         const struct kafka_error_row *row = &kafka_errors[i];
@@ -203,10 +204,10 @@ void page_html_index(struct out *out)
         "grey are those that Apache Kafka 3.9 supports and 4.4 does not. Below "
         "them: the <a href=\"#metadata\">metadata records</a>, the records of "
         "<a href=\"#coordinator-keys\">coordinators</a>, <a href=\"#data\">other data</a> and "
-        "<a href=\"#headers\">headers</a>; on a page of their own the "
+        "<a href=\"#headers\">headers</a>; a separate page lists the "
         "<a href=\"errors.html\">error codes</a>.</p>\n"
         "<div class=\"scroll\"><table class=\"apis\"><thead><tr><th scope=\"col\">key</th>"
-        "<th scope=\"col\">API</th><th scope=\"col\">what it is for</th>"
+        "<th scope=\"col\">API</th><th scope=\"col\">purpose</th>"
         "<th scope=\"col\">versions</th><th scope=\"col\">in 4.4</th>"
         "<th scope=\"col\">flexible</th><th scope=\"col\">listeners</th></tr></thead>\n<tbody>\n",
         count);

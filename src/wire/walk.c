@@ -334,26 +334,26 @@ const char *wire_fault_text(enum reader_fault fault)
 {
     switch (fault) {
     case READER_OK: return "no fault";
-    case READER_SHORT: return "the value ends behind the last byte";
-    case READER_VARINT: return "a varint of more bytes than its type can have";
-    case READER_LENGTH: return "a length that the bytes left cannot hold";
-    case READER_NULL: return "null, where the schema has none";
-    case READER_COUNT: return "an array with more elements than the bytes left can hold";
-    case READER_MEMORY: return "more memory than a message of this size may take";
-    case READER_TAGS: return "a tagged field that does not fit";
-    case READER_VALUE: return "a value that the field cannot have";
+    case READER_SHORT: return "the value extends past the end of the data";
+    case READER_VARINT: return "a varint is too long for its type";
+    case READER_LENGTH: return "the length is invalid or exceeds the remaining bytes";
+    case READER_NULL: return "the field is null but not nullable";
+    case READER_COUNT: return "the array length exceeds the remaining bytes";
+    case READER_MEMORY: return "decoding exceeds the memory limit for a message of this size";
+    case READER_TAGS: return "a tagged field is malformed";
+    case READER_VALUE: return "the value is not valid for the field";
     }
-    return "no such fault";
+    return "unknown error";
 }
 
 const char *wire_oddity_text(enum wire_oddity oddity)
 {
     switch (oddity) {
-    case WIRE_ODD_VARINT: return "a varint with more bytes than it needs";
-    case WIRE_ODD_LENGTH: return "a mark of null or of a value that is neither -1 nor 1";
-    case WIRE_ODD_TAG_ORDER: return "a tag that is not greater than the one before it";
-    case WIRE_ODD_TAG_SIZE: return "a tagged field whose value is not as long as its size says";
-    case WIRE_ODD_BOOL: return "a boolean that is neither 0 nor 1";
+    case WIRE_ODD_VARINT: return "a varint is longer than needed";
+    case WIRE_ODD_LENGTH: return "a null marker is neither -1 nor 1";
+    case WIRE_ODD_TAG_ORDER: return "tags are not in ascending order";
+    case WIRE_ODD_TAG_SIZE: return "a tagged field's size does not match its value";
+    case WIRE_ODD_BOOL: return "a boolean is neither 0 nor 1";
     }
-    return "no such oddity";
+    return "unknown non-canonical encoding";
 }
