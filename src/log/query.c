@@ -304,11 +304,16 @@ static int64_t times_run(struct io *io, void *argument)
     return error;
 }
 
+/* Retention asks this of every log, so a file that nothing else uses does not stay in the cache. */
 static void times_free(struct log *log, struct times_load *load)
 {
     struct mem *mem = log->logs->mem;
-    for (uint32_t i = 0; i < load->count; i++)
-        log_file_release(load->items[i].file);
+    for (uint32_t i = 0; i < load->count; i++) {
+        struct log_file *file = load->items[i].file;
+        if (file->segment != NULL && file->references == 2 && !file->dirty)
+            log_file_drop(file->segment);
+        log_file_release(file);
+    }
     mem_put(mem, load->items, load->capacity * sizeof(load->items[0]));
     mem_put(mem, load, sizeof(*load));
 }
