@@ -399,7 +399,8 @@ struct image_configs *image_configs_changed(struct image *image,
     size_t extra = count * sizeof(struct image_config) + 1 + resource.size + change->name.size +
                    (change->value.null ? 0 : change->value.size);
     for (uint32_t i = 0; before != NULL && i < before->count; i++)
-        extra += before->items[i].name.size + before->items[i].value.size;
+        if (!view_equal(before->items[i].name, change->name))
+            extra += before->items[i].name.size + before->items[i].value.size;
 
     struct image_configs *configs = image_object_new(image, IMAGE_CONFIGS, sizeof(*configs), extra);
     if (configs == NULL) return NULL;
