@@ -24,6 +24,7 @@ struct replay {
     uint32_t next_snapshot; /* Index of the next one to compare. */
     struct dump_file txns;  /* The segment's .txnindex; empty if there is none. */
     uint32_t txn_at;
+    int64_t removed_end; /* Below it, retention or compaction has removed batches; 0: none. */
 };
 
 static bool open_named(struct replay *replay, struct dump_file *file, char *path, const char *name)
@@ -59,20 +60,25 @@ static void compare_producer(struct replay *replay, const uint8_t *entry, int64_
     int64_t txn = (int64_t)load_be64(entry + 38);
     const struct producer *known = producers_find(&replay->producers, id);
     if (known == NULL || known->epoch < 0) return;
-    if (known->epoch != epoch)
+    int64_t known_last =
+        known->batch_count == 0 ? -1 : known->batches[known->batch_count - 1].offset_last;
+    bool later_removed = known_last + 1 < replay->removed_end;
+    if (known->epoch != epoch && !(epoch > known->epoch && later_removed))
         check_problem(part, "snapshot %lld: producer %lld has epoch %d, but %d in the log",
                       (long long)number, (long long)id, epoch, known->epoch);
     if (known->batch_count > 0 && known->epoch == epoch) {
         const struct producer_batch *last = &known->batches[known->batch_count - 1];
         bool same = last->sequence_last == sequence && last->offset_last == offset;
-        if (!same)
+        if (!same && !(offset > known_last && offset < replay->removed_end))
             check_problem(part,
                           "snapshot %lld: producer %lld ends with sequence %d at offset %lld, "
                           "but with %d at %lld in the log",
                           (long long)number, (long long)id, sequence, (long long)offset,
                           last->sequence_last, (long long)last->offset_last);
     }
-    if (known->txn_offset_first != txn && (txn >= part->start || txn == -1))
+    bool first_removed = txn >= 0 && txn < replay->removed_end &&
+                         (known->txn_offset_first < 0 || known->txn_offset_first > txn);
+    if (known->txn_offset_first != txn && !first_removed && (txn >= part->start || txn == -1))
         check_problem(part,
                       "snapshot %lld: producer %lld has a transaction from %lld, but from %lld "
                       "in the log (-1: none)",
@@ -107,12 +113,25 @@ static void compare_snapshots_up_to(struct replay *replay, int64_t offset)
 /* ---- one batch
  * ----------------------------------------------------------------------------------- */
 
+/* An index entry outlives the records of its transaction. Pass over such entries below `offset`. */
+static void skip_removed_transactions(struct replay *replay, int64_t offset)
+{
+    struct view bytes = replay->txns.bytes;
+    for (; replay->txn_at + INDEX_TXN_BYTES <= bytes.size; replay->txn_at += INDEX_TXN_BYTES) {
+        const uint8_t *entry = bytes.data + replay->txn_at;
+        if ((int64_t)load_be64(entry + 10) >= replay->removed_end ||
+            (int64_t)load_be64(entry + 18) >= offset)
+            return;
+    }
+}
+
 /* The next entry of the transaction index must be this transaction. */
 static void compare_aborted(struct replay *replay,
                             int64_t producer_id,
                             const struct producer_ended *txn)
 {
     struct view bytes = replay->txns.bytes;
+    skip_removed_transactions(replay, txn->offset_last);
     if (bytes.size < replay->txn_at + INDEX_TXN_BYTES) {
         check_problem(replay->part,
                       "the transaction of producer %lld aborted at offset %lld is not in the "
@@ -207,12 +226,15 @@ static bool replay_segment(struct replay *replay, const struct dump_file *file, 
     if (base < part->end)
         check_problem(part, "segment %lld overlaps the previous segment, which ends at %lld",
                       (long long)base, (long long)part->end);
+    if (base > part->end) replay->removed_end = base;
     part->end = MAX(part->end, base);
     while (batch_next(&scan, &header, &batch)) {
         if (!batch_holds(part, &header, batch)) {
             note_damage(part, base, &scan, scan.at - batch.size);
             return false;
         }
+        if (header.magic == 2 && header.base_offset > part->end)
+            replay->removed_end = header.base_offset;
         compare_snapshots_up_to(replay, header.base_offset);
         replay_epoch(replay, &header);
         replay_producer(replay, &header, batch);
@@ -261,6 +283,7 @@ void check_state(struct check_partition *part)
         bool indexed = open_numbered(&replay, &replay.txns, txn_path, base, "txnindex");
         part->bytes += file.bytes.size;
         sound = replay_segment(&replay, &file, base);
+        skip_removed_transactions(&replay, part->end);
         if (sound && replay.txn_at < replay.txns.bytes.size)
             check_problem(
                 part,
