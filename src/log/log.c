@@ -161,6 +161,7 @@ int64_t log_high_watermark(const struct log *log)
 
 int64_t log_last_stable(const struct log *log)
 {
+    if (log->watermark < log->unstable_end) return log->start;
     int64_t unstable = producers_first_unstable(&log->producers);
     if (unstable < 0) return log->watermark;
     return MIN(MAX(unstable, log->start), log->watermark);

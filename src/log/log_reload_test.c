@@ -195,6 +195,58 @@ static void test_truncation_keeps_max_timestamp(void **state)
 
 /* ---- producers and transactions -------------------------------------------------------------- */
 
+/* Append and acknowledge, in a transaction unless `producer_id` is 0. Returns the first offset. */
+static int64_t append_large(struct jobs *jobs, int64_t producer_id, int32_t mebibytes)
+{
+    int64_t first = jobs->log->end;
+    for (int32_t i = 0; i < mebibytes; i++) {
+        jobs_append(jobs, (struct entry){.kind = producer_id == 0 ? PLAIN : TRANSACTIONAL,
+                                         .producer_id = producer_id,
+                                         .count = 9000});
+        jobs_commit(jobs);
+    }
+    return first;
+}
+
+/* The marker can still be truncated, so its transaction is not stable yet. */
+static void test_marker_above_high_watermark(void **state)
+{
+    for (int variant = 0; variant < 8; variant++) {
+        struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+        transact(jobs, TRANSACTIONAL);
+        transact(jobs, COMMIT);
+        append_large(jobs, 0, 3);
+        int64_t first = transact(jobs, TRANSACTIONAL);
+        if (variant & 1) append_large(jobs, 7, 1);
+        jobs_commit(jobs);
+        int64_t marker = transact(jobs, variant & 2 ? COMMIT : ABORT);
+        if (variant & 4) jobs_roll(jobs);
+        jobs_fill(jobs, 2);
+        jobs_stop_and_start(jobs);
+        assert_int_equal(log_high_watermark(jobs->log), marker);
+        assert_int_equal(log_last_stable(jobs->log), first);
+        jobs_change(jobs, log_truncate, marker + 2);
+        assert_int_equal(log_last_stable(jobs->log), first);
+        log_set_high_watermark(jobs->log, marker + 1);
+        jobs_stop_and_start(jobs);
+        assert_int_equal(log_last_stable(jobs->log), marker + 1);
+        jobs_free(jobs);
+    }
+}
+
+static void test_marker_of_huge_transaction_above_high_watermark(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_fill(jobs, 2);
+    int64_t first = append_large(jobs, 7, 36);
+    int64_t marker = transact(jobs, COMMIT);
+    jobs_stop_and_start(jobs);
+    assert_int_equal(log_high_watermark(jobs->log), marker);
+    assert_true(log_last_stable(jobs->log) <= first);
+    jobs_commit(jobs);
+    assert_int_equal(log_last_stable(jobs->log), marker + 1);
+}
+
 static void test_marker_below_log_start(void **state)
 {
     struct jobs *jobs = *state;
@@ -689,6 +741,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(test_jump_without_memory),
         TEST(test_truncation_into_gap),
         TEST(test_truncation_keeps_max_timestamp),
+        cmocka_unit_test(test_marker_above_high_watermark),
+        TEST(test_marker_of_huge_transaction_above_high_watermark),
         TEST(test_marker_below_log_start),
         cmocka_unit_test(test_marker_removed_by_compaction),
         TEST(test_snapshot_below_first_segment),

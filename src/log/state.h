@@ -250,12 +250,11 @@ struct log {
     struct log_hint *hints;        /* LOG_HINTS of them from the first one on; or NULL. */
     uint32_t gone_round;           /* gone_waits ends when the ballast moves on from this round. */
     uint32_t hint_next;
-    uint32_t clean_waits;        /* Sweeps that found it cleanable since its last compaction. */
-    uint32_t clean_failures;     /* Compactions that failed in a row. */
-    int64_t clean_watermark_min; /* Below this high watermark, the last stable offset may be too
-                                    high. */
-    int64_t clean_retry_ms;      /* Monotonic: no compaction starts earlier. */
-    uint8_t key[];               /* Of node.key's size, and perhaps a byte more. */
+    uint32_t clean_waits;    /* Sweeps that found it cleanable since its last compaction. */
+    uint32_t clean_failures; /* Compactions that failed in a row. */
+    int64_t unstable_end;    /* Below this high watermark, the last stable offset is unknown. */
+    int64_t clean_retry_ms;  /* Monotonic: no compaction starts earlier. */
+    uint8_t key[];           /* Of node.key's size, and perhaps a byte more. */
 };
 
 static inline uint32_t log_hint_count(const struct log *log)

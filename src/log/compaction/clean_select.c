@@ -92,7 +92,6 @@ static void clean_consider(void *context, struct map_node *node)
     struct logs *logs = context;
     struct log *log = container_of(node, struct log, node);
     if (!clean_retain(log) || !clean_eligible(log)) return;
-    if (log->watermark < log->clean_watermark_min) return;
     if (io_now_ms(logs->io) < log->clean_retry_ms) return;
     struct clean_range range = clean_look(log, io_wall_ms(logs->io));
     if (!clean_worth(log, &range)) return;

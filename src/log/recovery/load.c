@@ -306,6 +306,7 @@ static int load_state(struct load *load)
         if (error == 0) error = load_producers_replay(load, log->producers.offset_end, log->end);
     }
     if (error == 0) error = load_end_compacted_transactions(load);
+    if (error == 0) error = load_unstable_transactions(load);
     log->producers.offset_end = log->end;
     if (load->recover_from == INT64_MAX)
         log_active(log)->resume_bytes = log_active(log)->size_bytes;
@@ -373,16 +374,6 @@ void log_unload(struct log *log)
     log_hints_drop(log, NULL);
 }
 
-/* A producer snapshot does not say where a finished transaction began, so a marker above the high
- * watermark no longer holds back the last stable offset. */
-static bool load_may_have_uncommitted_markers(const struct log *log)
-{
-    if (log->watermark == log->end) return false;
-    map_foreach (node, &log->producers.map)
-        if (container_of(node, struct producer, node)->coordinator_epoch >= 0) return true;
-    return false;
-}
-
 static void load_ready(struct load *load)
 {
     struct log *log = load->log;
@@ -391,7 +382,7 @@ static void load_ready(struct load *load)
     log->epochs_flushed_end = log->epochs.dirty ? log->start : log->end;
     log->watermark = MIN(MAX(log->checkpoint_watermark, log->start), log->end);
     producers_watermark(&log->producers, log->watermark);
-    log->clean_watermark_min = load_may_have_uncommitted_markers(log) ? log->end : 0;
+    log->unstable_end = load->unstable_end;
     log_active(log)->jitter_ms = segment_jitter(log);
     if (log->checkpoint_cleaner > log_active(log)->base) { /* The log has lost its tail. */
         log->checkpoint_cleaner = log_active(log)->base;

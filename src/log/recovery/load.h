@@ -33,6 +33,7 @@ struct load {
     int64_t wall_ms;
     int64_t recovery_point; /* From the checkpoint: all below was durable. */
     int64_t recover_from;   /* Segments from this base on are scanned; INT64_MAX: none. */
+    int64_t unstable_end;   /* For the log's field of that name. */
     int64_t end;            /* One past the last offset found so far. */
     uint32_t
         resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
@@ -95,3 +96,7 @@ MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);
 /* load_resume.c: make ready to recover `segment`, the first one: `resume_bytes`, `end`, its
  * indexes below that place, and the producers as a snapshot has them. 0 or -errno. */
 MUST_USE int load_resume(struct load *load, struct segment *segment);
+
+/* load_unstable.c: after the producers are loaded, add the transactions that ended between the high
+ * watermark and the producer snapshot, or set `unstable_end`. 0 or -errno. */
+MUST_USE int load_unstable_transactions(struct load *load);
