@@ -122,8 +122,8 @@ static void test_problems_have_their_place(void **state)
                    "f: damaged at 0x0010: 1 byte is left over\n");
     expect_problem(
         "HeartbeatResponse", 4, FRAME(0, 0, 0, 3, 0, 0, 0),
-        "f: damaged at 0x0004 in ResponseHeader.CorrelationId: the value ends behind the "
-        "last byte\n");
+        "f: damaged at 0x0004 in ResponseHeader.CorrelationId: the value extends past the "
+        "end of the data\n");
     expect_problem("HeartbeatResponse", 4,
                    FRAME(0, 0, 0, 15, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7, 4, 1),
                    "f: damaged at 0x0012 in tag 7: the value extends past the end of the data\n");
