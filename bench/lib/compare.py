@@ -87,7 +87,7 @@ def run_and_publish(names: list[str], results: measure.Json, budget_s: float, re
         tables.save(results)
         print(f"{schedule.elapsed_s():4.0f} s  {name} {server}: warm-up {result.get('warmup_s', 0)} s; discarded rounds: {result.get('discarded', 0)};",
               *(f"{key}={tables.cell(results, name, key, server)}" for key in WORKLOADS[name].rows), *tables.problems(result), flush=True)
-    print("\n" + tables.comparison(results))
+    print("\n" + tables.comparison(results), tables.targets(results), sep="\n\n")
     tables.write(results)
     if again := [name for name in names if any(map(tables.problems, results["workloads"][name].values()))]:
         print(f"\nTo repeat: ./dev bench {' '.join(again)}")

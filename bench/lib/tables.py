@@ -1,4 +1,4 @@
-"""The results file, and what is generated from it: the table and the plot of docs/performance.md, and the README's figures."""
+"""The results file, and what is generated from it: the table and the plot of docs/performance.md, bench/targets.md and the README's figures."""
 import argparse
 import hashlib
 import json
@@ -17,6 +17,7 @@ from warmup import MAX_FOREIGN_CORES
 
 RESULTS = ROOT / "bench/results/latest.json"
 PAGE, PLOT, README = ROOT / "docs/performance.md", ROOT / "docs/performance.svg", ROOT / "README.md"
+TARGETS = ROOT / "bench/targets.md"
 VENV, REQUIREMENTS = ROOT / "build/plot-venv", ROOT / "bench/requirements.txt"
 NOISY = 1.25  # The range is shown if the largest round exceeds the smallest by this factor.
 SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka", "floor": "Floor"}
@@ -129,10 +130,17 @@ def comparison(results: Json) -> str:
     if not results:
         return NO_RESULTS
     lines = [[title(name, key), *(cell(results, name, key, server) for server in SERVER_TITLES),
-              *(number(ratio, 2) if (ratio := advantage(results, name, key, server)) else "" for server in DOHLE),
-              "<br>".join(verdict(results, name, key, target) for target in WORKLOADS[name].rows[key].targets)] for name, key in rows(results)]
+              *(number(ratio, 2) if (ratio := advantage(results, name, key, server)) else "" for server in DOHLE)]
+             for name, key in rows(results)]
     return "\n\n".join([f"![The ratios of the table below]({PLOT.name})",
-                        table(["Figure", *SERVER_TITLES.values(), "Ratio, default", "Ratio, `replicated`", "Target"], lines), notes(results)])
+                        table(["Figure", *SERVER_TITLES.values(), "Ratio, default", "Ratio, `replicated`"], lines), notes(results)])
+
+
+def targets(results: Json) -> str:
+    if not results:
+        return NO_RESULTS
+    return table(["Figure", "Target"], ([title(name, key), verdict(results, name, key, target)]
+                                        for name, key in rows(results) for target in WORKLOADS[name].rows[key].targets))
 
 
 def headlines(results: Json) -> str:
@@ -172,7 +180,7 @@ def draw(results: Json, path: Path) -> None:
 
 def outdated(results: Json) -> dict[Path, str]:
     """The new text of each document whose generated blocks differ from the results."""
-    blocks = [(PAGE, "comparison", comparison(results))]
+    blocks = [(PAGE, "comparison", comparison(results)), (TARGETS, "targets", targets(results))]
     if results:
         blocks.append((README, "headline figures", headlines(results)))
     texts = {path: path.read_text() for path, _, _ in blocks}
@@ -202,7 +210,7 @@ def main(words: list[str]) -> int:
     if options.write:
         write(results)
     elif not options.check:
-        print(comparison(results))
+        print(comparison(results), targets(results), sep="\n\n")
     elif paths := [*outdated(results), *[PLOT] * plot_outdated(results)]:
         print(f"out of date: {', '.join(path.name for path in paths)}; run ./dev bench tables --write")
         return 1
