@@ -1,13 +1,15 @@
 /* log.c - what the log costs beside its floor, the same bytes through bare system calls.
  *
- *   log append DIR RECORD BATCH TOTAL    append TOTAL bytes in batches of BATCH, records of RECORD
- * bytes log write DIR RECORD BATCH TOTAL     the floor: the same batches by pwritev, a thread that
- * syncs log read DIR RECORD BATCH TOTAL      read them back from the start, a MiB at a time, to a
- * socket log send DIR RECORD BATCH TOTAL      the floor: bare sendfile log commit DIR LOGS ROUNDS
- * FOREIGN   one small batch to each of LOGS logs, durable; before each round FOREIGN bytes of
- * another file are dirty log open DIR LOGS BYTES UNMARKED     LOGS logs of BYTES each: start after
- * a clean stop, one append to each; then a kill with UNMARKED bytes in one of them above what the
- * recovery points say: start, first append, all recovered
+ *   log append DIR RECORD BATCH TOTAL   append TOTAL bytes; BATCH and RECORD are sizes
+ *   log write DIR RECORD BATCH TOTAL    its floor: the same batches by pwritev, and a sync thread
+ *   log read DIR RECORD BATCH TOTAL     read them from the start to a socket, a MiB at a time
+ *   log send DIR RECORD BATCH TOTAL     its floor: bare sendfile
+ *   log commit DIR LOGS ROUNDS FOREIGN  commit one small batch to each of LOGS logs; before each
+ *                                       round, FOREIGN bytes of another file are made dirty
+ *   log open DIR LOGS BYTES UNMARKED    with LOGS logs of BYTES each: start after a clean stop and
+ *                                       append to each; then kill with UNMARKED bytes of one log
+ *                                       above its recovery point, and time the start, the first
+ *                                       append and the full recovery
  *
  * DIR is made and must not be there. Prints `name value` lines. CPU is of the whole process, but
  * for read and send, where it is the shard's own thread (the other one only empties the socket). */

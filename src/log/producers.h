@@ -9,11 +9,14 @@
  * marker is still at or above the high watermark.
  *
  * Snapshot file, %020d.snapshot (the number is the offset after the last batch taken in):
- *   i16 version 1 | u32 CRC-32C of all from byte 6 | i32 count | count times 46 bytes:
- *   i64 producer id, i16 epoch, i32 last sequence, i64 last offset, i32 offset delta, i64
- * timestamp, i32 coordinator epoch, i64 first offset of the open transaction (-1: none) Only the
- * newest batch of a producer is in it (sequence and offset -1, delta 0 if it has none). Valid:
- * version 1, CRC, and the size is that of the count. */
+ *
+ *   header   i16 version 1; u32 CRC-32C of the bytes from offset 6; i32 count
+ *   entry    i64 producer id; i16 epoch; i32 last sequence; i64 last offset; i32 offset delta;
+ *            i64 timestamp; i32 coordinator epoch; i64 first offset of the open transaction or -1
+ *
+ * `count` entries of 46 bytes follow the header. An entry describes only the producer's newest
+ * batch; without one, sequence and offset are -1 and the delta is 0. The file is valid if the
+ * version is 1, the CRC matches and the size agrees with the count. */
 #pragma once
 
 #include "base/limits.h"

@@ -2,10 +2,10 @@
  *
  * In.  Bytes are read into the shard's common receive buffer and cut into frames. A frame that is
  *      there as a whole gets (or shares) a counted buffer and becomes a request. Of a frame that is
- *      not whole, the bytes that came are kept in a buffer of the connection whose size follows
- * what has arrived, never what the length says; an idle connection holds no buffer. Out. A list of
- * pieces: chunks of encoded bytes and ranges of files; flushed once a turn, through the transport
- * (transport.h). Nothing else writes to the stream.
+ *      incomplete, the received bytes are kept in a buffer that grows with them, not with the
+ *      declared length; an idle connection holds no buffer.
+ * Out. A list of chunks of encoded bytes and ranges of files, flushed once per event-loop iteration
+ *      through transport.h. Nothing else writes to the stream.
  *
  * Order. One request is in process, the following ones stay encoded (staged); but Produce requests
  *      that follow one another are all handed on, as Heartbeats are where no quota counts them.

@@ -1,7 +1,7 @@
 /* say.h - log lines: what the server says to people, on one descriptor, one line each.
  *
- * Readable:  2026-11-30 06:03:11.042 warn net: connection from 10.0.0.7:51234 closed: frame too
- * long JSON:      {"time":"2026-11-30T06:03:11.042Z","level":"warn","part":"net","message":"..."}
+ * Readable:  2026-11-30 06:03:11.042 warn net: connection closed: frame too long
+ * JSON:      {"time":"2026-11-30T06:03:11.042Z","level":"warn","part":"net","message":"..."}
  *
  * What a client sent is shown by say_bytes, which escapes it. A message is lower case, without full
  * stop; a hint follows after "; ". A kind of line that a client can cause is limited by a

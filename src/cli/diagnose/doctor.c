@@ -1,7 +1,8 @@
 /* doctor.c - `dohle doctor`: walk the way that a client walks, and name the hop that fails.
  *
- *   resolve -> connect -> TLS -> ApiVersions -> SASL -> Metadata -> each advertised address:
- * resolve, connect, ApiVersions, Metadata (is it the same cluster?) -> with --write: produce, fetch
+ *   bootstrap address         resolve, connect, TLS, ApiVersions, SASL, Metadata
+ *   each advertised address   resolve, connect, ApiVersions, Metadata (is it the same cluster?)
+ *   with --write              produce, fetch
  *
  * What follows is only walked if what comes before works; each broker is. */
 #include "cli/diagnose/doctor.h"

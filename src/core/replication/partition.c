@@ -1,9 +1,9 @@
 /* partition.c - see partition.h.
  *
- *   what holds   the high watermark never falls; it counts this node with its durable (or written)
- * end and every member of the ISR, and of the ISR that was asked for, with the end it has fetched
- *                to; a leader that has not been fetched from knows the ends of no other replica
- * (-1), so nothing moves until they come. */
+ * The high watermark never decreases. It counts this node with its durable (or written) end, and
+ * every member of the current and the proposed ISR with the offset that it has fetched up to. A new
+ * leader does not know the ends of the other replicas (-1), so the high watermark does not advance
+ * until they fetch. */
 #include "core/replication/partition.h"
 
 #include "core/disk/step_aside.h"

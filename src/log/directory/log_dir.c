@@ -2,8 +2,9 @@
  *
  *   meta.properties          Java properties: `#` comments, key=value lines, order free
  *     cluster.id=MkU3OEVBNTcwNTJENDM2Qk
- *     directory.id=...       base64url of 16 bytes, 22 characters; not one of the first 100
- * integers node.id=1              version 0 has broker.id in its place version=1
+ *     directory.id=...       16 bytes as 22 characters of base64url; 0 to 99 are reserved
+ *     node.id=1              version 0 has broker.id instead
+ *     version=1
  *
  *   .kafka_cleanshutdown     {"version":0,"brokerEpoch":N}; that it exists is what counts, and an
  *                            empty one is of old releases. It is deleted before the first log of
