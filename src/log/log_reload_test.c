@@ -283,6 +283,31 @@ static void test_marker_removed_by_compaction(void **state)
     }
 }
 
+/* The producer's next transaction is open after the truncation, and begins at its own offset. */
+static void test_next_transaction_after_removed_marker(void **state)
+{
+    (void)state;
+    struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, true);
+    jobs->rig->config.segment_bytes = 600;
+    log_configure(jobs->log, &jobs->rig->config);
+    transact(jobs, TRANSACTIONAL);
+    jobs_append(jobs, (struct entry){.count = 4});
+    jobs_roll(jobs);
+    transact(jobs, ABORT);
+    int64_t first = jobs_append(
+        jobs, (struct entry){.kind = TRANSACTIONAL, .producer_id = 7, .key = JOBS_KEYS - 1});
+    int64_t marker = transact(jobs, COMMIT);
+    jobs_append(jobs, (struct entry){.count = 4});
+    jobs_roll(jobs);
+    transact(jobs, TRANSACTIONAL);
+    transact(jobs, COMMIT);
+    compact_twice(jobs);
+    jobs_change(jobs, log_truncate, marker);
+    assert_int_equal(log_last_stable(jobs->log), first);
+    jobs_check(jobs);
+    jobs_free(jobs);
+}
+
 static void test_snapshot_below_first_segment(void **state)
 {
     struct jobs *jobs = *state;
@@ -745,6 +770,7 @@ int main(int count, char **arguments)
         TEST(test_marker_of_huge_transaction_above_high_watermark),
         TEST(test_marker_below_log_start),
         cmocka_unit_test(test_marker_removed_by_compaction),
+        cmocka_unit_test(test_next_transaction_after_removed_marker),
         TEST(test_snapshot_below_first_segment),
         TEST(test_truncation_after_failed_seal),
         TEST(test_crash_before_seal_at_recovery_point),

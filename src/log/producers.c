@@ -293,16 +293,36 @@ void producers_watermark(struct producers *producers, int64_t offset)
     }
 }
 
-void producers_adopt_transactions(struct producers *producers, const struct producers *other)
+static void insert_open(struct producers *producers, struct producer_txn *txn)
 {
+    struct list *before = &producers->open;
+    while (before->previous != &producers->open &&
+           container_of(before->previous, struct producer_txn, link)->offset_first >
+               txn->offset_first)
+        before = before->previous;
+    list_append(before, &txn->link);
+}
+
+void producers_adopt_transactions(struct producers *producers,
+                                  const struct producers *other,
+                                  int64_t from)
+{
+    struct list moved;
+    list_init(&moved);
     list_foreach (node, &producers->open) {
         struct producer_txn *txn = container_of(node, struct producer_txn, link);
         const struct producer *known = producers_find(other, txn->producer_id);
-        if (known != NULL && known->txn_offset_first >= 0) continue;
-        producer_get(producers, txn->producer_id)->txn_offset_first = -1;
+        int64_t first = known == NULL ? -1 : known->txn_offset_first;
+        if (first >= 0 && (first <= txn->offset_first || txn->offset_first < from)) continue;
+        producer_get(producers, txn->producer_id)->txn_offset_first = txn->offset_first = first;
         list_remove(node);
-        mem_put(producers->mem, txn, sizeof(*txn));
+        if (first >= 0)
+            list_append(&moved, node);
+        else
+            mem_put(producers->mem, txn, sizeof(*txn));
     }
+    for (struct list *node; (node = list_pop(&moved)) != NULL;)
+        insert_open(producers, container_of(node, struct producer_txn, link));
 }
 
 void producers_log_start(struct producers *producers, int64_t offset)

@@ -160,8 +160,12 @@ bool producers_snapshot_step(struct producers_snapshot *snapshot);
 struct view producers_snapshot_bytes(struct producers_snapshot *snapshot);
 void producers_snapshot_free(struct producers_snapshot *snapshot);
 
-/* End the open transactions that are not open in `other`. O(open transactions). */
-void producers_adopt_transactions(struct producers *producers, const struct producers *other);
+/* End the open transactions that are not open in `other`. One that begins at or above `from`, and
+ * later in `other`, is its producer's next one and takes that offset. O(open transactions squared).
+ */
+void producers_adopt_transactions(struct producers *producers,
+                                  const struct producers *other,
+                                  int64_t from);
 
 /* Take in a snapshot's producers (into an empty state); those expired and without an open
  * transaction are left out. LOG_OK; LOG_E_DAMAGED: the bytes are not valid; LOG_E_MEMORY: then some

@@ -416,7 +416,9 @@ int load_end_compacted_transactions(struct load *load)
     load->fresh = &fresh;
     int error = load_each(load, 0, INT64_MAX, fresh_feed);
     load->fresh = NULL;
-    if (error == 0) producers_adopt_transactions(producers, &fresh);
+    /* Without a gap, a transaction that begins below the first segment has only lost its start. */
+    int64_t from = load->gap_in_transaction ? 0 : load->log->segments[0]->base;
+    if (error == 0) producers_adopt_transactions(producers, &fresh, from);
     producers_free(&fresh);
     return error;
 }
