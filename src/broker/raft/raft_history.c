@@ -113,8 +113,8 @@ static void report_refusal(struct raft *raft, int64_t now_ms)
     if (refusal.leader_id < 0 || now_ms < raft->history.error_ms) return;
     raft->history.error_ms = now_ms + ERROR_INTERVAL_MS;
     say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-        "refusing to follow node %d, the leader of epoch %d: it lacks metadata that this node has committed (below offset %lld), so it was formatted again or restored from an older copy. This node's data is unchanged; do not delete it. Unless that was intended, stop node %d. See \"A leader lacks committed metadata\" in docs/troubleshooting.md",
-        refusal.leader_id, refusal.epoch, (long long)raft->committed, refusal.leader_id);
+        "refusing to follow node %d, the leader of epoch %d: it lacks metadata that this node has committed (below offset %lld). One of the two was formatted again, restored from an older copy or made the only voter, and it may be this node. This node's data is unchanged. Before you change either directory, see \"A leader lacks committed metadata\" in docs/troubleshooting.md",
+        refusal.leader_id, refusal.epoch, (long long)raft->committed);
 }
 
 static void report_other_quorum(struct raft *raft, int64_t now_ms)
