@@ -59,6 +59,12 @@ static int open_log(struct rewrite *r)
 {
     struct io *io = r->log.io;
     int result = log_meta_read(io, r->log_dir, &r->meta);
+    if (result == LOG_META_MISSING)
+        return cli_fail(
+            r->cli, CLI_FAILED,
+            "\"%s\" has no meta.properties; mount its disk, or use a node that still has "
+            "its metadata log",
+            r->log_dir);
     if (result != LOG_META_OK)
         return cli_fail(r->cli, CLI_FAILED, "\"%s/meta.properties\": %s", r->log_dir,
                         result < 0 ? say_errno(result) : "missing or invalid");
@@ -109,6 +115,19 @@ static void show_log(struct rewrite *r)
 
 /* ---- plans; each sets `*changes` ------------------------------------------------------------- */
 
+/* Whether this node has `port` for clients or brokers, and not for controllers. */
+static bool is_broker_port(const struct settings *settings, uint16_t port)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < settings->listener_count; i++) {
+        const struct node_listener *listener = &settings->listeners[i];
+        if (listener->port != port && listener->advertised_port != port) continue;
+        if (listener->controller) return false;
+        found = true;
+    }
+    return found;
+}
+
 static int check_moved(struct rewrite *r, uint32_t index)
 {
     const struct quorum_voter *voter = &r->moved[index];
@@ -120,6 +139,11 @@ static int check_moved(struct rewrite *r, uint32_t index)
              view_equal(r->moved[i].endpoints->host, voter->endpoints->host)))
             return cli_fail(r->cli, CLI_USAGE, "--addresses: entry %u repeats an id or an address",
                             index + 1);
+    if (voter->id == r->meta.node_id && is_broker_port(&r->settings, voter->endpoints->port))
+        return cli_fail(r->cli, CLI_USAGE,
+                        "--addresses: port %u is a broker listener of node %d; use the "
+                        "controller listeners of the voters",
+                        voter->endpoints->port, voter->id);
     const struct quorum_voter *listed = quorum_voters_find(r->log.voters, voter->id);
     if (listed == NULL)
         return cli_fail(r->cli, CLI_FAILED, "--addresses: node %d is not a voter", voter->id);
@@ -155,7 +179,12 @@ static int plan_move(struct rewrite *r, bool *changes)
         r->moved[i].directory = listed->directory;
         show_voter(r, &r->moved[i]);
     }
-    if (*changes) out_text(out, "No metadata is lost. Repeat this on every node.\n");
+    if (*changes)
+        out_text(
+            out,
+            "No metadata is lost. Repeat this on every node.\n"
+            "The brokers still connect to their old addresses at first. If this is a copy of a\n"
+            "running cluster, block those addresses, or the original can lose records.\n");
     return CLI_OK;
 }
 

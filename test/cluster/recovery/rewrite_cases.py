@@ -149,7 +149,7 @@ def it_refuses_what_would_lose_the_cluster():
             node.kill()
         assert "no controller listener" in rewrite(cluster[1], "--only-voter", "--execute", status=1).stderr
         cluster[102].wipe()
-        assert "meta.properties" in rewrite(cluster[102], "--only-voter", "--execute", status=1).stderr
+        assert "has no meta.properties; mount its disk" in rewrite(cluster[102], "--only-voter", "--execute", status=1).stderr
         cluster[102].format("--no-initial-controllers")
         assert "metadata log is empty" in rewrite(cluster[102], "--only-voter", "--execute", status=1).stderr
         (segment,) = (cluster[101].directory / METADATA).glob("*.log")
@@ -158,6 +158,16 @@ def it_refuses_what_would_lose_the_cluster():
         assert "corrupt" in rewrite(cluster[101], "--only-voter", "--execute", status=1).stderr
         assert metadata_files(cluster[101]) == before
         rewrite(cluster[101], "--execute", status=2)
+
+
+def it_refuses_the_port_of_a_broker_listener():
+    with Cluster(combined=["dohle"], dynamic=True, settings=QUICK) as cluster:
+        cluster.start()
+        (node,) = cluster.nodes
+        node.stop()
+        assert "is a broker listener" in rewrite(node, "--addresses", f"{node.id}@{node.address}", "--execute", status=2).stderr
+        assert not copies(node)
+        assert "block those addresses" in rewrite(node, "--addresses", f"{node.id}@localhost:{node.controller_port}").stdout
 
 
 def a_removed_controller_is_unregistered():
@@ -181,4 +191,4 @@ def a_removed_controller_is_unregistered():
 
 
 TESTS = (a_lost_majority_is_replaced, a_static_quorum_becomes_dynamic, a_cluster_moves, it_can_be_killed_at_any_point,
-         it_refuses_what_would_lose_the_cluster, a_removed_controller_is_unregistered)
+         it_refuses_what_would_lose_the_cluster, it_refuses_the_port_of_a_broker_listener, a_removed_controller_is_unregistered)
