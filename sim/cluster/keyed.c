@@ -161,6 +161,24 @@ static bool append_at(struct world *world, struct replica *replica, int64_t offs
     return result == LOG_OK;
 }
 
+/* A follower takes a gap for part of the epoch before it. That is wrong if the gap never commits,
+ * because a replica with more records of that epoch is elected. Real gaps are committed. */
+static bool may_elect_longer_epoch(const struct world *world,
+                                   const struct world_partition *partition,
+                                   const struct replica *replica)
+{
+    int64_t end = log_end_assigned(replica->log);
+    int32_t last_epoch = log_epoch_at(replica->log, end - 1);
+    if (last_epoch < 0 || last_epoch == partition_leader_epoch(replica->state)) return false;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct world_replica *other = &partition->replicas[i];
+        if ((partition->isr | partition->elr) & 2U << i &&
+            (other->directory == NULL || other->end > end))
+            return true;
+    }
+    return partition->elr != 0;
+}
+
 static void jump(struct world *world, struct world_partition *partition, struct replica *replica)
 {
     struct chance *chance = &world->keyed.chance;
@@ -168,6 +186,7 @@ static void jump(struct world *world, struct world_partition *partition, struct 
     /* Real gaps lie below the high watermark. One above it must not make a follower that is joining
      * the ISR suspect expired tombstones, and discard its log. */
     if (from > 0 && log_config_of(replica->log)->delete_retention_ms < LONG_RETENTION_MS) return;
+    if (may_elect_longer_epoch(world, partition, replica)) return;
     /* Just below the limit of a segment's relative offsets, or well beyond it. */
     int64_t to = from + INT32_MAX - chance_below(chance, 20);
     if (chance_percent(chance, 60)) to += chance_below(chance, UINT32_MAX);

@@ -196,7 +196,9 @@ static bool remove_leader_during_registration(struct world *world)
     return raft_sole_voter(last->base.node->raft);
 }
 
-static void a_node_becomes_the_sole_voter_while_it_registers(void **state)
+/* Run a script on idle clusters of three voters that are brokers too. It returns whether it has
+ * reached its case. */
+static void try_with_three_voters(bool (*script)(struct world *world))
 {
     uint32_t reached = 0;
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -206,10 +208,55 @@ static void a_node_becomes_the_sole_voter_while_it_registers(void **state)
                                                               .with = "dynamic-quorum",
                                                               .without = "voter-removal",
                                                               .no_clients = true});
-        if (world->first_broker == 0) reached += remove_leader_during_registration(world);
+        if (world->first_broker == 0) reached += script(world);
         world_free(world);
     }
     assert_true(reached >= 5);
+}
+
+static void a_node_becomes_the_sole_voter_while_it_registers(void **state)
+{
+    try_with_three_voters(remove_leader_during_registration);
+}
+
+static void replace_setting(struct world *world, const char *name, const char *value)
+{
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        struct cluster *base = &world->servers[i].base;
+        for (uint32_t k = 0; k < base->setting_count; k++)
+            if (view_is(base->settings[k].name, name))
+                memcpy(base->settings[k].value, value, strlen(value) + 1);
+    }
+}
+
+/* The leader's log has a snapshot, then a voter change and a fencing that nobody else has. */
+static bool restart_with_uncommitted_voter_change(struct world *world)
+{
+    replace_setting(world, "metadata.log.max.record.bytes.between.snapshots", "1");
+    replace_setting(world, "metadata.max.idle.interval.ms", "0");
+    replace_setting(world, "broker.session.timeout.ms", "600");
+    replace_setting(world, "controller.quorum.fetch.timeout.ms", "900");
+    world->storm = false;
+    converge(world);
+    run_for(world, 500);
+    world->closing = true;
+    struct server *leader = &world->servers[world->metadata.leader - 1];
+    int64_t committed = world->metadata.ledger.end;
+    for (uint32_t i = 0; i < 3; i++)
+        if (&world->servers[i] != leader) servers_crash(world, &world->servers[i], SIM_CRASH_KILL);
+    start_removal(world, &world->servers[leader->id % 3]);
+    run_for(world, 1000);
+    bool reached = log_end_durable(raft_log(leader->base.node->raft)) >= committed + 2;
+    servers_crash(world, leader, SIM_CRASH_KILL);
+    servers_start(world, leader);
+    run_for(world, 300);
+    assert_in_range(leader->base.node->peers[0]->image_offset, 1, committed);
+    return reached;
+}
+
+static void an_uncommitted_voter_change_is_not_published_after_a_restart(void **state)
+{
+    try_with_three_voters(restart_with_uncommitted_voter_change);
 }
 
 int main(void)
@@ -219,6 +266,7 @@ int main(void)
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
         cmocka_unit_test(a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight),
         cmocka_unit_test(a_paused_follower_gets_the_high_watermark_later),
+        cmocka_unit_test(an_uncommitted_voter_change_is_not_published_after_a_restart),
         cmocka_unit_test(a_node_becomes_the_sole_voter_while_it_registers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
