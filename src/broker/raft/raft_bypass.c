@@ -36,6 +36,7 @@ static int take_snapshot(struct raft *raft, const struct quorum_update *update)
     if (update->snapshot.end <= raft->node->image_offset) return -ESTALE;
     int result = raft_download(raft, update, &raft->bypass.download);
     if (result <= 0) return result;
+    raft_snapshot_give_up(raft); /* A frozen image cannot be replaced. */
     raft->bypass.next = raft->bypass.download;
     raft->bypass.download = NULL;
     return 1;

@@ -212,7 +212,7 @@ static int64_t snapshot_deadline(struct raft *raft)
 /* A snapshot must not pass the log's end, and on a full disk it would use up the last space. */
 static bool snapshot_must_wait(const struct raft *raft)
 {
-    return raft->node->image_offset > raft->committed ||
+    return raft->node->image_offset > raft->committed || raft->bypass.next != NULL ||
            logs_dir_full(raft->node->logs, raft->node->options.metadata_dir);
 }
 
