@@ -61,6 +61,8 @@ bool repair_directory(const struct replica *replica, struct uuid *directory)
         image_directory_online(node->image, node->options.node_id, *directory))
         return false;
     if (lost || !replica->opened) return true;
+    /* It may have to rejoin the ISR, and no leader adds a replica that has stepped aside. */
+    if (step_aside_condition(*directory) != DISK_HEALTHY) *directory = resigned;
     return !replica->had_files &&
            !(has_other_leader(replica, state) && !is_candidate(replica, state));
 }
