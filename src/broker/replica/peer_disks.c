@@ -7,8 +7,6 @@
 
 #define ASK_INTERVAL_MS 500
 #define ANSWER_KEPT_MS  3000
-/* Until then a failure is taken for a restart of the broker, whose disk may be just as bad. */
-#define FAILURES_MIN 4
 
 struct peer {
     struct list link;
@@ -17,7 +15,6 @@ struct peer {
     struct rpc_call call;
     struct describe_log_dirs_request request;
     bool asking;
-    uint32_t failure_count; /* In a row. */
     int64_t asked_ms;
     int64_t previous_ms, answered_ms; /* Of the last response, and of the last one that counts. */
     enum peer_disk_state state;
@@ -62,8 +59,11 @@ static void answered(struct rpc_call *call, enum kafka_error error, const void *
 {
     struct peer *peer = container_of(call, struct peer, call);
     peer->asking = false;
-    peer->failure_count = error == KAFKA_NETWORK_EXCEPTION ? peer->failure_count + 1 : 0;
-    if (peer->failure_count > 0 && peer->failure_count < FAILURES_MIN) return;
+    /* A broker that has crashed stays in its ISRs until it is fenced, but it cannot take over. */
+    if (error == KAFKA_NETWORK_EXCEPTION) {
+        peer->previous_ms = peer->answered_ms = INT64_MIN;
+        return;
+    }
     /* The first request only starts the probes that tell whether an idle disk works. */
     bool first = peer->asked_ms - ANSWER_KEPT_MS > peer->previous_ms;
     peer->report_count = 0;

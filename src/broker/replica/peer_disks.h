@@ -14,9 +14,9 @@ struct peer_disks {
 };
 
 enum peer_disk_state {
-    PEER_DISK_UNKNOWN,  /* There is no recent response yet. */
+    PEER_DISK_UNKNOWN,  /* There is no recent response, or the last request got none. */
     PEER_DISK_REPORTED, /* It is a Dohle broker that knows how replicas step aside. */
-    PEER_DISK_SILENT,   /* Apache Kafka, an older release, or the request failed or was denied. */
+    PEER_DISK_SILENT,   /* Apache Kafka, an older release, or the request was denied. */
 };
 
 void peer_disks_init(struct peer_disks *peers);

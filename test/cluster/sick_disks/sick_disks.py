@@ -69,7 +69,7 @@ class Rig:
         self.cluster.wait_in_sync()
         wait_for("healthy directories", lambda: not any(
             line.startswith("dohle_log_directory_condition") and line.endswith(" 1") for node in self.cluster.brokers
-            if node.kind == "dohle" for line in self.get("/metrics", node.id).splitlines()))
+            if node.kind == "dohle" and node.running for line in self.get("/metrics", node.id).splitlines()))
 
     def stored(self, partition, node):
         directory = self.bad_dir if node == 1 else self.cluster[node].directory
@@ -128,9 +128,9 @@ def commit(partition, node):
     wait_for("a write with acks=all", lambda: produced(partition.cluster[node].request("Produce", 11, request))["ErrorCode"] == 0)
 
 
-def unchanged_for_a_while(partition, node, before):
+def unchanged_for_a_while(partition, node, before, seconds=2):
     """A broker decides twice a second, and needs two responses from the others first."""
-    end = time.monotonic() + 2
+    end = time.monotonic() + seconds
     while time.monotonic() < end:
         write_once(partition, before["LeaderId"])
         assert (state := partition.state(node)) == before, state
@@ -193,6 +193,30 @@ def slow_replica_stays_if_it_is_needed(rig):
     finally:
         rig.cluster[3].start()
     usual.wait_state(2, 2, {2, 3})
+
+
+def crashed_broker_is_no_successor(rig):
+    """It stays in the ISR until its session ends. Stepping aside for it would take the partition offline."""
+    partition = rig.partition([1, 2], configs={"min.insync.replicas": 1})
+    before = partition.state(3)
+    rig.cluster[2].kill()
+    rig.spoil("full", partition)
+    unchanged_for_a_while(partition, 3, before, seconds=4)
+
+
+def empty_replica_returns_after_a_restart(rig):
+    """Without files it looks wiped, so as a member of the ELR it must rejoin the ISR before it may lead."""
+    written, name = rig.partition([1, 2, 3]), f"t{next(numbers)}"
+    rig.move(name, rig.bad_dir)
+    empty = Partition(rig.cluster, name, [2, 1])
+    rig.spoil("full", written)
+    empty.wait_state(2, 2, {2})
+    assert rig.cluster[1].stop() in STOPPED
+    rig.bad.heal()
+    rig.cluster[1].start()
+    empty.wait_state(2, 2, {1, 2})
+    empty.produce(2, records(b"first"))
+    wait_for("the replica to be online", lambda: not empty.state(2)["OfflineReplicas"])
 
 
 def equal_disks_change_nothing(rig, condition):
