@@ -73,13 +73,15 @@ static bool decide(struct replica *replica,
     return step_aside_decide(&facts);
 }
 
-/* Other leaders than Dohle's would add a follower that keeps up to the ISR again. */
+/* Other leaders than Dohle's would add a follower that keeps up to the ISR again. Until the
+ * controller has recorded the step aside, acknowledgements still wait for this follower. */
 static bool must_pause(struct replica *replica, const struct image_partition *state)
 {
+    struct node *node = replica->node;
     struct disk_report unused;
-    if (replica->aside == DISK_HEALTHY || state->leader == replica->node->options.node_id)
-        return false;
-    return peer_disk(replica->node, state, state->leader, &unused) != PEER_DISK_REPORTED;
+    if (replica->aside == DISK_HEALTHY || state->leader == node->options.node_id) return false;
+    return peer_disk(node, state, state->leader, &unused) != PEER_DISK_REPORTED &&
+           !image_replica_online(node->image, state, node->options.node_id);
 }
 
 static enum disk_condition wanted_by(struct replica *replica, const struct image_partition *state)

@@ -195,6 +195,21 @@ def slow_replica_stays_if_it_is_needed(rig):
     usual.wait_state(2, 2, {2, 3})
 
 
+def slow_follower_fetches_until_it_has_left_the_isr(rig):
+    """Without a controller it cannot leave, so it must go on acknowledging. Broker 2 is Apache Kafka."""
+    partition = rig.partition([2, 1, 3])
+    rig.cluster[101].pause()
+    try:
+        rig.bad.slow()
+        wait_for("the decision", lambda: write_once(partition, 2) and "dohle_replicas_stepped_aside 0" not in rig.get("/metrics"))
+        for _ in range(3):  # A fetch may have been in flight.
+            commit(partition, 2)
+    finally:
+        rig.cluster[101].resume()
+    partition.wait_state(3, 2, {2, 3})
+    commit(partition, 2)
+
+
 def crashed_broker_is_no_successor(rig):
     """It stays in the ISR until its session ends. Stepping aside for it would take the partition offline."""
     partition = rig.partition([1, 2], configs={"min.insync.replicas": 1})
