@@ -263,6 +263,17 @@ static bool lags(const struct partition *p, const struct partition_member *membe
     return member->end < p->end && now_ms - member->caught_up_ms > p->options.replica_lag_ms;
 }
 
+/* An epoch that the metadata does not have may be that of a broker in a copy of this cluster, whose
+ * fetches must not count as the replica's. A real follower retries until the metadata has it. */
+static bool has_current_epoch(const struct partition_member *member,
+                              const struct partition_fetch *fetch)
+{
+    if (fetch->epoch < 0 || fetch->epoch == member->epoch) return true;
+    if (fetch->epoch < member->epoch) return false;
+    const struct image_node *broker = image_broker(fetch->image, member->id);
+    return broker != NULL && broker->epoch == fetch->epoch;
+}
+
 enum partition_fetched partition_fetched(struct partition *partition,
                                          const struct partition_fetch *fetch,
                                          const struct partition_ends *ends,
@@ -271,7 +282,7 @@ enum partition_fetched partition_fetched(struct partition *partition,
     struct partition *p = partition;
     struct partition_member *member = member_find(p, fetch->replica);
     if (member == NULL || member->id == p->options.node_id) return PARTITION_E_REPLICA;
-    if (fetch->epoch >= 0 && fetch->epoch < member->epoch) return PARTITION_E_STALE;
+    if (!has_current_epoch(member, fetch)) return PARTITION_E_STALE;
     end_move(p, ends->written, fetch->now_ms);
     /* Under continuous load a follower only ever reaches the end that its previous fetch saw. */
     bool keeps_up = member->last_end >= 0 && fetch->fetch_offset >= member->last_end;

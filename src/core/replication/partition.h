@@ -97,7 +97,7 @@ struct partition_fetch {
     int64_t fetch_offset;
     int64_t log_start; /* Its own, for DeleteRecords. */
     int64_t now_ms;
-    const struct image *image; /* Read only for a replica outside the ISR. */
+    const struct image *image; /* Read only for a new epoch, or outside the ISR. */
     bool repeated; /* A waiting request is read again; the replica may have failed since. */
 };
 
@@ -106,7 +106,7 @@ enum partition_fetched {
     PARTITION_HW_ROSE,   /* And the high watermark rose. */
     PARTITION_MOVED,     /* The follower's log start offset rose, or its end fell. */
     PARTITION_E_REPLICA, /* Not one of the partition's replicas (UNKNOWN_LEADER_EPOCH, as Kafka). */
-    PARTITION_E_STALE,   /* Its broker epoch is not the newest it told: an earlier incarnation. */
+    PARTITION_E_STALE,   /* Its broker epoch is an earlier one, or is not registered. */
 };
 
 MUST_USE enum partition_fetched partition_fetched(struct partition *partition,

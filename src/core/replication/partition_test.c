@@ -131,7 +131,15 @@ static void test_followers_count(void **unused)
     assert_int_equal(fetch(&rig, 4, 6, 1100), PARTITION_E_REPLICA);
     struct partition_fetch stale = {.replica = 3, .epoch = 49, .fetch_offset = 10, .now_ms = 1200};
     assert_int_equal(partition_fetched(rig.partition, &stale, &rig.ends, 1), PARTITION_E_STALE);
+    struct partition_fetch unregistered = {
+        .replica = 3, .epoch = 51, .fetch_offset = 10, .now_ms = 1200, .image = rig.image};
+    assert_int_equal(partition_fetched(rig.partition, &unregistered, &rig.ends, 1),
+                     PARTITION_E_STALE);
     assert_int_equal(partition_high_watermark(rig.partition), 6);
+    assert_int_equal(fetch(&rig, 3, 7, 1300), PARTITION_HW_ROSE);
+    set_broker(&rig, 3, 51, false);
+    assert_int_equal(partition_fetched(rig.partition, &unregistered, &rig.ends, 1),
+                     PARTITION_HW_ROSE);
     rig_close(&rig);
 }
 
