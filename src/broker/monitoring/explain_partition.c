@@ -170,12 +170,21 @@ static const struct {
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
+/* Only the last leader's broker knows it. */
+static bool is_awaited(const struct subject *subject, int32_t id)
+{
+    const struct replica *own = subject->replica;
+    return own != NULL && own->comparison_waits && own->comparison_awaited == id &&
+           subject->state->leader == IMAGE_NO_LEADER;
+}
+
 static void text_replica(struct out *out, const struct subject *subject, int32_t id)
 {
     const struct partition_member *member = position_of(subject, id);
     out_format(out, "  broker %d", id);
     for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
         if (is_in(subject, list, id)) out_format(out, ", %s", list_names[list].text);
+    if (is_awaited(subject, id)) out_text(out, ", awaited by the last leader");
     out_format(out, ": %s", replica_finding(subject, id).text);
     if (member != NULL && member->end >= 0 && member->end < log_end_written(subject->log))
         out_format(out, " (%lld offsets behind, last caught up %lld ms ago)",
@@ -266,6 +275,7 @@ static void json_replica(struct out *out, const struct subject *subject, int32_t
     for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
         out_format(out, ",\"%s\":%s", list_names[list].json,
                    is_in(subject, list, id) ? "true" : "false");
+    if (is_awaited(subject, id)) out_text(out, ",\"awaited\":true");
     if (member != NULL && member->end >= 0)
         out_format(out, ",\"logEndOffset\":%lld", (long long)member->end);
     out_char(out, '}');

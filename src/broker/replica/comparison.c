@@ -4,7 +4,6 @@
 #include "broker/replica/relay.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/rpc.h"
-#include "core/metadata/feature.h"
 #include "core/replication/log_comparison.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
@@ -17,97 +16,12 @@
 #define TAGS_SINCE           4
 #define DEBUGGING_REPLICA_ID (-2)
 
-/* ---- what this broker's own disk shows ------------------------------------------------------- */
-
-struct led_alone {
-    struct map_node node;
-    struct replica_key key;
-};
-
-static struct map_node *find_led_alone(const struct node *node, struct replica_key key)
-{
-    return map_find(&node->replicas->comparisons.led_alone, view_of(&key, sizeof(key)));
-}
-
-static void forget_led_alone(struct node *node, struct map_node *found)
-{
-    map_remove(&node->replicas->comparisons.led_alone, found);
-    mem_put(node->mem, container_of(found, struct led_alone, node), sizeof(struct led_alone));
-}
-
-static bool has_other_candidate(const struct node *node, const struct image_partition *state)
-{
-    int32_t id = node->options.node_id;
-    uint32_t own = image_ids_have(image_list(state, IMAGE_ISR), id) +
-                   image_ids_have(image_list(state, IMAGE_ELR), id);
-    return (uint32_t)state->counts[IMAGE_ISR] + state->counts[IMAGE_ELR] > own;
-}
-
-/* Without memory, the partition waits for the other replicas. */
-static void note_led_alone(struct node *node,
-                           struct replica_key key,
-                           const struct image_partition *state)
-{
-    if (state == NULL || state->leader != node->options.node_id ||
-        state->counts[IMAGE_REPLICAS] < 2 || has_other_candidate(node, state))
-        return;
-    struct led_alone *entry = mem_get(node->mem, sizeof(*entry));
-    if (entry == NULL) return;
-    entry->key = key;
-    entry->node.key = view_of(&entry->key, sizeof(entry->key));
-    if (!map_insert(&node->replicas->comparisons.led_alone, &entry->node))
-        mem_put(node->mem, entry, sizeof(*entry));
-}
-
-/* `change` is the first one that was not on the disk. */
-static void scan_led_alone(struct node *node, const struct image_change *change)
-{
-    for (const struct image_object *object = NULL;
-         (object = image_next(node->image, IMAGE_TOPIC, object)) != NULL;) {
-        const struct image_topic *topic = (const struct image_topic *)object;
-        for (int32_t i = 0; i < topic->partition_count; i++) {
-            bool changed =
-                change->kind == IMAGE_PARTITION && change->topic == topic && change->partition == i;
-            note_led_alone(node, (struct replica_key){topic->id, i},
-                           changed ? (const struct image_partition *)change->before
-                                   : image_partition(topic, i));
-        }
-    }
-}
-
-void comparisons_init(struct node *node)
-{
-    map_init(&node->replicas->comparisons.led_alone, node->mem, node->replicas->by_id.seed);
-}
-
-void comparisons_free(struct node *node)
-{
-    struct map *map = &node->replicas->comparisons.led_alone;
-    for (struct map_node *at = map_next(map, NULL), *next = NULL; at != NULL; at = next) {
-        next = map_next(map, at);
-        forget_led_alone(node, at);
-    }
-    map_free(map);
-}
-
 void comparisons_follow(struct node *node, const struct image_change *change)
 {
     struct comparisons *all = &node->replicas->comparisons;
-    if (!all->scanned && node->image_was_on_disk) {
-        all->scanned = true;
-        scan_led_alone(node, change);
-    }
-    if (change->kind != IMAGE_PARTITION && change->kind != IMAGE_BROKER) return;
-    all->next_ms = all->pause_ms = 0;
-    if (change->kind == IMAGE_BROKER || all->led_alone.count == 0) return;
-    const struct image_partition *now = (const struct image_partition *)change->now;
-    struct map_node *found =
-        find_led_alone(node, (struct replica_key){change->topic->id, change->partition});
-    if (found != NULL && (now == NULL || has_other_candidate(node, now)))
-        forget_led_alone(node, found);
+    if (change->kind == IMAGE_PARTITION || change->kind == IMAGE_BROKER)
+        all->next_ms = all->pause_ms = 0;
 }
-
-/* ---- a round --------------------------------------------------------------------------------- */
 
 struct item {
     struct replica_key key;
@@ -182,6 +96,8 @@ static void item_decide(struct round *round, struct item *item)
     int32_t awaited = IMAGE_NO_LEADER;
     item->comparison.waited_ms = io_now_ms(node->io) - replica->comparing_since_ms;
     int32_t leader = log_comparison_choose(&item->comparison, &awaited);
+    replica->comparison_waits = leader == IMAGE_NO_LEADER;
+    replica->comparison_awaited = awaited;
     if (leader == IMAGE_NO_LEADER) {
         if (replica->comparison_logged || item->comparison.waited_ms < WARN_AFTER_MS) return;
         say(node->say, SAY_WARN, SAY_IN_BROKER,
@@ -330,20 +246,23 @@ static struct log_peer peer_before_asking(const struct node *node,
     return peer;
 }
 
-/* Without the ELR, the controller does not tell a clean restart from a crash. */
-static bool is_trusted(const struct replica *replica)
+/* Whether the log cannot be older than its last leadership, or than the time when the last other
+ * replica left. The metadata on the disk says nothing about another directory, which may have been
+ * restored alone. Without the ELR, the controller does not tell a clean restart from a crash. */
+static bool is_trusted(const struct replica *replica, const struct isr_history *history)
 {
     const struct node *node = replica->node;
-    struct log_dir_info directory;
-    logs_dir_info(node->logs, log_directory(replica->log), &directory);
-    return replica->was_in_sync || find_led_alone(node, replica->key) != NULL ||
-           (directory.clean && image_feature_level(node->image, VIEW(FEATURE_ELR)) == 0);
+    int64_t clean_epoch = logs_previous_broker_epoch(node->logs);
+    return replica->was_in_sync ||
+           (history->led_alone && log_directory(replica->log) == node->options.metadata_dir) ||
+           (history->resigned && clean_epoch >= 0 && clean_epoch == history->broker_epoch);
 }
 
 static void item_add(struct round *round, struct replica *replica, uint32_t capacity)
 {
     struct node *node = round->node;
     const struct image_partition *state = replica_metadata(replica);
+    const struct isr_history *history = &history_of(replica)->isr;
     struct image_ids ids = image_list(state, IMAGE_REPLICAS);
     struct view topic = arena_copy(&round->arena, log_topic(replica->log));
     struct log_peer *peers = arena_get(&round->arena, ids.count * sizeof(*peers));
@@ -356,7 +275,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .id = node->options.node_id,
         .own = replica_position(replica),
         .own_latest_epoch = log_epoch_latest(replica->log),
-        .trusted = is_trusted(replica),
+        .trusted = is_trusted(replica, history),
         .silent_wait_ms = broker_setting_number(node, "broker.session.timeout.ms"),
         .peers = peers,
     };
@@ -364,6 +283,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
     for (uint32_t i = 0; i < ids.count && !replica->was_in_sync; i++) {
         if (ids.items[i] == node->options.node_id) continue;
         struct log_peer peer = peer_before_asking(node, state, ids.items[i]);
+        peer.witness = isr_history_is_witness(history, peer.id);
         peers[item->comparison.peer_count++] = peer;
         if (peer.state != LOG_PEER_UNUSABLE && !image_broker(node->image, peer.id)->fenced)
             ask_peer(round, item, peer.id, capacity);

@@ -40,7 +40,7 @@ void replicas_init(struct node *node)
     peer_disks_init(&node->replicas->aside.peers);
     map_init(&node->replicas->traffic.topics, node->mem, node->replicas->by_id.seed);
     throttle_init(&node->replicas->throttles);
-    comparisons_init(node);
+    history_init(node);
     list_init(&node->replicas->deferred);
     node->replicas->configure_next = &node->replicas->all;
 }
@@ -187,9 +187,7 @@ struct log_position replica_position(const struct replica *replica)
 bool replica_is_candidate(const struct replica *replica)
 {
     const struct image_partition *state = replica_metadata(replica);
-    int32_t id = replica->node->options.node_id;
-    return state != NULL && (image_ids_have(image_list(state, IMAGE_ISR), id) ||
-                             image_ids_have(image_list(state, IMAGE_ELR), id));
+    return state != NULL && isr_history_is_candidate(state, replica->node->options.node_id);
 }
 
 bool replicas_registered(struct node *node)
@@ -260,7 +258,7 @@ void replicas_free(struct node *node)
     map_free(&node->replicas->by_id);
     peer_disks_free(node, &node->replicas->aside.peers);
     traffic_free(&node->replicas->traffic);
-    comparisons_free(node);
+    history_free(node);
 }
 
 static void replica_log_moved(struct log_watch *watch, struct log *log, int events);
@@ -374,7 +372,7 @@ static bool replica_take_role(struct replica *replica)
     if (state->leader != IMAGE_NO_LEADER) {
         replica->was_in_sync |= image_ids_have(image_list(state, IMAGE_ISR), node->options.node_id);
         replica->comparing_since_ms = 0;
-        replica->comparison_logged = false;
+        replica->comparison_waits = replica->comparison_logged = false;
     }
     recopy_protect(replica);
     replica_advance(replica);
@@ -512,6 +510,7 @@ static bool replica_defer(struct node *node, const struct image_change *change)
 
 void replicas_follow(struct node *node, const struct image_change *change)
 {
+    history_follow(node, change);
     comparisons_follow(node, change);
     if (change->kind == IMAGE_TOPIC && change->now == NULL)
         traffic_topic_deleted(&node->replicas->traffic,

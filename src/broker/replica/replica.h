@@ -13,6 +13,7 @@
 #include "broker/raft/follow.h"
 #include "broker/replica/aside.h"
 #include "broker/replica/comparison.h"
+#include "broker/replica/history.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/throttle.h"
 #include "broker/replica/traffic.h"
@@ -81,6 +82,7 @@ struct replica {
     bool had_files;            /* Its partition directory existed when the replica was created. */
     bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
     bool was_in_sync;          /* It has led, or been in a leader's ISR, in this process. */
+    bool comparison_waits;     /* For the broker `comparison_awaited`. */
     bool comparison_logged;    /* comparison.c has logged that it waits. */
     bool outdated;             /* See replica_recopy(). */
     bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
@@ -90,8 +92,9 @@ struct replica {
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
     int64_t comparing_since_ms;     /* When comparison.c began to look for a leader; or 0. */
-    uint32_t comparison_index;      /* Its item in the present round. */
-    struct catch_up catch_up;       /* Owned by follower/. */
+    int32_t comparison_awaited;
+    uint32_t comparison_index; /* Its item in the present round. */
+    struct catch_up catch_up;  /* Owned by follower/. */
 };
 
 struct replicas {
@@ -111,6 +114,7 @@ struct replicas {
     int64_t outdated_ms;   /* When recopy_turn() looks at the previous copies again, */
     bool has_outdated;     /* and whether there were any. */
     struct comparisons comparisons;
+    struct histories histories;
     struct isr_changes isr;
     struct aside aside;
     struct throttles throttles;

@@ -57,10 +57,11 @@ static bool has_more_committed(const struct log_comparison *c, const struct log_
     return other->high_watermark > (diverges ? MIN(peer->epoch_end, c->own.end) : c->own.end);
 }
 
-/* A peer that was in sync as far as the last leader's disk knows would show an older snapshot. */
+/* A witness would show that the last leader's disk is an older snapshot, unless it has lost records
+ * too. A peer that left the ISR earlier may be as old as the snapshot. */
 static bool vouches(const struct log_comparison *c, const struct log_peer *peer)
 {
-    return peer->state == LOG_PEER_ANSWERED &&
+    return peer->state == LOG_PEER_ANSWERED && peer->witness &&
            peer->position.end >= MAX(c->own.high_watermark, MIN(c->own.end, 1));
 }
 

@@ -49,6 +49,7 @@ struct log_peer {
     struct log_position position;
     int32_t epoch;
     int64_t epoch_end;
+    bool witness; /* It was the last other replica in the ISR or ELR (isr_history.h). */
 };
 
 struct log_comparison {
@@ -57,7 +58,7 @@ struct log_comparison {
     int32_t own_latest_epoch; /* Also one in which it led and wrote nothing. */
     bool trusted;             /* Its own disk shows that no silent peer can have more. */
     int64_t waited_ms;
-    int64_t silent_wait_ms; /* How long a silent peer is awaited once another vouches. */
+    int64_t silent_wait_ms; /* How long a silent peer is awaited once a witness has answered. */
     const struct log_peer *peers;
     uint32_t peer_count;
 };

@@ -21,7 +21,7 @@ static struct log_comparison with_peers(const struct log_peer *peers, uint32_t c
 /* `epoch_end` is where epoch 2 ends in its log. */
 static struct log_peer answered(int32_t id, struct log_position position, int64_t epoch_end)
 {
-    return (struct log_peer){id, LOG_PEER_ANSWERED, true, position, 2, epoch_end};
+    return (struct log_peer){id, LOG_PEER_ANSWERED, true, position, 2, epoch_end, true};
 }
 
 static int32_t choose(struct log_comparison comparison)
@@ -81,6 +81,9 @@ static void test_silent_peers_are_awaited_until_one_vouches(void **state)
     assert_int_equal(log_comparison_choose(&comparison, &awaited), WAITS);
     assert_int_equal(awaited, 2);
     peers[1] = answered(3, (struct log_position){2, 10, 5}, 10);
+    peers[1].witness = false;
+    assert_int_equal(choose(comparison), WAITS);
+    peers[1].witness = true;
     comparison.waited_ms = GRACE_MS - 1;
     assert_int_equal(choose(comparison), WAITS);
     comparison.waited_ms = GRACE_MS;

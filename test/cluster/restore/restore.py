@@ -21,10 +21,13 @@ def write(partition, leader, count):
         partition.produce(leader, records(b"record"))
 
 
+def copy_disk(node):
+    return shutil.copytree(node.directory, node.directory.with_suffix(".snapshot"), ignore=shutil.ignore_patterns("*.sock"))
+
+
 def snapshot(node):
-    copy = node.directory.with_suffix(".snapshot")
     node.pause()
-    shutil.copytree(node.directory, copy, ignore=shutil.ignore_patterns("*.sock"))
+    copy = copy_disk(node)
     node.resume()
     return copy
 
@@ -35,9 +38,10 @@ def restore(node, copy):
 
 
 def crash(partition, *nodes):
-    """The last of them is the last leader."""
+    """They leave the ISR in this order, so the last of them is the last leader."""
     for node in nodes[:-1]:
         partition.cluster[node].kill()
+        wait_for("a smaller ISR", lambda node=node: node not in partition.state(OBSERVER)["IsrNodes"])
     partition.wait_state(OBSERVER, nodes[-1], {nodes[-1]})
     partition.cluster[nodes[-1]].kill()
     partition.wait_state(OBSERVER, -1)
@@ -48,6 +52,13 @@ def end(partition):
         leader = partition.state(OBSERVER)["LeaderId"]
         return leader > 0 and (found := partition.offset(leader))[0] == 0 and found
     return wait_for("a leader", latest)[1]
+
+
+def assert_waits(partition, last_leader):
+    def decided():
+        return f"{partition.name}-0 {AWAITS}" in partition.cluster[last_leader].output(10**6) or partition.state(OBSERVER)["LeaderId"] > 0
+    wait_for("a decision", decided)
+    assert partition.state(OBSERVER)["LeaderId"] == -1, partition.state(OBSERVER)
 
 
 def elect(partition, *options):
@@ -63,7 +74,7 @@ def restored_last_leader_waits_for_the_others(cluster, name="restored"):
     for partition in partitions:
         partition.lead(1, 2)
         write(partition, 2, 3)
-    crash(partitions[0], 1, 2, 3)
+    crash(partitions[0], 2, 1, 3)
     restore(cluster[3], copy)
     cluster[3].start()
     cluster[3].kill()  # Now its disk has the current metadata, which must not make it trust its logs.
@@ -90,6 +101,68 @@ def sole_in_sync_replica_returns_without_the_other(cluster, name="alone"):
     cluster.wait_in_sync()
 
 
+def only_the_last_follower_in_the_isr_ends_the_wait(cluster):
+    """Broker 1 is the last follower to leave the ISR of `current`, but not that of `stale`. Brokers 2 and 5 stay down at first."""
+    assert cluster[5].stop() == 0
+    stale, current = Partition(cluster, "stale", [3, 2, 1]), Partition(cluster, "current", [3, 1, 5])
+    for partition in (stale, current):
+        write(partition, 3, 2)
+    copy = snapshot(cluster[3])
+    write(current, 3, 1)
+    assert cluster[1].stop() == 0
+    write(stale, 3, 3)
+    crash(stale, 2, 3)
+    restore(cluster[3], copy)
+    cluster[1].start()
+    cluster[3].start()
+    assert end(current) == 3
+    assert_waits(stale, 3)
+    explained = subprocess.check_output([DOHLE, "explain", "partition", "stale", "0", "--data", cluster[3].directory], text=True, timeout=60)
+    assert "broker 2, awaited by the last leader" in explained, explained
+    cluster[2].start()
+    assert end(stale) == 5
+    cluster[5].start()
+    cluster.wait_in_sync()
+
+
+def clean_stop_is_trusted_only_if_it_was_the_last(cluster):
+    partition = Partition(cluster, "clean", [1, 2])
+    write(partition, 1, 2)
+    assert cluster[2].stop() == 0 and cluster[1].stop() == 0
+    copy = copy_disk(cluster[1])
+    cluster[1].start()
+    assert end(partition) == 2
+    cluster[2].start()
+    partition.wait_state(OBSERVER, 1, {1, 2})
+    write(partition, 1, 3)
+    crash(partition, 2, 1)
+    restore(cluster[1], copy)
+    cluster[1].start()
+    assert cluster[1].stop() == 0  # Nor does this clean stop count.
+    cluster[1].start()
+    assert_waits(partition, 1)
+    cluster[2].start()
+    assert end(partition) == 5
+    cluster.wait_in_sync()
+
+
+def log_directory_is_restored_without_the_metadata(cluster):
+    """Broker 5 has a separate metadata.log.dir."""
+    partition = Partition(cluster, "separate", [5, 2])
+    write(partition, 5, 2)
+    copy = snapshot(cluster[5])
+    write(partition, 5, 3)
+    assert cluster[2].stop() == 0
+    cluster.create_topic("separate-later", assignment=[[1]])
+    crash(partition, 5)
+    restore(cluster[5], copy)
+    cluster[5].start()
+    assert_waits(partition, 5)
+    cluster[2].start()
+    assert end(partition) == 5
+    cluster.wait_in_sync()
+
+
 def operator_overrides_the_wait(cluster):
     partition = Partition(cluster, "override", [1, 2])
     write(partition, 1, 1)
@@ -113,7 +186,7 @@ def unclean_election_chooses_the_most_complete_replica(cluster):
     assert elect(partition).returncode == 1
     cluster[2].start()
     cluster[3].start()
-    wait_for("both brokers", lambda: len(cluster[OBSERVER].request("Metadata", 12, {"Topics": []})["Brokers"]) == 3)
+    wait_for("both brokers", lambda: len(cluster[OBSERVER].request("Metadata", 12, {"Topics": []})["Brokers"]) == len(cluster.brokers) - 1)
     rows = [line.split()[:3] for line in elect(partition, "--dry-run").stdout.splitlines()]
     epochs = {node: "0" if cluster[node].kind == "dohle" else "-" for node in (2, 3)}
     assert rows[1:] == [["1", "-", "-"], ["2", epochs[2], "1"], ["3", epochs[3], "3"], ["would", "elect", "broker"]], rows

@@ -1,0 +1,160 @@
+/* history.c - see history.h. */
+#include "broker/replica/history.h"
+
+#include "broker/broker.h"
+#include "broker/replica/replica.h"
+#include "broker/shard/shards.h"
+
+struct entry {
+    struct map_node node;
+    struct replica_key key;
+    struct replica_history history;
+    bool out_of_sync;
+};
+
+static const struct replica_history unknown = {.lowest_retention_ms = INT64_MAX};
+
+static struct entry *find(const struct node *node, struct replica_key key)
+{
+    if (node->replicas->histories.by_key.count == 0) return NULL;
+    struct map_node *found =
+        map_find(&node->replicas->histories.by_key, view_of(&key, sizeof(key)));
+    return found == NULL ? NULL : container_of(found, struct entry, node);
+}
+
+/* NULL: no memory. */
+static struct entry *find_or_add(struct node *node, struct replica_key key)
+{
+    struct entry *entry = find(node, key);
+    if (entry != NULL || (entry = mem_get(node->mem, sizeof(*entry))) == NULL) return entry;
+    entry->key = key;
+    entry->node.key = view_of(&entry->key, sizeof(entry->key));
+    entry->history = unknown;
+    if (map_insert(&node->replicas->histories.by_key, &entry->node)) return entry;
+    return mem_put(node->mem, entry, sizeof(*entry));
+}
+
+static void forget(struct node *node, struct entry *entry)
+{
+    if (entry == NULL) return;
+    map_remove(&node->replicas->histories.by_key, &entry->node);
+    mem_put(node->mem, entry, sizeof(*entry));
+}
+
+void history_init(struct node *node)
+{
+    map_init(&node->replicas->histories.by_key, node->mem, node->replicas->by_id.seed);
+}
+
+void history_free(struct node *node)
+{
+    struct map *map = &node->replicas->histories.by_key;
+    for (struct map_node *at = map_next(map, NULL), *next = NULL; at != NULL; at = next) {
+        next = map_next(map, at);
+        forget(node, container_of(at, struct entry, node));
+    }
+    map_free(map);
+}
+
+const struct replica_history *history_of(const struct replica *replica)
+{
+    const struct entry *entry = find(replica->node, replica->key);
+    return entry == NULL ? &unknown : &entry->history;
+}
+
+static int64_t retention_ms(const struct node *node, const struct image_topic *topic)
+{
+    return topic_setting_number(node, topic->name, "delete.retention.ms");
+}
+
+void history_forget_retention(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    struct entry *entry = find(node, replica->key);
+    if (entry != NULL && entry->out_of_sync)
+        entry->history.lowest_retention_ms =
+            retention_ms(node, image_topic_by_id(node->image, replica->topic_id));
+}
+
+/* ---- following the image --------------------------------------------------------------------- */
+
+/* `change` is the first one that was not on the disk. */
+static void scan_disk_state(struct node *node, const struct image_change *change)
+{
+    struct map *map = &node->replicas->histories.by_key;
+    for (struct map_node *at = NULL; (at = map_next(map, at)) != NULL;) {
+        struct entry *entry = container_of(at, struct entry, node);
+        const struct image_topic *topic = image_topic_by_id(node->image, entry->key.topic_id);
+        const struct image_partition *state =
+            topic == NULL ? NULL : image_partition(topic, entry->key.partition);
+        if (change->kind == IMAGE_PARTITION && change->topic == topic &&
+            change->partition == entry->key.partition)
+            state = (const struct image_partition *)change->before;
+        if (state != NULL) isr_history_on_disk(&entry->history.isr, node->options.node_id, state);
+    }
+}
+
+static bool needs_entry(const struct node *node, const struct image_change *change)
+{
+    const struct image_partition *now = (const struct image_partition *)change->now;
+    int32_t id = node->options.node_id;
+    return now != NULL && now->counts[IMAGE_REPLICAS] > 1 &&
+           image_ids_have(image_list(now, IMAGE_REPLICAS), id) &&
+           !(isr_history_is_candidate(now, id) && isr_history_has_other_candidate(now, id)) &&
+           shards_owner(node, change->topic->name, change->partition) == node->index;
+}
+
+static void follow_partition(struct node *node, const struct image_change *change)
+{
+    struct replica_key key = {change->topic->id, change->partition};
+    if (!needs_entry(node, change)) {
+        forget(node, find(node, key));
+        return;
+    }
+    struct entry *entry = find_or_add(node, key);
+    if (entry == NULL) return;
+    int32_t id = node->options.node_id;
+    const struct image_node *self = image_broker(node->image, id);
+    const struct image_partition *now = (const struct image_partition *)change->now;
+    isr_history_follow(&entry->history.isr, id, self == NULL ? -1 : self->epoch,
+                       (const struct image_partition *)change->before, now);
+    if (entry->out_of_sync == !isr_history_is_candidate(now, id)) return;
+    entry->out_of_sync = !entry->out_of_sync;
+    entry->history.lowest_retention_ms =
+        entry->out_of_sync ? retention_ms(node, change->topic) : INT64_MAX;
+}
+
+static void note_retention(const struct node *node, struct entry *entry)
+{
+    if (entry == NULL || !entry->out_of_sync) return;
+    const struct image_topic *topic = image_topic_by_id(node->image, entry->key.topic_id);
+    if (topic != NULL)
+        entry->history.lowest_retention_ms =
+            MIN(entry->history.lowest_retention_ms, retention_ms(node, topic));
+}
+
+static void follow_configs(struct node *node, const struct image_configs *configs)
+{
+    struct map *map = &node->replicas->histories.by_key;
+    if (map->count == 0) return;
+    if (configs->type == IMAGE_RESOURCE_BROKER) {
+        for (struct map_node *at = NULL; (at = map_next(map, at)) != NULL;)
+            note_retention(node, container_of(at, struct entry, node));
+    } else if (configs->type == IMAGE_RESOURCE_TOPIC) {
+        const struct image_topic *topic = image_topic(node->image, configs->resource);
+        for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++)
+            note_retention(node, find(node, (struct replica_key){topic->id, i}));
+    }
+}
+
+void history_follow(struct node *node, const struct image_change *change)
+{
+    if (!node->replicas->histories.scanned && node->image_was_on_disk) {
+        node->replicas->histories.scanned = true;
+        scan_disk_state(node, change);
+    }
+    if (change->kind == IMAGE_PARTITION) follow_partition(node, change);
+    if (change->kind == IMAGE_CONFIGS)
+        follow_configs(node, (const struct image_configs *)(change->now != NULL ? change->now
+                                                                                : change->before));
+}

@@ -1,0 +1,35 @@
+/* history.h - what the metadata log shows about this shard's replicas beyond their present state.
+ *
+ * It is collected from the first metadata record on, before the replicas exist. Only a replica that
+ * is out of sync, or the only one in sync, has an entry. Memory: the node's. Thread: the shard's.
+ */
+#pragma once
+
+#include "base/map.h"
+#include "core/replication/isr_history.h"
+
+struct node;
+struct replica;
+
+struct histories {
+    struct map by_key;
+    bool scanned; /* The metadata that was on the disk at startup has been examined. */
+};
+
+struct replica_history {
+    struct isr_history isr;
+    /* The lowest delete.retention.ms since the replica left the ISR and ELR; INT64_MAX: none. */
+    int64_t lowest_retention_ms;
+};
+
+void history_init(struct node *node);
+void history_free(struct node *node);
+
+/* Call with every change of the image, from the first. */
+void history_follow(struct node *node, const struct image_change *change);
+
+/* Never NULL. Valid until the image changes. */
+const struct replica_history *history_of(const struct replica *replica);
+
+/* The replica's log is empty, so earlier values of delete.retention.ms do not matter. */
+void history_forget_retention(const struct replica *replica);
