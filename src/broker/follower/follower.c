@@ -355,15 +355,26 @@ static bool has_reached_leader_epoch(const struct follower *follower, struct vie
     return batch_next(&scan, &header, &batch) && header.leader_epoch == follower->leader_epoch;
 }
 
+/* A gap shows that the high watermark has passed this replica. A broker that was paused or cut off
+ * learns that, and what delete.retention.ms was meanwhile, by the time it is unfenced. */
+static bool has_stale_metadata(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    return self == NULL || self->fenced ||
+           image_ids_have(image_list(replica_metadata(replica), IMAGE_ISR), self->id);
+}
+
 /* False: the records must not be appended to this log, and the follower has left READY. */
 static bool has_all_deletions(struct follower *follower,
                               const struct fetch_response_partition_data *data)
 {
     struct replica *replica = follower->wait.replica;
-    struct catch_up_limits limits = recopy_limits(replica);
     int64_t now_ms = io_now_ms(replica->node->io);
     int64_t end = log_end_assigned(replica->log);
     replica->catch_up.empty |= end == 0;
+    if (replica->catch_up.empty) history_forget_retention(replica);
+    struct catch_up_limits limits = recopy_limits(replica);
     catch_up_received(&replica->catch_up, limits, follower->fetcher->sent_ms, now_ms);
     follower->fetcher->copying |= replica->catch_up.continuous && data->high_watermark > end;
     /* A restarted leader's high watermark can be far below its compacted records. It removes
@@ -373,10 +384,15 @@ static bool has_all_deletions(struct follower *follower,
     if (data->high_watermark <= end &&
         (replica_is_candidate(replica) || has_reached_leader_epoch(follower, data->records)))
         return true;
-    if (catch_up_is_recent(&replica->catch_up, limits, now_ms)) return true;
+    if (replica->catch_up.continuous) return true;
     if (!verify_has_gap(follower->fetch_offset, data->records)) return true;
+    if (has_stale_metadata(replica)) {
+        follower_fail(follower, "it has missed compacted records, and awaits current metadata");
+        return false;
+    }
+    if (catch_up_is_recent(&replica->catch_up, limits, now_ms)) return true;
     int64_t written_ms;
-    int result = log_last_write(replica->log, &written_ms);
+    int result = log_last_write(replica->log, limits.delete_retention_ms / 4, &written_ms);
     if (result == LOG_OK && written_ms >= 0 &&
         catch_up_age_is_safe(limits, io_wall_ms(replica->node->io) - written_ms))
         return true;

@@ -149,6 +149,12 @@ static void wish_add(struct node *node, struct view topic, int32_t partition, ui
     wish->directory = directory;
 }
 
+void moves_remember_target(struct node *node, const struct log *log)
+{
+    uint32_t target = log_move_target(log);
+    if (target != LOG_DIRECTORY_ANY) wish_add(node, log_topic(log), log_partition(log), target);
+}
+
 uint32_t moves_wish(struct node *node, struct view topic, int32_t partition)
 {
     struct move_wish *wish = wish_find(node, topic, partition);

@@ -11,3 +11,7 @@ void moves_close(struct node *node);         /* NULL-safe. */
 /* Where a partition that is made now was wanted, by a request that came before; the wish is spent.
  * LOG_DIRECTORY_ANY: nowhere. */
 uint32_t moves_wish(struct node *node, struct view topic, int32_t partition);
+
+/* The log is about to be replaced by an empty one. If it is being moved, moves_wish() returns the
+ * destination, so the new log is created there. */
+void moves_remember_target(struct node *node, const struct log *log);

@@ -10,7 +10,8 @@
 struct catch_up_limits recopy_limits(const struct replica *replica)
 {
     return (struct catch_up_limits){
-        .delete_retention_ms = log_config_of(replica->log)->delete_retention_ms,
+        .delete_retention_ms = MIN(log_config_of(replica->log)->delete_retention_ms,
+                                   history_of(replica)->lowest_retention_ms),
         .replica_lag_ms = partition_replica_lag_ms(replica->state),
     };
 }
@@ -22,8 +23,9 @@ void recopy_protect(struct replica *replica)
                        fetched_ms < 0 ? 0 : fetched_ms + catch_up_pause_ms(recopy_limits(replica)));
 }
 
-/* After an unclean election the replica is in the ISR with less than it had. */
-static bool is_needed(void *context, const struct log_outdated *copy)
+/* After an unclean election the replica is in the ISR with less than it had. A full disk is
+ * relieved only while another broker leads: otherwise this may be the last copy of its records. */
+static bool is_needed(void *context, const struct log_outdated *copy, bool disk_full)
 {
     const struct node *node = context;
     const struct image_topic *topic = image_topic(node->image, copy->topic);
@@ -31,6 +33,7 @@ static bool is_needed(void *context, const struct log_outdated *copy)
         topic == NULL ? NULL : image_partition(topic, copy->partition);
     int32_t id = node->options.node_id;
     if (state == NULL || !image_ids_have(image_list(state, IMAGE_REPLICAS), id)) return false;
+    if (disk_full && state->leader != IMAGE_NO_LEADER && state->leader != id) return false;
     const struct replica *replica = replica_find(node, topic->id, copy->partition);
     if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log)) return true;
     return !image_ids_have(image_list(state, IMAGE_ISR), id) ||

@@ -612,6 +612,7 @@ static void replica_replace(struct replica *replica)
     bool outdated = replica->outdated && log_is_ready(replica->log);
     struct log *log = replica_remove(replica, KAFKA_NOT_LEADER_OR_FOLLOWER);
     if (outdated) {
+        moves_remember_target(node, log);
         logs_outdate(node->logs, log);
         replica_apply(node, &change);
         return;

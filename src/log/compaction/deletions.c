@@ -14,16 +14,17 @@ void log_keep_deletions(struct log *log, int64_t until_ms)
 }
 
 /* A follower's file is newer than the records that it copied, and a producer's clock may be ahead,
- * so the earlier of the two counts. */
-int log_last_write(struct log *log, int64_t *wall_ms)
+ * so the earlier of the two counts. If the timestamp is plainly wrong, neither tells the age. */
+int log_last_write(struct log *log, int64_t skew_ms, int64_t *wall_ms)
 {
     *wall_ms = -1;
     for (uint32_t i = log->segment_count; i > 0; i--) {
         const struct segment *segment = log->segments[i - 1];
         if (segment->size_bytes == 0) continue;
         int result = segment->times_known ? LOG_OK : log_times_load(log);
-        if (result == LOG_OK)
-            *wall_ms = MAX(MIN(segment->most.max_timestamp_ms, segment->modified_wall_ms), -1);
+        int64_t timestamp_ms = MAX(segment->most.max_timestamp_ms, -1);
+        if (result == LOG_OK && timestamp_ms - skew_ms <= segment->modified_wall_ms)
+            *wall_ms = MAX(MIN(timestamp_ms, segment->modified_wall_ms), -1);
         return result;
     }
     return LOG_OK;

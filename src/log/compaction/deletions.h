@@ -11,6 +11,7 @@ const struct log_config *log_config_of(const struct log *log);
  * a follower is copying the log. Replaces the previous value; 0 ends it. */
 void log_keep_deletions(struct log *log, int64_t until_ms);
 
-/* A wall-clock time at or before which the log's last record was written; -1: unknown. The log must
- * be open. LOG_OK, LOG_LATER (ask again), LOG_E_MEMORY or -errno. */
-MUST_USE int log_last_write(struct log *log, int64_t *wall_ms);
+/* A wall-clock time at or before which the log's last record was written; -1: unknown, also if a
+ * timestamp was more than `skew_ms` (not negative) in the future. The log must be open. LOG_OK,
+ * LOG_LATER (ask again), LOG_E_MEMORY or -errno. */
+MUST_USE int log_last_write(struct log *log, int64_t skew_ms, int64_t *wall_ms);

@@ -83,7 +83,9 @@ bool log_outdated_lacks_room(struct io *io, const struct log *log)
 }
 
 bool logs_outdated_review(struct logs *logs,
-                          bool (*needed)(void *context, const struct log_outdated *copy),
+                          bool (*needed)(void *context,
+                                         const struct log_outdated *copy,
+                                         bool disk_full),
                           void *context)
 {
     bool remain = false;
@@ -91,7 +93,7 @@ bool logs_outdated_review(struct logs *logs,
         struct log_directory *directory = &logs->directories[i];
         list_foreach (link, &directory->outdated) {
             struct outdated *outdated = container_of(link, struct outdated, link);
-            bool keep = !directory->full && needed(context, &outdated->copy);
+            bool keep = needed(context, &outdated->copy, directory->full);
             if (keep || !log_removal_add(directory, outdated->name, io_now_ms(logs->io)))
                 remain = true;
             else

@@ -20,10 +20,11 @@ struct log_outdated {
  * room for both. The log must be open. */
 void logs_outdate(struct logs *logs, struct log *log);
 
-/* Delete the copies for which `needed` returns false, and all on a full disk. Returns whether any
- * remain. O(copies). */
+/* Delete the copies for which `needed` returns false. Returns whether any remain. O(copies). */
 bool logs_outdated_review(struct logs *logs,
-                          bool (*needed)(void *context, const struct log_outdated *copy),
+                          bool (*needed)(void *context,
+                                         const struct log_outdated *copy,
+                                         bool disk_full),
                           void *context);
 
 /* ---- within log/ ----------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 """A replica returns to a partition that was compacted or shortened meanwhile. The returning broker is always Dohle."""
+import contextlib
 import itertools
 import struct
 import sys
@@ -23,12 +24,14 @@ def keyed(key, value=b"v", **header):
 
 
 def stored(partition, node):
-    """Compaction renames segments while they are read."""
+    """Compaction renames segments while they are read, and one may be missing from a listing."""
+    previous = None
     while True:
-        try:
-            return partition.stored(node)
-        except FileNotFoundError:
-            continue
+        with contextlib.suppress(FileNotFoundError):
+            paths = sorted(path for path in partition.directory(node).glob("*.log*") if path.suffix in (".log", ".swap"))
+            if paths == previous and all(path.suffix == ".log" for path in paths):
+                return b"".join(path.read_bytes() for path in paths)
+            previous = paths
 
 
 def compact_until(partition, node, condition):
@@ -98,6 +101,60 @@ def expired_marker_does_not_revive_its_transaction(cluster, away, leader):
     cluster[away].start()
     partition.wait_state(away, leader, {away, leader})
     assert keys(partition, away) == {"kept", "later"}
+
+
+def future_timestamp_does_not_hide_an_absence(cluster, away, leader):
+    """The first response has no gap. Appending it renews the modification time of the follower's segment."""
+    partition = Partition(cluster, "future", [leader, away], {**COMPACTED, "delete.retention.ms": 4000})
+    partition.produce(leader, keyed(b"deleted"))
+    assert cluster[away].stop() == 0
+    for key in (b"first", b"second"):
+        partition.produce(leader, batch([record(b"x" * 700000, key)], first_ms=int(time.time() * 1000) + 1800000))
+    configure(cluster[leader], TOPIC, partition.name, {"segment.bytes": "1048576"})
+    partition.produce(leader, keyed(b"deleted", None))
+    partition.produce(leader, keyed(b"third", b"x" * 700000))
+    compact_until(partition, leader, lambda data: b"deleted" not in data)
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert keys(partition, away) == {"first", "second", "third"}
+
+
+def expire_a_tombstone(partition, leader):
+    configure(partition.cluster[leader], TOPIC, partition.name, {"delete.retention.ms": "0"})
+    partition.produce(leader, keyed(b"deleted", None))
+    compact_until(partition, leader, lambda data: b"deleted" not in data)
+
+
+def retention_is_lowered_and_raised_meanwhile(cluster, away, leader):
+    partition = Partition(cluster, "raised", [leader, away], COMPACTED)
+    partition.produce(leader, keyed(b"kept"))
+    partition.produce(leader, keyed(b"deleted"))
+    assert cluster[away].stop() == 0
+    expire_a_tombstone(partition, leader)
+    configure(cluster[leader], TOPIC, partition.name, {"delete.retention.ms": None})
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert keys(partition, away) == {"kept"}
+
+
+def paused_follower_waits_for_current_metadata(cluster, away, leader):
+    """It resumes while the controller is paused, so it still has the old delete.retention.ms."""
+    partition = Partition(cluster, "paused", [leader, away], COMPACTED)
+    partition.produce(leader, keyed(b"kept"))
+    partition.produce(leader, keyed(b"deleted"))
+    (controller,) = cluster.controllers
+    cluster[away].pause()
+    try:
+        partition.wait_state(leader, leader, {leader})
+        expire_a_tombstone(partition, leader)
+        controller.pause()
+        cluster[away].resume()
+        wait_for("a fetch", lambda: b"filler" in stored(partition, away) or "paused-0: cannot replicate" in cluster[away].output(10**7))
+    finally:
+        cluster[away].resume()
+        controller.resume()
+    partition.wait_state(away, leader, {away, leader})
+    assert keys(partition, away) == {"kept"}
 
 
 def short_absence_keeps_the_log(cluster, away, leader):
@@ -189,6 +246,43 @@ def previous_copy_outlives_the_leader(cluster, away, leader):
     partition.wait_state(away, leader, {away, leader})
     wait_for("the previous copy to be deleted", lambda: not kept_copies(partition, away))
     assert "deleted" not in keys(partition, away)
+
+
+def refetch_completes_a_move(cluster, away, leader):
+    """`away` has two log directories."""
+    partition = Partition(cluster, "moving", [leader, away], EXPIRING)
+    partition.produce(leader, keyed(b"deleted"))
+    for index in range(30):
+        partition.produce(leader, keyed(b"large%d" % index, b"x" * 100000))
+    directories = [Path(path) for path in cluster[away].settings["log.dirs"].split(",")]
+    (target,) = (path for path in directories if not (path / "moving-0").exists())
+    configure(cluster[away], BROKER, str(away), {"replica.alter.log.dirs.io.max.bytes.per.second": "1000"})
+    cluster.create_topic("after-the-throttle", assignment=[[leader]])
+    cluster[away].request("AlterReplicaLogDirs", 2, {"Dirs": [{"Path": str(target), "Topics": [{"Name": "moving", "Partitions": [0]}]}]})
+    wait_for("the move", lambda: list(target.glob("moving-0.*-future")))
+    assert cluster[away].stop() == 0
+    partition.produce(leader, keyed(b"deleted", None))
+    compact_until(partition, leader, lambda data: b"deleted" not in data)
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert [path for path in directories if (path / "moving-0").exists()] == [target]
+    assert keys(partition, away) == {f"large{index}" for index in range(30)}
+
+
+def full_disk_keeps_the_last_copy(cluster, away, leader, disk):
+    partition = miss_a_deletion(cluster, "full", away, leader, {"leader.replication.throttled.replicas": "*"})
+    for index in range(20):
+        partition.produce(leader, keyed(b"large%d" % index, b"x" * 50000))
+    throttle(partition, leader, "20000")
+    cluster[away].start()
+    (copy,) = wait_for("the previous copy", lambda: kept_copies(partition, away))
+    assert cluster[leader].stop() == 0
+    disk.fill()
+    wait_for("a full disk", lambda: "is full" in cluster[away].output(10**7))
+    time.sleep(2.5)  # Previous copies are reviewed every second.
+    assert b"kept" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
+    cluster[leader].start()
+    wait_for("the previous copy to be deleted", lambda: not kept_copies(partition, away))
 
 
 def leader_keeps_tombstones_for_a_slow_copy(cluster, new, leader):
