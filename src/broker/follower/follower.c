@@ -373,7 +373,7 @@ static bool has_all_deletions(struct follower *follower,
     int64_t now_ms = io_now_ms(replica->node->io);
     int64_t end = log_end_assigned(replica->log);
     replica->catch_up.empty |= end == 0;
-    if (replica->catch_up.empty) history_forget_retention(replica);
+    if (replica->catch_up.empty) replica_history_forget_retention(replica);
     struct catch_up_limits limits = recopy_limits(replica);
     catch_up_received(&replica->catch_up, limits, follower->fetcher->sent_ms, now_ms);
     follower->fetcher->copying |= replica->catch_up.continuous && data->high_watermark > end;

@@ -262,7 +262,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
 {
     struct node *node = round->node;
     const struct image_partition *state = replica_metadata(replica);
-    const struct isr_history *history = &history_of(replica)->isr;
+    const struct isr_history *history = &replica_history_of(replica)->isr;
     struct image_ids ids = image_list(state, IMAGE_REPLICAS);
     struct view topic = arena_copy(&round->arena, log_topic(replica->log));
     struct log_peer *peers = arena_get(&round->arena, ids.count * sizeof(*peers));

@@ -40,7 +40,7 @@ void replicas_init(struct node *node)
     peer_disks_init(&node->replicas->aside.peers);
     map_init(&node->replicas->traffic.topics, node->mem, node->replicas->by_id.seed);
     throttle_init(&node->replicas->throttles);
-    history_init(node);
+    replica_history_init(node);
     list_init(&node->replicas->deferred);
     node->replicas->configure_next = &node->replicas->all;
 }
@@ -258,7 +258,7 @@ void replicas_free(struct node *node)
     map_free(&node->replicas->by_id);
     peer_disks_free(node, &node->replicas->aside.peers);
     traffic_free(&node->replicas->traffic);
-    history_free(node);
+    replica_history_free(node);
 }
 
 static void replica_log_moved(struct log_watch *watch, struct log *log, int events);
@@ -510,7 +510,7 @@ static bool replica_defer(struct node *node, const struct image_change *change)
 
 void replicas_follow(struct node *node, const struct image_change *change)
 {
-    history_follow(node, change);
+    replica_history_follow(node, change);
     comparisons_follow(node, change);
     if (change->kind == IMAGE_TOPIC && change->now == NULL)
         traffic_topic_deleted(&node->replicas->traffic,

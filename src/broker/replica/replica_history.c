@@ -1,5 +1,5 @@
-/* history.c - see history.h. */
-#include "broker/replica/history.h"
+/* replica_history.c - see replica_history.h. */
+#include "broker/replica/replica_history.h"
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
@@ -41,12 +41,12 @@ static void forget(struct node *node, struct entry *entry)
     mem_put(node->mem, entry, sizeof(*entry));
 }
 
-void history_init(struct node *node)
+void replica_history_init(struct node *node)
 {
     map_init(&node->replicas->histories.by_key, node->mem, node->replicas->by_id.seed);
 }
 
-void history_free(struct node *node)
+void replica_history_free(struct node *node)
 {
     struct map *map = &node->replicas->histories.by_key;
     for (struct map_node *at = map_next(map, NULL), *next = NULL; at != NULL; at = next) {
@@ -56,7 +56,7 @@ void history_free(struct node *node)
     map_free(map);
 }
 
-const struct replica_history *history_of(const struct replica *replica)
+const struct replica_history *replica_history_of(const struct replica *replica)
 {
     const struct entry *entry = find(replica->node, replica->key);
     return entry == NULL ? &unknown : &entry->history;
@@ -67,7 +67,7 @@ static int64_t retention_ms(const struct node *node, const struct image_topic *t
     return topic_setting_number(node, topic->name, "delete.retention.ms");
 }
 
-void history_forget_retention(const struct replica *replica)
+void replica_history_forget_retention(const struct replica *replica)
 {
     const struct node *node = replica->node;
     struct entry *entry = find(node, replica->key);
@@ -147,7 +147,7 @@ static void follow_configs(struct node *node, const struct image_configs *config
     }
 }
 
-void history_follow(struct node *node, const struct image_change *change)
+void replica_history_follow(struct node *node, const struct image_change *change)
 {
     if (!node->replicas->histories.scanned && node->image_was_on_disk) {
         node->replicas->histories.scanned = true;

@@ -1,4 +1,4 @@
-/* history.h - what the metadata log shows about this shard's replicas beyond their present state.
+/* replica_history.h - what the metadata log shows about the past of the replicas of this shard.
  *
  * It is collected from the first metadata record on, before the replicas exist. Only a replica that
  * is out of sync, or the only one in sync, has an entry. Memory: the node's. Thread: the shard's.
@@ -22,14 +22,14 @@ struct replica_history {
     int64_t lowest_retention_ms;
 };
 
-void history_init(struct node *node);
-void history_free(struct node *node);
+void replica_history_init(struct node *node);
+void replica_history_free(struct node *node);
 
 /* Call with every change of the image, from the first. */
-void history_follow(struct node *node, const struct image_change *change);
+void replica_history_follow(struct node *node, const struct image_change *change);
 
 /* Never NULL. Valid until the image changes. */
-const struct replica_history *history_of(const struct replica *replica);
+const struct replica_history *replica_history_of(const struct replica *replica);
 
 /* The replica's log is empty, so earlier values of delete.retention.ms do not matter. */
-void history_forget_retention(const struct replica *replica);
+void replica_history_forget_retention(const struct replica *replica);
