@@ -286,7 +286,8 @@ static void test_low_watermark_ignores_fenced_brokers(void **unused)
 {
     struct rig rig;
     rig_open(&rig, 3, 3, false);
-    struct partition_fetch position = {.replica = 2, .fetch_offset = 9, .log_start = 3};
+    struct partition_fetch position = {
+        .replica = 2, .epoch = 50, .fetch_offset = 9, .log_start = 3, .image = rig.image};
     (void)append_to(&rig, 9, 1000);
     assert_int_equal(partition_fetched(rig.partition, &position, &rig.ends, 1), PARTITION_MOVED);
     assert_int_equal(partition_low_watermark(rig.partition, rig.image, 5), -1);
