@@ -303,12 +303,28 @@ static void insert_open(struct producers *producers, struct producer_txn *txn)
     list_append(before, &txn->link);
 }
 
+/* Both lists are in the order of their markers. */
+static void adopt_ended(struct producers *producers, const struct producers *other, int64_t from)
+{
+    struct list *at = other->ended.next;
+    list_foreach (node, &producers->ended) {
+        struct producer_txn *txn = container_of(node, struct producer_txn, link);
+        for (; at != &other->ended; at = at->next) {
+            const struct producer_txn *known = container_of(at, struct producer_txn, link);
+            if (known->offset_last > txn->offset_last) break;
+            if (known->offset_last == txn->offset_last && txn->offset_first >= from)
+                txn->offset_first = MAX(txn->offset_first, known->offset_first);
+        }
+    }
+}
+
 void producers_adopt_transactions(struct producers *producers,
                                   const struct producers *other,
                                   int64_t from)
 {
     struct list moved;
     list_init(&moved);
+    adopt_ended(producers, other, from);
     list_foreach (node, &producers->open) {
         struct producer_txn *txn = container_of(node, struct producer_txn, link);
         const struct producer *known = producers_find(other, txn->producer_id);

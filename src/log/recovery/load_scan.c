@@ -408,9 +408,11 @@ int load_end_compacted_transactions(struct load *load)
 {
     struct producers *producers = &load->log->producers;
     load_note_gap(load, load->log->end);
-    if (list_empty(&producers->open)) return 0;
-    int64_t first = container_of(producers->open.next, struct producer_txn, link)->offset_first;
-    if (!load->gap_in_transaction && first >= load->log->checkpoint_cleaner) return 0;
+    bool in_cleaned_part =
+        !list_empty(&producers->open) &&
+        container_of(producers->open.next, struct producer_txn, link)->offset_first <
+            load->log->checkpoint_cleaner;
+    if (!load->gap_in_transaction && !in_cleaned_part) return 0;
     struct producers fresh;
     producers_init(&fresh, load->mem, producers->map.seed);
     load->fresh = &fresh;
