@@ -45,8 +45,9 @@ static bool continues_own_log(const struct log_comparison *c, const struct log_p
 {
     const struct log_position *other = &peer->position;
     if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
-    return c->own.last_epoch < 0 ||
-           (peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end);
+    /* A log whose records were all deleted can lose its last epoch in a crash. */
+    if (c->own.last_epoch < 0) return c->own.end == 0 || c->own_latest_epoch >= 0;
+    return peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end;
 }
 
 static bool has_more_committed(const struct log_comparison *c, const struct log_peer *peer)

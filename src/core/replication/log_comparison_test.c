@@ -60,6 +60,20 @@ static void test_a_tail_that_the_last_leader_has_overruled_does_not_win(void **s
     assert_int_equal(choose(comparison), LAST_LEADER);
 }
 
+static void test_an_uncommitted_tail_does_not_replace_deleted_records(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){2, 12, 8}, -1);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.own = (struct log_position){-1, 10, 10};
+    comparison.own_latest_epoch = -1;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peer.position.high_watermark = 12;
+    assert_int_equal(choose(comparison), 2);
+    peer.position.high_watermark = 0;
+    comparison.own = (struct log_position){-1, 0, 0};
+    assert_int_equal(choose(comparison), 2);
+}
+
 static void test_the_most_complete_peer_wins(void **state)
 {
     struct log_peer peers[] = {answered(2, (struct log_position){2, 30, 0}, 30),
@@ -135,6 +149,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
+        cmocka_unit_test(test_an_uncommitted_tail_does_not_replace_deleted_records),
         cmocka_unit_test(test_the_most_complete_peer_wins),
         cmocka_unit_test(test_silent_peers_are_awaited_until_one_vouches),
         cmocka_unit_test(test_nobody_is_awaited_in_vain),
