@@ -138,7 +138,7 @@ static struct view setting(void *context, struct view name)
     return VIEW_NULL;
 }
 
-static void open_node(struct cost *cost, const char *directory, bool replicated)
+static void open_node(struct cost *cost, const char *const *directory, bool replicated)
 {
     struct io *io = posix_new(&cost->server.mem);
     if (io == NULL) client_die("no event loop");
@@ -147,7 +147,7 @@ static void open_node(struct cost *cost, const char *directory, bool replicated)
     struct node_options options = {.io = io,
                                    .say = &cost->say,
                                    .node_id = 1,
-                                   .log_dirs = &directory,
+                                   .log_dirs = directory,
                                    .log_dir_count = 1,
                                    .listener_count = 1,
                                    .ack_replicated = replicated,
@@ -179,7 +179,7 @@ int main(int argc, char **argv)
     memory_init(&cost.server.below, 0);
     memory_init(&cost.mem, 0);
     cost.server.mem = (struct mem){.get = counted_get, .take = counted_take, .put = counted_put};
-    open_node(&cost, argv[1], strcmp(argv[2], "replicated") == 0);
+    open_node(&cost, (const char *const *)&argv[1], strcmp(argv[2], "replicated") == 0);
     cases[chosen].prepare(&cost);
     for (uint64_t i = 0; i < 64; i++) /* Buffers find their size. */
         client_exchange_frame(&cost.client);
