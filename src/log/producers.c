@@ -309,12 +309,17 @@ static void adopt_ended(struct producers *producers, const struct producers *oth
     struct list *at = other->ended.next;
     list_foreach (node, &producers->ended) {
         struct producer_txn *txn = container_of(node, struct producer_txn, link);
+        int64_t first = -1; /* Its marker may have ended nothing. */
         for (; at != &other->ended; at = at->next) {
             const struct producer_txn *known = container_of(at, struct producer_txn, link);
             if (known->offset_last > txn->offset_last) break;
-            if (known->offset_last == txn->offset_last && txn->offset_first >= from)
-                txn->offset_first = MAX(txn->offset_first, known->offset_first);
+            if (known->offset_last == txn->offset_last) first = known->offset_first;
         }
+        if (txn->offset_first < from) continue;
+        txn->offset_first = MAX(txn->offset_first, first);
+        if (first >= 0) continue;
+        list_remove(node);
+        mem_put(producers->mem, txn, sizeof(*txn));
     }
 }
 

@@ -64,10 +64,41 @@ static void roll_writes_a_snapshot_of_many_slices(void **state)
     rig_settle(rig);
 }
 
+static void apply_one(struct producers *producers, int64_t offset, uint16_t attributes)
+{
+    struct batch_header header = {
+        .magic = 2, .base_offset = offset, .attributes = attributes, .producer_id = 7};
+    struct producer_marker marker = {.is_marker = (attributes & BATCH_CONTROL) != 0};
+    struct producer_ended ended;
+    assert_true(producers_reserve(producers, header.producer_id));
+    producers_apply(producers, &header, &marker, &ended);
+}
+
+/* The snapshot has a transaction open, compaction has removed it, and a later marker has no data.
+ */
+static void marker_without_records_ends_no_compacted_transaction(void **state)
+{
+    struct mem mem;
+    struct producers loaded, replayed;
+    memory_init(&mem, 0);
+    producers_init(&loaded, &mem, 1);
+    producers_init(&replayed, &mem, 2);
+    apply_one(&loaded, 4, BATCH_TRANSACTIONAL);
+    apply_one(&loaded, 81, BATCH_TRANSACTIONAL | BATCH_CONTROL);
+    apply_one(&replayed, 81, BATCH_TRANSACTIONAL | BATCH_CONTROL);
+    assert_int_equal(producers_first_unstable(&loaded), 4);
+    producers_adopt_transactions(&loaded, &replayed, 0);
+    assert_int_equal(producers_first_unstable(&loaded), -1);
+    producers_free(&loaded);
+    producers_free(&replayed);
+    assert_int_equal(mem.used_bytes, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(snapshot_has_the_state_of_its_beginning),
+        cmocka_unit_test(marker_without_records_ends_no_compacted_transaction),
         cmocka_unit_test_setup_teardown(roll_writes_a_snapshot_of_many_slices, rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
