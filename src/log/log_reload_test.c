@@ -75,6 +75,21 @@ static void test_epoch_begun_before_queued_flush(void **state)
     assert_int_equal(log_epoch_at(jobs->log, 2), 3);
 }
 
+/* DeleteRecords has cut the epoch file inside a batch, and a crash has lost the log start offset.
+ */
+static void test_epoch_file_starts_inside_a_batch(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_append(jobs, (struct entry){.count = 4});
+    jobs_check(jobs);
+    assert_int_equal(
+        disk_replace(jobs->rig->io, "/tmp/d/t-0", "leader-epoch-checkpoint", VIEW("0\n1\n0 1\n")),
+        0);
+    jobs_crash_and_start(jobs, SIM_CRASH_WORST, 0);
+    assert_int_equal(log_epoch_at(jobs->log, 0), 0);
+    jobs_check(jobs);
+}
+
 static void test_epoch_of_lost_records_stays_in_file(void **state)
 {
     struct jobs *jobs = *state;
@@ -757,6 +772,7 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         TEST(test_epoch_begun_before_move),
         TEST(test_epoch_begun_before_queued_flush),
+        TEST(test_epoch_file_starts_inside_a_batch),
         TEST(test_epoch_of_lost_records_stays_in_file),
         TEST(test_restart_without_files),
         TEST(test_log_ends_below_its_start),

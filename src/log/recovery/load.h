@@ -26,6 +26,7 @@ struct load {
     struct mem *mem;          /* The job's memory. */
     struct sync_group *syncs; /* Flushed before the log is served; NULL: sync at once. */
     struct scan scan;
+    int64_t epochs_from; /* While the epochs are extended: where the file's first entry starts. */
     struct producers *fresh; /* During a replay without a snapshot. */
     struct load_base *bases; /* By base, rising. */
     uint32_t base_count;

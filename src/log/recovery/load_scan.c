@@ -364,7 +364,9 @@ int load_epochs_rebuild(struct load *load)
 /* Ends the walk at a message of an older format, which has no epoch. */
 static int early_epoch_feed(struct load *load)
 {
-    return load->scan.header.magic < 2 ? LOG_NOT_FOUND : load_feed_epoch(load);
+    const struct batch_header *header = &load->scan.header;
+    if (header->magic < 2 || header->base_offset >= load->epochs_from) return LOG_NOT_FOUND;
+    return load_feed_epoch(load);
 }
 
 int load_epochs_extend(struct load *load)
@@ -374,7 +376,8 @@ int load_epochs_extend(struct load *load)
     int64_t to = later.count == 0 ? log->end : later.entries[0].start;
     if (to <= log->start) return 0;
     log->epochs = (struct epochs){.dirty = later.dirty};
-    int error = load_each(load, log->start, to, early_epoch_feed);
+    load->epochs_from = to; /* After DeleteRecords it may lie inside a batch. */
+    int error = load_each(load, log->start, log->end, early_epoch_feed);
     if (error == LOG_NOT_FOUND) error = 0;
     if (error == 0 && !epochs_reserve(load->mem, &log->epochs, later.count)) error = -ENOMEM;
     for (uint32_t i = 0; i < later.count && error == 0; i++)
