@@ -23,6 +23,7 @@
 #include "sim/cluster/inspect.h"
 
 #define TRANSACTION_TIMEOUT_MS 1200
+#define MARKER_RETRY_MS        750 /* Just under the nodes' request.timeout.ms. */
 
 enum state { INIT, BEGIN, PRODUCE, COMMIT_OFFSET, END, FETCH_OFFSET };
 
@@ -50,6 +51,8 @@ struct transactor {
     bool uncertain; /* A Produce of this epoch has failed, and may have used its sequence. */
     bool adding;    /* An addition is unanswered. */
     bool lost_add;  /* One was sent twice in this epoch, and may begin a transaction later. */
+    int64_t
+        ended_ms; /* When this epoch's last transaction began to end; 0 once the next is open. */
     bool group_added, added[HISTORY_LOGS_MAX];
     int32_t sequences[HISTORY_LOGS_MAX]; /* Of this epoch. */
 };
@@ -80,6 +83,7 @@ static void prepare_end(struct transactor *self, bool commit)
                                          .producer_epoch = self->epoch,
                                          .committed = commit};
     self->state = END;
+    self->ended_ms = io_now_ms(self->actor.world->client_io);
     world_trace(self->actor.world, "%s: %s transaction %u", self->actor.name,
                 commit ? "commits" : "aborts", self->current->number);
 }
@@ -277,6 +281,7 @@ static void on_init(struct transactor *self, const struct init_producer_id_respo
     self->actor.world->counts[COUNT_TXN_EPOCH_BUMPS] += self->bumping;
     self->bumping = self->uncertain = self->adding = self->lost_add = false;
     self->actor.unanswered = 0;
+    self->ended_ms = 0;
     memset(self->sequences, 0, sizeof(self->sequences));
     if (in->producer_id == self->producer_id && in->producer_epoch <= self->epoch)
         history_violation(&self->actor.world->history, "I15: %s gets epoch %d after %d", self->id,
@@ -292,6 +297,12 @@ static void on_added(struct transactor *self, int16_t error, bool *added)
     self->adding = false;
     *added = succeeded(self, error);
     self->actor.world->counts[COUNT_TXN_ADDITIONS] += *added;
+    if (!*added || self->ended_ms == 0) return;
+    /* The coordinator may have sent a marker twice, and the first may still end this transaction.
+     */
+    self->bumping = io_now_ms(self->actor.world->client_io) - self->ended_ms >= MARKER_RETRY_MS;
+    if (self->bumping) self->state = INIT;
+    self->ended_ms = 0;
 }
 
 static void on_add_partitions(struct transactor *self,
