@@ -55,8 +55,10 @@ bool repair_directory(const struct replica *replica, struct uuid *directory)
     if (failure != LOG_OK) return true;
     /* A new leader's high watermark can be stale. An ELR member must first rejoin the ISR. */
     bool in_elr = image_ids_have(image_list(state, IMAGE_ELR), node->options.node_id);
-    /* Only a replica that needs no repair steps aside. After a restart that is not known. */
-    bool intact = replica->was_aside && step_aside_condition(*directory) != DISK_HEALTHY;
+    /* Only a replica that needs no repair steps aside. After a restart that is known only from the
+     * ELR, which a broker leaves unless all its directories were shut down cleanly. */
+    bool intact =
+        (replica->was_aside || in_elr) && step_aside_condition(*directory) != DISK_HEALTHY;
     if (intact || (replica->caught_up && !in_elr) ||
         image_directory_online(node->image, node->options.node_id, *directory))
         return false;
