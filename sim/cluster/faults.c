@@ -102,8 +102,8 @@ static void cut_links(struct world *world, struct server *server, bool isolate)
 
 static void fail_disk(struct chance *chance, struct sim_node *machine)
 {
-    static const char *const under[] = {NULL, "/data/topic", "/data/" KEYED_NAME, "/data/__cluster",
-                                        "/data/__"};
+    static const char *const under[] = {NULL, "/data/topic", ("/data/" KEYED_NAME),
+                                        "/data/__cluster", "/data/__"};
     static const uint32_t calls[] = {
         SIM_CALL_READ, SIM_CALL_WRITE | SIM_CALL_TRUNCATE, SIM_CALL_SYNC | SIM_CALL_SYNC_DIR,
         SIM_CALL_RENAME | SIM_CALL_UNLINK | SIM_CALL_MKDIR | SIM_CALL_OPEN};
@@ -149,7 +149,7 @@ static void impair(struct world *world, struct server *server, enum count fault)
 static void slow_disk(struct world *world, struct server *server)
 {
     static const uint32_t calls[] = {SIM_CALL_ANY, SIM_CALL_WRITE, SIM_CALL_SYNC};
-    static const char *const under[] = {NULL, NULL, "/data/topic", "/data/" KEYED_NAME, "/disk2"};
+    static const char *const under[] = {NULL, NULL, "/data/topic", ("/data/" KEYED_NAME), "/disk2"};
     struct sim_fault fault = {.kind = SIM_FAULT_STALL};
     fault.calls = calls[chance_below(&world->faults, ARRAY_SIZE(calls))];
     fault.under = under[chance_below(&world->faults, ARRAY_SIZE(under))];
