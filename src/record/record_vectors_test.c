@@ -46,6 +46,39 @@ static void load(struct file *file, const char *name)
     file->view = view_of(file->bytes, (uint32_t)size);
 }
 
+/* zstd's largest windows are freed after each stream, and the address sanitizer takes milliseconds
+ * to map one. So the last is kept for the next stream. */
+#define WINDOW_BYTES_MIN (16u * 1024u * 1024u)
+
+static void *window;
+static size_t window_bytes;
+
+static void *window_take(struct mem *mem, size_t size_bytes)
+{
+    void *block = window;
+    if (block == NULL || size_bytes != window_bytes) return malloc(size_bytes);
+    window = NULL;
+    return block;
+}
+
+static void window_put(struct mem *mem, void *block, size_t size_bytes)
+{
+    if (size_bytes < WINDOW_BYTES_MIN) {
+        free(block);
+        return;
+    }
+    free(window);
+    window = block;
+    window_bytes = size_bytes;
+}
+
+static void vectors_begin(struct test_world *world)
+{
+    test_begin(world);
+    world->mem.take = window_take;
+    world->mem.put = window_put;
+}
+
 static void drop(struct file *file)
 {
     free(file->bytes);
@@ -186,7 +219,7 @@ static void compare_record(struct reading *reading, char **want, uint32_t count)
 static void kafka_reads_the_same(void **state)
 {
     struct test_world world;
-    test_begin(&world);
+    vectors_begin(&world);
     struct reading reading = {0};
     char path[512];
     (void)snprintf(path, sizeof(path), "%sindex.tsv", folder());
@@ -219,7 +252,7 @@ typedef void each(struct test_world *world, struct file *file);
 static void for_each_file(each *call, uint32_t size_max)
 {
     struct test_world world;
-    test_begin(&world);
+    vectors_begin(&world);
     DIR *directory = opendir(folder());
     assert_non_null(directory);
     uint32_t count = 0;
