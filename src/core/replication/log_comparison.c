@@ -45,8 +45,10 @@ static bool continues_own_log(const struct log_comparison *c, const struct log_p
 {
     const struct log_position *other = &peer->position;
     if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
-    /* A log whose records were all deleted can lose its last epoch in a crash. */
-    if (c->own.last_epoch < 0) return c->own.end == 0 || c->own_latest_epoch >= 0;
+    /* A log whose records were all deleted can lose its last epochs in a crash. Then only the
+     * peer's high watermark shows that it has the same records up to that end. */
+    if (c->own.last_epoch < 0)
+        return c->own.end == 0 || (c->own_latest_epoch >= 0 && other->high_watermark >= c->own.end);
     return peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end;
 }
 

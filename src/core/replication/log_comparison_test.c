@@ -74,6 +74,16 @@ static void test_an_uncommitted_tail_does_not_replace_deleted_records(void **sta
     assert_int_equal(choose(comparison), 2);
 }
 
+static void test_an_emptied_log_is_continued_only_from_committed_records(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){2, 18, 9}, 18);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.own = (struct log_position){-1, 10, 10};
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peer.position.high_watermark = 10;
+    assert_int_equal(choose(comparison), 2);
+}
+
 static void test_the_most_complete_peer_wins(void **state)
 {
     struct log_peer peers[] = {answered(2, (struct log_position){2, 30, 0}, 30),
@@ -150,6 +160,7 @@ int main(void)
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
         cmocka_unit_test(test_an_uncommitted_tail_does_not_replace_deleted_records),
+        cmocka_unit_test(test_an_emptied_log_is_continued_only_from_committed_records),
         cmocka_unit_test(test_the_most_complete_peer_wins),
         cmocka_unit_test(test_silent_peers_are_awaited_until_one_vouches),
         cmocka_unit_test(test_nobody_is_awaited_in_vain),
