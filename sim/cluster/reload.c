@@ -1,7 +1,7 @@
 /* reload.c - see reload.h. */
 #include "sim/cluster/reload.h"
 
-#include "log/recovery/reload_check.h"
+#include "log/check/reload_check.h"
 #include "log/state.h"
 #include "sim/cluster/world.h"
 

@@ -1,6 +1,6 @@
 /* reload.h - checks that a replica's log holds in memory what a restart would load.
  *
- * The check (log/recovery/reload_check.h) runs when the log is next synced after every move,
+ * The check (log/check/reload_check.h) runs when the log is next synced after every move,
  * truncation, restart at a new offset and jump beyond 2^31 offsets. It copies the whole disk, so of
  * the frequent changes (recovery, retention, DeleteRecords, compaction) it samples each replica's
  * first, second, fourth and so on. */

@@ -12,7 +12,7 @@
 
 #include "base/list.h"
 #include "broker/api.h"
-#include "log/directory/log_dir.h"
+#include "log/format/meta_properties.h"
 
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */

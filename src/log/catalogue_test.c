@@ -1,6 +1,6 @@
 /* catalogue_test.c - faults in test/cases/log.md that no other test shows by itself;
  * each test is named by its row. In the simulated world unless a real file is the point. */
-#include "log/script_rig_test.h"
+#include "test/storage/rig/script.h"
 
 #define FIRST "00000000000000000000"
 

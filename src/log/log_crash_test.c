@@ -12,9 +12,9 @@
  * After the worst outcome, or after all with CRASH_RELOADS=1, it also passes
  * recovery/reload_check.h. The environment variable CRASH_SEEDS (1) says how many seeds;
  * CRASH_ONLY=script:nth shows one; CRASH_TEST=crash_x runs one script. By default the calls are
- * sampled: stride_rig_test.h. */
-#include "log/script_rig_test.h"
-#include "log/stride_rig_test.h"
+ * sampled: test/storage/rig/stride.h. */
+#include "test/storage/rig/script.h"
+#include "test/storage/rig/stride.h"
 
 /* ---- the matrix ------------------------------------------------------------------------------ */
 

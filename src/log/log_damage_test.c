@@ -12,7 +12,7 @@
  *
  * DAMAGE_EVERY=N: only each Nth bit (with sanitizers 97, else 1); DAMAGE_ONLY=file:bit shows one.
  */
-#include "log/script_rig_test.h"
+#include "test/storage/rig/script.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define EVERY_USUAL 97u

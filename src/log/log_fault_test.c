@@ -1,12 +1,12 @@
 /* log_fault_test.c - every disk call and every allocation of the scripts fails once, or from then
- * on for good. By default they are sampled: stride_rig_test.h.
+ * on for good. By default they are sampled: test/storage/rig/stride.h.
  *
  * What must hold: the program goes on (no assertion, nothing in flight for ever); what was told
  * durable is there when the log is opened again on the same disk, after a kill and after a power
  * cut. A full disk or exhausted memory, once healed, leaves a log that goes on in the same process.
  */
-#include "log/script_rig_test.h"
-#include "log/stride_rig_test.h"
+#include "test/storage/rig/script.h"
+#include "test/storage/rig/stride.h"
 
 struct trouble {
     const char *name;

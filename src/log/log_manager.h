@@ -15,7 +15,7 @@
  * Memory: from io_mem(). Thread: the shard's. */
 #pragma once
 
-#include "log/directory/log_dir.h"
+#include "log/format/meta_properties.h"
 #include "log/log.h"
 #include "sys/say.h"
 

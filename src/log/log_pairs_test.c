@@ -4,7 +4,7 @@
  * second starts at each of several moments of the first. Both must finish. The log must then equal
  * its model and what a restart would load, take appends and shut down. PAIRS_DELAYS=N tries every
  * delay below N event-loop iterations. */
-#include "log/jobs_rig_test.h"
+#include "test/storage/rig/jobs.h"
 
 #define STALL_MS 300
 

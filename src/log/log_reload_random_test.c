@@ -2,7 +2,7 @@
  * in memory what a restart would load.
  *
  * RELOAD_SEEDS sets the number of sequences, and RELOAD_FIRST the first seed. */
-#include "log/jobs_rig_test.h"
+#include "test/storage/rig/jobs.h"
 
 #define FAR INT64_C(3000000000) /* Beyond what a segment's relative offsets can hold. */
 

@@ -1,5 +1,5 @@
 /* log_reload_test.c - after every operation, a log holds in memory what a restart would load. */
-#include "log/jobs_rig_test.h"
+#include "test/storage/rig/jobs.h"
 
 #define FAR INT64_C(3000000000) /* Beyond what a segment's relative offsets can hold. */
 

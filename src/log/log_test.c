@@ -1,6 +1,6 @@
 /* log_test.c - one log on real files: append, ends, read, look up, truncate. Numbers are those of
  * the format's description: section 31 (vectors) and 32 (cases) of its test list. */
-#include "log/rig_test.h"
+#include "test/storage/rig/rig.h"
 
 static const uint8_t vector_one[70] = {
     0,    0,    0,    0,    0,    0,    0,    0,    0,    0,    0,    0x3a, 0,    0,

@@ -2,7 +2,7 @@
  * the topic of the same name that was made after it: whenever the metadata tells the new one's id -
  * before the recovery has begun to read the folder, while it reads it, when it has read it - the
  * new topic begins empty, and the old folder is kept as *-stray. */
-#include "log/script_rig_test.h"
+#include "test/storage/rig/script.h"
 
 enum when { BEFORE, WHILE, AFTER };
 

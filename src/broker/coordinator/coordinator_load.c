@@ -11,7 +11,7 @@
 
 #include "broker/coordinator/coordinator_inside.h"
 #include "broker/replica/replica.h"
-#include "log/scan.h"
+#include "log/format/scan.h"
 #include "record/batch_build.h"
 #include "record/control.h"
 #include "record/legacy.h"

@@ -17,7 +17,7 @@
 #include "broker/security/auth.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
-#include "log/scan.h"
+#include "log/format/scan.h"
 #include "net/errand.h"
 
 _Static_assert(FETCH_COPY_BYTES >= SCAN_UNVERIFIED_BYTES_MAX, "unverified ranges are copied");

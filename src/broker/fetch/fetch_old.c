@@ -4,7 +4,7 @@
 #include "broker/fetch/fetch_old.h"
 
 #include "broker/replica/replica.h"
-#include "log/scan.h"
+#include "log/format/scan.h"
 #include "record/legacy.h"
 
 /* No further partition is converted once the response has this size. */

@@ -2,7 +2,7 @@
 #include "broker/monitoring/explain.h"
 
 #include "broker/raft/raft.h"
-#include "log/directory/log_dir.h"
+#include "log/format/meta_properties.h"
 
 #define EXPLAIN_ELSEWHERE 421 /* The console asks the next shard. */
 #define CONTACTS_MAX      (2 * QUORUM_VOTERS_MAX)

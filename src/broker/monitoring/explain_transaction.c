@@ -7,7 +7,7 @@
 #include "broker/monitoring/explain.h"
 #include "broker/produce/verification.h"
 #include "broker/transaction/transaction_coordinator.h"
-#include "log/producers_query.h"
+#include "log/partition/producers_query.h"
 
 struct open_transaction {
     struct log_producer producer;

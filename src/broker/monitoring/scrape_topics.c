@@ -1,6 +1,6 @@
 /* scrape_topics.c - traffic, sizes and replication state of the partitions on a shard. */
 #include "broker/monitoring/scrape_inside.h"
-#include "log/producers_query.h"
+#include "log/partition/producers_query.h"
 
 /* Logs open on first use, and only then know their size and transactions. A scrape opens this many.
  */

@@ -8,7 +8,7 @@
 #include "broker/security/sasl_node.h"
 #include "broker/share/share.h"
 #include "broker/transaction/transaction_coordinator.h"
-#include "log/commit.h"
+#include "log/directory/commit.h"
 
 static void collect_quorum(struct scrape *scrape, struct raft *raft)
 {

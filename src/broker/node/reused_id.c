@@ -5,7 +5,7 @@
 
 #include "broker/raft/raft.h"
 #include "broker/replica/placed.h"
-#include "log/disk.h"
+#include "log/format/disk.h"
 
 #define METADATA_LOG QUORUM_TOPIC "-0"
 #define MARKER       METADATA_LOG "/dohle-unregistered"

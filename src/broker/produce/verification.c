@@ -5,7 +5,7 @@
 #include "broker/replica/replica.h"
 #include "gen/add_partitions_to_txn_request.h"
 #include "gen/add_partitions_to_txn_response.h"
-#include "log/producers_query.h"
+#include "log/partition/producers_query.h"
 
 /* An entry that no marker removes is kept while its producer may still retry, or its transaction is
  * open. */

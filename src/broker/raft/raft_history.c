@@ -10,7 +10,7 @@
 #include "broker/raft/raft_inside.h"
 #include "gen/register_broker_record.h"
 #include "gen/topic_record.h"
-#include "log/disk.h"
+#include "log/format/disk.h"
 
 #define COMMITTED_FILE    "dohle-committed"
 #define COMMITTED_BYTES   20u /* Big-endian: base offset, leader epoch, base timestamp. */

@@ -4,7 +4,7 @@
 
 #include "broker/raft/raft_inside.h"
 #include "broker/raft/subscriber.h"
-#include "log/scan.h"
+#include "log/format/scan.h"
 
 #define READ_BYTES            (1u << 20)
 #define PUBLISH_SLICE_RECORDS 1000 /* No further batch is begun in an iteration after so many. */

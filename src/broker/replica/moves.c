@@ -1,6 +1,6 @@
 /* moves.c - AlterReplicaLogDirs: replicas go from one log directory to another (KIP-113).
  *
- * The log moves itself (log/directory/move.c), the control part is told by placed.c. Here a request
+ * The log moves itself (log/replica/move.c), the control part is told by placed.c. Here a request
  * is judged, in Kafka's order, and what becomes of moves is said and counted. A wish for a
  * partition that is not here is remembered until it is made, as Kafka does. */
 #include "broker/replica/moves.h"

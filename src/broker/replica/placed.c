@@ -1,7 +1,7 @@
 /* placed.c - telling the control part in which log directories replicas lie (AssignReplicasToDirs).
  *
  * It is told of every replica that lies elsewhere than the metadata has it, and of the copy of one
- * that is moved before that takes its place (log/directory/move.c). One call at a time per shard;
+ * that is moved before that takes its place (log/replica/move.c). One call at a time per shard;
  * what was refused or failed is told again after a pause that grows. With one directory, the
  * controller knows it from the registration, except for the replicas of repair.h. */
 #include "broker/replica/placed.h"

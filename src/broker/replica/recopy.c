@@ -3,7 +3,7 @@
 
 #include "broker/broker.h"
 #include "log/compaction/deletions.h"
-#include "log/directory/outdated.h"
+#include "log/replica/outdated.h"
 
 #define REVIEW_MS 1000
 

@@ -7,7 +7,7 @@
 #include "broker/replica/recopy.h"
 #include "broker/replica/repair.h"
 #include "broker/shard/shards.h"
-#include "log/directory/outdated.h"
+#include "log/replica/outdated.h"
 
 /* Costs in slice units (net/slice.h). */
 #define CONFIG_LOOKUP_UNITS 15u

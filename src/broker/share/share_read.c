@@ -3,7 +3,7 @@
 #include "broker/fetch_records.h"
 #include "broker/replica/replica_request.h"
 #include "broker/share/share_inside.h"
-#include "log/scan.h"
+#include "log/format/scan.h"
 
 #define HEADER_WINDOW_BYTES 4096u
 #define WARM_BYTES          (256u * 1024u)

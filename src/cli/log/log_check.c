@@ -1,9 +1,9 @@
 /* log_check.c - `dohle log check`: read everything in a log directory or a partition's folder, say
  * what does not hold, and what a start of the server would do about it. Changes nothing. */
 #include "cli/log/log_check.h"
-#include "log/directory/checkpoint.h"
-#include "log/directory/log_dir.h"
-#include "log/log_mark.h"
+#include "log/format/checkpoint.h"
+#include "log/format/clean_shutdown.h"
+#include "log/format/meta_properties.h"
 
 #include <dirent.h>
 #include <errno.h>

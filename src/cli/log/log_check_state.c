@@ -1,13 +1,13 @@
 /* log_check_state.c - what a partition's batches say as a whole, and whether the files beside them
  * agree: leader epochs, producer snapshots, transaction indexes.
  *
- * The batches are replayed through the server's own rules (log/producers.h, log/epochs.h), as
- * loading does. A snapshot may know more than the log (batches that retention or compaction took),
- * never something else about a batch that is there. */
+ * The batches are replayed through the server's own rules (log/partition/producers.h,
+ * log/partition/epochs.h), as loading does. A snapshot may know more than the log (batches that
+ * retention or compaction took), never something else about a batch that is there. */
 #include "cli/log/log_check.h"
-#include "log/epochs.h"
-#include "log/index/index.h"
-#include "log/producers.h"
+#include "log/format/index.h"
+#include "log/partition/epochs.h"
+#include "log/partition/producers.h"
 
 #include <stdlib.h>
 #include <unistd.h>

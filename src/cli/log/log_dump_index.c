@@ -1,11 +1,11 @@
 /* log_dump_index.c - a segment's three indexes, each held against the segment beside it. Their
- * layouts are at the head of log/index/index.h.
+ * layouts are at the head of log/format/index.h.
  *
  * An offset or time index that ends in zeros was reserved ahead and belongs to a segment that is
  * (or was, when the server stopped hard) still being appended to: the zeros are no entries. */
 #include "base/bytes.h"
 #include "cli/log/log_dump.h"
-#include "log/index/index.h"
+#include "log/format/index.h"
 
 /* The index's file and the segment's beside it. */
 struct index_pair {

@@ -1,10 +1,10 @@
 /* log_dump_small.c - the small files of a partition's folder and of a log directory. */
 #include "base/bytes.h"
 #include "cli/log/log_dump.h"
-#include "log/directory/checkpoint.h"
+#include "log/format/checkpoint.h"
 #include "record/crc.h"
 
-/* ---- producer snapshots: layout at the head of log/producers.h
+/* ---- producer snapshots: layout at the head of log/partition/producers.h
  * ----------------------------------- */
 
 #define SNAPSHOT_HEAD_BYTES  10u

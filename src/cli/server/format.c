@@ -8,7 +8,7 @@
 #include "core/config.h"
 #include "core/metadata/feature.h"
 #include "io/posix/posix.h"
-#include "log/disk.h"
+#include "log/format/disk.h"
 #include "security/sasl/scram_argument.h"
 
 #define INITIAL_VOTERS_MAX 16u

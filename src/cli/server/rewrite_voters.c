@@ -7,7 +7,7 @@
 #include "cli/server/start.h"
 #include "cli/server/voter_log.h"
 #include "io/posix/posix.h"
-#include "log/directory/log_dir.h"
+#include "log/format/meta_properties.h"
 
 /* The lost voters and the brokers may have seen elections that this node missed. */
 #define EPOCH_MARGIN            1000

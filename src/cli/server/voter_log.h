@@ -5,7 +5,7 @@
 #pragma once
 
 #include "core/raft/quorum_voters.h"
-#include "log/disk.h"
+#include "log/format/disk.h"
 
 struct voter_log {
     struct io *io;

@@ -1,7 +1,7 @@
 /* clean_deadline_test.c - each compaction and retention setting acts neither early nor late,
  * whatever happens to the log meanwhile. An argument selects tests by name. */
-#include "log/compaction/clean_rig_test.h"
-#include "log/legacy_rig_test.h"
+#include "test/storage/rig/cleaner.h"
+#include "test/storage/rig/legacy.h"
 
 #define DEADLINE_MS 60000
 #define EVENT_MS    20000 /* When the event happens. */

@@ -1,5 +1,5 @@
 /* clean_map_test.c - the hash of compaction keys. */
-#include "log/rig_test.h"
+#include "test/storage/rig/rig.h"
 
 #include "log/compaction/clean_map.h"
 

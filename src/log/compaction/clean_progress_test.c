@@ -1,7 +1,7 @@
 /* clean_progress_test.c - no log stops compaction or retention for itself or for the others, on
  * simulated time. An argument selects tests by name. */
-#include "log/compaction/clean_rig_test.h"
 #include "record/crc.h"
+#include "test/storage/rig/cleaner.h"
 
 #define SETTLE_MS 3000
 

@@ -1,7 +1,7 @@
 /* clean_test.c - compaction: what stays, what goes, and what is written in its place. */
 #include "log/compaction/clean.h"
-#include "log/legacy_rig_test.h"
-#include "log/rig_test.h"
+#include "test/storage/rig/legacy.h"
+#include "test/storage/rig/rig.h"
 
 /* Let passes run until there is nothing more to do. */
 static void clean(struct rig *rig)

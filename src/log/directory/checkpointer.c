@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "log/directory/checkpoint.h"
+#include "log/format/checkpoint.h"
 #include "log/state.h"
 
 #define RETRY_MS     250

@@ -1,6 +1,6 @@
 /* checkpointer_test.c - deletions and moves on the second shard, while the first shard, which
  * writes the checkpoints, stands still. Also the limits on files and on work per iteration. */
-#include "log/script_rig_test.h"
+#include "test/storage/rig/script.h"
 
 #include "log/state.h"
 

@@ -8,7 +8,7 @@
  * Thread: the log's shard. */
 #pragma once
 
-#include "log/disk.h"
+#include "log/format/disk.h"
 #include "log/log.h"
 
 /* Zeroed by its owner, who keeps it and the log while `op.in_flight`. */

@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "log/directory/checkpoint.h"
+#include "log/format/checkpoint.h"
 #include "sys/say.h"
 
 #define LOAD_RETRY_MS 100

@@ -1,5 +1,5 @@
 /* load_group_test.c - recovery and shutdown of many logs that share their syncs. */
-#include "log/script_rig_test.h"
+#include "test/storage/rig/script.h"
 
 #include "log/state.h"
 

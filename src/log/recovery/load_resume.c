@@ -9,7 +9,7 @@
 
 #include <errno.h>
 
-#include "log/index/look_index.h"
+#include "log/segment/index_loader.h"
 
 /* Which snapshot to take, at most; -1: none above the segment's base. The newest one of all is
  * passed over (resume.c says why), but not a clean stop's, which lies alone at the recovery point.

@@ -9,8 +9,8 @@
 
 #include <errno.h>
 
-#include "log/index/look_index.h"
-#include "log/recovery/replay.h"
+#include "log/partition/replay.h"
+#include "log/segment/index_loader.h"
 
 #define LOAD_INDEX_MAX (512u * 1024u * 1024u)
 

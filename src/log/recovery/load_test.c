@@ -1,7 +1,7 @@
 /* load_test.c - what a start finds of one log on real files: after a stop, after a crash, damaged,
  * with what others left there. Numbers are those of test/cases/broker.md. */
-#include "log/rig_test.h"
 #include "log/state.h"
+#include "test/storage/rig/rig.h"
 
 static void clean_stop_and_start(void **state)
 {

@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "log/recovery/replay.h"
+#include "log/partition/replay.h"
 
 #define WINDOW_BYTES_MIN (128U * 1024U)
 #define WINDOW_BYTES_MAX (32U * 1024U * 1024U)

@@ -1,6 +1,6 @@
 /* resume_test.c - a recovery begins near the end of a large segment, and at its base when what it
  * needs for that is missing or damaged: with the same result. In the simulated world. */
-#include "log/script_rig_test.h"
+#include "test/storage/rig/script.h"
 
 /* Checkpoints come by the clock here, for which a sixteenth is enough: 2 KiB, some eight batches.
  */

@@ -1,0 +1,199 @@
+/* scan.c - a window that moves over a segment's file. */
+#include "log/format/scan.h"
+
+#include <errno.h>
+
+#include "record/crc.h"
+
+/* An event loop reads no larger batch to verify its length, and reads it in such pieces. */
+#define SCAN_VERIFY_BYTES_MAX   (4u * 1024u * 1024u)
+#define SCAN_VERIFY_PIECE_BYTES (64u * 1024u)
+
+/* Make [at, at + size) part of the window. `size` <= capacity, and within `end`. */
+static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
+{
+    assert(size <= scan->capacity);
+    assert(at + size <= scan->end);
+    if (at >= scan->window_at && at + size <= scan->window_at + scan->window_bytes) return true;
+
+    uint32_t keep = 0;
+    if (at >= scan->window_at && at < scan->window_at + scan->window_bytes) {
+        keep = (uint32_t)(scan->window_at + scan->window_bytes - at);
+        memmove(scan->window, scan->window + scan->window_bytes - keep, keep);
+    }
+    scan->window_at = at;
+    scan->window_bytes = keep;
+    uint64_t from = at + keep;
+    size_t want = (size_t)MIN((uint64_t)(scan->capacity - keep), scan->end - from);
+    int64_t got = scan->cached
+                      ? io_disk_read_cached(scan->io, scan->file, scan->window + keep, want, from)
+                      : io_disk_read(scan->io, scan->file, scan->window + keep, want, from);
+    if (got > 0) scan->window_bytes += (uint32_t)got;
+    if (scan->window_bytes >= size) return true;
+    scan->error = got < 0        ? got
+                  : scan->cached ? -EAGAIN
+                                 : -EIO; /* The file is shorter than told. */
+    return false;
+}
+
+static const uint8_t *scan_bytes(const struct scan *scan, uint64_t at)
+{
+    return scan->window + (at - scan->window_at);
+}
+
+void scan_begin(struct scan *scan, struct io *io, struct mem *mem, uint32_t window_bytes)
+{
+    *scan = (struct scan){.io = io, .mem = mem, .window_max = window_bytes};
+}
+
+static void scan_drop(struct scan *scan)
+{
+    mem_put(scan->mem, scan->window, scan->capacity);
+    scan->window = NULL;
+    scan->capacity = scan->window_bytes = 0;
+}
+
+void scan_end(struct scan *scan)
+{
+    scan_drop(scan);
+}
+
+void scan_seek(struct scan *scan, struct io_file *file, uint64_t at, uint64_t end)
+{
+    if (file != scan->file) scan->window_bytes = 0;
+    scan->file = file;
+    scan->at = at;
+    scan->end = MAX(at, end);
+    uint64_t wanted = MIN((uint64_t)scan->window_max, scan->end - at);
+    if (wanted > scan->capacity) scan_drop(scan); /* A larger one is made when it is needed. */
+}
+
+/* A window of at least `size` bytes; what it holds is forgotten if it grows. */
+static bool scan_grow(struct scan *scan, uint32_t size)
+{
+    if (size <= scan->capacity) return true;
+    uint64_t there = scan->end - MIN(scan->end, scan->at);
+    size = MAX(size, (uint32_t)MIN((uint64_t)scan->window_max, there));
+    uint8_t *window = mem_take(scan->mem, size);
+    if (window == NULL) {
+        scan->error = -ENOMEM;
+        return false;
+    }
+    mem_put(scan->mem, scan->window, scan->capacity);
+    scan->window = window;
+    scan->capacity = size;
+    scan->window_bytes = 0;
+    return true;
+}
+
+/* The CRC over a batch's covered bytes, window by window. Sets `*match`. False: reading failed. */
+static bool scan_crc(struct scan *scan, uint32_t size, bool *match)
+{
+    if (scan->header.magic < 2 || size <= scan->capacity) {
+        if (!scan_grow(scan, size) || !scan_fill(scan, scan->at, size)) return false;
+        *match = batch_crc_valid(&scan->header, view_of(scan_bytes(scan, scan->at), size));
+        return true;
+    }
+    uint32_t crc = 0;
+    uint64_t at = scan->at + BATCH_AT_ATTRIBUTES;
+    uint64_t end = scan->at + size;
+    while (at < end) {
+        uint32_t piece = (uint32_t)MIN((uint64_t)scan->capacity, end - at);
+        if (!scan_fill(scan, at, piece)) return false;
+        crc = crc_32c_more(crc, scan_bytes(scan, at), piece);
+        at += piece;
+    }
+    *match = crc == scan->header.crc;
+    return true;
+}
+
+enum scan_result scan_next(struct scan *scan)
+{
+    assert(scan->at <= scan->end);
+    uint64_t left = scan->end - scan->at;
+    scan->error = 0;
+    if (left == 0) return SCAN_END;
+    if (left <= BATCH_MAGIC_BYTES) return SCAN_PART;
+
+    uint32_t head = (uint32_t)MIN(left, (uint64_t)BATCH_HEADER_BYTES);
+    if (!scan_grow(scan, head) || !scan_fill(scan, scan->at, head)) return SCAN_FAILED;
+    struct view prefix = view_of(scan_bytes(scan, scan->at), head);
+    uint64_t size = batch_frame_size(prefix);
+    if (size == 0) return SCAN_BAD;
+    if (size > left) return SCAN_PART;
+    enum record_fault fault = batch_header_load(prefix, &scan->header);
+    if (fault != RECORD_OK) return SCAN_BAD;
+    if (scan->crc) {
+        bool match = false;
+        if (!scan_crc(scan, (uint32_t)size, &match)) return SCAN_FAILED;
+        if (!match) return SCAN_BAD;
+    }
+    scan->at += size;
+    return SCAN_BATCH;
+}
+
+/* Check the CRC of the batch in `header`, which ends at `at`. */
+static enum scan_result scan_verify_crc(struct scan *scan)
+{
+    uint32_t size = batch_size(&scan->header);
+    bool match = false;
+    scan->at -= size;
+    if (!scan_grow(scan, MIN(size, SCAN_VERIFY_PIECE_BYTES)) || !scan_crc(scan, size, &match))
+        return SCAN_FAILED;
+    scan->at += size;
+    return match ? SCAN_BATCH : SCAN_BAD;
+}
+
+enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets)
+{
+    enum scan_result result = scan_next(scan);
+    if (result != SCAN_BATCH) return result;
+    struct batch_header batch = scan->header;
+    uint64_t batch_end = scan->at;
+    int64_t last = batch_last_offset(&batch);
+    if (last < batch.base_offset || last >= offsets->end) return SCAN_BAD;
+    if (batch.magic >= 2 && batch.base_offset < offsets->least) return SCAN_BAD;
+
+    enum scan_result next = scan_next(scan);
+    if (next == SCAN_FAILED) return next;
+    bool framed = next == SCAN_BATCH || next == SCAN_END;
+    int64_t following = next == SCAN_BATCH ? scan->header.base_offset : offsets->end;
+    /* One of two overlapping batches has a wrong base offset. */
+    bool confirmed = batch.base_offset == offsets->least || last == offsets->indexed_last;
+    if (following <= last && scan->header.magic >= 2 && !confirmed) return SCAN_BAD;
+    scan->header = batch;
+    scan->at = batch_end;
+    offsets->least = last + 1;
+    if (framed && following == last + 1) return SCAN_BATCH;
+    if (batch_size(&batch) <= SCAN_VERIFY_BYTES_MAX) return scan_verify_crc(scan);
+    return framed ? SCAN_BATCH : SCAN_BAD;
+}
+
+uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range)
+{
+    /* The window holds everything, so it is never filled, moved or replaced. */
+    struct scan scan = {.end = bytes.size,
+                        .window = (uint8_t *)(uintptr_t)bytes.data,
+                        .capacity = bytes.size,
+                        .window_bytes = bytes.size};
+    struct scan_offsets offsets = {range->offset_first, range->offset_next, -1};
+    uint32_t intact = 0;
+    while (scan_next_verified(&scan, &offsets) == SCAN_BATCH)
+        intact = (uint32_t)scan.at;
+    return intact;
+}
+
+struct view scan_batch(struct scan *scan)
+{
+    uint32_t size = batch_size(&scan->header);
+    scan->error = 0;
+    uint64_t at = scan->at - size;
+    if (!scan_grow(scan, size) || !scan_fill(scan, at, size)) return VIEW_NULL;
+    return view_of(scan_bytes(scan, at), size);
+}
+
+int scan_failure(const struct scan *scan)
+{
+    if (scan->error == -EAGAIN) return LOG_LATER;
+    return scan->error == -ENOMEM ? LOG_E_MEMORY : (int)scan->error;
+}

@@ -1,0 +1,318 @@
+/* close.c - the end: a clean stop, or none.
+ *
+ * A clean stop leaves each directory as Apache Kafka would: indexes complete and cut to size, a
+ * producer snapshot at each log's end, epochs, checkpoints, and last the clean mark: only where
+ * every log had been recovered, nothing failed and nothing was left unsynced.
+ *
+ * Logs are closed in batches. A batch goes through the steps of close_batch() together, with one
+ * sync after each step, so the files of each log become durable in the order that recovery needs.
+ */
+#include <errno.h>
+
+#include "log/format/checkpoint.h"
+#include "log/format/clean_shutdown.h"
+#include "log/state.h"
+#include "record/sink.h"
+#include "sys/say.h"
+
+/* A batch is limited in count and in the size of its snapshots. */
+#define CLOSE_BATCH_LOGS    1024u
+#define CLOSE_BATCH_BYTES   (1024u * 1024u)
+#define CLOSE_FILES_PER_LOG 3u /* In one step. */
+
+#define EPOCHS_TEMPORARY CHECKPOINT_EPOCHS ".tmp"
+
+struct close_job {
+    struct log *log;
+    struct disk_path folder;
+    struct producers_snapshot snapshot;
+    struct sink epochs;
+    int error;
+};
+
+/* Runs on any thread. 0 or -errno. */
+typedef int close_step(const struct close_job *job, struct io *io, struct sync_group *syncs);
+
+struct closing {
+    struct log_directory *directory;
+    int error;
+    bool broken; /* A log could not be opened: no mark. */
+    close_step *step;
+    struct sync_group *syncs;
+    struct close_job *jobs;
+    uint32_t job_count;
+    uint32_t job_capacity;
+    uint64_t snapshot_bytes;
+};
+
+static struct disk_path close_path(const struct close_job *job, int64_t offset, const char *suffix)
+{
+    return disk_join(job->folder.text, segment_file_name(offset, suffix).text);
+}
+
+static int close_segment(const struct close_job *job,
+                         struct io *io,
+                         struct sync_group *syncs,
+                         const struct segment *segment)
+{
+    if (!segment->offsets.loaded || segment->sealed) return 0;
+    const struct index *const indexes[] = {&segment->offsets, &segment->times, &segment->txns};
+    static const char *const suffixes[] = {".index", ".timeindex", ".txnindex"};
+    for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
+        if (i == 2 && indexes[i]->count == 0 && indexes[i]->stored == 0) continue;
+        struct disk_path path = close_path(job, segment->base, suffixes[i]);
+        int error = index_store_grouped(io, path.text, indexes[i], syncs);
+        if (error < 0) return error;
+    }
+    if (segment->made) return 0;
+    return sync_group_write(syncs, io, close_path(job, segment->base, ".log").text, VIEW_EMPTY);
+}
+
+static int close_write_indexes(const struct close_job *job, struct io *io, struct sync_group *syncs)
+{
+    const struct log *log = job->log;
+    int error = 0;
+    for (uint32_t i = 0; i < log->segment_count && error == 0; i++)
+        error = close_segment(job, io, syncs, log->segments[i]);
+    return error;
+}
+
+/* A snapshot tells recovery that the indexes below it are complete. */
+static int close_write_state(const struct close_job *job, struct io *io, struct sync_group *syncs)
+{
+    const struct log *log = job->log;
+    int error = 0;
+    for (uint32_t i = 0; i + 1 < log->segment_count && error == 0; i++) {
+        struct producers_snapshot *pending = log->segments[i]->snapshot; /* Its seal has failed. */
+        if (pending != NULL)
+            error =
+                disk_write_synced(io, close_path(job, log->segments[i + 1]->base, ".snapshot").text,
+                                  producers_snapshot_bytes(pending));
+    }
+    if (error == 0 && log->producers.snapshot_end != log->end)
+        error = sync_group_write(syncs, io, close_path(job, log->end, ".snapshot").text,
+                                 sink_view(&job->snapshot.bytes));
+    if (error < 0 || !log->epochs.dirty) return error;
+    return sync_group_write(syncs, io, disk_join(job->folder.text, EPOCHS_TEMPORARY).text,
+                            sink_view(&job->epochs));
+}
+
+static int close_replace_state(const struct close_job *job, struct io *io, struct sync_group *syncs)
+{
+    const char *folder = job->folder.text;
+    int error = log_resume_drop(io, job->log, job->log->end, 0);
+    if (error == 0 && job->log->epochs.dirty)
+        error = disk_rename(io, disk_join(folder, EPOCHS_TEMPORARY).text,
+                            disk_join(folder, CHECKPOINT_EPOCHS).text);
+    return error < 0 ? error : sync_group_add_directory(syncs, io, folder);
+}
+
+/* All that needs the shard's memory. False: there is none. */
+static bool close_prepare(struct close_job *job, struct log *log)
+{
+    *job = (struct close_job){.log = log, .folder = log_folder(log)};
+    sink_init(&job->epochs, log->logs->mem, UINT32_MAX);
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        struct segment *segment = log->segments[i];
+        if (!segment->offsets.loaded || segment->sealed) continue;
+        if (!index_reserve(log->logs->mem, &segment->times, 1)) return false;
+        segment_finish_times(segment);
+    }
+    if (log->producers.snapshot_end != log->end) {
+        producers_snapshot_begin(&log->producers, &job->snapshot);
+        if (producers_snapshot_bytes(&job->snapshot).size == 0) return false;
+    }
+    if (log->epochs.dirty) epochs_write(&log->epochs, log->end, &job->epochs);
+    return job->epochs.fault == SINK_OK;
+}
+
+static int close_run(const void *context, uint32_t index)
+{
+    const struct closing *closing = context;
+    struct close_job *job = &closing->jobs[index];
+    if (job->error == 0) job->error = closing->step(job, job->log->logs->io, closing->syncs);
+    return job->error;
+}
+
+static void close_run_step(struct closing *closing, close_step *step)
+{
+    struct io *io = closing->directory->logs->io;
+    closing->step = step;
+    if (io_disk_parallel(io, close_run, closing, closing->job_count) != 0) closing->broken = true;
+    int error = sync_group_flush(closing->syncs, io);
+    if (error == 0) return;
+    closing->broken = true;
+    for (uint32_t i = 0; i < closing->job_count; i++)
+        closing->jobs[i].error = error;
+}
+
+/* Everything of the directory is on disk and known to be. */
+static bool close_earned(const struct log_directory *directory)
+{
+    return directory->error == 0 && directory->unrecovered == 0 && !directory->unasked &&
+           list_empty(&directory->dirty) && list_empty(&directory->names);
+}
+
+static void close_batch(struct closing *closing)
+{
+    close_run_step(closing, close_write_indexes);
+    close_run_step(closing, close_write_state);
+    close_run_step(closing, close_replace_state);
+    for (uint32_t i = 0; i < closing->job_count; i++) {
+        struct close_job *job = &closing->jobs[i];
+        producers_snapshot_free(&job->snapshot);
+        sink_free(&job->epochs);
+        if (job->error == 0) job->log->epochs.dirty = false;
+        if (job->error == 0 || closing->error != 0) continue;
+        log_report(job->log, "will be recovered at the next start: could not write to \"%s\": %s",
+                   log_folder(job->log).text, say_errno(job->error));
+        if (!disk_is_bad_path(job->error)) closing->error = job->error;
+    }
+    closing->job_count = 0;
+    closing->snapshot_bytes = 0;
+}
+
+static bool close_log(void *context, struct log *log)
+{
+    struct closing *closing = context;
+    if (log->directory != closing->directory || !log->has_folder) return true;
+    if (log->state != LOG_READY && log->state != LOG_CLOSED) closing->broken = true;
+    if (log->state != LOG_READY || !log->touched) return true;
+    if (log->durable < log->end || !list_empty(&log->writes)) {
+        closing->broken = true;
+        return true;
+    }
+    struct close_job *job = &closing->jobs[closing->job_count++];
+    if (!close_prepare(job, log)) job->error = -ENOMEM;
+    closing->snapshot_bytes += job->snapshot.bytes.size_bytes;
+    if (closing->job_count >= closing->job_capacity || closing->snapshot_bytes >= CLOSE_BATCH_BYTES)
+        close_batch(closing);
+    return closing->error == 0;
+}
+
+static void close_logs(struct closing *closing)
+{
+    struct logs *logs = closing->directory->logs;
+    uint32_t capacity = MIN(CLOSE_BATCH_LOGS, logs->files_max / CLOSE_FILES_PER_LOG);
+    capacity = MIN(capacity, closing->directory->partitions + 1); /* And the metadata log. */
+    struct close_job single;
+    struct close_job *jobs = mem_get(logs->mem, capacity * sizeof(jobs[0]));
+    struct sync_group syncs;
+    sync_group_init(&syncs, logs->mem, capacity * CLOSE_FILES_PER_LOG);
+    closing->syncs = &syncs;
+    closing->jobs = jobs != NULL ? jobs : &single;
+    closing->job_capacity = jobs != NULL ? capacity : 1;
+    logs_each(logs, close_log, closing);
+    close_batch(closing);
+    closing->syncs = NULL;
+    closing->jobs = NULL;
+    sync_group_free(&syncs, logs->mem);
+    if (jobs != NULL) mem_put(logs->mem, jobs, capacity * sizeof(jobs[0]));
+}
+
+static void close_directory(struct log_directory *directory, int64_t broker_epoch)
+{
+    struct logs *logs = directory->logs;
+    if (!close_earned(directory)) return;
+    log_ballast_free(directory); /* Its blocks may be needed for what follows. */
+    log_files_shed(logs);
+    struct closing closing = {.directory = directory, .broken = log_missing_unrecovered(directory)};
+    close_logs(&closing);
+    int error = closing.error;
+    if (!parts_first(logs)) {
+        if (error == 0 && !closing.broken) directory->closed = true;
+        return;
+    }
+    /* What a part has not told, or a part that could not be opened, stands in the files as before.
+     */
+    if (directory->others_told != parts_others(logs)) return;
+    for (int kind = 0; kind < 4 && error == 0; kind++)
+        error = log_checkpoint_write(directory, (enum checkpoint_kind)kind);
+    if (error == 0) error = io_disk_sync_dir(logs->io, directory->path);
+    if (error == 0 && !closing.broken && directory->error == 0 &&
+        directory->others_clean == parts_others(logs) && directory->index < logs_dir_count(logs))
+        error = log_mark_write(logs->io, directory->path, broker_epoch);
+    if (error < 0)
+        logs_say(
+            logs,
+            "could not write the clean shutdown file in \"%s\": %s; the next start recovers its logs",
+            directory->path, say_errno(error));
+}
+
+void logs_stop(struct logs *logs)
+{
+    if (logs != NULL) logs->stopping = true;
+}
+
+void logs_close(struct logs *logs, int64_t broker_epoch)
+{
+    if (logs == NULL) return;
+    if (logs_idle(logs))
+        for (uint32_t i = 0; i < logs->directory_count; i++)
+            close_directory(&logs->directories[i], broker_epoch);
+    logs_abandon(logs);
+}
+
+void logs_close_part(struct logs *logs)
+{
+    if (logs == NULL) return;
+    struct logs *first = logs->options.part->first;
+    assert(!parts_first(logs));
+    if (logs_idle(logs))
+        for (uint32_t i = 0; i < logs->directory_count; i++)
+            close_directory(&logs->directories[i], -1);
+    bool given = parts_give(logs);
+    for (uint32_t i = 0; i < logs->directory_count; i++) {
+        const struct log_directory *directory = &logs->directories[i];
+        first->directories[i].others_told += given && directory->error == 0;
+        first->directories[i].others_clean += given && directory->closed && directory->error == 0;
+    }
+    logs_abandon(logs);
+}
+
+/* ---- freeing --------------------------------------------------------------------------------- */
+
+static bool abandon_log(void *context, struct log *log)
+{
+    struct logs *logs = context;
+    map_remove(&logs->map, &log->node);
+    log_free(log);
+    return true;
+}
+
+static void abandon_directory(struct log_directory *directory)
+{
+    struct logs *logs = directory->logs;
+    log_removal_free(directory);
+    log_outdated_free(directory);
+    log_missing_free(directory);
+    log_checkpoint_free(directory);
+    struct log_commit *commit = &directory->commit;
+    mem_put(logs->mem, commit->files, commit->file_capacity * sizeof(commit->files[0]));
+    mem_put(logs->mem, commit->folders, commit->folders_size);
+    if (directory->lock != NULL) io_disk_close(logs->io, directory->lock);
+}
+
+void logs_abandon(struct logs *logs)
+{
+    if (logs == NULL) return;
+    assert(logs->in_flight == 0);
+    struct mem *mem = logs->mem;
+    struct list *node;
+    logs_clean_abandon(logs);
+    logs_moves_abandon(logs);
+    parts_free(logs);
+    while ((node = list_pop(&logs->gone)) != NULL)
+        log_free(container_of(node, struct log, gone));
+    logs_each(logs, abandon_log, logs);
+    while ((node = list_pop(&logs->spare_writes)) != NULL)
+        mem_put(mem, container_of(node, struct log_write, link), sizeof(struct log_write));
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        abandon_directory(&logs->directories[i]);
+    assert(logs->space_used == logs->space_ballast);
+    map_free(&logs->map);
+    map_free(&logs->leaving);
+    compress_work_free(&logs->compress);
+    mem_put(mem, logs->directories, logs->directory_count * sizeof(logs->directories[0]));
+    mem_put(mem, logs, sizeof(*logs));
+}

@@ -1,0 +1,343 @@
+/* read.c - from an offset to a range of a segment's file.
+ *
+ * The place of an offset is found by the newest hint at or below it (appends and lookups leave
+ * some, so reads at the tail and sequential reads need no I/O), else by the offset index, and from
+ * there by walking over batch headers in the page cache. If an index or a page is not in memory a
+ * job reads it (look.c), and the caller asks again. */
+#include <errno.h>
+
+#include "log/format/scan.h"
+#include "log/state.h"
+
+/* A walk needs only batch headers, normally within one index interval. */
+#define READ_WINDOW_BYTES 2048u
+
+/* A read that ends within this distance after a cache miss probably belongs to the same consumer.
+ */
+#define READ_SEQUENTIAL_BYTES (8u * 1024u * 1024u)
+
+/* Limits on prefetching, so that a Fetch of many partitions does not evict its own data. */
+#define READ_PREFETCH_BYTES (2u * 1024u * 1024u)
+#define READ_PREFETCH_JOBS  16u
+
+void log_range_release(struct log_range *range)
+{
+    if (range->hold != NULL) {
+        if (--range->hold->ranges == 0) range->hold->logs->range_files--;
+        log_file_release(range->hold);
+    }
+    *range = (struct log_range){0};
+}
+
+/* Where to start walking to find `offset`: the best hint or index entry (then last_offset is the
+ * entry's, else -1). */
+static struct log_hint read_floor(const struct log *log, struct segment *segment, int64_t offset)
+{
+    struct log_hint best = {.segment = segment, .offset = segment->base, .last_offset = -1};
+    struct index_offset entry;
+    int64_t relative = MIN(offset - segment->base, (int64_t)INT32_MAX);
+    if (relative >= 0 && segment->offsets.loaded &&
+        index_floor_offset(&segment->offsets, (uint32_t)relative, &entry))
+        best = (struct log_hint){.segment = segment,
+                                 .offset = segment->base + entry.relative,
+                                 .at_bytes = entry.at_bytes,
+                                 .last_offset = segment->base + entry.relative};
+    for (uint32_t i = 0; i < log_hint_count(log); i++) {
+        const struct log_hint *hint = &log->hints[i];
+        if (hint->segment == segment && hint->offset <= offset && hint->at_bytes >= best.at_bytes) {
+            best = *hint;
+            best.last_offset = -1;
+        }
+    }
+    return best;
+}
+
+/* The same by position: the last known batch start at or before `at_bytes`. */
+static struct log_hint read_floor_position(const struct log *log,
+                                           struct segment *segment,
+                                           uint32_t at_bytes)
+{
+    struct log_hint best = {.segment = segment, .last_offset = -1};
+    struct index_offset entry;
+    if (segment->offsets.loaded && index_floor_position(&segment->offsets, at_bytes, &entry)) {
+        best.at_bytes = entry.at_bytes;
+        best.last_offset = segment->base + entry.relative;
+    }
+    for (uint32_t i = 0; i < log_hint_count(log); i++) {
+        const struct log_hint *hint = &log->hints[i];
+        if (hint->segment != segment || hint->at_bytes > at_bytes) continue;
+        if (hint->at_bytes < best.at_bytes) continue;
+        best = *hint;
+        best.last_offset = -1;
+    }
+    return best;
+}
+
+int read_walk(struct scan *scan, struct read_find *find)
+{
+    struct scan_offsets offsets = {find->least, find->end > 0 ? find->end : INT64_MAX,
+                                   find->expect_last};
+    for (;;) {
+        enum scan_result result = scan_next_verified(scan, &offsets);
+        if (result == SCAN_FAILED) return scan_failure(scan);
+        if (result == SCAN_END) return LOG_NOT_FOUND;
+        if (result != SCAN_BATCH) return find->expect_last >= 0 ? READ_BAD_INDEX : LOG_E_DAMAGED;
+        uint32_t size = batch_size(&scan->header);
+        find->at_bytes = (uint32_t)(scan->at - size);
+        find->batch_bytes = size;
+        find->base_offset = scan->header.base_offset;
+        find->last_offset = batch_last_offset(&scan->header);
+        if (find->expect_last >= 0 && find->expect_last != find->last_offset) return READ_BAD_INDEX;
+        find->expect_last = -1;
+        if (find->by_position ? scan->at > find->position : find->last_offset >= find->offset)
+            return LOG_OK;
+    }
+}
+
+/* Walk in the page cache. What is not there is read by a job: LOG_LATER. */
+static int read_walk_from(struct segment *segment,
+                          const struct log_hint *from,
+                          struct read_find *find)
+{
+    struct log *log = segment->log;
+    struct scan scan;
+    scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
+    scan_seek(&scan, segment->file->file, from->at_bytes, segment->written_bytes);
+    scan.cached = true;
+    find->least = from->batch_bytes > 0 ? from->base_offset : segment->base;
+    find->end = segment->written_end;
+    find->expect_last = from->last_offset;
+    int result = read_walk(&scan, find);
+    scan_end(&scan);
+    if (result < 0 || result == LOG_E_DAMAGED)
+        log_warn(log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
+                 segment_path(segment).text);
+    if (result != LOG_LATER) return result;
+    find->at_bytes = from->at_bytes;
+    find->expect_last = -1;
+    return look_start(log, segment, find);
+}
+
+/* As read_walk_from(). If an index entry and its batch disagree, a walk from the previous entry
+ * shows which is damaged. A rebuilt index ends at a damaged batch, so a good one must be kept. */
+static int read_walk_cached(struct segment *segment,
+                            const struct log_hint *from,
+                            struct read_find *find)
+{
+    struct log *log = segment->log;
+    int result = read_walk_from(segment, from, find);
+    if (result != READ_BAD_INDEX) return result;
+    if (from->at_bytes > 0) {
+        struct log_hint before = read_floor_position(log, segment, from->at_bytes - 1);
+        struct read_find entry = {.by_position = true, .position = from->at_bytes};
+        result = read_walk_from(segment, &before, &entry);
+        if (result != LOG_OK && result != READ_BAD_INDEX) return result;
+    }
+    if (!segment->sealed) {
+        log_warn(log->logs, -EBADMSG, "read a record batch from", segment_path(segment).text);
+        return LOG_E_DAMAGED;
+    }
+    look_forget(segment);
+    index_unload(log->logs->mem, &segment->offsets);
+    index_unload(log->logs->mem, &segment->times);
+    segment->index_bad = true;
+    find->expect_last = -1;
+    return look_start(log, segment, find);
+}
+
+/* A hint that says all about the batch of `offset`. */
+static bool read_hinted(const struct log *log, struct segment *segment, struct read_find *find)
+{
+    for (uint32_t i = 0; i < log_hint_count(log); i++) {
+        const struct log_hint *hint = &log->hints[i];
+        if (hint->segment != segment || hint->batch_bytes == 0) continue;
+        if (find->offset < hint->offset || find->offset > hint->last_offset) continue;
+        if (hint->at_bytes >= segment->written_bytes) continue;
+        find->at_bytes = hint->at_bytes;
+        find->batch_bytes = hint->batch_bytes;
+        find->base_offset = hint->base_offset;
+        find->last_offset = hint->last_offset;
+        return true;
+    }
+    return false;
+}
+
+static void read_remember(struct log *log, struct segment *segment, const struct read_find *find)
+{
+    int64_t offset = find->base_offset;
+    if (!find->by_position) offset = MIN(offset, find->offset);
+    struct log_hint hint = {segment,           offset,           find->at_bytes, find->batch_bytes,
+                            find->base_offset, find->last_offset};
+    log_hint_add(log, &hint);
+}
+
+/* First batch of the segment's written bytes with a last offset >= `offset`: LOG_OK, LOG_NOT_FOUND
+ * (the segment ends below), LOG_LATER, ... The file is open. */
+static int read_find_offset(struct log *log, struct segment *segment, struct read_find *find)
+{
+    if (read_hinted(log, segment, find)) return LOG_OK;
+    struct log_hint from = read_floor(log, segment, find->offset);
+    find->at_bytes = from.at_bytes; /* For a lookup that needs no index. */
+    find->expect_last = -1;
+    if (!segment->offsets.loaded && from.offset != find->offset)
+        return look_start(log, segment, find);
+    int result = read_walk_cached(segment, &from, find);
+    if (result == LOG_OK) read_remember(log, segment, find);
+    return result;
+}
+
+/* The start of a walk at a batch that has been found. */
+static struct log_hint read_start_at(const struct read_find *found)
+{
+    return (struct log_hint){.at_bytes = found->at_bytes,
+                             .batch_bytes = found->batch_bytes,
+                             .base_offset = found->base_offset,
+                             .last_offset = -1};
+}
+
+/* The first batch of a read. The file may have been damaged since a hint was made. */
+static int read_find_first(struct log *log, struct segment *segment, struct read_find *find)
+{
+    if (!read_hinted(log, segment, find)) return read_find_offset(log, segment, find);
+    if (segment == log_active(log) &&
+        segment->written_bytes - find->at_bytes <= SCAN_UNVERIFIED_BYTES_MAX)
+        return LOG_OK;
+    struct log_hint hint = read_start_at(find);
+    struct read_find found = {.by_position = true, .position = find->at_bytes};
+    int result = read_walk_from(segment, &hint, &found);
+    if (result != LOG_OK) return result;
+    return found.batch_bytes == find->batch_bytes && found.last_offset == find->last_offset
+               ? LOG_OK
+               : LOG_E_DAMAGED;
+}
+
+/* Where the bytes below `offset_end` end in this segment, and the offset that follows them. */
+struct read_limit {
+    uint32_t at_bytes;
+    int64_t offset_next;
+};
+
+static int read_end(struct log *log,
+                    struct segment *segment,
+                    int64_t offset_end,
+                    struct read_limit *limit)
+{
+    *limit = (struct read_limit){segment->written_bytes, segment->written_end};
+    if (offset_end >= segment->written_end) return LOG_OK;
+    limit->offset_next = offset_end;
+    if (offset_end == segment->durable_end) {
+        limit->at_bytes = segment->durable_bytes;
+        return LOG_OK;
+    }
+    struct read_find find = {.offset = offset_end};
+    int result = read_find_offset(log, segment, &find);
+    if (result == LOG_OK) limit->at_bytes = find.at_bytes;
+    return result == LOG_NOT_FOUND ? LOG_OK : result;
+}
+
+/* Reading the end of a cold range before its start defeats the kernel's readahead, even with a read
+ * that does not wait. The retry after a prefetch is not past the last miss, so this cannot loop. */
+static bool read_should_prefetch(const struct segment *segment,
+                                 uint32_t from_bytes,
+                                 uint32_t to_bytes)
+{
+    const struct logs *logs = segment->log->logs;
+    return segment->missed_bytes != 0 && to_bytes > segment->missed_bytes &&
+           to_bytes - segment->missed_bytes <= READ_SEQUENTIAL_BYTES &&
+           to_bytes - from_bytes <= READ_PREFETCH_BYTES && logs->in_flight < READ_PREFETCH_JOBS &&
+           io_disk_cached(logs->io, segment->file->file, to_bytes, 1) == 0;
+}
+
+/* Lower the limit so that [first, limit) has at most max_bytes and ends between two batches. */
+static int read_cut(struct log *log,
+                    struct segment *segment,
+                    const struct read_find *first,
+                    uint32_t max_bytes,
+                    struct read_limit *limit)
+{
+    uint32_t from_bytes = first->at_bytes;
+    uint64_t cut = (uint64_t)from_bytes + max_bytes;
+    if (cut >= limit->at_bytes) return LOG_OK;
+    struct read_find find = {.by_position = true, .position = (uint32_t)cut, .expect_last = -1};
+    if (!segment->offsets.loaded) return look_start(log, segment, &find);
+    struct log_hint from = read_floor_position(log, segment, (uint32_t)cut);
+    if (from.at_bytes <= from_bytes) from = read_start_at(first);
+    if (read_should_prefetch(segment, from_bytes, from.at_bytes)) {
+        segment->missed_bytes = find.at_bytes = from.at_bytes;
+        find.prefetch_bytes = from.at_bytes - from_bytes;
+        return look_start(log, segment, &find);
+    }
+    int result = read_walk_cached(segment, &from, &find);
+    if (result == LOG_LATER) segment->missed_bytes = from.at_bytes;
+    if (result != LOG_OK) return result == LOG_NOT_FOUND ? LOG_E_DAMAGED : result;
+    *limit = (struct read_limit){find.at_bytes, find.base_offset};
+    read_remember(log, segment, &find);
+    return LOG_OK;
+}
+
+/* What of one segment answers the read. LOG_NOT_FOUND: nothing in it, look in the next. */
+static int read_segment(struct log *log,
+                        struct segment *segment,
+                        const struct log_read *in,
+                        struct log_range *out)
+{
+    struct read_find first = {.offset = in->offset};
+    struct read_limit limit;
+    bool held = segment->file != NULL && segment->file->ranges > 0;
+    if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
+    int result = segment_file(segment, false);
+    if (result == LOG_OK) result = read_find_first(log, segment, &first);
+    if (result != LOG_OK) return result;
+    if (first.base_offset >= in->offset_end) return LOG_OK; /* Empty: all lies above the end. */
+    uint32_t max_bytes = in->min_one ? MAX(in->max_bytes, first.batch_bytes) : in->max_bytes;
+    result = read_end(log, segment, in->offset_end, &limit);
+    if (result == LOG_OK) result = read_cut(log, segment, &first, max_bytes, &limit);
+    if (result == LOG_E_DAMAGED && first.last_offset < in->offset_end) {
+        /* The damage is further on. The reader gets there batch by batch. */
+        limit.at_bytes = first.at_bytes + (first.batch_bytes <= max_bytes ? first.batch_bytes : 0);
+        limit.offset_next = first.last_offset + 1;
+        result = LOG_OK;
+    }
+    if (result != LOG_OK) return result;
+
+    out->offset_first = first.base_offset;
+    if (limit.at_bytes <= first.at_bytes) {
+        out->batch_too_big = first.batch_bytes;
+        return LOG_OK;
+    }
+    log_file_hold(segment->file);
+    if (segment->file->ranges++ == 0) log->logs->range_files++;
+    out->hold = segment->file;
+    out->file = segment->file->file;
+    out->at_bytes = first.at_bytes;
+    out->size_bytes = limit.at_bytes - first.at_bytes;
+    out->offset_next = limit.offset_next;
+    return LOG_OK;
+}
+
+int log_read(struct log *log, const struct log_read *in, struct log_range *out)
+{
+    *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
+    int usable = log_usable(log);
+    if (usable != LOG_OK) return usable;
+    if (in->offset < log->start || in->offset > log->end) return LOG_E_OUT_OF_RANGE;
+    return log_read_segments(log, in, out);
+}
+
+int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)
+{
+    *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
+    struct log_read read = *in;
+    read.offset_end = MIN(in->offset_end, log->written);
+    if (in->offset >= read.offset_end) return LOG_OK;
+    uint32_t at = log_segment_floor(log, in->offset);
+    if (at == UINT32_MAX) return LOG_E_OUT_OF_RANGE;
+    for (; at < log->segment_count; at++) {
+        struct segment *segment = log->segments[at];
+        if (segment->base >= read.offset_end) return LOG_OK;
+        if (segment->written_bytes == 0) continue;
+        int result = read_segment(log, segment, &read, out);
+        if (result != LOG_NOT_FOUND) return result;
+    }
+    return LOG_OK;
+}

@@ -1,0 +1,55 @@
+/* missing.h - partitions that a log directory's checkpoints name but that have no log there.
+ *
+ * A *removed* partition was deleted, moved away or set aside by the node. Its lines are stale until
+ * a checkpoint barrier passes. No new directory of its name is created before that, or a crash
+ * would apply the old offsets to the new log.
+ *
+ * A *lost* partition had records, and its directory vanished while the node was down. It is
+ * offline, and its lines are carried from checkpoint to checkpoint, so that every start treats it
+ * the same and a restored directory gets its offsets back. So are the lines of a duplicate
+ * directory.
+ *
+ * Thread: the shard's. Topic names are copied. */
+#pragma once
+
+#include "log/directory/checkpointer.h"
+#include "log/format/checkpoint.h"
+
+struct logs;
+
+struct log_missing {
+    struct map lost;
+    struct map removed;        /* By the topic name as cut for a -delete directory. */
+    struct list removed_order; /* Oldest barrier first. */
+    bool offline;              /* A partition here is offline as lost or duplicate. */
+    uint64_t unnamed_barrier;  /* Of a removal that could not be recorded: applies to all names. */
+};
+
+void log_missing_init(struct log_directory *directory);
+void log_missing_free(struct log_directory *directory);
+
+/* Record a removal and request its barrier. False: no memory; harmless except at start. */
+bool log_missing_removed(struct log_directory *directory, struct view topic, int32_t partition);
+
+/* May the checkpoints on disk still hold offsets of an earlier log of this name? */
+bool log_missing_is_stale(const struct log *log);
+
+/* Forget removals whose barrier has passed. */
+void log_missing_turn(struct log_directory *directory);
+
+/* At start, after all directories are listed, recovery points first: take a checkpoint line that no
+ * log in this directory matches. False: no memory. */
+MUST_USE bool log_missing_take(struct log_directory *directory,
+                               enum checkpoint_kind kind,
+                               const struct checkpoint_entry *line);
+
+/* Is the partition lost? Reports it the first time. */
+bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition);
+
+/* Append the lines of lost partitions to `out`, which may be NULL. Returns their number. */
+uint32_t log_missing_lines(const struct log_directory *directory,
+                           enum checkpoint_kind kind,
+                           struct sink *out);
+
+/* Could a directory that needs recovery come back? Then no clean shutdown file is written. */
+bool log_missing_unrecovered(const struct log_directory *directory);
