@@ -60,7 +60,7 @@ SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omi
 $(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
 ifndef FUZZ
 # So do the layers that no test spends much time in.
-$(patsubst %,$(B)/src/%/%.o,broker check cli console core security): private OPT = -O0 -g1
+$(patsubst %,$(B)/src/%/%.o,broker check cli client console core security): private OPT = -O0 -g1
 # Over a hundred test programs are linked, and mold takes a quarter of the time. glibc rejects the
 # packed relocations of mold 1.10, so sanitized builds have none.
 LDFLAGS += $(if $(shell command -v mold),-fuse-ld=mold -Xlinker --no-fork)
@@ -88,7 +88,7 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 LDFLAGS += $(SANFLAGS) -static-libgcc $(if $(SAN),,-z pack-relative-relocs) -Wl,-z,now -Wl,--gc-sections
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
-FOLDERS  = base wire core record text sys io log security net broker console check
+FOLDERS  = base wire core record text sys io log security net client broker console check
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)
@@ -149,9 +149,9 @@ $(B)/%.o: %.cc | $(GEN_STAMP)
 
 # It holds these files as they are.
 $(B)/src/text/page_assets.o: web/wire.css web/wire.js
-$(B)/src/cli/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
+$(B)/src/console/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
 # In its depend mode, ccache does not notice that an embedded file has changed.
-$(B)/src/text/page_assets.o $(B)/src/cli/web/web_file.o: private export CCACHE_DISABLE = 1
+$(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o: private export CCACHE_DISABLE = 1
 
 $(B)/libdohle.a: $(SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o)
 	@rm -f $@

@@ -11,7 +11,7 @@
 #include "core/metadata/image.h"
 #include "gen/errors.h"
 #include "log/log_manager.h"
-#include "net/range.h"
+#include "net/connection/range.h"
 #include "net/request.h"
 #include "net/shard.h"
 #include "text/out.h"

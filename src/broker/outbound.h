@@ -1,7 +1,7 @@
 /* outbound.h - connections from this node to other brokers and controllers. Thread: the shard's. */
 #pragma once
 
-#include "net/client.h"
+#include "net/client/client.h"
 
 struct node;
 

@@ -1,4 +1,4 @@
-/* app.h - the interface between the HTTP listener and the web console (cli/web). */
+/* app.h - the interface between the HTTP listener and the web console (console/web). */
 #pragma once
 
 #include "net/shard.h"

@@ -3,15 +3,15 @@
 
 #include "base/limits.h"
 #include "base/map.h"
-#include "net/authentication.h"
-#include "net/buffer_pool.h"
-#include "net/client.h"
-#include "net/connection.h"
+#include "net/client/client.h"
+#include "net/connection/authentication.h"
+#include "net/connection/buffer_pool.h"
+#include "net/connection/connection.h"
+#include "net/connection/range.h"
 #include "net/latency.h"
-#include "net/range.h"
 #include "net/request.h"
 #include "net/shard.h"
-#include "net/transport.h"
+#include "net/transport/transport.h"
 
 #define SHARD_HANDLERS_MAX 128 /* API keys are below. */
 

@@ -27,8 +27,8 @@
 #include "gen/produce_response.h"
 #include "gen/request_header.h"
 #include "io/posix/posix.h"
+#include "net/connection/watermark.h"
 #include "net/inside.h"
-#include "net/watermark.h"
 #include "sys/memory.h"
 
 enum { PARKED_MAX = 64, RIG_SHARDS = 3 };

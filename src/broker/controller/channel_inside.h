@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/controller/controller.h"
-#include "net/client.h"
+#include "net/client/client.h"
 
 /* Is the call made for a client, and therefore sent in an Envelope? */
 static inline bool channel_enveloped(const struct controller_call *call)

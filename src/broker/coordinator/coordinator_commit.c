@@ -3,7 +3,7 @@
 
 #include "broker/coordinator/coordinator_inside.h"
 #include "broker/replica/replica.h"
-#include "net/watermark.h"
+#include "net/connection/watermark.h"
 #include "record/batch_build.h"
 
 /* ---- deferred responses ---------------------------------------------------------------------- */

@@ -15,7 +15,7 @@
 #include "broker/broker.h"
 #include "broker/follower/followers.h"
 #include "gen/fetch_response.h"
-#include "net/client.h"
+#include "net/client/client.h"
 
 #define FOLLOWER_VERIFIED INT64_MAX
 

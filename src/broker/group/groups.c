@@ -25,7 +25,7 @@
 #include "gen/leave_group_response.h"
 #include "gen/sync_group_request.h"
 #include "gen/sync_group_response.h"
-#include "net/connection.h"
+#include "net/connection/connection.h"
 
 /* ---- before the group ------------------------------------------------------------------------ */
 

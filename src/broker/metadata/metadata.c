@@ -19,7 +19,7 @@
 #include "gen/describe_topic_partitions_response.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
-#include "net/connection.h"
+#include "net/connection/connection.h"
 #include "net/listener.h"
 
 static const struct node_listener *own_listener(const struct node *node, const char *name)

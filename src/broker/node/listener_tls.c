@@ -11,7 +11,7 @@
 #include "broker/security/config_variables.h"
 #include "core/config.h"
 #include "core/step.h"
-#include "net/transport.h"
+#include "net/transport/transport.h"
 #include "security/providers.h"
 
 #define CONFIG_NAME_BYTES (NODE_NAME_BYTES + 64)

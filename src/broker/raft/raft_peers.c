@@ -3,7 +3,7 @@
 
 #include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
-#include "net/client.h"
+#include "net/client/client.h"
 
 #define PEERS_MAX                (4u * QUORUM_VOTERS_MAX)
 #define RECONNECT_BACKOFF_MAX_MS 500

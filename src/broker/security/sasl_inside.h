@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/security/sasl_node.h"
-#include "net/authentication.h"
-#include "net/client.h"
+#include "net/client/client.h"
+#include "net/connection/authentication.h"
 #include "security/sasl/sasl.h"
 #include "security/sasl/text.h"
 

@@ -3,7 +3,7 @@
 
 #include "broker/outbound.h"
 #include "broker/shard/shards.h"
-#include "net/client.h"
+#include "net/client/client.h"
 #include "net/errand.h"
 
 /* A peer handles one request of a connection at a time, and most of these wait for replication. */

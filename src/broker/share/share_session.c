@@ -4,7 +4,7 @@
 
 #include "broker/share/share_inside.h"
 #include "core/join.h"
-#include "net/connection.h"
+#include "net/connection/connection.h"
 
 /* The group id follows `member`; together they are the key. */
 struct session {

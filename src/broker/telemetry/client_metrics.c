@@ -12,7 +12,7 @@
 #include "gen/get_telemetry_subscriptions_response.h"
 #include "gen/push_telemetry_request.h"
 #include "gen/push_telemetry_response.h"
-#include "net/connection.h"
+#include "net/connection/connection.h"
 #include "record/compress.h"
 
 #define INTERVAL_USUAL_MS  300000

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "cli/admin/cluster_state.h"
-#include "cli/clock.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
 #include "core/metadata/image.h"
@@ -24,6 +23,7 @@
 #include "gen/unregister_controller_response.h"
 #include "gen/update_features_request.h"
 #include "gen/update_features_response.h"
+#include "sys/clock.h"
 
 #define RETRY_US         200000
 #define OPERATION_DELETE 1 /* Of IncrementalAlterConfigs. */

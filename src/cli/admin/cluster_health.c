@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cli/clock.h"
 #include "core/metadata/image.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
+#include "sys/clock.h"
 
 #define PROBLEMS_SHOWN 50
 #define OBSERVE_MS     3000 /* An idle voter fetches twice a second. */

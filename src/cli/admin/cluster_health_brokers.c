@@ -1,13 +1,13 @@
 /* cluster_health_brokers.c - what only a broker itself can tell: whether it responds, how its disks
  * are, and whether the partitions that it leads commit what they have accepted. */
 #include "cli/admin/cluster_health.h"
-#include "cli/clock.h"
 #include "core/disk/disk_report.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
 #include "gen/metadata_response.h"
+#include "sys/clock.h"
 
 #define LATEST_OFFSET  (-1)
 #define CONSUMER_ID    (-1)

@@ -1,11 +1,11 @@
 /* cluster_state.c - `dohle cluster brokers`: who is registered and who is fenced; `dohle cluster
  * quorum`: who leads the metadata log, who votes, who follows, and how far each is. */
 #include "cli/admin/cluster_state.h"
-#include "cli/clock.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/describe_quorum_request.h"
 #include "gen/describe_quorum_response.h"
+#include "sys/clock.h"
 
 /* Milliseconds since 1970 as "1.2 s ago"; -1 is "never told". */
 static void put_age(struct out *out, int64_t wall_ms)

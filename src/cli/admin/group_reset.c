@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "cli/admin/group_share_offsets.h"
-#include "cli/clock.h"
 #include "cli/timestamp.h"
 #include "gen/metadata_response.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
 #include "gen/offset_fetch_request.h"
+#include "sys/clock.h"
 
 /* One of the ways to say where to; CLI_USAGE: none, or several, said. */
 struct where {

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "cli/client/talk.h"
-#include "cli/clock.h"
 #include "gen/describe_producers_request.h"
 #include "gen/describe_producers_response.h"
 #include "gen/describe_transactions_request.h"
@@ -16,6 +15,7 @@
 #include "gen/metadata_response.h"
 #include "gen/write_txn_markers_request.h"
 #include "gen/write_txn_markers_response.h"
+#include "sys/clock.h"
 
 #define KEY_TYPE_TRANSACTION 1
 

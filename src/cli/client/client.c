@@ -1,6 +1,6 @@
 /* client.c - see client.h. */
 #include "cli/client/client.h"
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -7,10 +7,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cli/clock.h"
 #include "cli/load.h"
 #include "security/sasl/sasl.h"
 #include "security/tls/tls.h"
+#include "sys/clock.h"
 
 #define TOKEN_LEASE_MS       30000 /* The login caches the token and knows its real lifetime. */
 #define TOKEN_EXTENSIONS_MAX 32u

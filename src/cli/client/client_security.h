@@ -4,12 +4,7 @@
 #pragma once
 
 #include "cli/client/client_config.h"
-
-/* Zeroed: plaintext. Threads may share it. */
-struct client_security {
-    struct tls_context *tls;
-    struct sasl_login *login;
-};
+#include "client/dial.h"
 
 bool client_security_uses_tls(const struct client_config *config);
 bool client_security_uses_sasl(const struct client_config *config);

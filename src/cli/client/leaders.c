@@ -3,8 +3,8 @@
 
 #include <poll.h>
 
-#include "cli/clock.h"
 #include "gen/errors.h"
+#include "sys/clock.h"
 
 bool leaders_open(struct client *client, const char *topic, struct leaders *out)
 {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli/client/client.h"
-#include "cli/client/dial.h"
+#include "client/dial.h"
 
 struct leaders {
     struct client *client;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #include "gen/describe_quorum_request.h"
 #include "gen/find_coordinator_request.h"

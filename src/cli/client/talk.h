@@ -7,7 +7,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/client_security.h"
-#include "cli/client/dial.h"
+#include "client/dial.h"
 #include "gen/errors.h"
 
 #define TALK_OPTIONS                                                                               \

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "cli/client/dial.h"
+#include "client/dial.h"
 
 #define CONNECT_TIMEOUT_MS 10000
 

@@ -6,7 +6,7 @@
  *
  * What follows is only walked if what comes before works; each broker is. */
 #include "cli/diagnose/doctor.h"
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #include <errno.h>
 #include <netdb.h>

@@ -10,7 +10,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/client_security.h"
-#include "cli/client/dial.h"
+#include "client/dial.h"
 
 #define DOCTOR_STEPS_MAX   256
 #define DOCTOR_BROKERS_MAX 64 /* More are counted, not visited. */

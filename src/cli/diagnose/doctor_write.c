@@ -2,8 +2,8 @@
  *
  * Without --topic a topic of its own is made and deleted again. Versions that name topics by id are
  * avoided (Produce 13, Fetch 13, DeleteTopics 6), so that one way fits all servers. */
-#include "cli/clock.h"
 #include "cli/diagnose/doctor.h"
+#include "sys/clock.h"
 
 #include <time.h>
 #include <unistd.h>

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/client/ask.h"
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #define READY_PAUSE_MS 50
 

@@ -5,8 +5,8 @@
  * --group it is a member (consume_group.c).
  * "The end" is what a partition held when the command began. */
 #include "cli/records/consume.h"
-#include "cli/clock.h"
 #include "cli/timestamp.h"
+#include "sys/clock.h"
 
 #include <signal.h>
 #include <stdlib.h>

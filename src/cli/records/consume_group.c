@@ -3,8 +3,8 @@
  * What is committed has been written out before: an end at the wrong moment prints records twice,
  * and loses none. Without --follow it ends when every partition that it was given has been read to
  * its end. */
-#include "cli/clock.h"
 #include "cli/records/consume.h"
+#include "sys/clock.h"
 
 #define POLL_MS   100
 #define COMMIT_MS 1000 /* How often what was printed is committed. */

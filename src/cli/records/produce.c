@@ -1,6 +1,6 @@
 /* produce.c - `dohle produce`: lines, JSON or one whole file become records. */
 #include "cli/records/produce.h"
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>

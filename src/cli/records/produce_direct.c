@@ -4,7 +4,6 @@
  * Records are buffered up to one batch's limits, then sent with one request at a time, which keeps
  * their order. Nothing is sent after a failure. */
 #include "cli/client/leaders.h"
-#include "cli/clock.h"
 #include "cli/records/produce.h"
 #include "gen/errors.h"
 #include "gen/init_producer_id_request.h"
@@ -12,6 +11,7 @@
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
 #include "record/batch_build.h"
+#include "sys/clock.h"
 
 #define PRODUCE_VERSION 12 /* The last with topic names. */
 

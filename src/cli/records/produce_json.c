@@ -4,10 +4,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cli/clock.h"
 #include "cli/records/json_scan.h"
 #include "cli/records/produce.h"
 #include "cli/timestamp.h"
+#include "sys/clock.h"
 #include "text/json.h"
 
 /* A header has the fields up to VALUE_BASE64, a record those from VALUE on. */

@@ -3,9 +3,9 @@
  * SIGTERM and SIGINT drain and stop; a second one ends the process at once. The handler's only
  * state is static, as a signal carries none. */
 #include "cli/server/start.h"
-#include "cli/clock.h"
 #include "cli/server/start_notify.h"
 #include "cli/server/start_tap.h"
+#include "sys/clock.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -23,8 +23,8 @@
 #include "broker/raft/raft.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_secure.h"
-#include "cli/web/web.h"
 #include "console/console.h"
+#include "console/web/web.h"
 #include "io/posix/posix.h"
 #include "sys/memory.h"
 

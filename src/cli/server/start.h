@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/node/node.h"
+#include "broker/settings/settings.h"
 #include "cli/cli.h"
-#include "cli/server/settings.h"
 
 /* With TLS, SASL or ACLs: removes the permissions of other users from all files that the process
  * creates, and warns if they can enter an existing metadata log. Call it before any thread starts.

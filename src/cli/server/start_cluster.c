@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/clock.h"
 #include "core/config.h"
+#include "sys/clock.h"
 
 #define RETRY_MS            5
 #define COMMAND_BYTES       512

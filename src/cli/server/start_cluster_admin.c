@@ -1,6 +1,6 @@
 /* start_cluster_admin.c - the admin requests of a test cluster; see start_cluster.h. */
-#include "cli/client/dial.h"
 #include "cli/server/start_cluster.h"
+#include "client/dial.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
 #include "gen/api_versions_response.h"

@@ -15,11 +15,11 @@
 
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
-#include "cli/clock.h"
 #include "cli/server/start.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
 #include "gen/errors.h"
+#include "sys/clock.h"
 
 #define SUITE_WAIT_MS 10000
 

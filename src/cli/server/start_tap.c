@@ -3,7 +3,7 @@
  * Each piece that is received or sent is a packet, written at once on the shard's own thread: for
  * looking, not for load. Shards append to one file, each packet by one write (pcapng.h). */
 #include "cli/server/start_tap.h"
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

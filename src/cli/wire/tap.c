@@ -1,6 +1,6 @@
 /* tap.c - `dohle wire tap`: see tap.h. */
 #include "cli/wire/tap.h"
-#include "cli/clock.h"
+#include "sys/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -14,10 +14,10 @@
 
 #include "base/list.h"
 #include "cli/cli.h"
-#include "cli/client/dial.h"
 #include "cli/wire/pcapng.h"
 #include "cli/wire/tap_filter.h"
 #include "cli/wire/wire_stream_print.h"
+#include "client/dial.h"
 #include "record/sink.h"
 #include "text/frame.h"
 

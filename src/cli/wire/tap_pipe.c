@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/limits.h"
-#include "cli/clock.h"
 #include "cli/wire/tap.h"
 #include "cli/wire/tap_rewrite.h"
+#include "sys/clock.h"
 
 #define PIPE_READ_BYTES (64u * 1024u)
 #define PIPE_OUT_HIGH   (4u * 1024u * 1024u) /* Above, the other side is not read. */

@@ -3,9 +3,9 @@
  * Bytes may be raw or text (wire_paste.h); frames may follow one another, as on a connection.
  */
 #include "base/limits.h"
-#include "cli/wire/wire_paste.h"
 #include "cli/wire/wire_pcap.h"
 #include "cli/wire/wire_print.h"
+#include "text/wire_paste.h"
 
 #include <string.h>
 #include <sys/stat.h>

@@ -1,0 +1,49 @@
+/* settings_authorizer.c - validates the settings of the authorizer. */
+#include "broker/security/authorizer.h"
+#include "broker/settings/settings.h"
+
+static bool is_listener(const struct settings *settings, struct view name)
+{
+    for (uint32_t i = 0; i < settings->listener_count; i++)
+        if (view_is(name, settings->listeners[i].name)) return true;
+    return false;
+}
+
+static void warn_if_given(struct settings *settings, struct view name)
+{
+    const struct property *property = properties_find(&settings->given, name);
+    if (property != NULL)
+        settings_report(settings, SAY_WARN, property,
+                        "has no effect without authorizer.class.name; every request is allowed");
+}
+
+void settings_check_authorizer(struct settings *settings)
+{
+    struct view rest = settings_given(settings, VIEW("early.start.listeners")), item, type, name;
+    while (authorizer_next_item(&rest, ',', &item))
+        if (!is_listener(settings, item))
+            settings_fault(settings, "early.start.listeners",
+                           "each item must be a name from listeners, in upper case");
+
+    rest = settings_given(settings, VIEW("authorizer.class.name"));
+    if (!authorizer_next_item(&rest, '\n', &item)) {
+        warn_if_given(settings, VIEW("super.users"));
+        warn_if_given(settings, VIEW("allow.everyone.if.no.acl.found"));
+        return;
+    }
+    if (!view_is(item, AUTHORIZER_CLASS))
+        settings_fault(
+            settings, "authorizer.class.name",
+            "Java plugins are not supported, so no ACL would be enforced; use " AUTHORIZER_CLASS);
+
+    rest = settings_given(settings, VIEW("super.users"));
+    while (authorizer_next_item(&rest, ';', &item))
+        if (!acl_split(item, &type, &name))
+            settings_fault(
+                settings, "super.users",
+                "must be principals separated by semicolons, such as User:admin;User:broker");
+        else if (!view_is(type, "User") || memmem(name.data, name.size, "User:", 5) != NULL)
+            settings_report(
+                settings, SAY_WARN, properties_find(&settings->given, VIEW("super.users")),
+                "an entry probably matches no client; write User:NAME without quotes, and separate entries with semicolons");
+}

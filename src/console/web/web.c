@@ -1,0 +1,153 @@
+/* web.c - configuration and dispatch. See web.h. */
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "console/web/web_call.h"
+#include "core/config.h"
+#include "net/listener.h"
+#include "sys/file.h"
+
+#define ANONYMOUS_BODY_BYTES 8192u
+#define PARSED_BYTES         (32u * 1024u * 1024u)
+#define PEM_BYTES            (1024u * 1024u)
+
+static const struct handler {
+    const char *name;
+    bool (*run)(struct web_call *call);
+    bool anonymous;
+} handlers[] = {
+    {"status",          web_status,          true },
+    {"login",           web_login,           true },
+    {"logout",          web_logout,          true },
+    {"kafka",           web_kafka,           false},
+    {"fetch",           web_fetch,           false},
+    {"batch",           web_batch,           false},
+    {"traffic",         web_traffic,         false},
+    {"group-timeline",  web_group_timeline,  false},
+    {"broker-timeline", web_broker_timeline, false},
+    {"decode",          web_decode,          false},
+};
+
+struct view web_text(struct json_object *object, const char *name)
+{
+    struct json_object *value = json_object_object_get(object, name);
+    if (!json_object_is_type(value, json_type_string)) return VIEW_NULL;
+    return view_of(json_object_get_string(value), (uint32_t)json_object_get_string_len(value));
+}
+
+int32_t web_number(struct json_object *object, const char *name)
+{
+    struct json_object *value = json_object_object_get(object, name);
+    return json_object_is_type(value, json_type_int) ? json_object_get_int(value) : -1;
+}
+
+bool web_json_fits(struct web_call *call, struct view text)
+{
+    uint64_t estimate_bytes = 0;
+    for (uint32_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '{' || text.data[i] == '[') estimate_bytes += 800;
+        if (text.data[i] == ',') estimate_bytes += 100;
+    }
+    return estimate_bytes <= PARSED_BYTES ||
+           console_fail(call->http, 413, "the request has too many elements");
+}
+
+static bool dispatch(struct web_call *call)
+{
+    struct console_request *http = call->http;
+    const struct handler *handler = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(handlers); i++)
+        if (strcmp(http->path + strlen(CONSOLE_API), handlers[i].name) == 0) handler = &handlers[i];
+    if (handler == NULL) return console_fail(http, 404, "no such call");
+    if (handler->anonymous && http->body.size_bytes > ANONYMOUS_BODY_BYTES)
+        return console_fail(http, 413, "the request is larger than 8 KiB");
+    if (!web_route(call, WEB_ANY_BROKER)) return false;
+    if (!handler->anonymous && call->route.sasl && !web_session_resume(call)) return false;
+    if (!web_json_fits(call, out_so_far(&http->body))) return false;
+    out_char(&http->body, '\0');
+    call->input = http->body.failed ? NULL : json_tokener_parse(http->body.text);
+    if (!json_object_is_type(call->input, json_type_object))
+        return console_fail(http, 400, "the request body must be a JSON object");
+    return handler->run(call);
+}
+
+static void post(void *context, struct console_request *request)
+{
+    struct web_call call = {.web = context, .http = request, .out = &request->response};
+    call.dial = (struct dial){.fd = -1, .mem = &request->mem, .security = &call.security};
+    arena_init(&call.arena, &request->mem, 0);
+    (void)dispatch(&call);
+    console_watch(request, -1);
+    dial_close(&call.dial);
+    tls_context_release(call.security.tls);
+    json_object_put(call.input);
+    arena_free(&call.arena);
+}
+
+struct view web_setting(struct settings *settings, const char *listener, const char *name)
+{
+    char prefixed[NODE_NAME_BYTES + 96];
+    (void)snprintf(prefixed, sizeof(prefixed), "listener.name.%s.%s", listener, name);
+    for (char *c = prefixed; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    struct view value = settings_given(settings, view_of_string(prefixed));
+    if (value.null) value = settings_given(settings, view_of_string(name));
+    return value.null ? value : config_trim(value);
+}
+
+bool web_node_is_secured(struct settings *settings)
+{
+    for (uint32_t i = 0; i < settings->listener_count; i++) {
+        const struct node_listener *listener = &settings->listeners[i];
+        if (listener->protocol == LISTENER_PLAINTEXT) continue;
+        if (listener->protocol != LISTENER_SSL) return true;
+        struct view mode = web_setting(settings, listener->name, "ssl.client.auth");
+        if (mode.size == strlen("required") &&
+            strncasecmp((const char *)mode.data, "required", mode.size) == 0)
+            return true;
+    }
+    return settings_value(settings, "authorizer.class.name").size > 0;
+}
+
+static bool configure_https(struct settings *settings, struct console_options *options)
+{
+    static const char setting[] = "dohle.console.https.pem.location";
+    const char *path = (const char *)settings_value(settings, setting).data;
+    struct view pem;
+    int result = file_read_all(path, PEM_BYTES, settings->config, &pem);
+    char *text = result == 0 ? arena_get(settings->config, (size_t)pem.size + 1) : NULL;
+    if (text == NULL) {
+        settings_fault(
+            settings, setting,
+            "dohle.console.https.listener needs a PEM file with a key and its certificate: %s",
+            result == 0 ? "out of memory" : strerror(-result));
+        return false;
+    }
+    if (pem.size > 0) memcpy(text, pem.data, pem.size);
+    options->tls_pem = text;
+    return true;
+}
+
+bool web_configure(struct settings *settings, struct console_options *options)
+{
+    if (!settings_switch(settings, "dohle.console.enable")) return true;
+    struct web *web = malloc(sizeof(*web));
+    if (web == NULL) {
+        say(settings->say, SAY_ERROR, SAY_IN_CONSOLE, "out of memory");
+        return false;
+    }
+    *web = (struct web){.settings = settings, .lock = PTHREAD_MUTEX_INITIALIZER};
+    options->app = (struct console_app){web_file, post, web};
+    struct view address = settings_value(settings, "dohle.console.https.listener");
+    if (address.size == 0) return true;
+    options->tls_address = (const char *)address.data;
+    return configure_https(settings, options);
+}
+
+void web_free(struct web *web)
+{
+    if (web == NULL) return;
+    tls_context_release(web->tls);
+    free(web->sessions);
+    free(web);
+}

@@ -1,0 +1,91 @@
+/* web_call.h - one API call of the web console. It has a thread of its own.
+ *
+ * A function that returns false or NULL has set the error response. */
+#pragma once
+
+#include <json-c/json.h>
+#include <pthread.h>
+#include <stdio.h>
+
+#include "client/dial.h"
+#include "console/web/web.h"
+#include "security/sasl/sasl.h"
+
+#define WEB_SESSIONS_MAX 256
+#define WEB_ANY_BROKER   (-1)
+
+struct web {
+    struct settings *settings;
+    _Atomic int login_count;      /* In progress. */
+    pthread_mutex_t lock;         /* For the rest, which is created on first use. */
+    struct web_session *sessions; /* WEB_SESSIONS_MAX of them. */
+    struct tls_context *tls;
+};
+
+/* How to reach one broker, from this node's metadata image. */
+struct web_route {
+    int32_t node_id; /* Of this node. */
+    int32_t broker_id;
+    uint32_t shard_count;
+    char listener[NODE_NAME_BYTES];
+    bool tls, sasl;
+    struct dial_host address;
+    char name[256]; /* In the broker's certificate. */
+};
+
+struct web_call {
+    struct web *web;
+    struct console_request *http;
+    struct out *out; /* The response. */
+    struct arena arena;
+    struct json_object *input;
+    struct web_route route;
+    struct sasl_login login; /* If route.sasl. */
+    struct client_security security;
+    struct dial dial;
+};
+
+/* Members of a JSON object: the null view or -1 if missing or of another type. NUL follows text. */
+struct view web_text(struct json_object *object, const char *name);
+int32_t web_number(struct json_object *object, const char *name);
+
+/* json-c allocates outside the request's limit, so its input is bounded before parsing. */
+MUST_USE bool web_json_fits(struct web_call *call, struct view text);
+
+/* A static setting as it applies to a listener, or null. */
+struct view web_setting(struct settings *settings, const char *listener, const char *name);
+
+/* Sets `route`. */
+MUST_USE bool web_route(struct web_call *call, int32_t broker_id);
+
+/* Sets `login` from the session that the Authorization header names. */
+MUST_USE bool web_session_resume(struct web_call *call);
+
+/* Connects to the route's broker as the user. At most once in a call. */
+MUST_USE bool web_connect(struct web_call *call);
+
+/* Connects and sends one request. The response is in the arena. */
+MUST_USE void *web_exchange(struct web_call *call,
+                            const struct wire_message *message,
+                            int16_t version,
+                            const void *request);
+
+/* Parses the input's "request" and routes to its "broker". The request is in the arena. */
+MUST_USE void *web_read_request(struct web_call *call,
+                                const struct wire_message *message,
+                                int16_t version);
+
+/* The handlers; see the README. */
+bool web_status(struct web_call *call);
+bool web_login(struct web_call *call);
+bool web_logout(struct web_call *call);
+bool web_kafka(struct web_call *call);
+bool web_fetch(struct web_call *call);
+bool web_batch(struct web_call *call);
+bool web_traffic(struct web_call *call);
+bool web_group_timeline(struct web_call *call);
+bool web_broker_timeline(struct web_call *call);
+bool web_decode(struct web_call *call);
+
+/* Serves the embedded files and the protocol reference. */
+void web_file(struct console_request *request);

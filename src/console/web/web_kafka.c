@@ -1,0 +1,123 @@
+/* web_kafka.c - sends a browser's request to a broker, on a new connection of that user. */
+#include <netdb.h>
+
+#include "console/web/web_call.h"
+#include "core/config.h"
+#include "gen/api_versions_response.h"
+#include "text/json.h"
+
+#define CONNECT_TIMEOUT_MS 3000
+#define REQUEST_TIMEOUT_MS 15000
+
+/* What the pages use. In particular no inter-broker, SASL or token API. */
+static const char allowed[] =
+    "Metadata,DescribeCluster,DescribeQuorum,DescribeLogDirs,DescribeConfigs,"
+    "IncrementalAlterConfigs,CreateTopics,DeleteTopics,ListOffsets,Produce,FindCoordinator,"
+    "ListGroups,DescribeGroups,ConsumerGroupDescribe,ShareGroupDescribe,StreamsGroupDescribe,"
+    "OffsetFetch,DescribeShareGroupOffsets,DeleteGroups,ListTransactions,DescribeTransactions,"
+    "DescribeAcls,CreateAcls,DeleteAcls";
+
+/* Without the keystore: the node's certificate would give the user the node's principal. */
+static bool open_tls(struct web_call *call)
+{
+    static const enum tls_setting used[] = {TLS_TRUSTSTORE_TYPE, TLS_TRUSTSTORE_LOCATION,
+                                            TLS_TRUSTSTORE_PASSWORD, TLS_TRUSTSTORE_CERTIFICATES,
+                                            TLS_ENDPOINT_IDENTIFICATION};
+    struct web *web = call->web;
+    struct tls_settings settings = {.client = true};
+    struct tls_error error = {0};
+    for (int i = 0; i < TLS_SETTING_COUNT; i++)
+        settings.values[i] = VIEW_NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(used); i++)
+        settings.values[used[i]] =
+            web_setting(web->settings, call->route.listener, tls_setting_name(used[i]));
+    pthread_mutex_lock(&web->lock);
+    if (web->tls == NULL || !tls_context_is_current(web->tls, &settings)) {
+        tls_context_release(web->tls);
+        web->tls = tls_context_new(&settings, &error);
+    }
+    if (web->tls != NULL) call->security.tls = tls_context_hold(web->tls);
+    pthread_mutex_unlock(&web->lock);
+    return call->security.tls != NULL || console_fail(call->http, 500, "%s", error.text);
+}
+
+static bool check(struct web_call *call, enum dial_result result)
+{
+    if (result == DIAL_OK) return true;
+    if (result == DIAL_TLS_FAILED && call->dial.tls_problem == TLS_PROBLEM_CLIENT_CERTIFICATE)
+        return console_fail(
+            call->http, 403,
+            "listener %s requires a client certificate, which the console cannot present for you; set dohle.console.listener.name to a SASL listener",
+            call->route.listener);
+    return console_fail(call->http, result == DIAL_SASL_FAILED ? 401 : 502, "broker %d %s",
+                        call->route.broker_id, dial_result_text(&call->dial, result));
+}
+
+bool web_connect(struct web_call *call)
+{
+    struct dial *dial = &call->dial;
+    struct dial_addresses addresses;
+    struct api_versions_response versions;
+    if (call->route.tls && !open_tls(call)) return false;
+    if (call->route.sasl) call->security.login = &call->login;
+    int resolved = dial_resolve(&call->route.address, &addresses), opened = 0;
+    for (uint32_t i = 0; i < addresses.count && dial->fd < 0; i++)
+        opened = dial_open(dial, &addresses.items[i], CONNECT_TIMEOUT_MS);
+    if (dial->fd < 0)
+        return console_fail(call->http, 502, "could not connect to broker %d: %s",
+                            call->route.broker_id,
+                            resolved != 0 ? gai_strerror(resolved) : strerror(-opened));
+    console_watch(call->http, dial->fd);
+    dial->timeout_ms = REQUEST_TIMEOUT_MS;
+    memcpy(dial->host, call->route.name, sizeof(dial->host));
+    return check(call, dial_versions(dial, &call->arena, &versions)) &&
+           check(call, dial_authenticate(dial));
+}
+
+void *web_exchange(struct web_call *call,
+                   const struct wire_message *message,
+                   int16_t version,
+                   const void *request)
+{
+    struct dial_question question = {wire_api(message->api_key), request, version};
+    void *response = arena_get(&call->arena, question.api->response->size_bytes);
+    if (response == NULL) console_fail(call->http, 500, "out of memory");
+    if (response == NULL || !web_connect(call)) return NULL;
+    /* A request that is valid in its own version need not be encodable in an older one. */
+    bool offered =
+        version <= call->dial.apis[message->api_key].max && version <= question.api->stable_max;
+    enum dial_result result =
+        offered ? dial_ask(&call->dial, &question, &call->arena, response) : DIAL_LACKING;
+    return check(call, result) ? response : NULL;
+}
+
+void *web_read_request(struct web_call *call, const struct wire_message *message, int16_t version)
+{
+    struct view text = web_text(call->input, "request");
+    if (!web_json_fits(call, text)) return NULL;
+    struct json_fault fault = {.path = "request", .text = "must be a string of JSON"};
+    void *request = text.null ? NULL : json_read(text, message, version, &call->arena, &fault);
+    if (request == NULL) console_fail(call->http, 400, "%s %s", fault.path, fault.text);
+    return request != NULL && web_route(call, web_number(call->input, "broker")) ? request : NULL;
+}
+
+bool web_kafka(struct web_call *call)
+{
+    struct view name = web_text(call->input, "api");
+    int32_t version = web_number(call->input, "version");
+    uint32_t count;
+    const struct wire_api *api = wire_apis(&count), *end = api + count;
+    while (api < end && !view_is(name, api->name))
+        api++;
+    if (api == end || !config_list_has(view_of_string(allowed), name) ||
+        version < api->served_min || version > api->stable_max)
+        return console_fail(call->http, 400, "the console does not send this API or version");
+    void *request = web_read_request(call, api->request, (int16_t)version);
+    void *response =
+        request == NULL ? NULL : web_exchange(call, api->request, (int16_t)version, request);
+    if (response == NULL) return false;
+    struct frame_kind kind = frame_kind_of(api->response, (int16_t)version);
+    struct view frame = frame_encode(&kind, &(struct frame_header){0}, response, &call->arena);
+    return (!frame.null && json_frame(call->out, &kind, frame)) ||
+           console_fail(call->http, 500, "the response is too large");
+}

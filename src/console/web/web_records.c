@@ -1,0 +1,197 @@
+/* web_records.c - record batches to JSON and back, so that the browser needs no codec. */
+#include "console/web/web_call.h"
+#include "gen/fetch_request.h"
+#include "gen/fetch_response.h"
+#include "record/batch_build.h"
+#include "record/legacy.h"
+#include "record/murmur.h"
+#include "sys/clock.h"
+
+#define FETCH_VERSION  12
+#define FIELD_BYTES    (256u * 1024u) /* More of a key or value is not sent. */
+#define RESPONSE_BYTES (8u * 1024u * 1024u)
+#define HEADERS_MAX    1000
+
+struct listing {
+    struct out *out;
+    struct compress_work work;
+    int64_t next; /* The first offset that has not been covered. */
+    int32_t count, limit;
+};
+
+static void put_field(struct out *out, const char *name, struct view bytes)
+{
+    out_format(out, "\"%s\":", name);
+    if (bytes.null) {
+        out_text(out, "null");
+        return;
+    }
+    out_format(out, "{\"size\":%u,\"data\":\"", bytes.size);
+    out_base64(out, view_of(bytes.data, MIN(bytes.size, FIELD_BYTES)));
+    out_text(out, "\"}");
+}
+
+static void put_pair(struct out *out, struct view key, struct view value)
+{
+    put_field(out, "key", key);
+    out_char(out, ',');
+    put_field(out, "value", value);
+}
+
+static bool is_full(const struct listing *listing)
+{
+    return listing->count >= listing->limit || listing->out->size_bytes >= RESPONSE_BYTES;
+}
+
+static int64_t after(int64_t offset)
+{
+    return offset == INT64_MAX ? offset : offset + 1;
+}
+
+static void put_record(struct listing *listing, const struct record *record)
+{
+    struct out *out = listing->out;
+    struct record_header header;
+    uint32_t at = 0;
+    if (record->offset < listing->next) return;
+    listing->next = after(record->offset);
+    out_format(out, "%s{\"offset\":%lld,\"time\":%lld,", listing->count++ > 0 ? "," : "",
+               (long long)record->offset, (long long)record->timestamp_ms);
+    put_pair(out, record->key, record->value);
+    out_text(out, ",\"headers\":[");
+    for (int i = 0;
+         i < MIN(record->header_count, HEADERS_MAX) && record_header_next(record, &at, &header);
+         i++) {
+        out_text(out, i > 0 ? ",{" : "{");
+        put_pair(out, header.key, header.value);
+        out_char(out, '}');
+    }
+    out_text(out, "]}");
+}
+
+static enum record_fault put_batch(struct listing *listing,
+                                   const struct batch_header *header,
+                                   struct view batch)
+{
+    struct record record = {0};
+    struct record_iter iter;
+    if (header->magic < 2) {
+        struct legacy_iter legacy;
+        legacy_iter_begin(&legacy, &listing->work, batch);
+        while (!is_full(listing) && legacy_next(&legacy, &record))
+            put_record(listing, &record);
+        return legacy_iter_end(&legacy);
+    }
+    if (!batch_crc_valid(header, batch)) return RECORD_CRC;
+    record_iter_begin(&iter, &listing->work, header, batch);
+    while (!is_full(listing) && record_next(&iter, &record))
+        put_record(listing, &record);
+    return record_iter_end(&iter);
+}
+
+/* Markers and aborted batches. A marker removes its transaction from the partition's list. */
+static bool is_hidden(struct fetch_response_partition_data *partition,
+                      const struct batch_header *header)
+{
+    if (header->magic < 2) return false;
+    bool marker = (header->attributes & BATCH_CONTROL) != 0;
+    for (int32_t i = 0; i < partition->aborted_transactions.count; i++) {
+        struct fetch_response_aborted_transaction *aborted =
+            &partition->aborted_transactions.items[i];
+        if (aborted->producer_id != header->producer_id ||
+            aborted->first_offset > header->base_offset)
+            continue;
+        if (!marker) return (header->attributes & BATCH_TRANSACTIONAL) != 0;
+        aborted->first_offset = INT64_MAX;
+    }
+    return marker;
+}
+
+static void put_partition(struct listing *listing, struct fetch_response_partition_data *partition)
+{
+    struct batch_scan scan = batch_scan_of(partition->records);
+    struct batch_header header;
+    struct view batch;
+    enum record_fault fault = RECORD_OK;
+    out_format(listing->out, "{\"partition\":%d,\"errorCode\":%d,\"records\":[",
+               partition->partition_index, partition->error_code);
+    while (fault == RECORD_OK && !is_full(listing) && batch_next(&scan, &header, &batch)) {
+        if (!is_hidden(partition, &header)) fault = put_batch(listing, &header, batch);
+        if (fault == RECORD_OK && !is_full(listing))
+            listing->next = MAX(listing->next, after(batch_last_offset(&header)));
+    }
+    if (fault == RECORD_OK && scan.fault != RECORD_NO_BATCH) fault = scan.fault;
+    out_format(listing->out, "],\"next\":%lld,\"fault\":", (long long)listing->next);
+    out_quoted(listing->out, view_of_string(fault == RECORD_OK ? "" : record_fault_text(fault)));
+    out_char(listing->out, '}');
+}
+
+static int64_t requested_offset(const struct fetch_request *request, int32_t partition)
+{
+    const struct fetch_request_fetch_topic *topic = request->topics.items;
+    for (int32_t i = 0; i < topic->partitions.count; i++)
+        if (topic->partitions.items[i].partition == partition)
+            return topic->partitions.items[i].fetch_offset;
+    return 0;
+}
+
+bool web_fetch(struct web_call *call)
+{
+    const struct fetch_request *request =
+        web_read_request(call, &wire_fetch_request, FETCH_VERSION);
+    if (request == NULL) return false;
+    if (request->topics.count != 1 || request->replica_id != -1)
+        return console_fail(call->http, 400, "the console fetches one topic, as a consumer");
+    struct fetch_response *response =
+        web_exchange(call, &wire_fetch_request, FETCH_VERSION, request);
+    if (response == NULL) return false;
+    struct listing listing = {.out = call->out, .limit = web_number(call->input, "limit")};
+    const char *separator = "";
+    compress_work_init(&listing.work, &call->http->mem);
+    out_format(call->out, "{\"errorCode\":%d,\"partitions\":[", response->error_code);
+    for (int32_t t = 0; t < response->responses.count; t++) {
+        struct fetch_response_fetchable_topic_response *topic = &response->responses.items[t];
+        for (int32_t i = 0; i < topic->partitions.count; i++) {
+            listing.next = requested_offset(request, topic->partitions.items[i].partition_index);
+            listing.count = 0;
+            out_text(call->out, separator);
+            put_partition(&listing, &topic->partitions.items[i]);
+            separator = ",";
+        }
+    }
+    out_text(call->out, "]}");
+    compress_work_free(&listing.work);
+    return true;
+}
+
+bool web_batch(struct web_call *call)
+{
+    struct json_object *list = json_object_object_get(call->input, "headers");
+    size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+    struct record_header headers[HEADERS_MAX];
+    if (count > HEADERS_MAX)
+        return console_fail(call->http, 400, "more than %d headers", HEADERS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *item = json_object_array_get_idx(list, i);
+        headers[i] = (struct record_header){web_text(item, "key"), web_text(item, "value")};
+        if (headers[i].key.null) return console_fail(call->http, 400, "a header needs a key");
+    }
+    struct record_input record = {.timestamp_ms = clock_us(CLOCK_REALTIME) / 1000,
+                                  .key = web_text(call->input, "key"),
+                                  .value = web_text(call->input, "value"),
+                                  .headers = headers,
+                                  .header_count = (int32_t)count};
+    struct batch_build build;
+    struct sink sink;
+    struct view batch;
+    sink_init(&sink, &call->http->mem, RESPONSE_BYTES);
+    batch_build_begin(&build, NULL, &sink, &batch_build_plain);
+    batch_build_add(&build, &record);
+    enum record_fault fault = batch_build_finish(&build, -1, &batch);
+    out_format(call->out, "{\"hash\":%u,\"records\":\"",
+               record.key.null ? 0 : murmur_2(record.key) & 0x7fffffffu);
+    if (fault == RECORD_OK) out_base64(call->out, batch);
+    out_text(call->out, "\"}");
+    sink_free(&sink);
+    return fault == RECORD_OK || console_fail(call->http, 500, "%s", record_fault_text(fault));
+}

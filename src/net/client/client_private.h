@@ -1,0 +1,94 @@
+/* client_private.h - shared by the files of the outbound client: client.c (calls and deadlines),
+ * client_connect.c (connection setup and failure) and client_exchange.c (frames). */
+#pragma once
+
+#include "io/resolve.h"
+#include "net/client/client.h"
+#include "net/inside.h"
+
+#define CLIENT_ERROR_BYTES 640u
+
+enum client_state {
+    CLIENT_DISCONNECTED,
+    CLIENT_RESOLVING,
+    CLIENT_CONNECTING,
+    CLIENT_HANDSHAKING,
+    CLIENT_NEGOTIATING,
+    CLIENT_AUTHENTICATING,
+    CLIENT_REJECTED, /* Authentication has failed; the connection is not closed yet. */
+    CLIENT_READY,
+};
+
+struct client_versions {
+    int16_t min, max;
+};
+
+struct net_client {
+    struct shard *shard;
+    struct net_client_options options; /* Its strings point to the next three fields. */
+    char host[IO_HOST_BYTES];
+    char listener[128];
+    char id[128];
+    struct shard_timer timer;
+    bool running; /* In an event: closing is deferred to its end. */
+    bool closed;
+
+    struct list queued;
+    struct list in_flight;
+    struct list failed; /* Their callbacks are due. */
+    uint32_t call_count;
+    uint32_t in_flight_count;
+    int64_t deadline_ms;    /* No call's deadline is earlier. */
+    struct net_call *first; /* ApiVersions or SASL; on none of the lists. */
+    struct net_call api_versions;
+
+    enum client_state state;
+    int64_t setup_start_ms;
+    uint32_t setup_failures;   /* Since the connection was last ready. */
+    int64_t retry_ms;          /* Neither connect nor send before. */
+    int64_t reauthenticate_ms; /* INT64_MAX: never. */
+    struct io_lookup *lookup;  /* Outlives a timeout, so that slow lookups do not pile up. */
+    struct io_addresses addresses;
+    uint32_t address_index; /* Modulo the count. Advances at each failure. */
+    uint32_t addresses_left;
+    struct transport transport;
+    void *session; /* The authenticator's. */
+    struct client_versions versions[SHARD_HANDLERS_MAX];
+
+    int32_t correlation_id;
+    struct buf *out; /* The request being written. */
+    uint32_t out_at;
+    uint8_t length[4]; /* Of the response being read. */
+    uint32_t length_at;
+    struct buf *in;
+    uint32_t in_at, in_size; /* Bytes of the response: received, and in all. */
+
+    struct net_client_status status;
+    int64_t next_log_ms;
+    bool failure_logged;
+    char error[CLIENT_ERROR_BYTES];
+};
+
+/* client.c */
+extern const struct io_stream_events client_stream_events;
+void client_wake(struct net_client *client); /* Runs the state machine soon. */
+/* Moves a call, or all of a list, to `failed`. */
+void client_fail_call(struct net_call *call, enum net_call_status status);
+void client_fail_calls(struct list *calls, enum net_call_status status);
+void client_complete(struct net_call *call, struct net_response *response);
+
+/* client_connect.c */
+void client_set_error(struct net_client *client, const char *format, ...) PRINTF(2, 3);
+/* Closes the connection. Calls in flight fail; queued calls stay. */
+void client_drop(struct net_client *client);
+/* Closes the connection, fails all calls and starts the backoff. `reason` NULL: already set. */
+void client_abort(struct net_client *client, enum net_call_status status, const char *reason);
+void client_connect_step(struct net_client *client);
+void client_connect_event(struct net_client *client, int ready); /* In CLIENT_CONNECTING. */
+int64_t client_connect_next_ms(const struct net_client *client); /* When a step is due. */
+
+/* client_exchange.c */
+void client_write(struct net_client *client);
+void client_read(struct net_client *client);
+/* The stream has ended (`error` 0) or failed (-errno). */
+void client_stream_ended(struct net_client *client, int error);
