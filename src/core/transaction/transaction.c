@@ -81,6 +81,8 @@ static bool end_is_retry(const struct transaction_metadata *now,
     struct transaction_producer from = request->producer;
     if (now->state != TRANSACTION_COMPLETE_COMMIT && now->state != TRANSACTION_COMPLETE_ABORT)
         return false;
+    /* Below version 2 the completion did not bump the epoch, so it belongs to a later producer. */
+    if (request->version >= 2 && now->version < 2) return false;
     if (from.id == now->producer.id)
         return from.epoch + (request->version >= 2) == now->producer.epoch;
     return request->version >= 2 && from.id == now->previous_producer_id &&

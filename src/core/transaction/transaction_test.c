@@ -196,6 +196,18 @@ static void a_prepared_transaction_cannot_change(void **state)
     assert_int_equal(end(f, old, true, 2), KAFKA_PRODUCER_FENCED);
 }
 
+static void a_fenced_producer_does_not_get_the_epoch_of_its_successor(void **state)
+{
+    struct fixture *f = *state;
+    struct transaction_producer fenced = at_epoch(f, 3);
+    assert_int_equal(init(f, new_instance), KAFKA_NONE);
+    assert_int_equal(add(f, "t", 0), KAFKA_NONE);
+    assert_int_equal(end(f, f->producer, false, 0), KAFKA_NONE);
+    complete(f);
+    assert_int_equal(stored(f)->producer.epoch, fenced.epoch + 1);
+    assert_int_equal(end(f, fenced, false, 2), KAFKA_PRODUCER_FENCED);
+}
+
 static void fencing_the_last_epoch(void **state)
 {
     struct fixture *f = *state;
@@ -314,6 +326,7 @@ int main(void)
         TEST(init_recognizes_a_retry),
         TEST(init_replaces_an_exhausted_producer_id),
         TEST(a_prepared_transaction_cannot_change),
+        TEST(a_fenced_producer_does_not_get_the_epoch_of_its_successor),
         TEST(fencing_the_last_epoch),
         TEST(a_timeout_waits_for_a_producer_id),
         TEST(timeout_and_expiration),
