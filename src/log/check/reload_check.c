@@ -301,7 +301,10 @@ static bool load_and_compare(struct reload_check *check, const struct log *log, 
         io_turn(check->io, io_now_ms(check->io) + 1);
     }
     if (result != LOG_OK) return differs(check, "the log does not open: result %d", result);
-    if (loaded->lost_end != 0) return differs(check, "a restart reports lost records");
+    /* A loss that the log has found itself is found again until the next checkpoint. */
+    bool known_loss = !check->checkpoint && loaded->lost_end == log->lost_end;
+    if (loaded->lost_end != 0 && !known_loss)
+        return differs(check, "a restart reports lost records");
     return same(check, "the log end offset", log->end, loaded->end) &&
            same_segments(check, log, loaded) && same_start(check, log, loaded) &&
            check_batches(check, log, loaded) && same_producers(check, log, loaded);
