@@ -139,6 +139,36 @@ static void test_jump_from_empty_segment(void **state)
     assert_int_equal(log_start(jobs->log), 0);
 }
 
+static void test_crash_during_jump_keeps_log_start(void **state)
+{
+    struct jobs *jobs = *state;
+    jobs_append(jobs, (struct entry){.gap = FAR});
+    jobs_await(jobs, jobs->log->written > FAR);
+    jobs_crash_and_start(jobs, SIM_CRASH_KILL, 0);
+    assert_int_equal(log_start(jobs->log), 0);
+}
+
+static void test_jump_on_full_disk(void **state)
+{
+    struct jobs *jobs = *state;
+    fail_next(jobs, SIM_CALL_OPEN, "/tmp/d/t-0/00000000000000000000.log");
+    jobs_append(jobs, (struct entry){.gap = FAR});
+    jobs_commit(jobs);
+    jobs_crash_and_start(jobs, SIM_CRASH_WORST, 0);
+    assert_int_equal(log_start(jobs->log), 0);
+}
+
+static void test_failed_creation_leaves_no_directory(void **state)
+{
+    struct jobs *jobs = *state;
+    struct io_stat stat;
+    fail_next(jobs, SIM_CALL_WRITE, "/tmp/d/t-0/partition.metadata");
+    jobs_fill(jobs, 1);
+    jobs_await(jobs, jobs->log->directory->full);
+    assert_int_equal(io_disk_stat(jobs->rig->io, "/tmp/d/t-0", &stat), -ENOENT);
+    jobs_check(jobs);
+}
+
 static void test_jump_waits_for_sync(void **state)
 {
     struct jobs *jobs = *state;
@@ -668,6 +698,9 @@ int main(int count, char **arguments)
         TEST(test_restart_without_files),
         TEST(test_log_ends_below_its_start),
         TEST(test_jump_from_empty_segment),
+        TEST(test_crash_during_jump_keeps_log_start),
+        TEST(test_jump_on_full_disk),
+        TEST(test_failed_creation_leaves_no_directory),
         TEST(test_jump_waits_for_sync),
         TEST(test_jump_inside_one_append),
         cmocka_unit_test(test_jump_without_memory),

@@ -85,6 +85,7 @@ static void seal_finish(struct log_work *work, int64_t result)
         segment_snapshot_free(logs->mem, segment);
         log_names_dirty(log);
         log_seal_if_synced(segment);
+        if (seal->create) log_writes_submit(log);
     } else if (!seal->skip) { /* It stays unsealed; the next checkpoint or sweep tries again. */
         log_error(log, result, "write the indexes of", segment_path(segment).text);
     }
@@ -211,19 +212,28 @@ static int make_directory(struct io *io, const char *path)
     return error < 0 ? error : io_disk_mkdir(io, path);
 }
 
-static int64_t make_run(struct io *io, void *argument)
+static int64_t make_metadata(struct io *io, struct make *make)
 {
-    struct make *make = argument;
-    int error = make_directory(io, make->folder.text);
-    if (error < 0) return error;
-    if (make->text_size == 0) return 0;
-    error = disk_create(io, make->metadata.text, IO_OPEN_TRUNCATE, &make->file);
+    int error = disk_create(io, make->metadata.text, IO_OPEN_TRUNCATE, &make->file);
     if (error < 0) return error;
     int64_t put = io_disk_write(io, make->file, make->text, make->text_size, 0);
     if (put >= 0) return 0;
     io_disk_close(io, make->file);
     make->file = NULL;
     return put;
+}
+
+static int64_t make_run(struct io *io, void *argument)
+{
+    struct make *make = argument;
+    int64_t error = make_directory(io, make->folder.text);
+    if (error < 0 || make->text_size == 0) return error;
+    error = make_metadata(io, make);
+    /* The replica may now be placed in another log directory, and must not exist in both. */
+    if (error < 0 && disk_unlink_if_there(io, make->metadata.text) == 0 &&
+        io_disk_rmdir(io, make->folder.text) == 0)
+        (void)!io_disk_sync_dir(io, make->work.log->directory->path);
+    return error;
 }
 
 static void make_finish(struct log_work *work, int64_t result)

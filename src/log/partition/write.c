@@ -168,6 +168,20 @@ static bool write_must_wait(const struct log_write *write)
     return at > 0 && log->segments[at - 1]->durable_bytes < log->segments[at - 1]->size_bytes;
 }
 
+/* After an offset jump the empty segment before the write must get its file first. Otherwise a
+ * crash would move the log start offset up to the jump. */
+static bool write_awaits_empty_segment(const struct log_write *write)
+{
+    struct log *log = write->log;
+    if (write->segment->made) return false;
+    uint32_t at = log_segment_floor(log, write->segment->base);
+    const struct segment *previous = at == 0 ? NULL : log->segments[at - 1];
+    if (previous == NULL || previous->made || previous->sealed) return false;
+    log_seal_remaining(log); /* The seal's end submits. */
+    if (!previous->sealing) log_writes_retry(log);
+    return true;
+}
+
 void log_writes_retry(struct log *log)
 {
     if (list_empty(&log->ready)) list_append(&log->logs->ready, &log->ready);
@@ -190,7 +204,7 @@ void log_writes_submit(struct log *log)
         log->directory->commit_wanted = true; /* The commit's end submits. */
         return;
     }
-    write_submit(write);
+    if (!write_awaits_empty_segment(write)) write_submit(write);
 }
 
 void log_writes_drop(struct log *log)
