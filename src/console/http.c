@@ -128,10 +128,12 @@ static struct MHD_Daemon *daemon_start(struct console_http *http,
     bool tls = endpoint->kind == CONSOLE_TLS;
     unsigned flags =
         MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0);
+    unsigned connections = descriptors_http_connections(descriptors_limit());
+    unsigned per_address = connections * 3 / 4; /* One peer cannot block another's health check. */
     /* Without TLS, the list of options ends before the key. */
     return http->start(
         flags, 0, NULL, NULL, asked, endpoint, MHD_OPTION_LISTEN_SOCKET, fd,
-        MHD_OPTION_CONNECTION_LIMIT, descriptors_http_connections(descriptors_limit()),
+        MHD_OPTION_CONNECTION_LIMIT, connections, MHD_OPTION_PER_IP_CONNECTION_LIMIT, per_address,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)HTTP_IDLE_S, MHD_OPTION_UNESCAPE_CALLBACK,
         keep_escapes, NULL, MHD_OPTION_NOTIFY_COMPLETED, completed, http,
         tls ? MHD_OPTION_HTTPS_MEM_KEY : MHD_OPTION_END, pem, MHD_OPTION_HTTPS_MEM_CERT, pem,
