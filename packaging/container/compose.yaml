@@ -1,6 +1,4 @@
 # Three combined nodes for development; see docs/cluster.md. The listeners have no authentication.
-# Before the first start, format each volume:
-#   for n in 1 2 3; do docker compose run --rm dohle-$n /etc/kafka/docker/run format; done
 x-settings: &settings
   CLUSTER_ID: 5L6g3nShT-eMCtK--X86sw
   KAFKA_PROCESS_ROLES: broker,controller

@@ -21,6 +21,7 @@
 #include "broker/monitoring/explain_partition.h"
 #include "broker/monitoring/stats.h"
 #include "broker/raft/raft.h"
+#include "cli/server/empty_voters.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_secure.h"
 #include "console/console.h"
@@ -144,6 +145,13 @@ static enum cli_exit open_node(struct start *start)
     if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
     if (start->cluster.count > 0 && !start->cluster.formatted) options.format = &first_start;
     if (start->secure != NULL && !start->cluster.formatted) options.format = &start->secure->format;
+    if (cli_has(start->cli, "form-cluster") && !start->test.on) {
+        enum empty_voters_result voters =
+            empty_voters_await(&start->settings, &options, &stopping.asked);
+        if (voters == EMPTY_VOTERS_STOPPED) return CLI_OK;
+        if (voters == EMPTY_VOTERS_FAILED) return CLI_FAILED;
+        if (voters == EMPTY_VOTERS_ALL) options.format = &first_start;
+    }
     options.ios = start->ios;
     options.shard_count = start->shard_count;
     start->node = node_start(&options);
@@ -388,8 +396,10 @@ static enum cli_exit run_node(struct start *start)
             posix_forgo_sync(start->ios[i]);
     }
     if (code == CLI_OK) code = open_node(start);
-    if (code == CLI_OK) code = await_ready(start);
-    if (code == CLI_OK && start->node->state == PROCESS_SERVING) code = serve(start);
+    if (start->node != NULL) {
+        code = await_ready(start);
+        if (code == CLI_OK && start->node->state == PROCESS_SERVING) code = serve(start);
+    }
     stopping.node = NULL;
     start->console = console_stop(start->console);
     web_free(start->web);
@@ -478,6 +488,8 @@ static const struct cli_option options[] = {
      "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                                                      },
     {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"                                         },
     {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"                                },
+    {"form-cluster",    0,   NULL,              NULL,
+     "an empty static voter waits for the others, and is formatted if they are all empty"                                                                            },
     {"release-version", 0,   "RELEASE",         NULL,
      "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                                                           },
     {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                                                 },
