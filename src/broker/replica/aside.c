@@ -126,8 +126,10 @@ void aside_review(struct replica *replica)
 bool aside_directory(const struct replica *replica, struct uuid *directory)
 {
     /* A move to another directory is a way out, and needs that one recorded. */
-    if (replica->aside == DISK_HEALTHY || replica->move_ready) return false;
-    *directory = step_aside_directory(replica->aside);
+    if (replica->aside == DISK_HEALTHY || replica->move_ready || replica->log == NULL) return false;
+    struct log_dir_info info;
+    logs_dir_info(replica->node->logs, log_directory(replica->log), &info);
+    *directory = step_aside_directory(replica->aside, info.directory_id);
     return true;
 }
 

@@ -38,6 +38,18 @@ static bool has_successor(const struct replica *replica, const struct image_part
                    "true");
 }
 
+/* Only a replica that needs no repair steps aside, so it is intact even if it has no files. */
+static bool stepped_aside_from_own_disk(const struct node *node, struct uuid recorded)
+{
+    if (step_aside_condition(recorded) == DISK_HEALTHY) return false;
+    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++) {
+        struct log_dir_info info;
+        logs_dir_info(node->logs, i, &info);
+        if (step_aside_is_from(recorded, info.directory_id)) return true;
+    }
+    return false;
+}
+
 bool repair_directory(const struct replica *replica, struct uuid *directory)
 {
     struct node *node = replica->node;
@@ -55,11 +67,7 @@ bool repair_directory(const struct replica *replica, struct uuid *directory)
     if (failure != LOG_OK) return true;
     /* A new leader's high watermark can be stale. An ELR member must first rejoin the ISR. */
     bool in_elr = image_ids_have(image_list(state, IMAGE_ELR), node->options.node_id);
-    /* Only a replica that needs no repair steps aside. After a restart that is known only from the
-     * ELR, which a broker leaves unless all its directories were shut down cleanly. */
-    bool intact =
-        (replica->was_aside || in_elr) && step_aside_condition(*directory) != DISK_HEALTHY;
-    if (intact || (replica->caught_up && !in_elr) ||
+    if (stepped_aside_from_own_disk(node, *directory) || (replica->caught_up && !in_elr) ||
         image_directory_online(node->image, node->options.node_id, *directory))
         return false;
     if (lost || !replica->opened) return true;

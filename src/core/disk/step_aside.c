@@ -4,25 +4,33 @@
 /* Disks that are overloaded alike differ by less than this factor. */
 #define FASTER_FACTOR 4
 
-static const char directories[][17] = {
-    [DISK_SLOW] = "dohle-disk-slow",
-    [DISK_FULL] = "dohle-disk-full",
-    [DISK_HUNG] = "dohle-disk-hung",
+#define NAME_BYTES 10U /* The rest of an id is that of the real directory. */
+
+static const char names[][NAME_BYTES + 1] = {
+    [DISK_SLOW] = "dohle-slow",
+    [DISK_FULL] = "dohle-full",
+    [DISK_HUNG] = "dohle-hung",
 };
 
-struct uuid step_aside_directory(enum disk_condition condition)
+struct uuid step_aside_directory(enum disk_condition condition, struct uuid real)
 {
-    struct uuid id;
     assert(condition > DISK_HEALTHY && condition <= DISK_HUNG);
-    memcpy(id.bytes, directories[condition], sizeof(id.bytes));
-    return id;
+    memcpy(real.bytes, names[condition], NAME_BYTES);
+    return real;
 }
 
 enum disk_condition step_aside_condition(struct uuid directory)
 {
     for (enum disk_condition condition = DISK_SLOW; condition <= DISK_HUNG; condition++)
-        if (uuid_equal(directory, step_aside_directory(condition))) return condition;
+        if (memcmp(directory.bytes, names[condition], NAME_BYTES) == 0) return condition;
     return DISK_HEALTHY;
+}
+
+bool step_aside_is_from(struct uuid directory, struct uuid real)
+{
+    enum disk_condition condition = step_aside_condition(directory);
+    return condition != DISK_HEALTHY &&
+           uuid_equal(directory, step_aside_directory(condition, real));
 }
 
 bool step_aside_is_better(const struct disk_report *other, const struct disk_report *own)

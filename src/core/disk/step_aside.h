@@ -7,8 +7,11 @@
 
 #include "core/disk/disk_report.h"
 
-/* The id for a condition other than DISK_HEALTHY. No real directory has it. */
-struct uuid step_aside_directory(enum disk_condition condition);
+/* The id for directory `real` in a condition other than DISK_HEALTHY. No real directory has it. */
+struct uuid step_aside_directory(enum disk_condition condition, struct uuid real);
+
+/* Whether `directory` is such an id for `real`. A wiped disk has a new id, so it does not match. */
+bool step_aside_is_from(struct uuid directory, struct uuid real);
 
 /* The reverse; DISK_HEALTHY for any other id. */
 enum disk_condition step_aside_condition(struct uuid directory);

@@ -84,7 +84,14 @@ static void test_better_directories(void **state)
 static void test_directory_ids(void **state)
 {
     for (enum disk_condition condition = DISK_SLOW; condition <= DISK_HUNG; condition++) {
-        struct uuid id = step_aside_directory(condition);
+        struct uuid real =
+                        {
+                            {[8] = 0x80, [15] = 1}
+        },
+                    wiped = {{[8] = 0x80, [15] = 2}};
+        struct uuid id = step_aside_directory(condition, real);
+        assert_true(step_aside_is_from(id, real));
+        assert_false(step_aside_is_from(id, wiped) || step_aside_is_from(real, real));
         assert_int_equal(step_aside_condition(id), condition);
         assert_int_not_equal(id.bytes[8] >> 6, 2); /* The variant of every generated id. */
     }

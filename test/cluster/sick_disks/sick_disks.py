@@ -220,7 +220,7 @@ def crashed_broker_is_no_successor(rig):
 
 
 def empty_replica_returns_after_a_restart(rig):
-    """Without files it looks wiped, so as a member of the ELR it must rejoin the ISR before it may lead."""
+    """It has no files, like a wiped one."""
     written, name = rig.partition([1, 2, 3]), f"t{next(numbers)}"
     rig.move(name, rig.bad_dir)
     empty = Partition(rig.cluster, name, [2, 1])
@@ -232,6 +232,23 @@ def empty_replica_returns_after_a_restart(rig):
     empty.wait_state(2, 2, {1, 2})
     empty.produce(2, records(b"first"))
     wait_for("the replica to be online", lambda: not empty.state(2)["OfflineReplicas"])
+
+
+def empty_replica_may_lead_after_a_crash(rig):
+    """No leader is there to fetch it from. Without its marker, a clean shutdown counts as a crash, and ends the session at once."""
+    written, name = rig.partition([1, 2, 3]), f"t{next(numbers)}"
+    rig.move(name, rig.bad_dir)
+    empty = Partition(rig.cluster, name, [2, 1])
+    rig.spoil("full", written)
+    empty.wait_state(2, 2, {2})
+    assert rig.cluster[1].stop() in STOPPED and rig.cluster[2].stop() in STOPPED
+    (rig.good_dir / ".kafka_cleanshutdown").unlink()
+    rig.bad.heal()
+    rig.cluster[1].start()
+    try:
+        wait_for("the replica to be online", lambda: empty.state(1)["OfflineReplicas"] == [2], 60)
+    finally:
+        rig.cluster[2].start()
 
 
 def equal_disks_change_nothing(rig, condition):
