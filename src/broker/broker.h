@@ -29,12 +29,13 @@ struct node {
     struct listener *listeners[NODE_LISTENERS_MAX]; /* By place in options.listeners; NULL: shut. */
 
     /* This shard's view of the cluster. */
-    struct image *image;     /* The committed one: what clients are told. */
-    int64_t image_offset;    /* Next offset of the metadata log that it has not seen. */
-    bool image_was_on_disk;  /* image_offset has been exactly process.disk_metadata_end. */
-    int16_t kraft_version;   /* It lives in control records, not in the image. */
-    int64_t broker_epoch;    /* Of our registration; -1: none yet. */
-    uint32_t config_changes; /* Of settings at run time, counted from 1. */
+    struct image *image;        /* The committed one: what clients are told. */
+    int64_t image_offset;       /* Next offset of the metadata log that it has not seen. */
+    bool image_was_on_disk;     /* image_offset has been exactly process.disk_metadata_end. */
+    int64_t image_snapshot_end; /* Of the last snapshot that the image was loaded from, or 0. */
+    int16_t kraft_version;      /* It lives in control records, not in the image. */
+    int64_t broker_epoch;       /* Of our registration; -1: none yet. */
+    uint32_t config_changes;    /* Of settings at run time, counted from 1. */
     struct config_state config;
 
     struct authorizer *authorizer;         /* security/; NULL: ACLs are disabled. */

@@ -38,6 +38,7 @@ struct process {
     uint32_t handler_count;
     int64_t disk_metadata_end;   /* Of the metadata log when this process started, */
     int32_t disk_metadata_epoch; /* and its last epoch. */
+    int64_t disk_broker_epoch;   /* Of the process that last wrote that log; -1: none or unknown. */
     struct listener_tls *tls;
 
     /* Owned by the first shard. */

@@ -1,19 +1,26 @@
 /* raft_history.c - what this node knows to be committed, so that no leader can take it away.
  *
- * KRaft does not store the high watermark. Two things replace it at startup:
+ * KRaft does not store the high watermark. Three things replace it at startup:
  *
  *   - A leader appends metadata records only after its epoch's first batch is committed.
  *   - The file dohle-committed names the last published batch. It is never synced, and counts only
- *     if the log has exactly that batch. */
+ *     if the log has exactly that batch.
+ *   - A snapshot has only committed records.
+ *
+ * The file dohle-broker-epoch shows that the metadata log is as old as the partitions beside it. A
+ * broker removes it before it fetches metadata, and writes it again once it has registered. */
 #include <errno.h>
 
 #include "broker/raft/raft_inside.h"
 #include "gen/register_broker_record.h"
+#include "gen/snapshot_header_record.h"
 #include "gen/topic_record.h"
 #include "log/format/disk.h"
 
 #define COMMITTED_FILE    "dohle-committed"
 #define COMMITTED_BYTES   20u /* Big-endian: base offset, leader epoch, base timestamp. */
+#define BROKER_EPOCH_FILE "dohle-broker-epoch" /* A big-endian int64. */
+#define RETRY_MS          10000
 #define WRITE_INTERVAL_MS 200
 #define ERROR_INTERVAL_MS 60000
 #define TAIL_IDS_MAX      256u
@@ -28,15 +35,75 @@ static struct quorum_batch batch_of(const struct batch_header *header)
 
 static void note_committed(struct raft_history *history, struct quorum_batch batch)
 {
-    if (batch.end > history->committed.end) history->committed = batch;
+    if (batch.end > history->committed.end ||
+        (batch.end == history->committed.end && !batch.from_snapshot))
+        history->committed = batch;
+}
+
+void raft_history_snapshot_control(struct raft *raft,
+                                   struct metadata_checkpoint id,
+                                   struct view key,
+                                   struct view value)
+{
+    struct arena arena;
+    struct snapshot_header_record header;
+    struct reader in = reader_of(value);
+    if (key.size < 4 || load_be16(key.data + 2) != QUORUM_SNAPSHOT_HEADER) return;
+    arena_init(&arena, raft->node->mem, 0);
+    if (wire_decode(&in, wire_form(&wire_snapshot_header_record, 0), &arena, &header) &&
+        header.last_contained_log_timestamp > 0)
+        note_committed(&raft->history,
+                       (struct quorum_batch){.offset = id.end - 1,
+                                             .end = id.end,
+                                             .epoch = id.epoch,
+                                             .from_snapshot = true,
+                                             .timestamp_ms = header.last_contained_log_timestamp});
+    arena_free(&arena);
+}
+
+struct snapshot_head {
+    struct raft *raft;
+    struct metadata_checkpoint id;
+};
+
+static bool read_first_record(void *context,
+                              const struct batch_header *batch,
+                              int64_t offset,
+                              bool control,
+                              struct view key,
+                              struct view value)
+{
+    const struct snapshot_head *head = context;
+    if (control) raft_history_snapshot_control(head->raft, head->id, key, value);
+    return false;
+}
+
+void raft_history_snapshot(struct raft *raft, struct metadata_checkpoint id, struct view bytes)
+{
+    struct snapshot_head head = {raft, id};
+    (void)!metadata_batches_read(raft->node->mem, bytes,
+                                 &(struct metadata_reader){read_first_record, &head});
 }
 
 /* ---- startup --------------------------------------------------------------------------------- */
 
-void raft_history_load(struct raft *raft)
+/* The batch itself is a better identity than the snapshot's header. */
+static void load_last_batch_of_snapshot(struct raft *raft)
+{
+    struct raft_batches *batches = NULL;
+    int64_t end = raft->newest.end;
+    if (end <= log_start(raft->log) || raft_batches_read(raft, end - 1, end, &batches) != LOG_OK)
+        return;
+    if (batches->offset_end == end)
+        raft_history_published(raft, view_of(batches->buf->data, batches->buf->size_bytes));
+    raft_batches_free(raft, batches);
+}
+
+void raft_history_load(struct raft *raft, bool log_reaches_snapshot)
 {
     struct node *node = raft->node;
     struct disk_bytes bytes;
+    if (log_reaches_snapshot) load_last_batch_of_snapshot(raft);
     raft->history.stored.offset = -1;
     /* A control batch that continues the snapshot's epoch is a voter change, not its start. */
     raft->history.scanned_epoch = raft->newest.epoch;
@@ -73,6 +140,23 @@ void raft_history_scan(struct raft *raft, struct view batches)
     }
 }
 
+int raft_history_take_broker_epoch(struct raft *raft)
+{
+    struct node *node = raft->node;
+    struct disk_path path = disk_join(raft->dir, BROKER_EPOCH_FILE);
+    struct disk_bytes bytes;
+    node->process->disk_broker_epoch = raft->history.broker_epoch = -1;
+    if (node->options.controller_only) return 0;
+    int result = disk_read_whole(node->io, node->mem, path.text, sizeof(int64_t), &bytes);
+    if (result == 0 && bytes.size_bytes == sizeof(int64_t))
+        node->process->disk_broker_epoch = (int64_t)load_be64(bytes.data);
+    if (result == 0) disk_free(node->mem, &bytes);
+    result = result == -ENOENT ? 0 : disk_unlink_if_there(node->io, path.text);
+    /* Also if the file is gone: the process that removed it may have been killed at this point. */
+    return result != 0 || quorum_sole_voter(raft->quorum) ? result
+                                                          : io_disk_sync_dir(node->io, raft->dir);
+}
+
 /* ---- running --------------------------------------------------------------------------------- */
 
 void raft_history_published(struct raft *raft, struct view batches)
@@ -107,6 +191,41 @@ static void write_done(struct io_op *op)
     process_wake_metadata(raft->node->process);
 }
 
+static int64_t broker_epoch_run(struct io *io, void *argument)
+{
+    const struct raft *raft = argument;
+    uint8_t bytes[sizeof(int64_t)];
+    store_be64(bytes, (uint64_t)raft->history.broker_epoch);
+    int result = disk_write_synced(io, disk_join(raft->dir, BROKER_EPOCH_FILE).text,
+                                   view_of(bytes, sizeof(bytes)));
+    return result != 0 ? result : io_disk_sync_dir(io, raft->dir);
+}
+
+static void broker_epoch_done(struct io_op *op)
+{
+    struct raft *raft = container_of(op, struct raft, history.op);
+    if (op->result != 0) {
+        raft->history.broker_epoch = -1;
+        raft->history.broker_epoch_ms = io_now_ms(raft->node->io) + RETRY_MS;
+    }
+    write_done(op);
+}
+
+/* The only broker has no other replica to be compared with. */
+static void store_broker_epoch(struct raft *raft, int64_t now_ms)
+{
+    struct raft_history *history = &raft->history;
+    const struct node *node = raft->node;
+    if (history->writing || node->options.controller_only ||
+        node->broker_epoch <= history->broker_epoch || now_ms < history->broker_epoch_ms ||
+        image_count(node->image, IMAGE_BROKER) < 2)
+        return;
+    history->broker_epoch = node->broker_epoch;
+    history->writing = true;
+    history->op.done = broker_epoch_done;
+    log_job(raft->log, &history->op, broker_epoch_run, raft);
+}
+
 static void report_refusal(struct raft *raft, int64_t now_ms)
 {
     struct quorum_refusal refusal = quorum_refusal(raft->quorum);
@@ -133,9 +252,11 @@ int64_t raft_history_turn(struct raft *raft)
     int64_t now_ms = io_now_ms(raft->node->io);
     report_refusal(raft, now_ms);
     report_other_quorum(raft, now_ms);
+    store_broker_epoch(raft, now_ms);
     /* A bypass publishes batches that the log lacks. A sole voter's whole log is committed. */
-    if (history->writing || history->committed.end == 0 || is_stored(history, history->committed) ||
-        history->committed.end > raft->committed || quorum_sole_voter(raft->quorum))
+    if (history->writing || history->committed.end == 0 || history->committed.from_snapshot ||
+        is_stored(history, history->committed) || history->committed.end > raft->committed ||
+        quorum_sole_voter(raft->quorum))
         return INT64_MAX;
     if (now_ms < history->write_ms) return history->write_ms;
     history->write_ms = now_ms + WRITE_INTERVAL_MS;

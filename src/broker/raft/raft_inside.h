@@ -83,8 +83,10 @@ struct raft_history {
     int32_t scanned_epoch;
     struct io_op op;
     bool writing;
-    int64_t write_ms; /* Not written again before this. */
-    int64_t error_ms; /* No error is logged before this. */
+    int64_t write_ms;        /* Not written again before this. */
+    int64_t error_ms;        /* No error is logged before this. */
+    int64_t broker_epoch;    /* In its file, or -1; the job's while `writing`. */
+    int64_t broker_epoch_ms; /* That file is not written before this. */
 };
 
 struct raft {
@@ -211,11 +213,22 @@ bool raft_load(struct raft *raft);
 
 /* Find the latest committed batch: call the first at startup, the second with the log's batches
  * after the snapshot, in order, and the third with batches that are published. */
-void raft_history_load(struct raft *raft);
+void raft_history_load(struct raft *raft, bool log_reaches_snapshot);
 void raft_history_scan(struct raft *raft, struct view batches);
 void raft_history_published(struct raft *raft, struct view batches);
 
-/* Store that batch's identity, and log a refused leader. Returns the next deadline. */
+/* The same from snapshot `id`: from one of its control records, or from the whole file. */
+void raft_history_snapshot_control(struct raft *raft,
+                                   struct metadata_checkpoint id,
+                                   struct view key,
+                                   struct view value);
+void raft_history_snapshot(struct raft *raft, struct metadata_checkpoint id, struct view bytes);
+
+/* Set process.disk_broker_epoch and remove its file, before any fetch. Blocks. 0 or -errno. */
+MUST_USE int raft_history_take_broker_epoch(struct raft *raft);
+
+/* Store that batch's identity and the broker epoch, and log a refused leader. Returns the next
+ * deadline. */
 int64_t raft_history_turn(struct raft *raft);
 
 /* May the leader's snapshot replace this node's metadata? It must share a topic id or a broker's

@@ -152,6 +152,7 @@ static bool snapshot_record(void *context,
     struct loading *loading = context;
     struct raft *raft = loading->raft;
     struct step_record record;
+    if (control) raft_history_snapshot_control(raft, raft->newest, key, value);
     if (control) return quorum_control(raft->quorum, key, value, raft->newest.end - 1);
     arena_reset(&loading->arena);
     enum image_result result =
@@ -233,13 +234,14 @@ static int open_log(struct raft *raft)
     int64_t end = node->process->disk_metadata_end = log_end_assigned(raft->log);
     node->process->disk_metadata_epoch = log_epoch_at(raft->log, end - 1);
     for (uint32_t i = 0; i < node->count; i++) {
+        node->process->peers[i]->image_snapshot_end = raft->newest.end;
         broker_set_image_offset(node->process->peers[i], raft->committed);
         node->process->peers[i]->kraft_version = quorum_kraft_version(raft->quorum);
         image_keep_undo(node->process->peers[i]->image); /* Of the batch that is being applied. */
     }
     if (raft->listener != NULL) image_keep_undo(raft->listener->image);
     log_commit_eagerly(raft->log); /* The high watermark always waits for the sync. */
-    raft_history_load(raft);
+    raft_history_load(raft, complete);
     raft->state = RAFT_SCANNING;
     if (complete) return LOG_OK;
     raft_restart_log(raft);
@@ -307,6 +309,8 @@ static const char *admit_controller(struct raft *raft)
 static void finish_scan(struct raft *raft)
 {
     const char *reason = raft->listener != NULL ? admit_controller(raft) : NULL;
+    int result = reason == NULL ? raft_history_take_broker_epoch(raft) : 0;
+    if (result != 0) reason = raft_error_text(result);
     if (reason != NULL) {
         raft_fail(raft, reason);
         return;

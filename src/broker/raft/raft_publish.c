@@ -143,8 +143,14 @@ static int publish_next(struct raft *raft)
     }
     result = apply(raft, node->image, batches);
     if (result != LOG_OK) return result;
-    if (!batches->snapshot)
-        raft_history_published(raft, view_of(batches->buf->data, batches->buf->size_bytes));
+    struct view bytes = view_of(batches->buf->data, batches->buf->size_bytes);
+    if (batches->snapshot) {
+        node->image_snapshot_end = batches->offset_end;
+        raft_history_snapshot(
+            raft, (struct metadata_checkpoint){batches->offset_end, batches->last_epoch}, bytes);
+    } else {
+        raft_history_published(raft, bytes);
+    }
     broker_set_image_offset(node, batches->offset_end);
     raft->published_epoch = last_epoch_of(batches);
     node->kraft_version = quorum_kraft_version(raft->quorum);

@@ -72,13 +72,20 @@ static bool snapshot_record(void *context, const struct step_record *record)
            snapshot_batch_close(snapshot);
 }
 
+/* The timestamp of the last batch that the snapshot contains, or a later time if it is unknown. */
+static int64_t last_batch_ms(const struct raft_snapshot *snapshot)
+{
+    struct quorum_batch last = snapshot->raft->history.committed;
+    return last.end == snapshot->id.end ? last.timestamp_ms : snapshot->wall_ms;
+}
+
 /* The control records at the file's head or foot. False: no memory. */
 static bool snapshot_control(struct raft_snapshot *snapshot, bool head)
 {
     struct step step;
     step_begin(&step, &snapshot->arena, io_now_ms(snapshot->raft->node->io), snapshot->wall_ms);
     enum step_result result = head ? quorum_snapshot_head(snapshot->raft->quorum, &step,
-                                                          snapshot->id.end, snapshot->wall_ms)
+                                                          snapshot->id.end, last_batch_ms(snapshot))
                                    : quorum_snapshot_foot(&step);
     bool made =
         result == STEP_DONE && metadata_batch_put(snapshot_piece(snapshot), &snapshot->arena, &step,

@@ -32,6 +32,7 @@ static bool published_apply(struct node *node, const struct published *published
     case FOLLOW_DONE:
         node->kraft_version = published->kraft_version;
         image_commit(node->image, published->offset_end);
+        if (published->snapshot) node->image_snapshot_end = published->offset_end;
         broker_set_image_offset(node, published->offset_end);
         break;
     case FOLLOW_MEMORY:

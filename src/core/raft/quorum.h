@@ -90,6 +90,9 @@ struct quorum_batch {
     int64_t offset;
     int64_t end; /* 0: there is none. */
     int32_t epoch;
+    /* Only a snapshot's header describes it: `offset` is its last one, and `timestamp_ms` is an
+     * upper bound, because earlier releases stored the time of the snapshot there. */
+    bool from_snapshot;
     int64_t timestamp_ms;
 };
 

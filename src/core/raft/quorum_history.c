@@ -8,8 +8,9 @@
 #include "gen/fetch_response.h"
 
 /* Positions in the header of a record batch. */
-#define BATCH_EPOCH_AT     12u
-#define BATCH_TIMESTAMP_AT 27u
+#define BATCH_EPOCH_AT      12u
+#define BATCH_LAST_DELTA_AT 23u
+#define BATCH_TIMESTAMP_AT  27u
 
 bool quorum_must_verify(const struct quorum *q, const struct quorum_event *event)
 {
@@ -27,9 +28,13 @@ static bool leader_lacks(const struct quorum_batch *own,
     if (in->diverging_epoch.epoch >= 0) return true;
     if (in->high_watermark >= 0 && in->high_watermark < own->end) return true;
     if (in->records.size < BATCH_TIMESTAMP_AT + sizeof(int64_t)) return false;
-    return (int64_t)load_be64(in->records.data) != own->offset ||
-           (int32_t)load_be32(in->records.data + BATCH_EPOCH_AT) != own->epoch ||
-           (int64_t)load_be64(in->records.data + BATCH_TIMESTAMP_AT) != own->timestamp_ms;
+    const uint8_t *batch = in->records.data;
+    int64_t offset = (int64_t)load_be64(batch);
+    int64_t timestamp_ms = (int64_t)load_be64(batch + BATCH_TIMESTAMP_AT);
+    if ((int32_t)load_be32(batch + BATCH_EPOCH_AT) != own->epoch) return true;
+    if (!own->from_snapshot) return offset != own->offset || timestamp_ms != own->timestamp_ms;
+    return offset != own->offset - (int32_t)load_be32(batch + BATCH_LAST_DELTA_AT) ||
+           timestamp_ms > own->timestamp_ms;
 }
 
 void quorum_verify(struct quorum *q,

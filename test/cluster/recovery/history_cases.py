@@ -7,6 +7,7 @@ import quorum
 from dohle import DOHLE, free_port
 from nodes import FAST_FAILOVER, Cluster, wait_for
 from quorum import create, snapshots, topics, view
+from replicas import BROKER, configure
 
 QUICK = {**FAST_FAILOVER, "controller.quorum.election.timeout.ms": 300, "controller.quorum.fetch.timeout.ms": 1000,
          "metadata.max.idle.interval.ms": 0}
@@ -114,6 +115,40 @@ def a_broker_refuses_a_controller_that_was_formatted_again():
         assert cluster.kcat("-Ceqt", "t") == b"kept\n"
 
 
+def a_log_that_ends_at_a_snapshot_is_compared_too():
+    """The new controller has the same epoch and a longer log. The second time, the broker has only the snapshot, as after fetching one."""
+    with Cluster(controllers=["dohle"], brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
+        broker, controller = cluster.nodes[:2]
+        broker.settings["metadata.log.max.record.bytes.between.snapshots"] = 1
+        start_with_a_record(cluster)
+        controller.kill()
+        wait_for("the snapshot", lambda: snapshots(broker)[-1:] == [view(broker)["logEndOffset"]])
+        broker.kill()
+        original = controller.directory.rename(cluster.directory / "original")
+        controller.format("--standalone")
+        controller.start()
+        other = cluster.add()
+        other.start()
+        for index in range(snapshots(broker)[-1]):
+            configure(other, BROKER, "", {"log.retention.ms": str(10**9 + index)})
+        for _ in range(2):
+            broker.launch()
+            wait_for("a decision", lambda: view(broker).get("refusedLeader") == controller.id or broker.ready())
+            assert view(broker).get("refusedLeader") == controller.id and (broker.directory / "t-0").exists(), broker.output()
+            broker.kill()
+            for path in (broker.directory / METADATA).iterdir():
+                if path.suffix in (".log", ".index", ".timeindex", ".snapshot") or path.name in ("dohle-committed", "leader-epoch-checkpoint"):
+                    path.unlink()
+            (broker.directory / METADATA / f"{snapshots(broker)[-1]:020}.log").touch()
+        other.kill()
+        controller.kill()
+        controller.wipe()
+        original.rename(controller.directory)
+        controller.start()
+        broker.start()
+        assert cluster.kcat("-Ceqt", "t") == b"kept\n"
+
+
 def a_broker_reports_a_controller_whose_epoch_stays_lower():
     with Cluster(controllers=["dohle"], brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
         broker, controller = cluster.start().nodes
@@ -178,4 +213,5 @@ def so_do_voters_that_have_swapped_addresses():
 TESTS = (standalone_is_refused_where_other_controllers_are_named, a_voter_that_leads_a_quorum_of_its_own_is_ignored,
          so_is_one_with_its_former_directory_id, a_broker_refuses_a_controller_that_was_formatted_again,
          nodes_refuse_controllers_that_were_restored_from_a_backup, voters_that_have_all_moved_find_each_other,
-         so_do_voters_that_have_swapped_addresses, a_broker_reports_a_controller_whose_epoch_stays_lower)
+         so_do_voters_that_have_swapped_addresses, a_broker_reports_a_controller_whose_epoch_stays_lower,
+         a_log_that_ends_at_a_snapshot_is_compared_too)
