@@ -171,11 +171,11 @@ static const struct {
 /* ---- text ------------------------------------------------------------------------------------ */
 
 /* Only the last leader's broker knows it. */
-static bool is_awaited(const struct subject *subject, int32_t id)
+static bool blocks_election(const struct subject *subject, int32_t id, enum log_choice_kind kind)
 {
     const struct replica *own = subject->replica;
-    return own != NULL && own->comparison_waits && own->comparison_awaited == id &&
-           subject->state->leader == IMAGE_NO_LEADER;
+    return own != NULL && own->comparison_choice.kind == kind &&
+           own->comparison_choice.broker == id && subject->state->leader == IMAGE_NO_LEADER;
 }
 
 static void text_replica(struct out *out, const struct subject *subject, int32_t id)
@@ -184,7 +184,10 @@ static void text_replica(struct out *out, const struct subject *subject, int32_t
     out_format(out, "  broker %d", id);
     for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
         if (is_in(subject, list, id)) out_format(out, ", %s", list_names[list].text);
-    if (is_awaited(subject, id)) out_text(out, ", awaited by the last leader");
+    if (blocks_election(subject, id, LOG_CHOICE_AWAIT))
+        out_text(out, ", awaited by the last leader");
+    if (blocks_election(subject, id, LOG_CHOICE_DIVERGED))
+        out_text(out, ", its log differs from the last leader's");
     out_format(out, ": %s", replica_finding(subject, id).text);
     if (member != NULL && member->end >= 0 && member->end < log_end_written(subject->log))
         out_format(out, " (%lld offsets behind, last caught up %lld ms ago)",
@@ -275,7 +278,8 @@ static void json_replica(struct out *out, const struct subject *subject, int32_t
     for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
         out_format(out, ",\"%s\":%s", list_names[list].json,
                    is_in(subject, list, id) ? "true" : "false");
-    if (is_awaited(subject, id)) out_text(out, ",\"awaited\":true");
+    if (blocks_election(subject, id, LOG_CHOICE_AWAIT)) out_text(out, ",\"awaited\":true");
+    if (blocks_election(subject, id, LOG_CHOICE_DIVERGED)) out_text(out, ",\"diverged\":true");
     if (member != NULL && member->end >= 0)
         out_format(out, ",\"logEndOffset\":%lld", (long long)member->end);
     out_char(out, '}');

@@ -87,33 +87,54 @@ static void add_election(struct round *round, const struct replica *replica, int
     };
 }
 
+static struct log_peer *peer_of(const struct item *item, int32_t broker)
+{
+    for (uint32_t i = 0; i < item->comparison.peer_count; i++)
+        if (item->peers[i].id == broker) return &item->peers[i];
+    return NULL;
+}
+
+static void warn_offline(const struct node *node, const struct item *item, struct log_choice choice)
+{
+    if (choice.kind == LOG_CHOICE_AWAIT)
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "partition %.*s-%d stays offline until broker %d reports its log, which may have records "
+            "that this broker lacks; start that broker, or see `dohle explain partition`",
+            (int)item->topic.size, (const char *)item->topic.data, item->key.partition,
+            choice.broker);
+    else
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "partition %.*s-%d stays offline: its logs on this broker and on broker %d differ from "
+            "offset %lld or earlier, and either may have the committed records; see \"A partition is offline\" in docs/troubleshooting.md",
+            (int)item->topic.size, (const char *)item->topic.data, item->key.partition,
+            choice.broker, (long long)peer_of(item, choice.broker)->epoch_end);
+}
+
 static void item_decide(struct round *round, struct item *item)
 {
     struct node *node = round->node;
     struct replica *replica = replica_find(node, item->key.topic_id, item->key.partition);
     const struct image_partition *state = replica == NULL ? NULL : replica_metadata(replica);
     if (state == NULL || state->partition_epoch != item->partition_epoch) return;
-    int32_t awaited = IMAGE_NO_LEADER;
     item->comparison.waited_ms = io_now_ms(node->io) - replica->comparing_since_ms;
-    int32_t leader = log_comparison_choose(&item->comparison, &awaited);
-    replica->comparison_waits = leader == IMAGE_NO_LEADER;
-    replica->comparison_awaited = awaited;
-    if (leader == IMAGE_NO_LEADER) {
-        if (replica->comparison_logged || item->comparison.waited_ms < WARN_AFTER_MS) return;
-        say(node->say, SAY_WARN, SAY_IN_BROKER,
-            "partition %.*s-%d stays offline until broker %d reports its log, which may have records "
-            "that this broker lacks; start that broker, or see `dohle explain partition`",
-            (int)item->topic.size, (const char *)item->topic.data, replica->partition, awaited);
+    struct log_choice choice = log_comparison_choose(&item->comparison);
+    if (choice.kind != replica->comparison_choice.kind) replica->comparison_logged = false;
+    replica->comparison_choice = choice;
+    if (choice.kind != LOG_CHOICE_ELECT) {
+        if (replica->comparison_logged ||
+            (choice.kind == LOG_CHOICE_AWAIT && item->comparison.waited_ms < WARN_AFTER_MS))
+            return;
+        warn_offline(node, item, choice);
         replica->comparison_logged = true;
         return;
     }
-    if (leader != item->comparison.id)
+    if (choice.broker != item->comparison.id)
         say(node->say, SAY_INFO, SAY_IN_BROKER,
-            "partition %.*s-%d: proposing broker %d as the leader, because it has records after "
-            "offset %lld, where the last leader's log ends",
-            (int)item->topic.size, (const char *)item->topic.data, replica->partition, leader,
-            (long long)item->comparison.own.end);
-    add_election(round, replica, leader);
+            "partition %.*s-%d: proposing broker %d as the leader, because it has later records "
+            "than the last leader, whose log ends at offset %lld",
+            (int)item->topic.size, (const char *)item->topic.data, replica->partition,
+            choice.broker, (long long)item->comparison.own.end);
+    add_election(round, replica, choice.broker);
 }
 
 static void round_decide(struct round *round)
@@ -141,13 +162,6 @@ static void round_decide(struct round *round)
     };
     round->relay.done = round_elected;
     relay_submit(node, &round->relay);
-}
-
-static struct log_peer *peer_of(const struct item *item, int32_t broker)
-{
-    for (uint32_t i = 0; i < item->comparison.peer_count; i++)
-        if (item->peers[i].id == broker) return &item->peers[i];
-    return NULL;
 }
 
 static void peer_answered(struct log_peer *peer,
@@ -262,7 +276,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
 {
     struct node *node = round->node;
     const struct image_partition *state = replica_metadata(replica);
-    const struct isr_history *history = &replica_history_of(replica)->isr;
+    const struct replica_history *history = replica_history_of(replica);
     struct image_ids ids = image_list(state, IMAGE_REPLICAS);
     struct view topic = arena_copy(&round->arena, log_topic(replica->log));
     struct log_peer *peers = arena_get(&round->arena, ids.count * sizeof(*peers));
@@ -275,7 +289,10 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .id = node->options.node_id,
         .own = replica_position(replica),
         .own_latest_epoch = log_epoch_latest(replica->log),
-        .trusted = is_trusted(replica, history),
+        .trusted = is_trusted(replica, &history->isr),
+        .disk_leader_epoch = history->disk_leader_epoch,
+        .disk_in_sync =
+            history->disk_in_sync && log_directory(replica->log) == node->options.metadata_dir,
         .silent_wait_ms = broker_setting_number(node, "broker.session.timeout.ms"),
         .peers = peers,
     };
@@ -283,7 +300,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
     for (uint32_t i = 0; i < ids.count && !replica->was_in_sync; i++) {
         if (ids.items[i] == node->options.node_id) continue;
         struct log_peer peer = peer_before_asking(node, state, ids.items[i]);
-        peer.witness = isr_history_is_witness(history, peer.id);
+        peer.witness = isr_history_is_witness(&history->isr, peer.id);
         peers[item->comparison.peer_count++] = peer;
         if (peer.state != LOG_PEER_UNUSABLE && !image_broker(node->image, peer.id)->fenced)
             ask_peer(round, item, peer.id, capacity);

@@ -11,7 +11,7 @@ struct catch_up_limits recopy_limits(const struct replica *replica)
 {
     return (struct catch_up_limits){
         .delete_retention_ms = MIN(log_config_of(replica->log)->delete_retention_ms,
-                                   replica_history_of(replica)->lowest_retention_ms),
+                                   replica_history_lowest_retention_ms(replica)),
         .replica_lag_ms = partition_replica_lag_ms(replica->state),
     };
 }

@@ -372,7 +372,8 @@ static bool replica_take_role(struct replica *replica)
     if (state->leader != IMAGE_NO_LEADER) {
         replica->was_in_sync |= image_ids_have(image_list(state, IMAGE_ISR), node->options.node_id);
         replica->comparing_since_ms = 0;
-        replica->comparison_waits = replica->comparison_logged = false;
+        replica->comparison_choice.kind = LOG_CHOICE_ELECT;
+        replica->comparison_logged = false;
     }
     recopy_protect(replica);
     replica_advance(replica);

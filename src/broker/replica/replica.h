@@ -82,7 +82,6 @@ struct replica {
     bool had_files;            /* Its partition directory existed when the replica was created. */
     bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
     bool was_in_sync;          /* It has led, or been in a leader's ISR, in this process. */
-    bool comparison_waits;     /* For the broker `comparison_awaited`. */
     bool comparison_logged;    /* comparison.c has logged that it waits. */
     bool outdated;             /* See replica_recopy(). */
     bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
@@ -92,9 +91,9 @@ struct replica {
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
     int64_t comparing_since_ms;     /* When comparison.c began to look for a leader; or 0. */
-    int32_t comparison_awaited;
-    uint32_t comparison_index; /* Its item in the present round. */
-    struct catch_up catch_up;  /* Owned by follower/. */
+    struct log_choice comparison_choice; /* The latest, while the partition has no leader. */
+    uint32_t comparison_index;           /* Its item in the present round. */
+    struct catch_up catch_up;            /* Owned by follower/. */
 };
 
 struct replicas {

@@ -10,9 +10,12 @@ struct entry {
     struct replica_key key;
     struct replica_history history;
     bool out_of_sync;
+    bool changed;                /* Since the metadata that was on the disk at startup. */
+    int64_t lowest_retention_ms; /* While it is out of sync: since `retention_offset`, */
+    int64_t retention_offset;    /* an offset of the metadata log. */
 };
 
-static const struct replica_history unknown = {.lowest_retention_ms = INT64_MAX};
+static const struct replica_history unknown = {.disk_leader_epoch = INT32_MAX};
 
 static struct entry *find(const struct node *node, struct replica_key key)
 {
@@ -67,21 +70,49 @@ static int64_t retention_ms(const struct node *node, const struct image_topic *t
     return topic_setting_number(node, topic->name, "delete.retention.ms");
 }
 
+static void restart_retention(const struct node *node,
+                              struct entry *entry,
+                              const struct image_topic *topic)
+{
+    entry->lowest_retention_ms = retention_ms(node, topic);
+    entry->retention_offset = node->image_offset;
+}
+
+int64_t replica_history_lowest_retention_ms(const struct replica *replica)
+{
+    const struct entry *entry = find(replica->node, replica->key);
+    if (entry == NULL || !entry->out_of_sync) return INT64_MAX;
+    return entry->retention_offset < replica->node->image_snapshot_end ? 0
+                                                                       : entry->lowest_retention_ms;
+}
+
 void replica_history_forget_retention(const struct replica *replica)
 {
     const struct node *node = replica->node;
     struct entry *entry = find(node, replica->key);
     if (entry != NULL && entry->out_of_sync)
-        entry->history.lowest_retention_ms =
-            retention_ms(node, image_topic_by_id(node->image, replica->topic_id));
+        restart_retention(node, entry, image_topic_by_id(node->image, replica->topic_id));
 }
 
 /* ---- following the image --------------------------------------------------------------------- */
+
+/* A process that starts on a restored disk adds current metadata to it before it registers. */
+static bool disk_was_written_by_registered_broker(const struct node *node,
+                                                  const struct image_change *change)
+{
+    const struct image_node *self = image_broker(node->image, node->options.node_id);
+    if (change->kind == IMAGE_BROKER && (const struct image_node *)change->now == self)
+        self = (const struct image_node *)change->before;
+    return self != NULL && self->id == node->options.node_id &&
+           self->epoch == node->process->disk_broker_epoch;
+}
 
 /* `change` is the first one that was not on the disk. */
 static void scan_disk_state(struct node *node, const struct image_change *change)
 {
     struct map *map = &node->replicas->histories.by_key;
+    node->replicas->histories.disk_is_own = disk_was_written_by_registered_broker(node, change);
+    if (!node->replicas->histories.disk_is_own) return;
     for (struct map_node *at = NULL; (at = map_next(map, at)) != NULL;) {
         struct entry *entry = container_of(at, struct entry, node);
         const struct image_topic *topic = image_topic_by_id(node->image, entry->key.topic_id);
@@ -98,10 +129,28 @@ static bool needs_entry(const struct node *node, const struct image_change *chan
 {
     const struct image_partition *now = (const struct image_partition *)change->now;
     int32_t id = node->options.node_id;
+    bool starting = node->replicas->histories.scanned && !node->replicas->registered;
     return now != NULL && now->counts[IMAGE_REPLICAS] > 1 &&
            image_ids_have(image_list(now, IMAGE_REPLICAS), id) &&
-           !(isr_history_is_candidate(now, id) && isr_history_has_other_candidate(now, id)) &&
+           (starting || !isr_history_is_candidate(now, id) ||
+            !isr_history_has_other_candidate(now, id)) &&
            shards_owner(node, change->topic->name, change->partition) == node->index;
+}
+
+/* Without the ELR, a crashed broker stays in the ISR of a partition that has no leader. */
+static void note_disk_state(const struct node *node,
+                            struct entry *entry,
+                            const struct image_partition *before)
+{
+    int32_t id = node->options.node_id;
+    if (!node->replicas->histories.scanned || entry->changed) return;
+    entry->changed = true;
+    if (before == NULL) return;
+    entry->history.disk_leader_epoch = before->leader_epoch;
+    entry->history.disk_in_sync =
+        node->replicas->histories.disk_is_own &&
+        (image_ids_have(image_list(before, IMAGE_ELR), id) ||
+         (before->leader != IMAGE_NO_LEADER && image_ids_have(image_list(before, IMAGE_ISR), id)));
 }
 
 static void follow_partition(struct node *node, const struct image_change *change)
@@ -116,12 +165,12 @@ static void follow_partition(struct node *node, const struct image_change *chang
     int32_t id = node->options.node_id;
     const struct image_node *self = image_broker(node->image, id);
     const struct image_partition *now = (const struct image_partition *)change->now;
+    note_disk_state(node, entry, (const struct image_partition *)change->before);
     isr_history_follow(&entry->history.isr, id, self == NULL ? -1 : self->epoch,
                        (const struct image_partition *)change->before, now);
     if (entry->out_of_sync == !isr_history_is_candidate(now, id)) return;
     entry->out_of_sync = !entry->out_of_sync;
-    entry->history.lowest_retention_ms =
-        entry->out_of_sync ? retention_ms(node, change->topic) : INT64_MAX;
+    if (entry->out_of_sync) restart_retention(node, entry, change->topic);
 }
 
 static void note_retention(const struct node *node, struct entry *entry)
@@ -129,8 +178,7 @@ static void note_retention(const struct node *node, struct entry *entry)
     if (entry == NULL || !entry->out_of_sync) return;
     const struct image_topic *topic = image_topic_by_id(node->image, entry->key.topic_id);
     if (topic != NULL)
-        entry->history.lowest_retention_ms =
-            MIN(entry->history.lowest_retention_ms, retention_ms(node, topic));
+        entry->lowest_retention_ms = MIN(entry->lowest_retention_ms, retention_ms(node, topic));
 }
 
 static void follow_configs(struct node *node, const struct image_configs *configs)

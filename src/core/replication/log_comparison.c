@@ -76,27 +76,61 @@ static bool is_awaited(const struct log_comparison *c, const struct log_peer *pe
     return c->waited_ms < (peer->state == LOG_PEER_STARTING ? STARTING_WAIT_MS : c->silent_wait_ms);
 }
 
-int32_t log_comparison_choose(const struct log_comparison *comparison, int32_t *awaited)
+/* The peer has a later epoch where the last leader has records that it does not know to be
+ * committed. Either tail may be the committed one, because stored high watermarks lag. A witness
+ * without that epoch shows that the peer's is not. */
+static bool is_rival(const struct log_comparison *c, const struct log_peer *peer)
+{
+    int32_t epoch = peer->position.last_epoch;
+    if (c->trusted || c->own.last_epoch < 0 || epoch <= c->own_latest_epoch ||
+        peer->epoch_end < c->own.high_watermark)
+        return false;
+    for (uint32_t i = 0; i < c->peer_count; i++)
+        if (vouches(c, &c->peers[i]) && c->peers[i].position.last_epoch < epoch) return false;
+    return true;
+}
+
+enum verdict { PEER_LOSES, PEER_WINS, PEER_MAY_WIN };
+
+/* The last leader's tail can have been committed after a rival's epoch only if the metadata on its
+ * disk has a still later one. If it was in sync then, its log has overruled the rival's. */
+static enum verdict judge(const struct log_comparison *c, const struct log_peer *peer)
+{
+    if (peer->state != LOG_PEER_ANSWERED || !peer->electable) return PEER_LOSES;
+    if (continues_own_log(c, peer) || has_more_committed(c, peer)) return PEER_WINS;
+    if (!is_rival(c, peer)) return PEER_LOSES;
+    if (c->disk_leader_epoch <= peer->position.last_epoch) return PEER_WINS;
+    return c->disk_in_sync ? PEER_LOSES : PEER_MAY_WIN;
+}
+
+struct log_choice log_comparison_choose(const struct log_comparison *comparison)
 {
     const struct log_comparison *c = comparison;
     const struct log_peer *best = NULL;
+    enum verdict best_verdict = PEER_LOSES;
     bool vouched = false;
     for (uint32_t i = 0; i < c->peer_count; i++) {
         const struct log_peer *peer = &c->peers[i];
         assert(peer->id != c->id);
         vouched = vouched || vouches(c, peer);
-        if (peer->state != LOG_PEER_ANSWERED || !peer->electable) continue;
-        if (!continues_own_log(c, peer) && !has_more_committed(c, peer)) continue;
-        if (best == NULL || log_position_is_later(&peer->position, &best->position)) best = peer;
+        enum verdict verdict = judge(c, peer);
+        if (verdict == PEER_LOSES) continue;
+        /* Logs that end in the same epoch agree, so what decides for one decides for both. */
+        bool same_epoch = best != NULL && best->position.last_epoch == peer->position.last_epoch;
+        bool later = best == NULL || log_position_is_later(&peer->position, &best->position);
+        if (same_epoch ? verdict == PEER_WINS : later) best_verdict = verdict;
+        if (later) best = peer;
     }
     for (uint32_t i = 0; i < c->peer_count; i++) {
         const struct log_peer *peer = &c->peers[i];
         bool covered = best != NULL && peer->state == LOG_PEER_ANSWERED &&
                        peer->position.high_watermark <= best->position.end;
-        *awaited = peer->id;
-        if (!covered && is_awaited(c, peer, vouched)) return IMAGE_NO_LEADER;
+        if (!covered && is_awaited(c, peer, vouched))
+            return (struct log_choice){LOG_CHOICE_AWAIT, peer->id};
     }
-    return best == NULL ? c->id : best->id;
+    if (best == NULL) return (struct log_choice){LOG_CHOICE_ELECT, c->id};
+    return (struct log_choice){best_verdict == PEER_WINS ? LOG_CHOICE_ELECT : LOG_CHOICE_DIVERGED,
+                               best->id};
 }
 
 /* ---- the tagged fields ----------------------------------------------------------------------- */

@@ -57,14 +57,27 @@ struct log_comparison {
     struct log_position own;
     int32_t own_latest_epoch; /* Also one in which it led and wrote nothing. */
     bool trusted;             /* Its own disk shows that no silent peer can have more. */
+    /* The latest leader epoch in the metadata on its disk at startup; INT32_MAX: unknown. */
+    int32_t disk_leader_epoch;
+    bool disk_in_sync; /* Its log is known to have been in sync in that epoch. */
     int64_t waited_ms;
     int64_t silent_wait_ms; /* How long a silent peer is awaited once a witness has answered. */
     const struct log_peer *peers;
     uint32_t peer_count;
 };
 
-/* The replica to elect. IMAGE_NO_LEADER: not yet; `*awaited` is then a peer that is missing. */
-int32_t log_comparison_choose(const struct log_comparison *comparison, int32_t *awaited);
+enum log_choice_kind {
+    LOG_CHOICE_ELECT,
+    LOG_CHOICE_AWAIT,    /* That peer is missing. */
+    LOG_CHOICE_DIVERGED, /* That peer's log differs, and nothing shows which one was committed. */
+};
+
+struct log_choice {
+    enum log_choice_kind kind;
+    int32_t broker;
+};
+
+struct log_choice log_comparison_choose(const struct log_comparison *comparison);
 
 /* ---- the tagged fields ----------------------------------------------------------------------- */
 

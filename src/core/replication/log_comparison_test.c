@@ -3,15 +3,18 @@
 
 #include "core/core_test.h"
 
-enum { LAST_LEADER = 1, WAITS = IMAGE_NO_LEADER, GRACE_MS = 9000 };
+enum { LAST_LEADER = 1, WAITS = -1, UNDECIDED = -2, GRACE_MS = 9000 };
 
-/* The last leader has 10 records, the last of them in epoch 2, and knows of 8 committed ones. */
+/* The last leader has 10 records, the last of them in epoch 2, and knows of 8 committed ones. Its
+ * disk shows that it was in sync in epoch 4. */
 static struct log_comparison with_peers(const struct log_peer *peers, uint32_t count)
 {
     return (struct log_comparison){
         .id = LAST_LEADER,
         .own = {2, 10, 8},
         .own_latest_epoch = 2,
+        .disk_leader_epoch = 4,
+        .disk_in_sync = true,
         .silent_wait_ms = GRACE_MS,
         .peers = peers,
         .peer_count = count
@@ -26,8 +29,9 @@ static struct log_peer answered(int32_t id, struct log_position position, int64_
 
 static int32_t choose(struct log_comparison comparison)
 {
-    int32_t awaited = 0;
-    return log_comparison_choose(&comparison, &awaited);
+    struct log_choice choice = log_comparison_choose(&comparison);
+    if (choice.kind == LOG_CHOICE_DIVERGED) return UNDECIDED;
+    return choice.kind == LOG_CHOICE_AWAIT ? WAITS : choice.broker;
 }
 
 static void test_one_peer(void **state)
@@ -41,7 +45,7 @@ static void test_one_peer(void **state)
         {{2, 7, 7},    7,  LAST_LEADER}, /* Behind. */
         {{2, 25, 0},   25, 2          }, /* Longer, although its high watermark is stale. */
         {{4, 25, 0},   12, 2          }, /* Continued by later leaders. */
-        {{3, 12, 9},   9,  LAST_LEADER}, /* A later epoch that may have been overruled. */
+        {{3, 12, 9},   9,  LAST_LEADER}, /* A later epoch that was overruled. */
         {{3, 10, 10},  9,  2          }, /* A later epoch that was committed. */
         {{-1, 40, 40}, -1, 2          }, /* Emptied by retention at a later offset. */
         {{1, 30, 30},  -1, LAST_LEADER}, /* From before an unclean election. */
@@ -58,6 +62,34 @@ static void test_a_tail_that_the_last_leader_has_overruled_does_not_win(void **s
     struct log_comparison comparison = with_peers(&peer, 1);
     comparison.own_latest_epoch = 3;
     assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
+static void test_the_metadata_on_the_disk_decides_between_diverged_tails(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){3, 10, 0}, 8);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    comparison.disk_in_sync = false;
+    assert_int_equal(choose(comparison), UNDECIDED);
+    comparison.disk_leader_epoch = 3;
+    assert_int_equal(choose(comparison), 2);
+    comparison.disk_in_sync = true;
+    assert_int_equal(choose(comparison), 2);
+    comparison.own.high_watermark = 9;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
+static void test_other_peers_decide_between_diverged_tails(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){3, 12, 0}, 8),
+                               answered(3, (struct log_position){2, 11, 0}, 11)};
+    struct log_comparison comparison = with_peers(peers, 2);
+    comparison.disk_in_sync = peers[0].witness = false;
+    assert_int_equal(choose(comparison), 3);
+    peers[1].witness = false;
+    assert_int_equal(choose(comparison), UNDECIDED);
+    peers[1] = answered(3, (struct log_position){3, 10, 9}, 8);
+    assert_int_equal(choose(comparison), 2);
 }
 
 static void test_an_uncommitted_tail_does_not_replace_deleted_records(void **state)
@@ -101,9 +133,8 @@ static void test_silent_peers_are_awaited_until_one_vouches(void **state)
     };
     struct log_comparison comparison = with_peers(peers, 2);
     comparison.waited_ms = INT32_MAX;
-    int32_t awaited = 0;
-    assert_int_equal(log_comparison_choose(&comparison, &awaited), WAITS);
-    assert_int_equal(awaited, 2);
+    assert_int_equal(choose(comparison), WAITS);
+    assert_int_equal(log_comparison_choose(&comparison).broker, 2);
     peers[1] = answered(3, (struct log_position){2, 10, 5}, 10);
     peers[1].witness = false;
     assert_int_equal(choose(comparison), WAITS);
@@ -159,6 +190,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
+        cmocka_unit_test(test_the_metadata_on_the_disk_decides_between_diverged_tails),
+        cmocka_unit_test(test_other_peers_decide_between_diverged_tails),
         cmocka_unit_test(test_an_uncommitted_tail_does_not_replace_deleted_records),
         cmocka_unit_test(test_an_emptied_log_is_continued_only_from_committed_records),
         cmocka_unit_test(test_the_most_complete_peer_wins),

@@ -137,6 +137,26 @@ def retention_is_lowered_and_raised_meanwhile(cluster, away, leader):
     assert keys(partition, away) == {"kept"}
 
 
+def snapshot_hides_a_lower_retention(cluster, away, leader):
+    """The controller takes a snapshot after every change, so the returning broker sees neither change of the setting."""
+    partition = Partition(cluster, "hidden", [leader, away], COMPACTED)
+    partition.produce(leader, keyed(b"kept"))
+    partition.produce(leader, keyed(b"deleted"))
+    assert cluster[away].stop() == 0
+    expire_a_tombstone(partition, leader)
+    configure(cluster[leader], TOPIC, partition.name, {"delete.retention.ms": None})
+    end = cluster.quorum()["HighWatermark"]
+
+    def replaced():
+        configure(cluster[leader], TOPIC, partition.name, {"retention.bytes": str(10**9 + next(counter))})
+        return min(int(path.name[:20]) for path in cluster.controllers[0].directory.glob("__cluster_metadata-0/*.checkpoint")) > end
+    wait_for("the snapshots", replaced)
+    cluster[away].start()
+    partition.wait_state(away, leader, {away, leader})
+    assert keys(partition, away) == {"kept"}
+    assert refetches(partition, away) == 1
+
+
 def paused_follower_waits_for_current_metadata(cluster, away, leader):
     """It resumes while the controller is paused, so it still has the old delete.retention.ms."""
     partition = Partition(cluster, "paused", [leader, away], COMPACTED)

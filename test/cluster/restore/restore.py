@@ -54,9 +54,9 @@ def end(partition):
     return wait_for("a leader", latest)[1]
 
 
-def assert_waits(partition, last_leader):
+def assert_waits(partition, last_leader, reason=AWAITS):
     def decided():
-        return f"{partition.name}-0 {AWAITS}" in partition.cluster[last_leader].output(10**6) or partition.state(OBSERVER)["LeaderId"] > 0
+        return f"{partition.name}-0 {reason}" in partition.cluster[last_leader].output(10**6) or partition.state(OBSERVER)["LeaderId"] > 0
     wait_for("a decision", decided)
     assert partition.state(OBSERVER)["LeaderId"] == -1, partition.state(OBSERVER)
 
@@ -161,6 +161,75 @@ def log_directory_is_restored_without_the_metadata(cluster):
     cluster[2].start()
     assert end(partition) == 5
     cluster.wait_in_sync()
+
+
+def metadata_fetched_before_registering_is_not_trusted(cluster):
+    """The restored broker cannot register while the session of its previous process lasts."""
+    partition = Partition(cluster, "unregistered", [1, 2])
+    write(partition, 1, 2)
+    copy = snapshot(cluster[1])
+    write(partition, 1, 3)
+    assert cluster[2].stop() == 0
+    cluster.create_topic("unregistered-later", assignment=[[OBSERVER]])
+    cluster[1].kill()
+    restore(cluster[1], copy)
+    cluster[1].launch()
+    metadata = cluster[1].directory / "__cluster_metadata-0"
+    wait_for("the metadata", lambda: any(b"unregistered-later" in path.read_bytes() for path in metadata.glob("*.log")))
+    cluster[1].kill()
+    cluster[1].start()
+    assert_waits(partition, 1)
+    cluster[2].start()
+    assert end(partition) == 5
+    cluster.wait_in_sync()
+
+
+def restore_a_diverged_tail(cluster, name):
+    """Broker 1 gets back 4 records that it had truncated. Broker 2 has 2 others in their place, and no stored high watermark."""
+    partition = Partition(cluster, name, [1, 2], {"min.insync.replicas": 2})
+    write(partition, 1, 1)
+    assert cluster[2].stop() == 0
+    partition.wait_state(1, 1, {1})
+    partition.produce(1, records(*[b"truncated"] * 4), acks=1)
+    wait_for("the write", lambda: any(b"truncated" in path.read_bytes() for path in partition.directory(1).glob("*.log")))
+    cluster[1].kill()
+    copy = copy_disk(cluster[1])
+    cluster[2].start()
+    cluster[1].start()
+    partition.wait_state(2, 2, {1, 2})
+    write(partition, 2, 2)
+    partition.lead(OBSERVER, 1)
+    crash(partition, 2, 1)
+    (cluster[2].directory / "replication-offset-checkpoint").unlink(missing_ok=True)
+    restore(cluster[1], copy)
+    return partition
+
+
+def assert_has_acknowledged_records(partition):
+    partition.cluster.wait_in_sync()
+    wait_for("the high watermark", lambda: end(partition) >= 3)
+    assert partition.cluster.kcat("-Ceqt", partition.name) == b"record\n" * 3
+
+
+def diverged_tail_of_a_snapshot_does_not_win(cluster):
+    partition = restore_a_diverged_tail(cluster, "diverged")
+    cluster[1].start()
+    cluster[2].start()
+    assert_has_acknowledged_records(partition)
+
+
+def diverged_logs_stay_offline_without_evidence(cluster):
+    """After a second start, the metadata on the restored disk no longer shows how old its logs are."""
+    partition = restore_a_diverged_tail(cluster, "undecided")
+    cluster[1].start()
+    cluster[1].kill()
+    cluster[1].start()
+    cluster[2].start()
+    assert_waits(partition, 1, "stays offline: its logs on this broker and on broker 2 differ from offset 1")
+    explained = subprocess.check_output([DOHLE, "explain", "partition", "undecided", "0", "--data", cluster[1].directory], text=True, timeout=60)
+    assert "differs from the last leader's" in explained, explained
+    assert "broker 2" in elect(partition).stdout.splitlines()[-1]
+    assert_has_acknowledged_records(partition)
 
 
 def operator_overrides_the_wait(cluster):
