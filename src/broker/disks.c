@@ -6,10 +6,12 @@
 #include "broker/broker.h"
 #include "log/directory/activity.h"
 
-#define STALLED_MS      2000 /* A sync that runs for this long no longer pauses the sockets. */
-#define JOB_PROBE_MS    2000 /* Jobs that run for this long without a commit may be hung. */
-#define LATENCY_KEPT_MS 5000
-#define REFRESH_MS      400
+#define STALLED_MS         2000 /* A sync that runs for this long no longer pauses the sockets. */
+#define JOB_PROBE_MS       2000 /* Jobs that run for this long without a commit may be hung. */
+#define LATENCY_KEPT_MS    5000
+#define SHUTDOWN_WARN_MS   3000
+#define SHUTDOWN_REPEAT_MS 10000
+#define REFRESH_MS         400
 
 struct disk {
     struct disk_health health;
@@ -19,6 +21,7 @@ struct disk {
     /* Other shards read these. */
     _Atomic uint8_t shared_condition, shared_symptom;
     _Atomic bool shared_no_space; /* In the file system. */
+    _Atomic bool shared_probing;  /* See disk_report.probing. */
     _Atomic int32_t shared_latency_ms;
     _Atomic int64_t shared_measured_ms;
 };
@@ -28,8 +31,9 @@ struct disks {
     struct node *node;
     enum disk_condition worst;
     uint32_t changes;
-    int64_t refresh_ms;   /* The next one is not earlier. */
-    _Atomic bool changed; /* A shard has a new condition or symptom. */
+    int64_t refresh_ms;       /* The next one is not earlier. */
+    int64_t shutdown_warn_ms; /* The same for the warning; 0: the node is not stopping. */
+    _Atomic bool changed;     /* A shard has a new condition or symptom. */
     uint32_t count;
     struct disk items[];
 };
@@ -42,6 +46,7 @@ static size_t disks_size(uint32_t count)
 static void synced(struct logs_sync_watch *watch, uint32_t directory, int64_t duration_ms)
 {
     struct disks *disks = container_of(watch, struct disks, watch);
+    atomic_store_explicit(&disks->items[directory].shared_probing, false, memory_order_relaxed);
     disk_health_synced(&disks->items[directory].health, io_now_ms(disks->node->io), duration_ms);
 }
 
@@ -94,6 +99,7 @@ struct disk_report disks_report(const struct node *node, uint32_t index)
         enum disk_condition condition = disk->shared_condition, symptom = disk->shared_symptom;
         int32_t latency_ms = disk->shared_latency_ms;
         no_space |= disk->shared_no_space;
+        report.probing |= disk->shared_probing;
         report.symptom = MAX(report.symptom, symptom);
         report.condition = MAX(report.condition, MAX(condition, symptom));
         if (disk->shared_measured_ms > io_now_ms(node->io) - LATENCY_KEPT_MS)
@@ -123,8 +129,28 @@ void disks_refresh(struct node *node)
     struct disks *disks = node->disks;
     if (io_now_ms(node->io) < disks->refresh_ms) return;
     disks->refresh_ms = io_now_ms(node->io) + REFRESH_MS;
+    for (uint32_t i = 0; i < disks->count; i++) {
+        if (logs_dir_full(node->logs, i)) continue;
+        disks->items[i].shared_probing = true;
+        logs_dir_probe(node->logs, i);
+    }
+}
+
+int64_t disks_watch_shutdown(struct node *node)
+{
+    struct disks *disks = node->disks;
+    int64_t now_ms = io_now_ms(node->io);
+    if (disks == NULL) return INT64_MAX;
+    if (disks->shutdown_warn_ms == 0) disks->shutdown_warn_ms = now_ms + SHUTDOWN_WARN_MS;
+    if (now_ms < disks->shutdown_warn_ms) return disks->shutdown_warn_ms;
     for (uint32_t i = 0; i < disks->count; i++)
-        if (!logs_dir_full(node->logs, i)) logs_dir_probe(node->logs, i);
+        if (io_disk_job_count(node->io, i) > 0 ||
+            logs_dir_sync_started_ms(node->logs, i) != DISK_NO_SYNC)
+            say(node->say, SAY_WARN, SAY_IN_LOG,
+                "the shutdown is waiting for directory \"%s\"; if its disk is hung, kill the process",
+                node->options.log_dirs[i]);
+    disks->shutdown_warn_ms = now_ms + SHUTDOWN_REPEAT_MS;
+    return disks->shutdown_warn_ms;
 }
 
 static void publish(struct node *node, struct disk *disk, int64_t now_ms)

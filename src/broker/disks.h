@@ -35,3 +35,6 @@ uint32_t disks_changes(const struct node *node);
 /* Someone has asked for a report: probe the directories, so that the next one is true of idle ones
  * too. Frequent calls are ignored. */
 void disks_refresh(struct node *node);
+
+/* Call while the node stops, and at the returned time. Logs the directories that delay it. */
+int64_t disks_watch_shutdown(struct node *node);

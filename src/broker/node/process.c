@@ -9,6 +9,7 @@
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/disks.h"
 #include "broker/fetch/fetches.h"
 #include "broker/follower/followers.h"
 #include "broker/node/directories.h"
@@ -418,6 +419,8 @@ uint32_t node_turn_shard(struct process *process, uint32_t index, int64_t until_
     assert(process->state != PROCESS_STOPPED);
     if (index == 0 && process->state < PROCESS_SYNCING)
         until_ms = sooner_ms(until_ms, sooner_ms(process->deadline_ms, process->metadata_due_ms));
+    if (process->stop_requested || process->state > PROCESS_SERVING)
+        until_ms = sooner_ms(until_ms, disks_watch_shutdown(node));
     uint32_t events = process->state == PROCESS_SYNCING
                           ? turn_syncing(node, until_ms)
                           : shard_turn(node->shard, MIN(until_ms, private_of(node)->next_ms));

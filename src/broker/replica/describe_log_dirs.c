@@ -195,9 +195,9 @@ static bool add_disk_reports(struct request *request, struct describe_log_dirs_r
     struct reader unused;
     if (!disk_report_find(in->tags, &unused)) return true;
     uint32_t count = node_dir_count(&node->options);
+    if (node->index == 0) disks_refresh(node);
     for (uint32_t i = 0; i < count; i++)
         reports[i] = disks_report(node, i);
-    if (node->index == 0) disks_refresh(node);
     uint32_t size = disk_report_size(reports, count);
     uint8_t *tags = broker_array(request, size, 1);
     if (tags == NULL) return false;

@@ -79,7 +79,8 @@ static bool disks_in_doubt(const struct health_broker *broker)
     bool found = broker->dial.fd >= 0 && find_reports(broker, &entries);
     while (found && disk_report_next(&entries, &disk))
         if (disk.has_replicas && disk.condition == DISK_HEALTHY &&
-            disk.latency_ms == DISK_LATENCY_UNKNOWN && !is_offline(broker, disk.path))
+            (disk.probing || disk.latency_ms == DISK_LATENCY_UNKNOWN) &&
+            !is_offline(broker, disk.path))
             return true;
     return false;
 }

@@ -4,7 +4,7 @@
  * then has that field too, with one entry after the other:
  *
  *   uuid directory id, int8 condition, int8 symptom, int8 flags (1: has replicas, 2: has the
- *   metadata log, 4: at the limit), int32 latency in ms, int16 length, path
+ *   metadata log, 4: at the limit, 8: probing), int32 latency in ms, int16 length, path
  *
  * Apache Kafka ignores the field, and other clients never get it. Pure. */
 #pragma once
@@ -23,6 +23,7 @@ struct disk_report {
     enum disk_condition condition, symptom; /* See disk_health.h. */
     int32_t latency_ms;                     /* Of its syncs, or DISK_LATENCY_UNKNOWN. */
     bool at_limit;                          /* Only dohle.disk.max.bytes makes it full. */
+    bool probing;                           /* No sync has ended since a report was requested. */
     bool has_replicas, has_metadata;        /* It is in log.dirs; it is metadata.log.dir. */
 };
 

@@ -102,8 +102,8 @@ static void test_report(void **state)
 {
     static const char long_path[200] = "/a";
     const struct disk_report reports[] = {
-        {{{1}},              VIEW("/data"), DISK_HUNG, DISK_FULL,    7,  true,  true,  false},
-        { {{2}}, view_of(long_path,          200), DISK_SLOW, DISK_HEALTHY, -1, false, false,  true},
+        {{{1}},              VIEW("/data"), DISK_HUNG, DISK_FULL,    7,  true,  false, true,  false},
+        { {{2}}, view_of(long_path,          200), DISK_SLOW, DISK_HEALTHY, -1, false,  true, false,  true},
     };
     uint8_t tags[300] = {5, 1, 0}; /* Another tagged field comes first. */
     uint32_t size = 3 + disk_report_size(reports, 2);
@@ -117,7 +117,7 @@ static void test_report(void **state)
         assert_true(read.condition == reports[i].condition && read.symptom == reports[i].symptom);
         assert_int_equal(read.latency_ms, reports[i].latency_ms);
         assert_true(read.at_limit == (i == 0) && read.has_replicas == (i == 0));
-        assert_true(read.has_metadata == (i == 1));
+        assert_true(read.has_metadata == (i == 1) && read.probing == (i == 1));
     }
     assert_false(disk_report_next(&entries, &read));
     for (uint32_t cut = 0; cut < size; cut++)

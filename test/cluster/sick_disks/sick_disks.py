@@ -321,3 +321,21 @@ def broker_is_fenced_without_directory_assignments(rig):
     partition.wait_state(2, 2, {2, 3})
     commit(partition, 2)
     assert "asks to be fenced" in rig.cluster[1].output(10**6)
+
+
+def idle_hung_disk_is_reported_by_health_and_at_shutdown():
+    """The first health check leaves a recent, short sync time behind."""
+    with Cluster(combined=["dohle"], settings={"metadata.max.idle.interval.ms": 0}) as cluster, Disks(cluster) as disks:
+        (node,) = cluster.start().nodes
+        cluster.create_topic("t", replicas=1)
+        cluster.kcat("-Pt", "t", data=b"record\n")
+        health = [DOHLE, "cluster", "health", "-b", node.address]
+        subprocess.run([*health, "--wait", "60"], capture_output=True, timeout=120, check=True)
+        disks[node].hang()
+        time.sleep(0.5)  # A broker probes its disks at most every 400 ms.
+        done = subprocess.run(health, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 1 and "is hung" in done.stdout, done
+        node.process.terminate()
+        wait_for("the warning", lambda: f'the shutdown is waiting for directory "{node.directory}"' in node.output())
+        disks[node].heal()
+        assert node.process.wait(timeout=120) == 0
