@@ -287,16 +287,18 @@ static int report(struct election *election, const char *done)
         election->best = NULL;
         done = "no election is needed";
     } else if (election->error != KAFKA_NONE) {
-        return cli_fail(cli, CLI_FAILED, "%s%s%.*s", kafka_error_name(election->error),
+        return cli_fail(cli, CLI_FAILED, "%s: could not elect a leader for %s-%d%s%.*s",
+                        kafka_error_name(election->error), cli->words[0], election->partition,
                         message.size > 0 ? ": " : "", (int)message.size,
                         message.size > 0 ? (const char *)message.data : "");
     }
     if (cli_has(cli, "json"))
         print_json(election);
     else if (election->best != NULL)
-        out_format(&cli->out, "%s broker %d\n", done, election->best->id);
+        out_format(&cli->out, "%s broker %d for %s-%d\n", done, election->best->id, cli->words[0],
+                   election->partition);
     else
-        out_format(&cli->out, "%s\n", done);
+        out_format(&cli->out, "%s for %s-%d\n", done, cli->words[0], election->partition);
     return CLI_OK;
 }
 
@@ -318,9 +320,11 @@ static int run_election(struct election *election)
     if (!examine_all(election)) return CLI_FAILED;
     if (!cli_has(cli, "json")) print_table(election);
     if (election->best == NULL)
-        return cli_fail(cli, CLI_FAILED,
-                        "ELIGIBLE_LEADERS_NOT_AVAILABLE: no replica is available to become the "
-                        "leader; start a broker that has one");
+        return cli_fail(
+            cli, CLI_FAILED,
+            "ELIGIBLE_LEADERS_NOT_AVAILABLE: no replica of %s-%d is available to become the "
+            "leader; start a broker that has one",
+            cli->words[0], election->partition);
     if (cli_has(cli, "dry-run")) return report(election, "would elect");
     return elect_best(election) ? report(election, "elected a leader:") : CLI_FAILED;
 }

@@ -240,7 +240,7 @@ def operator_overrides_the_wait(cluster):
     restore(cluster[1], copy)
     cluster[1].start()
     done = elect(partition)
-    assert done.returncode == 0 and "its broker is down" in done.stdout and "elected a leader: broker 1" in done.stdout, done
+    assert done.returncode == 0 and "its broker is down" in done.stdout and "elected a leader: broker 1 for override-0" in done.stdout, done
     assert end(partition) == 1
     cluster[2].start()
     cluster.wait_in_sync()
@@ -252,7 +252,7 @@ def unclean_election_chooses_the_most_complete_replica(cluster):
         write(partition, 1, count)
         cluster[node].stop()
     partition.wait_state(OBSERVER, -1)
-    assert elect(partition).returncode == 1
+    assert (done := elect(partition)).returncode == 1 and "choice-0" in done.stderr, done
     cluster[2].start()
     cluster[3].start()
     wait_for("both brokers", lambda: len(cluster[OBSERVER].request("Metadata", 12, {"Topics": []})["Brokers"]) == len(cluster.brokers) - 1)
