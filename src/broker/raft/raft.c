@@ -150,6 +150,9 @@ const char *raft_not_ready(const struct raft *raft)
     if (raft->behind.at_ms != 0) return "not enough memory to apply metadata; retrying";
     if (quorum_refusal(raft->quorum).leader_id >= 0)
         return "the quorum leader lacks metadata that this node has committed; see `dohle explain quorum`";
+    if (raft->node->process->state >= PROCESS_SERVING &&
+        quorum_is_split(raft->quorum, io_now_ms(raft->node->io)))
+        return QUORUM_SPLIT_TEXT;
     if (!quorum_has_leader(raft->quorum, io_now_ms(raft->node->io)))
         return "the controller quorum has no leader that this node can reach; see `dohle explain quorum`";
     return raft_caught_up(raft) ? NULL : "the metadata log has not caught up with the leader";

@@ -12,6 +12,7 @@
 #include <errno.h>
 
 #include "broker/raft/raft_inside.h"
+#include "core/raft/quorum_voters.h"
 #include "gen/register_broker_record.h"
 #include "gen/snapshot_header_record.h"
 #include "gen/topic_record.h"
@@ -242,7 +243,7 @@ static void report_other_quorum(struct raft *raft, int64_t now_ms)
     if (sender < 0 || now_ms < raft->history.error_ms) return;
     raft->history.error_ms = now_ms + ERROR_INTERVAL_MS;
     say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-        "node %d leads another quorum with this cluster id, which lists this node with another directory id. If this node was formatted after losing its disk, stop it, and see \"Replace a voter's disk\" in docs/troubleshooting.md",
+        "node %d leads another quorum with this cluster id, which counts this node as a voter. If this node was formatted after losing its disk, or made the only voter by mistake, stop it, and see \"A leader lacks committed metadata\" in docs/troubleshooting.md",
         sender);
 }
 

@@ -75,16 +75,18 @@ static void sample_quorum(struct health *health, struct quorum_samples *quorum)
         quorum->first = quorum->last;
 }
 
-/* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each. */
-static void report_metadata_directories(struct health *health, struct view lines)
+/* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each, and other
+ * problems as "quorum: ...". */
+static void report_leader_problems(struct health *health, struct view lines)
 {
     char line[300];
     for (uint32_t at = 0, size = 0; at < lines.size; at += size + 1) {
         const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
         size = end == NULL ? lines.size - at : (uint32_t)(end - lines.data) - at;
         (void)snprintf(line, sizeof(line), "%.*s", (int)size, (const char *)lines.data + at);
-        if (strncmp(line, "node ", 5) == 0 &&
-            !cluster_health_brokers_know_disks(health, (int32_t)strtol(line + 5, NULL, 10)))
+        if (strncmp(line, "quorum: ", 8) == 0 ||
+            (strncmp(line, "node ", 5) == 0 &&
+             !cluster_health_brokers_know_disks(health, (int32_t)strtol(line + 5, NULL, 10))))
             cluster_health_problem(health, "%s", line);
     }
 }
@@ -97,7 +99,7 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
             "could not check the quorum: it has no leader, or the user may not describe the cluster");
         return;
     }
-    report_metadata_directories(health, quorum->last->error_message);
+    report_leader_problems(health, quorum->last->error_message);
     for (int32_t i = 0; i < quorum->last->current_voters.count; i++)
         if (!voter_follows(quorum, &quorum->last->current_voters.items[i]))
             cluster_health_problem(health, "controller %d is not in sync with the quorum leader",

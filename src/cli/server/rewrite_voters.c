@@ -6,12 +6,14 @@
 
 #include "cli/server/start.h"
 #include "cli/server/voter_log.h"
+#include "client/dial.h"
 #include "io/posix/posix.h"
 #include "log/format/meta_properties.h"
 
 /* The lost voters and the brokers may have seen elections that this node missed. */
 #define EPOCH_MARGIN            1000
-#define METADATA_DYNAMIC_QUORUM 21   /* 3.9-IV0 */
+#define METADATA_DYNAMIC_QUORUM 21 /* 3.9-IV0 */
+#define CONNECT_MS              2000
 #define NAME_ROOM_BYTES         160u /* Of a path, for the copy's name and a file in it. */
 
 struct rewrite {
@@ -224,6 +226,51 @@ static const char *check_sole(const struct rewrite *r)
     return NULL;
 }
 
+/* A connection needs no credentials, and any running controller is a reason to stop. */
+static bool accepts_connections(const struct quorum_endpoint *endpoint, char text[DIAL_TEXT_BYTES])
+{
+    struct dial_host host = {.port = endpoint->port};
+    struct dial_addresses addresses;
+    (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)endpoint->host.size,
+                   (const char *)endpoint->host.data);
+    dial_host_text(&host, text);
+    if (dial_resolve(&host, &addresses) != 0) return false;
+    for (uint32_t i = 0; i < addresses.count; i++) {
+        int fd = dial_connect(&addresses.items[i], CONNECT_MS);
+        if (fd < 0) continue;
+        (void)close(fd);
+        return true;
+    }
+    return false;
+}
+
+static int check_stopped(struct rewrite *r, const struct quorum_voter *voters, uint32_t count)
+{
+    char text[DIAL_TEXT_BYTES];
+    for (uint32_t i = 0; voters != NULL && i < count; i++) {
+        const struct quorum_endpoint *endpoint = quorum_voter_endpoint(&voters[i], r->listener);
+        if (voters[i].id != r->self.id && endpoint != NULL && accepts_connections(endpoint, text))
+            return cli_fail(
+                r->cli, CLI_FAILED,
+                "a controller seems to be running at %s, so this would split the cluster in two; stop all "
+                "controllers first, or add --ignore-running if something else listens there",
+                text);
+    }
+    return CLI_OK;
+}
+
+/* The log of a static quorum has no addresses. */
+static int check_others_stopped(struct rewrite *r)
+{
+    uint32_t count = 0;
+    if (cli_has(r->cli, "ignore-running")) return CLI_OK;
+    if (r->log.voters != NULL) return check_stopped(r, r->log.voters->voters, r->log.voters->count);
+    const struct quorum_voter *servers =
+        quorum_voters_parse(settings_value(&r->settings, "controller.quorum.bootstrap.servers"),
+                            r->listener, &r->arena, &count);
+    return check_stopped(r, servers, count);
+}
+
 static int plan_sole(struct rewrite *r, bool *changes)
 {
     struct out *out = &r->cli->out;
@@ -236,6 +283,7 @@ static int plan_sole(struct rewrite *r, bool *changes)
     *changes = set == NULL || set->count > 1 ||
                !quorum_voter_matches(set->voters, r->self.id, r->self.directory);
     if (!*changes) return CLI_OK;
+    if (check_others_stopped(r) != CLI_OK) return CLI_FAILED;
     out_text(out, "new voter set:\n");
     show_voter(r, &r->self);
     if (r->log.torn_bytes > 0)
@@ -310,6 +358,8 @@ static int run(struct cli *cli)
     if (cli_only_one(cli, modes, &mode) != CLI_OK) return CLI_USAGE;
     if (mode == NULL && cli_has(cli, "execute"))
         return cli_fail(cli, CLI_USAGE, "--execute needs --addresses or --only-voter");
+    if (cli_has(cli, "ignore-running") && !cli_has(cli, "only-voter"))
+        return cli_fail(cli, CLI_USAGE, "--ignore-running needs --only-voter");
     struct io *io = posix_new(cli->mem);
     if (io == NULL) return cli_fail(cli, CLI_FAILED, "could not set up I/O: %s", strerror(errno));
     struct rewrite r = {.cli = cli, .log.io = io, .log.mem = cli->mem};
@@ -333,6 +383,9 @@ static const struct cli_option options[] = {
     CLI_OPTION("data", 'd', "DIR", "Its data directory, instead of log.dirs."),
     CLI_OPTION("addresses", 0, "LIST", "ID@HOST:PORT,... of the voters that have moved."),
     CLI_FLAG("only-voter", 0, "Remove all other voters; metadata that only they had is lost."),
+    CLI_FLAG("ignore-running",
+             0,
+             "With --only-voter: go on although another voter's address accepts connections."),
     CLI_FLAG("execute", 0, "Make the change. Without this, it is only shown."),
     CLI_OPTIONS_END,
 };

@@ -280,8 +280,14 @@ void quorum_refuse_leader(struct quorum *quorum, const struct quorum_event *even
 /* The leader of this epoch even if it is refused, unlike quorum_leader(). -1: unknown. */
 int32_t quorum_followed(const struct quorum *quorum);
 
-/* Once after its request: a leader outside the voter set that knows this voter by another directory
- * id. -1: none. */
+#define QUORUM_SPLIT_TEXT                                                                          \
+    "the only voter is also a voter of another quorum with this cluster id; see \"A leader lacks committed metadata\" in docs/troubleshooting.md"
+
+/* Whether this node is the only voter, and the leader of another quorum keeps announcing itself. */
+bool quorum_is_split(const struct quorum *quorum, int64_t now_ms);
+
+/* Once after its request: that leader, or one outside the voter set that knows this voter by
+ * another directory id. -1: none. */
 int32_t quorum_take_other_quorum(struct quorum *quorum);
 
 /* A literal that says why this node must stop, or NULL. */

@@ -340,6 +340,8 @@ enum quorum_answer quorum_begin_epoch(struct quorum *quorum,
     if (out->error_code != KAFKA_NONE) return QUORUM_ANSWERED;
     struct quorum_claim claim = REQUEST_CLAIM(quorum, in);
     struct uuid directory = in->topics.items[0].partitions.items[0].voter_directory_id;
+    if (in->voter_id == quorum_self(quorum)->id)
+        quorum_note_announcement(quorum, claim.leader_id, event->now_ms);
     if (quorum_is_from_another_quorum(quorum, claim.leader_id, in->voter_id, directory)) {
         quorum->other_quorum_id = claim.leader_id;
         out->error_code = KAFKA_INVALID_VOTER_KEY;

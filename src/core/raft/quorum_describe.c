@@ -117,6 +117,8 @@ static bool put_topic(const struct quorum *q,
         to->high_watermark = q->high_watermark;
         struct view sick = quorum_disk_reports(q, event); /* Clients ignore it without an error. */
         if (sick.size > 0) to->error_message = sick;
+        if (quorum_is_split(q, event->now_ms))
+            to->error_message = VIEW("quorum: " QUORUM_SPLIT_TEXT);
         if (!put_replicas(q, event, to)) return false;
     }
     return true;

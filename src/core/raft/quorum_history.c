@@ -78,6 +78,27 @@ struct quorum_refusal quorum_refusal(const struct quorum *quorum)
     return quorum->refused;
 }
 
+/* A leader repeats its announcement twice in each fetch timeout. */
+static bool announcements_continue(const struct quorum *q, int64_t now_ms)
+{
+    return q->split_ms != 0 && now_ms - q->split_ms < 4 * q->config.fetch_timeout_ms;
+}
+
+void quorum_note_announcement(struct quorum *q, int32_t leader_id, int64_t now_ms)
+{
+    if (!quorum_sole_voter(q) || leader_id == quorum_self(q)->id) return;
+    if (!announcements_continue(q, now_ms)) q->split_since_ms = now_ms;
+    q->split_ms = now_ms;
+    if (quorum_is_split(q, now_ms)) q->other_quorum_id = leader_id;
+}
+
+/* A single announcement may be a late one from a leader that has just been removed. */
+bool quorum_is_split(const struct quorum *quorum, int64_t now_ms)
+{
+    return quorum_sole_voter(quorum) && announcements_continue(quorum, now_ms) &&
+           quorum->split_ms - quorum->split_since_ms >= quorum->config.fetch_timeout_ms / 4;
+}
+
 bool quorum_is_from_another_quorum(const struct quorum *q,
                                    int32_t sender_id,
                                    int32_t voter_id,

@@ -117,8 +117,10 @@ struct quorum {
     bool resigned_for_disk;
 
     struct quorum_refusal refused;
-    int32_t other_quorum_id;           /* For quorum_take_other_quorum(). */
-    uint32_t elections;                /* Begun since this node last had a leader. */
+    int32_t other_quorum_id; /* For quorum_take_other_quorum(). */
+    int64_t split_since_ms,
+        split_ms;       /* The first and the latest announcement; see quorum_is_split(). */
+    uint32_t elections; /* Begun since this node last had a leader. */
     uint8_t routes[QUORUM_VOTERS_MAX]; /* By voter: 0, or 1 + the bootstrap server to ask. */
 
     /* Of the leader. */
@@ -214,6 +216,9 @@ void quorum_forget_epoch(struct quorum *q, const struct quorum_event *event);
 
 /* Must the next Fetch ask for the committed batch instead of new records? */
 bool quorum_must_verify(const struct quorum *q, const struct quorum_event *event);
+
+/* Node `leader_id` has sent a BeginQuorumEpoch with this cluster's id. */
+void quorum_note_announcement(struct quorum *q, int32_t leader_id, int64_t now_ms);
 
 /* The leader's response to that Fetch, which has no error. */
 struct fetch_response;

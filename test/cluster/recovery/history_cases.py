@@ -60,8 +60,7 @@ def a_voter_that_leads_a_quorum_of_its_own_is_ignored(same_directory_id=False):
         wiped.format("--initial-controllers", f"{wiped.id}@{wiped.controller_address}:{directory_id}")
         (wiped.directory / METADATA / "quorum-state").write_text('{"leaderId":-1,"leaderEpoch":50,"votedId":-1,"data_version":0}')
         wiped.start()
-        if not same_directory_id:
-            wait_for("the error", lambda: "leads another quorum with this cluster id" in wiped.output())
+        wait_for("the error", lambda: "leads another quorum with this cluster id" in wiped.output())
         create(cluster, "before")
         for node in others:
             node.kill()

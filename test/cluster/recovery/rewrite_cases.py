@@ -7,6 +7,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+import kafka
 import quorum
 from dohle import DOHLE, free_port
 from history_cases import METADATA, QUICK, metadata_files, start_with_a_record
@@ -48,7 +49,7 @@ def a_lost_majority_is_replaced(kind="dohle", dynamic=True):
         start_with_a_record(cluster)
         survivor, returning, lost = cluster.controllers
         quorum.wait_replicated(cluster)
-        returning.kill()
+        returning.pause()
         lost.kill()
         assert "is running" in rewrite(survivor, "--only-voter", "--execute", status=1).stderr
         survivor.stop()
@@ -57,6 +58,8 @@ def a_lost_majority_is_replaced(kind="dohle", dynamic=True):
             assert "static quorum" in rewrite(survivor, "--addresses", "101@a:1", status=1).stderr
             cluster.settings |= {"controller.quorum.voters": None,
                                  "controller.quorum.bootstrap.servers": ",".join(node.controller_address for node in cluster.controllers)}
+        assert f"running at {returning.controller_address}" in rewrite(survivor, "--only-voter", "--execute", status=1).stderr
+        returning.kill()
         before = contents(survivor.directory / METADATA)
         plan = rewrite(survivor, "--only-voter").stdout
         assert re.search(r"Metadata from offset \d+ on is lost", plan) and quorum.meta_property(survivor, "directory.id") in plan, plan
@@ -160,6 +163,35 @@ def it_refuses_what_would_lose_the_cluster():
         rewrite(cluster[101], "--execute", status=2)
 
 
+def fails_for_a_split(*command):
+    done = dohle(*command)
+    return done.returncode == 1 and "a voter of another quorum" in done.stdout + done.stderr
+
+
+def a_split_is_refused_and_reported():
+    with Cluster(combined=["dohle"] * 3, dynamic=True, settings=QUICK) as cluster:
+        node = cluster.start()[3]
+        node.stop()
+        assert "would split the cluster" in rewrite(node, "--only-voter", "--execute", status=1).stderr and not copies(node)
+        rewrite(node, "--only-voter", "--execute", "--ignore-running")
+        node.launch()
+        wait_for("`ready` to fail", lambda: fails_for_a_split("ready", "--data", node.directory))
+        for other in (1, 2):
+            cluster[other].kill()
+        wait_for("`ready` to pass", lambda: dohle("ready", "--data", node.directory).returncode == 0)
+
+
+def a_voter_formatted_as_its_own_cluster_is_not_healthy():
+    with Cluster(combined=["dohle"] * 3, dynamic=True, settings=QUICK) as cluster:
+        node = cluster.start()[3]
+        node.stop()
+        node.wipe()
+        node.format("--initial-controllers", f"3@{node.controller_address}:{kafka.new_uuid()}")
+        node.start()
+        for command in (("ready", "--data", node.directory), ("cluster", "health", "-b", node.address)):
+            wait_for(f"{command} to fail", lambda command=command: fails_for_a_split(*command))
+
+
 def it_refuses_the_port_of_a_broker_listener():
     with Cluster(combined=["dohle"], dynamic=True, settings=QUICK) as cluster:
         cluster.start()
@@ -191,4 +223,5 @@ def a_removed_controller_is_unregistered():
 
 
 TESTS = (a_lost_majority_is_replaced, a_static_quorum_becomes_dynamic, a_cluster_moves, it_can_be_killed_at_any_point,
-         it_refuses_what_would_lose_the_cluster, it_refuses_the_port_of_a_broker_listener, a_removed_controller_is_unregistered)
+         it_refuses_what_would_lose_the_cluster, it_refuses_the_port_of_a_broker_listener, a_removed_controller_is_unregistered,
+         a_split_is_refused_and_reported, a_voter_formatted_as_its_own_cluster_is_not_healthy)
