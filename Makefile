@@ -190,8 +190,8 @@ sim: $(B)/sim/seeds
 	@$< $(ARGS)
 
 # ---- tests: src/x/y_test.c is a cmocka program over libdohle.a -----------------------------------
-$(TEST_BINS): $(B)/%: $(B)/%.o $(B)/libdohle.a $(B)/libgen.a $(B)/libsim.a $(B)/libcli.a
-	$(CC) $(LDFLAGS) $< -Wl,--start-group $(B)/libcli.a $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -lcmocka -o $@
+$(TEST_BINS): $(B)/%: $(B)/%.o $(B)/test/lib/cmocka_hooks.o $(B)/libdohle.a $(B)/libgen.a $(B)/libsim.a $(B)/libcli.a
+	$(CC) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(B)/libcli.a $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -Wl,--no-as-needed -lcmocka -o $@
 
 # One folder's tests: make test-log
 test-%: $(TEST_BINS)

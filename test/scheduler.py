@@ -21,6 +21,7 @@ class Job:
     cores: float = 1
     background: bool = False
     after: list[str] = field(default_factory=list)  # Names of jobs; those that are not in the run are ignored.
+    cases: list[str] = field(default_factory=list)  # Patterns of the selected cases; empty for all.
 
 
 @dataclass

@@ -9,12 +9,14 @@ import errno
 import fcntl
 import os
 import random
+import re
 import shutil
 import signal
 import socket
 import subprocess
 import tempfile
 import time
+import traceback
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -126,6 +128,19 @@ class Skip(Exception):
     """Raised by a test that cannot run here, with the reason. Suite reports it as a named skip."""
 
 
+def case_matches(pattern: str, name: str) -> bool:
+    """The only wildcard is `*`, because the names of some cases contain brackets."""
+    return re.fullmatch(".*".join(map(re.escape, pattern.split("*"))), name) is not None
+
+
+def is_selected(name: str) -> bool:
+    """Whether to run this case. DOHLE_CASE has one pattern per line; test/run needs the names to report an unknown one."""
+    patterns = os.environ.get("DOHLE_CASE", "").splitlines()
+    if patterns:
+        print(f"CASE {name}", flush=True)
+    return not patterns or any(case_matches(pattern, name) for pattern in patterns)
+
+
 class Suite:
     """Runs named functions, counts them, and prints the line that the runner reads."""
 
@@ -135,6 +150,8 @@ class Suite:
 
     def run(self, *tests):
         for test in tests:
+            if not is_selected(test.__name__):
+                continue
             start = time.monotonic()
             try:
                 test()
@@ -143,8 +160,13 @@ class Suite:
             except Skip as reason:
                 self.skip(test.__name__, reason)
             except Exception as reason:  # A test may fail in any way; the rest still runs.
-                self.failed += 1
-                print(f"FAIL {test.__name__}: {type(reason).__name__}: {reason}", flush=True)
+                self.fail(test.__name__, reason)
+
+    def fail(self, name: str, reason: BaseException) -> None:
+        self.failed += 1
+        first, *rest = str(reason).splitlines() or [""]  # The rest may be a long server log, so it follows the traceback.
+        frames = "".join(traceback.format_tb(reason.__traceback__)).rstrip()
+        print(f"FAIL {name}: {type(reason).__name__}: {first}", frames, *rest, sep="\n", flush=True)
 
     def skip(self, name, reason):
         self.skipped.append(name)

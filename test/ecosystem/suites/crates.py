@@ -115,8 +115,9 @@ class CargoSuite:
             for name in [name for name, verdict in verdicts.items() if verdict == "FAILED"]:
                 alone = self.output_of(path, folder, ["--exact", name])
                 if re.search(rf"^test {re.escape(name)} \.\.\. ok$", alone, re.M):
-                    verdicts[name] = "ok"
-                    print(f"{self.name} {program} {name} passed alone, not beside others")
+                    verdicts[name] = "flaky"
+                    first = re.search(rf"^---- {re.escape(name)} stdout ----\n(.*?)(?=^---- |^failures:|\Z)", output, re.M | re.S)
+                    report_flaky(f"{self.name} {program} {name}", first[1] if first else "")
                 else:
                     print(f"FAIL {self.name} {program} {name}\n{alone[-2000:]}")
             if "test result: " not in output:
@@ -170,8 +171,8 @@ class LibrdkafkaSuite:
             mode = [] if number(name) in map(number, self.whole) else ["-Q"]
             alone = self.verdicts(program, folder, address, ["-L", "-p1", *mode], {"TESTS": name}).get(name, ("", ""))
             if alone[0] == "PASSED":
-                print(f"{self.name} {name} passed alone, not beside others: {found[name][1]}")
-                found[name] = alone
+                report_flaky(f"{self.name} {name}", found[name][1])
+                found[name] = "FLAKY", ""
         for test, parts in self.parts.items():
             for part in parts:
                 verdict = self.verdicts(program, folder, address, ["-Q", "-p1"], {"TESTS": test, "SUBTESTS": f"do_test_{part}:"})
@@ -223,6 +224,11 @@ class LibrdkafkaSuite:
             else:
                 found[name] = "FAILED", (failed.group() if failed else "did not come to an end\n") + "\n" + "\n".join(said[-12:])
         return found
+
+
+def report_flaky(name: str, first_failure: str) -> None:
+    """test/run repeats the FLAKY line in its summary. The test counts as neither passed nor failed."""
+    print(f"FLAKY {name}: failed beside other tests, passed alone; fix it or exclude it with a reason\n{first_failure[-2000:]}")
 
 
 def number(name):
