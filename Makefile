@@ -37,8 +37,8 @@ OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 -g $(HARDEN))
 HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
-# sim/ includes its own headers by folder too, and the tests of the log include test/storage/rig/.
-$(B)/sim/%.o $(B)/src/log/%_test.o: CPPFLAGS += -I.
+# sim/ includes its own headers by folder too, and unit tests include test/rig/ or test/storage/rig/.
+$(B)/sim/%.o $(patsubst %,$(B)/src/%/%_test.o,broker core log net record text): CPPFLAGS += -I.
 PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicrohttpd rdkafka libpcap
 # What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
 # needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: docs/decisions.md, 6.

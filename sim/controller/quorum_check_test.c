@@ -4,7 +4,7 @@
  * controller may do. */
 #include "sim/controller/quorum_check.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "core/step.h"
 #include "gen/broker_registration_change_record.h"

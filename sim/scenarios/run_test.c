@@ -4,7 +4,7 @@
  * Many more are run by test/sim/run-test, without. */
 #include "sim/cluster/world.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #define SEEDS 12
 

@@ -1,9 +1,9 @@
 /* api_error_test.c - every version of every API has an error response that carries the error. */
 #include "broker/api_error.h"
 
-#include "core/core_test.h"
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/alter_replica_log_dirs_response.h"
+#include "test/rig/core.h"
 
 #define CODE 0x5a6b /* "Zk" */
 

@@ -7,6 +7,7 @@
 #include "broker/monitoring/stats.h"
 #include "console/inside.h"
 #include "sys/memory.h"
+#include "text/prometheus.h"
 
 /* ---- health and readiness -------------------------------------------------------------------- */
 
@@ -22,8 +23,9 @@ static void text_reply(struct console_reply *reply, int status, const char *text
     out_format(&reply->body, "%s\n", text);
 }
 
-/* The stats, or NULL and a reply that says why not. Freed by the caller. */
-static struct stats *ask_stats(struct console *console, struct console_reply *reply)
+/* The stats, or NULL and a reply that says why not. Freed by the caller. A node that is starting or
+ * stopping is alive but not ready, so its reply depends on `liveness`. */
+static struct stats *ask_stats(struct console *console, bool liveness, struct console_reply *reply)
 {
     struct stats *stats = calloc(1, sizeof(*stats));
     if (stats == NULL) {
@@ -32,7 +34,12 @@ static struct stats *ask_stats(struct console *console, struct console_reply *re
     }
     switch (ask_shard(console, 0, fill_stats, stats, free)) {
     case ASK_DONE: return stats;
-    case ASK_NONE: text_reply(reply, 503, "not ready: the node is starting or stopping"); break;
+    case ASK_NONE:
+        if (liveness)
+            text_reply(reply, 200, "ok: starting or stopping");
+        else
+            text_reply(reply, 503, "not ready: the node is starting or stopping");
+        break;
     case ASK_SILENT:
         text_reply(reply, 503, "not ready: shard 0 is not responding");
         return NULL; /* The question has it. */
@@ -43,23 +50,15 @@ static struct stats *ask_stats(struct console *console, struct console_reply *re
 
 static void health_page(struct console *console, struct console_reply *reply)
 {
-    struct stats *stats = ask_stats(console, reply);
-    if (stats == NULL) {
-        /* A node that starts is alive; one that does not answer is not. */
-        if (reply->body.size_bytes > 0 &&
-            memmem(reply->body.text, reply->body.size_bytes, "starting", 8) != NULL) {
-            out_reset(&reply->body);
-            text_reply(reply, 200, "ok: starting or stopping");
-        }
-        return;
-    }
+    struct stats *stats = ask_stats(console, true, reply);
+    if (stats == NULL) return;
     free(stats);
     text_reply(reply, 200, "ok");
 }
 
 static void ready_page(struct console *console, struct console_reply *reply)
 {
-    struct stats *stats = ask_stats(console, reply);
+    struct stats *stats = ask_stats(console, false, reply);
     if (stats == NULL) return;
     reply->status = stats->missing[0] == '\0' ? 200 : 503;
     reply->type = "text/plain; charset=utf-8";
@@ -120,28 +119,24 @@ static enum ask_result run_scrape(struct console *console, struct metrics_questi
     }
 }
 
-static void put_head(struct out *out, const char *name, const char *kind, const char *about)
-{
-    out_format(out, "# HELP dohle_%s %s\n# TYPE dohle_%s %s\n", name, about, name, kind);
-}
-
 static void put_values(struct out *out, const struct metrics *metrics)
 {
     for (int i = 0; i < METRIC_COUNT; i++) {
         const struct metric_def *def = &metric_defs[i];
         char name[96];
         bool counter = def->kind == METRIC_COUNTER;
-        (void)snprintf(name, sizeof(name), "%s%s", def->name, counter ? "_total" : "");
-        put_head(out, name, counter ? "counter" : "gauge", def->about);
-        out_format(out, "dohle_%s %llu\n", name, (unsigned long long)metrics->values[i]);
+        (void)snprintf(name, sizeof(name), "dohle_%s%s", def->name, counter ? "_total" : "");
+        prometheus_family(out, name, counter ? "counter" : "gauge", def->about);
+        out_format(out, "%s %llu\n", name, (unsigned long long)metrics->values[i]);
     }
 }
 
 static void put_requests(struct out *out, const struct metrics *metrics)
 {
-    put_head(out, "requests_total", "counter",
-             "Completed requests by API, version and error code; a response with several errors "
-             "counts once for each.");
+    prometheus_family(
+        out, "dohle_requests_total", "counter",
+        "Completed requests by API, version and error code; a response with several errors "
+        "counts once for each.");
     map_foreach (node, &metrics->requests) {
         const struct metrics_request *entry = container_of(node, struct metrics_request, node);
         out_format(out, "dohle_requests_total{api=\"%s\",version=\"%d\",error=\"%s\"} %llu\n",
@@ -161,12 +156,13 @@ static void put_process(struct out *out)
     }
     struct timespec cpu;
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
-    out_format(out,
-               "# HELP process_resident_memory_bytes Memory of the process that is in RAM.\n"
-               "# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes %lld\n"
-               "# HELP process_cpu_seconds_total Processor time that the process has used.\n"
-               "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total %.3f\n",
-               (long long)pages * sysconf(_SC_PAGESIZE),
+    prometheus_family(out, "process_resident_memory_bytes", "gauge",
+                      "Memory of the process that is in RAM.");
+    out_format(out, "process_resident_memory_bytes %lld\n",
+               (long long)pages * sysconf(_SC_PAGESIZE));
+    prometheus_family(out, "process_cpu_seconds_total", "counter",
+                      "Processor time that the process has used.");
+    out_format(out, "process_cpu_seconds_total %.3f\n",
                (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 }
 
@@ -196,7 +192,7 @@ static void metrics_page(struct console *console, struct console_reply *reply)
     }
     reply->status = 200;
     reply->type = "text/plain; version=0.0.4; charset=utf-8";
-    put_head(&reply->body, "ready", "gauge", "1 if the node is ready, else 0.");
+    prometheus_family(&reply->body, "dohle_ready", "gauge", "1 if the node is ready, else 0.");
     out_format(&reply->body, "dohle_ready %d\n", question->stats.missing[0] == '\0');
     put_values(&reply->body, &question->metrics);
     put_requests(&reply->body, &question->metrics);

@@ -1,5 +1,5 @@
 /* config_test.c - the table against itself, values good and bad, rules over several settings. */
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * names, joined text. */
 #include <stdio.h>
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "core/join.h"
 #include "core/metadata/feature.h"

@@ -2,7 +2,7 @@
  * first.
  */
 #define RIG_HANDLERS 4
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 #include "net/errand.h"
 

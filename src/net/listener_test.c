@@ -1,6 +1,6 @@
 /* listener_test.c - a listener that is taken away: who asked is answered, then all of its
  * connections end, on every shard; the other listener's stay. */
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 /* A client of another listener than the rig's. */
 static int other_client(struct rig *rig, struct listener *other)

@@ -1,5 +1,5 @@
 /* request_test.c - frames become requests, in order, or close the connection; ApiVersions. */
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 /* ---- tests ----------------------------------------------------------------------------------- */
 

@@ -1,6 +1,6 @@
 /* slice_test.c - sliced and offloaded work: fairness, order, close and shutdown. */
 #define RIG_HANDLERS 4
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 #include "net/errand.h"
 

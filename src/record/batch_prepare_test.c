@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "record/batch_build.h"
-#include "record/record_test.h"
+#include "test/rig/record.h"
 
 static const struct batch_rules default_rules = {
     .origin = BATCH_FROM_CLIENT,

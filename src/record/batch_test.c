@@ -11,7 +11,7 @@
 #include "record/batch_build.h"
 #include "record/control.h"
 #include "record/crc.h"
-#include "record/record_test.h"
+#include "test/rig/record.h"
 
 static void crc_vectors(void **state)
 {

@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "record/crc.h"
-#include "record/record_test.h"
+#include "test/rig/record.h"
 
 #define JUDGED_FILE "test/golden/records/judged.tsv"
 #define LINE_BYTES  (1u << 20)

@@ -9,8 +9,8 @@
 #include <zlib.h>
 
 #include "base/limits.h"
-#include "record/record_test.h"
 #include "record/xxhash.h"
+#include "test/rig/record.h"
 
 #define MIB (1u << 20)
 

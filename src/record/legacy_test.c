@@ -9,7 +9,7 @@
 
 #include "record/batch_build.h"
 #include "record/crc.h"
-#include "record/record_test.h"
+#include "test/rig/record.h"
 
 /* Key "k", value "v", time 1700000000000, offset 0. */
 #define MESSAGE_1                                                                                  \

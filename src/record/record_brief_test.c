@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "record/record_test.h"
+#include "test/rig/record.h"
 
 enum way {
     WAY_LONG,  /* record_next */

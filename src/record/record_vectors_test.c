@@ -12,8 +12,8 @@
 #include "record/control.h"
 #include "record/crc.h"
 #include "record/legacy.h"
-#include "record/record_test.h"
 #include "record/record_walk.h"
+#include "test/rig/record.h"
 
 #define FOLDER     "test/golden/records/" /* DOHLE_VECTORS names another. */
 #define LINE_BYTES 1024u

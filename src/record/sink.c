@@ -111,11 +111,6 @@ void sink_put_be64(struct sink *sink, uint64_t value)
     sink_put(sink, bytes, sizeof(bytes));
 }
 
-void sink_put_varint(struct sink *sink, int32_t value)
-{
-    sink_put_varlong(sink, value);
-}
-
 void sink_put_varlong(struct sink *sink, int64_t value)
 {
     uint8_t bytes[SINK_VARLONG_BYTES];

@@ -2,6 +2,8 @@
  * into the arena, and split at the first separator that is not escaped. */
 #include "sys/properties.h"
 
+#include "base/utf8.h"
+
 struct scan {
     const uint8_t *at;
     const uint8_t *end;
@@ -59,26 +61,6 @@ static int32_t hex_unit(struct scan *in)
     return unit;
 }
 
-static uint8_t *put_utf8(uint8_t *out, uint32_t c)
-{
-    if (c < 0x80) {
-        *out++ = (uint8_t)c;
-    } else if (c < 0x800) {
-        *out++ = (uint8_t)(0xc0 | (c >> 6));
-        *out++ = (uint8_t)(0x80 | (c & 0x3f));
-    } else if (c < 0x10000) {
-        *out++ = (uint8_t)(0xe0 | (c >> 12));
-        *out++ = (uint8_t)(0x80 | ((c >> 6) & 0x3f));
-        *out++ = (uint8_t)(0x80 | (c & 0x3f));
-    } else {
-        *out++ = (uint8_t)(0xf0 | (c >> 18));
-        *out++ = (uint8_t)(0x80 | ((c >> 12) & 0x3f));
-        *out++ = (uint8_t)(0x80 | ((c >> 6) & 0x3f));
-        *out++ = (uint8_t)(0x80 | (c & 0x3f));
-    }
-    return out;
-}
-
 /* \uXXXX, with its second half if it is a surrogate. At most as many bytes out as came in. */
 static bool unescape_unit(struct scan *in, uint8_t **out)
 {
@@ -96,7 +78,7 @@ static bool unescape_unit(struct scan *in, uint8_t **out)
     }
     if (c == 0) return false;
     if (c >= 0xd800 && c < 0xe000) c = 0xfffd; /* Half a pair alone. */
-    *out = put_utf8(*out, c);
+    *out += utf8_put(*out, c);
     return true;
 }
 

@@ -1,6 +1,8 @@
 /* say.c - see say.h. One line is built in a buffer on the stack and written at once. */
 #include "sys/say.h"
 
+#include "base/utf8.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -70,21 +72,6 @@ static void format_time(int64_t at_ms, char separator, char *out, size_t size)
     (void)snprintf(out, size, "%04d-%02d-%02d%c%02d:%02d:%02d.%03d", tm.tm_year + 1900,
                    tm.tm_mon + 1, tm.tm_mday, separator, tm.tm_hour, tm.tm_min, tm.tm_sec,
                    (int)(at_ms % 1000));
-}
-
-/* Length of the valid UTF-8 character at `p`, or 0. */
-static size_t utf8_size(const uint8_t *p, size_t left)
-{
-    if (p[0] < 0x80) return 1;
-    size_t size = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    if (p[0] < 0xc2 || p[0] > 0xf4 || size > left) return 0;
-    for (size_t i = 1; i < size; i++)
-        if ((p[i] & 0xc0) != 0x80) return 0;
-    if (p[0] == 0xe0 && p[1] < 0xa0) return 0;
-    if (p[0] == 0xed && p[1] > 0x9f) return 0;
-    if (p[0] == 0xf0 && p[1] < 0x90) return 0;
-    if (p[0] == 0xf4 && p[1] > 0x8f) return 0;
-    return size;
 }
 
 const char *say_bytes(struct view bytes, char *out, size_t size)

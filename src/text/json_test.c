@@ -1,6 +1,6 @@
 /* json_test.c - every message round through JSON; bad JSON told with its path. */
+#include "test/rig/text.h"
 #include "text/json.h"
-#include "text/text_test.h"
 
 /* The message's bytes, written as JSON, read back and encoded: the same bytes. */
 static void check_round(const struct wire_message *message, int16_t version, struct view bytes)

@@ -1,6 +1,6 @@
 /* node_test.c - frames as nodes: whole, cut at every byte, with flipped bits; problems by place. */
+#include "test/rig/text.h"
 #include "text/frame.h"
-#include "text/text_test.h"
 #include "text/tree.h"
 
 static void each_sample(void (*check)(const struct frame_kind *, struct view))

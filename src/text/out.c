@@ -2,6 +2,8 @@
 #include "text/out.h"
 
 #include "base/limits.h"
+#include "base/utf8.h"
+#include "base/uuid.h"
 
 #include <math.h>
 #include <stdarg.h>
@@ -9,7 +11,7 @@
 #include <stdlib.h>
 
 static const char base64_digits[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/-_";
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 void out_init(struct out *out, struct mem *mem)
 {
@@ -154,23 +156,6 @@ void out_wrapped(struct out *out, const char *text, size_t indent, size_t width)
     }
 }
 
-/* Bytes of the UTF-8 character that begins here, 0 if none does (RFC 3629: no surrogates, no
- * overlong forms, nothing above U+10FFFF). */
-static uint32_t utf8_size(const uint8_t *at, uint32_t left)
-{
-    uint8_t lead = at[0];
-    if (lead < 0x80) return 1;
-    uint32_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-    if (lead < 0xc2 || lead > 0xf4 || size > left) return 0;
-    for (uint32_t i = 1; i < size; i++)
-        if ((at[i] & 0xc0) != 0x80) return 0;
-    if (lead == 0xe0 && at[1] < 0xa0) return 0;
-    if (lead == 0xed && at[1] > 0x9f) return 0;
-    if (lead == 0xf0 && at[1] < 0x90) return 0;
-    if (lead == 0xf4 && at[1] > 0x8f) return 0;
-    return size;
-}
-
 size_t out_width(struct view text)
 {
     size_t width = 0;
@@ -214,16 +199,9 @@ void out_base64(struct out *out, struct view bytes)
 
 void out_uuid(struct out *out, struct uuid uuid)
 {
-    uint32_t bits = 0, bit_count = 0;
-    for (size_t i = 0; i < sizeof(uuid.bytes); i++) {
-        bits = bits << 8 | uuid.bytes[i];
-        for (bit_count += 8; bit_count >= 6; bit_count -= 6) {
-            uint32_t digit = bits >> (bit_count - 6) & 63;
-            out_char(out, base64_digits[digit < 62 ? digit : digit + 2]);
-        }
-    }
-    uint32_t rest = bits << (6 - bit_count) & 63;
-    out_char(out, base64_digits[rest < 62 ? rest : rest + 2]);
+    char text[UUID_BASE64_BYTES];
+    uuid_to_base64(uuid, text);
+    out_bytes(out, text, sizeof(text));
 }
 
 static void quoted_char(struct out *out, uint8_t c)
@@ -246,9 +224,8 @@ static void quoted_char(struct out *out, uint8_t c)
 /* A multi-byte character. Terminals act on C1 controls, line separators and bidi overrides. */
 static void wide_char(struct out *out, const uint8_t *at, uint32_t size)
 {
-    uint32_t code = at[0] & (0x7fu >> size);
-    for (uint32_t i = 1; i < size; i++)
-        code = code << 6 | (at[i] & 0x3fu);
+    uint32_t start = 0;
+    uint32_t code = utf8_next(view_of(at, size), &start);
     if (code < 0xa0 || (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069)) {
         out_format(out, "\\u%04x", code);
     } else {

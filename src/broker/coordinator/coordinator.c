@@ -154,11 +154,6 @@ struct node *coordinator_node(const struct coordinator_part *part)
     return part->node;
 }
 
-uint32_t coordinator_index(const struct coordinator_part *part)
-{
-    return part->index;
-}
-
 uint64_t coordinator_generation(const struct coordinator_part *part)
 {
     return part->generation;

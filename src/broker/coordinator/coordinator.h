@@ -122,7 +122,6 @@ MUST_USE enum kafka_error coordinator_find(struct coordinator *coordinator,
 /* A partition by index, in any state; NULL past the last one. */
 struct coordinator_part *coordinator_at(struct coordinator *coordinator, uint32_t index);
 struct node *coordinator_node(const struct coordinator_part *part);
-uint32_t coordinator_index(const struct coordinator_part *part);
 
 /* NONE if it is active; else COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR or, when the node is
  * stopping, COORDINATOR_NOT_AVAILABLE. */

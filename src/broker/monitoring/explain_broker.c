@@ -2,6 +2,7 @@
  *
  * What is committed comes from the node's image, what no record carries (offsets, sessions, beats)
  * from the controller part. Its memory begins when the controller became active. */
+#include "base/decimal.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/monitoring/explain.h"
@@ -23,14 +24,8 @@ static int64_t wall_of(const struct told *told, int64_t at_ms)
 
 static bool parse_id(struct view rest, int32_t *out)
 {
-    int64_t id = 0;
-    if (rest.size == 0 || rest.size > 10) return false;
-    for (uint32_t i = 0; i < rest.size; i++) {
-        if (rest.data[i] < '0' || rest.data[i] > '9') return false;
-        id = id * 10 + rest.data[i] - '0';
-    }
-    *out = (int32_t)MIN(id, INT32_MAX);
-    return id <= INT32_MAX;
+    *out = (int32_t)decimal_parse(rest, INT32_MAX);
+    return rest.size <= 10 && *out >= 0;
 }
 
 static int look(struct shard *shard, struct view rest, struct out *out, struct told *told)

@@ -5,6 +5,8 @@
 
 #include "broker/monitoring/scrape_inside.h"
 
+#include "text/prometheus.h"
+
 #define TOPICS_MAX        2000u
 #define GROUPS_MAX        2000u
 #define LAGS_MAX          5000u
@@ -24,8 +26,7 @@ static const struct {
 static const char *put_family(struct out *out, enum collected metric)
 {
     const char *name = definitions[metric].name;
-    out_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, definitions[metric].about, name,
-               definitions[metric].kind);
+    prometheus_family(out, name, definitions[metric].kind, definitions[metric].about);
     return name;
 }
 

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/decimal.h"
 #include "core/config.h"
 #include "net/listener.h"
 
@@ -70,12 +71,9 @@ static bool host_byte(uint8_t c)
 static bool parse_port(struct view text, int32_t *out)
 {
     bool negative = text.size > 0 && text.data[0] == '-';
-    int64_t number = 0;
-    if (text.size == 0 || text.size > 10 || (negative && text.size == 1)) return false;
-    for (uint32_t i = negative; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return false;
-        number = number * 10 + text.data[i] - '0';
-    }
+    if (text.size == 0 || text.size > 10) return false;
+    int64_t number = decimal_parse(view_of(text.data + negative, text.size - negative), INT64_MAX);
+    if (number < 0) return false;
     *out = negative ? -1 : (int32_t)MIN(number, 65536);
     return true;
 }

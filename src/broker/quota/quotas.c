@@ -8,6 +8,7 @@
 #include "core/quota/quota.h"
 #include "gen/client_quota_record.h"
 #include "gen/fetch_response.h"
+#include "text/prometheus.h"
 
 #define FETCH_RESPONSE_LENGTH 4u /* Counted with the answer, as Kafka does. */
 
@@ -329,8 +330,8 @@ void quotas_print(struct shard *shard, struct out *out, bool first)
     struct node *node = node_of(shard);
     struct telling telling = {out, node};
     if (!first) return;
-    out_text(out, "# HELP dohle_client_quota Quota usage and throttle time per client.\n# "
-                  "TYPE dohle_client_quota untyped\n");
+    prometheus_family(out, "dohle_client_quota", "untyped",
+                      "Quota usage and throttle time per client.");
     quota_each(lock(node), io_now_ms(node->io), TOLD_MAX, tell_one, &telling);
     unlock(node);
 }

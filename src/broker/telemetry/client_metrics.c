@@ -14,6 +14,7 @@
 #include "gen/push_telemetry_response.h"
 #include "net/connection/connection.h"
 #include "record/compress.h"
+#include "text/prometheus.h"
 
 #define INTERVAL_USUAL_MS  300000
 #define EXPIRE_INTERVAL_MS 10000
@@ -363,8 +364,8 @@ void client_metrics_print(struct shard *shard, struct out *out, bool first)
     struct printing printing = {out, node};
     expire(node);
     if (first)
-        out_text(out, "# HELP dohle_client_metric Latest client telemetry values, by client "
-                      "metric name (KIP-714).\n# TYPE dohle_client_metric untyped\n");
+        prometheus_family(out, "dohle_client_metric", "untyped",
+                          "Latest client telemetry values, by client metric name (KIP-714).");
     telemetry_each(node->client_metrics->telemetry, print_one, &printing);
 }
 

@@ -429,8 +429,9 @@ static void json_end(struct doctor *doctor)
     struct out *out = &doctor->cli->out;
     const struct doctor_diagnosis *found = &doctor->diagnosis;
 
-    out_format(out, "{\"target\":\"%s\",\"ok\":%s,\"steps\":[", doctor->target_text,
-               any_failed(doctor) ? "false" : "true");
+    out_text(out, "{\"target\":");
+    out_quoted(out, view_of_string(doctor->target_text));
+    out_format(out, ",\"ok\":%s,\"steps\":[", any_failed(doctor) ? "false" : "true");
     for (uint32_t i = 0; i < doctor->step_count; i++) {
         if (i > 0) out_char(out, ',');
         json_step(out, &doctor->steps[i]);

@@ -1,6 +1,8 @@
 /* json_scan.c - see json_scan.h. */
 #include "cli/records/json_scan.h"
 
+#include "base/utf8.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -100,15 +102,6 @@ static bool skip_value(struct json_scan *scan, int depth)
     return scan->error == NULL;
 }
 
-static void put_utf8(struct json_scan_value *out, long code)
-{
-    static const uint8_t lead[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    out->text[out->size++] = (char)(lead[more] | code >> (6 * more));
-    while (more-- > 0)
-        out->text[out->size++] = (char)(0x80 | (code >> (6 * more) & 0x3f));
-}
-
 /* Decode the validated string that begins at out->text. */
 static bool unescape(struct json_scan *scan, struct json_scan_value *out)
 {
@@ -128,7 +121,7 @@ static bool unescape(struct json_scan *scan, struct json_scan_value *out)
             code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
             at += 6;
         }
-        put_utf8(out, code);
+        out->size += utf8_put((uint8_t *)out->text + out->size, (uint32_t)code);
     }
     out->text[out->size] = '\0';
     return true;

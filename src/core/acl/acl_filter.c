@@ -1,6 +1,8 @@
 /* acl_filter.c - see acl_filter.h. */
 #include "core/acl/acl_filter.h"
 
+#include "base/sort.h"
+
 /* The entry's name as a filter's pattern means it. */
 static bool filter_name(const struct delete_acls_request_delete_acls_filter *filter,
                         const struct access_control_entry_record *entry)
@@ -50,36 +52,12 @@ void acl_filter_detach(struct arena *arena, struct access_control_entry_record *
 
 /* ---- DescribeAcls ---------------------------------------------------------------------------- */
 
-static int acl_compare(const struct access_control_entry_record *a,
-                       const struct access_control_entry_record *b)
+static int acl_compare(const void *left, const void *right)
 {
+    const struct access_control_entry_record *a = left, *b = right;
     if (a->resource_type != b->resource_type) return a->resource_type - b->resource_type;
     if (a->pattern_type != b->pattern_type) return a->pattern_type - b->pattern_type;
     return view_compare(a->resource_name, b->resource_name);
-}
-
-/* By resource: a heap sort, for which no caller can choose a bad order. */
-static void acl_sift(struct access_control_entry_record *entries, uint32_t at, uint32_t count)
-{
-    for (uint32_t child = 2 * at + 1; child < count; at = child, child = 2 * at + 1) {
-        if (child + 1 < count && acl_compare(&entries[child], &entries[child + 1]) < 0) child++;
-        if (acl_compare(&entries[at], &entries[child]) >= 0) return;
-        struct access_control_entry_record swap = entries[at];
-        entries[at] = entries[child];
-        entries[child] = swap;
-    }
-}
-
-static void acl_sort(struct access_control_entry_record *entries, uint32_t count)
-{
-    for (uint32_t i = count / 2; i > 0; i--)
-        acl_sift(entries, i - 1, count);
-    for (uint32_t i = count; i > 1; i--) {
-        struct access_control_entry_record swap = entries[0];
-        entries[0] = entries[i - 1];
-        entries[i - 1] = swap;
-        acl_sift(entries, 0, i - 1);
-    }
 }
 
 bool acl_filter_describe(struct acl_selection selection,
@@ -88,7 +66,7 @@ bool acl_filter_describe(struct acl_selection selection,
 {
     struct access_control_entry_record *entries = selection.entries;
     uint32_t count = selection.count;
-    acl_sort(entries, count);
+    sort_items(entries, count, sizeof(*entries), acl_compare);
     out->resources.items = arena_get(arena, (count + 1) * sizeof(out->resources.items[0]));
     struct describe_acls_response_acl_description *items =
         arena_get(arena, (count + 1) * sizeof(*items));

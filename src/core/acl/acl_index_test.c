@@ -1,7 +1,7 @@
 /* acl_index_test.c - the index against a linear scan of the same ACLs. */
 #include "core/acl/acl_index.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #define ACLS_MAX    24
 #define PICK(array) ((array)[pick(ARRAY_SIZE(array))])

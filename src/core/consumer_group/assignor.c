@@ -2,6 +2,7 @@
  * same topics. assignor_mixed.c has the other half. */
 #include "core/consumer_group/assignor.h"
 
+#include "base/sort.h"
 #include "core/consumer_group/assignor_internal.h"
 
 assignor *assignor_by_name(struct view name)
@@ -100,26 +101,13 @@ bool assignor_answer(struct arena *arena,
 /* ---- range ----------------------------------------------------------------------------------- */
 
 /* Static members first, by their instance; then the others by their id. */
-static bool range_before(const struct assignor_member *a, const struct assignor_member *b)
+static int range_compare(const void *left, const void *right, const void *context)
 {
-    if (a->instance.null != b->instance.null) return !a->instance.null;
-    if (!a->instance.null) return view_compare(a->instance, b->instance) < 0;
-    return view_compare(a->id, b->id) < 0;
-}
-
-static void range_sift(const struct assignor_input *in,
-                       uint32_t *order,
-                       uint32_t at,
-                       uint32_t count)
-{
-    uint32_t moved = order[at];
-    for (uint32_t child; (child = 2 * at + 1) < count; at = child) {
-        const struct assignor_member *left = &in->members[order[child]];
-        if (child + 1 < count && range_before(left, &in->members[order[child + 1]])) child++;
-        if (!range_before(&in->members[moved], &in->members[order[child]])) break;
-        order[at] = order[child];
-    }
-    order[at] = moved;
+    const struct assignor_member *members = context;
+    const struct assignor_member *a = &members[*(const uint32_t *)left];
+    const struct assignor_member *b = &members[*(const uint32_t *)right];
+    if (a->instance.null != b->instance.null) return a->instance.null ? 1 : -1;
+    return a->instance.null ? view_compare(a->id, b->id) : view_compare(a->instance, b->instance);
 }
 
 static uint32_t *range_order(struct arena *arena, const struct assignor_input *in)
@@ -129,14 +117,7 @@ static uint32_t *range_order(struct arena *arena, const struct assignor_input *i
     if (order == NULL) return NULL;
     for (uint32_t i = 0; i < count; i++)
         order[i] = i;
-    for (uint32_t i = count / 2; i-- > 0;)
-        range_sift(in, order, i, count);
-    for (uint32_t end = count; end-- > 1;) {
-        uint32_t last = order[end];
-        order[end] = order[0];
-        order[0] = last;
-        range_sift(in, order, 0, end);
-    }
+    sort_items_with(order, count, sizeof(*order), range_compare, in->members);
     return order;
 }
 

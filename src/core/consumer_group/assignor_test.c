@@ -1,5 +1,5 @@
 /* assignor_test.c - the assignors of consumer groups: cases T106 to T108, T189. */
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "core/consumer_group/assignor.h"
 

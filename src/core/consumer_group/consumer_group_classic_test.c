@@ -1,7 +1,7 @@
 /* consumer_group_classic_test.c - classic members of consumer groups, and groups that change their
  * protocol: rows D1 to D10 of Heartbeat, and cases T27 to T32, T102 to T105, T167 to
  * T169. */
-#include "core/consumer_group/consumer_group_rig.h"
+#include "test/rig/consumer_group.h"
 
 #include "core/consumer_group/consumer_protocol.h"
 #include "gen/join_group_request.h"

@@ -9,7 +9,7 @@
  *
  * and in the end, when all are quiet, that the group is stable and every partition has its owner.
  */
-#include "core/consumer_group/consumer_group_rig.h"
+#include "test/rig/consumer_group.h"
 
 #define CLIENTS    8
 #define STEPS      1500

@@ -1,5 +1,6 @@
 /* consumer_group_target.c - the target assignment of a consumer group: an assignor over its members
  * and topics, and what is different as records. */
+#include "base/sort.h"
 #include "core/consumer_group/assignor.h"
 #include "core/consumer_group/consumer_group_internal.h"
 #include "core/metadata/image.h"
@@ -14,18 +15,11 @@ struct retargeting {
     bool homogeneous; /* All members have the same subscription. */
 };
 
-/* Topics in the order of their ids, as assignors want them. Heap sort. */
-static void topics_sift(struct assignor_topic *topics, uint32_t at, uint32_t count)
+/* Topics in the order of their ids, as assignors want them. */
+static int compare_topics(const void *left, const void *right)
 {
-    struct assignor_topic moved = topics[at];
-    for (uint32_t child; (child = 2 * at + 1) < count; at = child) {
-        if (child + 1 < count &&
-            partition_topic_compare(topics[child].id, topics[child + 1].id) < 0)
-            child++;
-        if (partition_topic_compare(moved.id, topics[child].id) >= 0) break;
-        topics[at] = topics[child];
-    }
-    topics[at] = moved;
+    const struct assignor_topic *a = left, *b = right;
+    return partition_topic_compare(a->id, b->id);
 }
 
 static bool topics_by_id(struct retargeting *r)
@@ -39,14 +33,7 @@ static bool topics_by_id(struct retargeting *r)
             .id = r->topics.items[i]->id,
             .partitions = (uint32_t)r->topics.items[i]->partition_count,
         };
-    for (uint32_t i = count / 2; i-- > 0;)
-        topics_sift(r->by_id, i, count);
-    for (uint32_t end = count; end-- > 1;) {
-        struct assignor_topic last = r->by_id[end];
-        r->by_id[end] = r->by_id[0];
-        r->by_id[0] = last;
-        topics_sift(r->by_id, 0, end);
-    }
+    sort_items(r->by_id, count, sizeof(*r->by_id), compare_topics);
     r->input.topics = r->by_id;
     r->input.topic_count = count;
     return true;

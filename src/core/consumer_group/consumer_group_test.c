@@ -1,6 +1,6 @@
 /* consumer_group_test.c - consumer groups as narrated traces: the cases
  * by number, each with the records that Apache Kafka 4.4 writes. */
-#include "core/consumer_group/consumer_group_rig.h"
+#include "test/rig/consumer_group.h"
 
 #include "gen/config_record.h"
 

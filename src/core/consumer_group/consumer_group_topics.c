@@ -7,6 +7,7 @@
 #include "core/consumer_group/consumer_group_internal.h"
 
 #include "base/bytes.h"
+#include "base/sort.h"
 #include "base/utf8.h"
 #include "base/view_sort.h"
 #include "base/xxh3.h"
@@ -57,28 +58,15 @@ bool consumer_group_roster(const struct consumer_group *group,
     return true;
 }
 
-static void roster_sift(struct consumer_seen *heap, uint32_t root, uint32_t count)
+static int compare_members(const void *left, const void *right)
 {
-    struct consumer_seen moving = heap[root];
-    for (uint32_t child; (child = 2 * root + 1) < count; root = child) {
-        if (child + 1 < count && view_compare(heap[child].id, heap[child + 1].id) < 0) child++;
-        if (view_compare(moving.id, heap[child].id) >= 0) break;
-        heap[root] = heap[child];
-    }
-    heap[root] = moving;
+    const struct consumer_seen *a = left, *b = right;
+    return view_compare(a->id, b->id);
 }
 
 void consumer_roster_sort(struct consumer_roster *roster)
 {
-    struct consumer_seen *members = roster->members;
-    for (uint32_t i = roster->count / 2; i-- > 0;)
-        roster_sift(members, i, roster->count);
-    for (uint32_t end = roster->count; end-- > 1;) {
-        struct consumer_seen last = members[end];
-        members[end] = members[0];
-        members[0] = last;
-        roster_sift(members, 0, end);
-    }
+    sort_items(roster->members, roster->count, sizeof(*roster->members), compare_members);
 }
 
 struct view consumer_group_assignor(const struct groups *groups,

@@ -1,6 +1,8 @@
 /* partition_set.c - see partition_set.h. */
 #include "core/consumer_group/partition_set.h"
 
+#include "base/sort.h"
+
 bool partition_set_room(struct partition_set *set, struct arena *arena, size_t capacity)
 {
     *set = (struct partition_set){0};
@@ -9,16 +11,9 @@ bool partition_set_room(struct partition_set *set, struct arena *arena, size_t c
     return set->items != NULL;
 }
 
-/* Heap sort: no recursion, no second array. */
-static void sift(struct partition_item *items, uint32_t at, uint32_t count)
+static int compare_items(const void *a, const void *b)
 {
-    struct partition_item moved = items[at];
-    for (uint32_t child; (child = 2 * at + 1) < count; at = child) {
-        if (child + 1 < count && partition_compare(&items[child], &items[child + 1]) < 0) child++;
-        if (partition_compare(&moved, &items[child]) >= 0) break;
-        items[at] = items[child];
-    }
-    items[at] = moved;
+    return partition_compare(a, b);
 }
 
 static bool sorted(const struct partition_set *set)
@@ -32,14 +27,7 @@ void partition_set_sort(struct partition_set *set)
 {
     uint32_t kept = 0;
     if (sorted(set)) return; /* The usual case: clients and logs list them in order. */
-    for (uint32_t i = set->count / 2; i-- > 0;)
-        sift(set->items, i, set->count);
-    for (uint32_t end = set->count - 1; end > 0; end--) {
-        struct partition_item last = set->items[end];
-        set->items[end] = set->items[0];
-        set->items[0] = last;
-        sift(set->items, 0, end);
-    }
+    sort_items(set->items, set->count, sizeof(*set->items), compare_items);
     for (uint32_t i = 0; i < set->count; i++) {
         if (kept > 0 && partition_compare(&set->items[kept - 1], &set->items[i]) == 0) continue;
         set->items[kept++] = set->items[i];

@@ -2,6 +2,7 @@
  * permission. */
 #include "core/controller/cluster_internal.h"
 
+#include "base/decimal.h"
 #include "core/acl/acl_filter.h"
 #include "core/names.h"
 #include "gen/access_control_entry_record.h"
@@ -82,17 +83,13 @@ static struct view acl_text(struct arena *arena, const struct access_control_ent
 static bool acl_range_valid(struct view host, uint32_t slash)
 {
     struct view address = view_of(host.data, slash);
-    uint32_t bits = cluster_address_bits(address), number = 0;
-    uint32_t digits = host.size - slash - 1;
-    if (bits == 0 || digits == 0 || digits > 3) return false;
-    for (uint32_t i = slash + 1; i < host.size; i++) {
-        if (host.data[i] < '0' || host.data[i] > '9') return false;
-        number = number * 10 + host.data[i] - '0';
-    }
+    uint32_t bits = cluster_address_bits(address);
+    struct view prefix = view_of(host.data + slash + 1, host.size - slash - 1);
+    if (bits == 0 || prefix.size > 3 || decimal_parse(prefix, bits) < 0) return false;
     bool dotted = false;
     for (uint32_t i = 0; bits == 128 && i < slash; i++)
         dotted = dotted || host.data[i] == '.';
-    return number <= bits && !dotted;
+    return !dotted;
 }
 
 static int16_t acl_check_host(const struct cluster *cluster, struct view host, struct view *words)

@@ -1,5 +1,5 @@
 /* cluster_acl_test.c - CreateAcls, DeleteAcls, DescribeAcls: checks in order, filters, doubles. */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "core/acl/acl_filter.h"
 #include "gen/access_control_entry_record.h"

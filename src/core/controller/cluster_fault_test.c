@@ -1,6 +1,6 @@
 /* cluster_fault_test.c - the controller when something fails: lost batches, bulk steps, no memory;
  * and the broker part of its own process, which holds no session. */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 /* The broker part of the controller's own process holds no session. */
 static void test_own_broker(void **state)

@@ -1,5 +1,5 @@
 /* cluster_partition_test.c - partitions, reassignments, elections, features. */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"

@@ -1,6 +1,6 @@
 /* cluster_quota_test.c - AlterClientQuotas as records, and changes of topics that a quota refuses.
  */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "gen/alter_client_quotas_request.h"
 #include "gen/alter_client_quotas_response.h"

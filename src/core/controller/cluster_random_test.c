@@ -4,7 +4,7 @@
  * go, leaders change ISRs, reassignments start and are taken back; batches are lost; the controller
  * fails over. Checked throughout: the rules about leaders, ISR and ELR, epochs that only
  * grow, one leader per leader epoch, and that the image is what its records make. */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"

@@ -1,5 +1,5 @@
 /* cluster_scram_test.c - AlterUserScramCredentials: each check of Kafka's, and the records. */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "gen/alter_user_scram_credentials_request.h"
 #include "gen/alter_user_scram_credentials_response.h"

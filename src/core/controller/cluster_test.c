@@ -2,7 +2,7 @@
  *
  * "(error,caught up,fenced,shut down)" is a heartbeat's answer; what follows are the records. */
 #include "core/controller/cluster_internal.h"
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"

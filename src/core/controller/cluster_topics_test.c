@@ -1,6 +1,6 @@
 /* cluster_topics_test.c - topics and settings: cases 94-96, 125 and 126 of the log's
  * and T54 and T60 of the controller's. Placement's evenness as a property. */
-#include "core/controller/cluster_rig.h"
+#include "test/rig/controller.h"
 
 #include "core/controller/placement.h"
 #include "gen/alter_configs_request.h"

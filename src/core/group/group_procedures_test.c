@@ -1,7 +1,7 @@
 /* group_procedures_test.c - every procedure of a classic group told line by line (group_teller.h):
  * joins, votes, syncs, leaves, limits, loads, static members, offsets. The numbers are cases of the
  * conformance list (test/cases/groups.md). */
-#include "core/group/group_teller.h"
+#include "test/rig/group_teller.h"
 
 /* A, who leads, and B: in a new generation, not synced. */
 static void pair(struct teller *t)

@@ -1,10 +1,10 @@
 /* group_slices_test.c - work over all groups is bounded per call, and tolerates changes between
  * calls. */
-#include "core/core_test.h"
 #include "core/group/group_internal.h"
 #include "core/group/offsets.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_value.h"
+#include "test/rig/core.h"
 
 #define MANY         1000
 #define RETENTION_MS 60000

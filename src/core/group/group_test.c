@@ -1,6 +1,6 @@
 /* group_test.c - classic groups: every row of the Heartbeat tables, and
  * narrated procedures: joins, rebalances, static members, timers, failed appends, offsets. */
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include <signal.h>
 #include <sys/wait.h>

@@ -1,7 +1,7 @@
 /* offsets_test.c - offsets of groups told line by line (group_teller.h): who may commit, how long
  * offsets last, what transactions that others wrote do to them. The numbers are cases of the
  * conformance list (test/cases/groups.md). */
-#include "core/group/group_teller.h"
+#include "test/rig/group_teller.h"
 
 struct commit {
     char who;           /* '\0': nobody, without a generation. */

@@ -2,7 +2,7 @@
  * slices; and what one slice may cost, in objects. */
 #include <stdio.h>
 
-#include "core/metadata/image_random.h"
+#include "test/rig/image_random.h"
 
 #include "gen/feature_level_record.h"
 #include "gen/partition_change_record.h"

@@ -1,5 +1,6 @@
 /* image_query.c - what the image holds. */
 #include "base/bytes.h"
+#include "base/sort.h"
 #include "core/metadata/image_internal.h"
 
 const struct uuid image_directory_migrating = {{0}};
@@ -134,26 +135,14 @@ const struct image_object *image_next(const struct image *image,
     return node == NULL ? NULL : image_of_node(node);
 }
 
-static bool image_object_before(const struct image_object *a, const struct image_object *b)
+static int compare_objects(const void *left, const void *right)
 {
+    const struct image_object *a = *(const struct image_object *const *)left;
+    const struct image_object *b = *(const struct image_object *const *)right;
     if (a->kind != IMAGE_BROKER && a->kind != IMAGE_CONTROLLER)
-        return view_compare(image_keyed(a)->slot.node.key, image_keyed(b)->slot.node.key) < 0;
-    return ((const struct image_node *)a)->id < ((const struct image_node *)b)->id;
-}
-
-/* Heapsort: sifts `root` down in a heap of `count`. */
-static void image_sift(const struct image_object **items, uint32_t root, uint32_t count)
-{
-    for (;;) {
-        uint32_t child = 2 * root + 1;
-        if (child >= count) return;
-        if (child + 1 < count && image_object_before(items[child], items[child + 1])) child++;
-        if (!image_object_before(items[root], items[child])) return;
-        const struct image_object *swap = items[root];
-        items[root] = items[child];
-        items[child] = swap;
-        root = child;
-    }
+        return view_compare(image_keyed(a)->slot.node.key, image_keyed(b)->slot.node.key);
+    int32_t a_id = ((const struct image_node *)a)->id, b_id = ((const struct image_node *)b)->id;
+    return (a_id > b_id) - (a_id < b_id);
 }
 
 const struct image_object *const *image_sorted(const struct image *image,
@@ -170,14 +159,7 @@ const struct image_object *const *image_sorted(const struct image *image,
     while ((object = image_next(image, kind, object)) != NULL)
         items[i++] = object;
     assert(i == *count);
-    for (uint32_t root = *count / 2; root > 0; root--)
-        image_sift(items, root - 1, *count);
-    for (uint32_t end = *count - 1; end > 0; end--) {
-        const struct image_object *swap = items[0];
-        items[0] = items[end];
-        items[end] = swap;
-        image_sift(items, 0, end);
-    }
+    sort_items(items, *count, sizeof(items[0]), compare_objects);
     return items;
 }
 

@@ -1,6 +1,6 @@
 /* image_test.c - records in, image out: what a real node wrote, every kind of record, undo,
  * transactions, snapshots, and every allocation failed once. */
-#include "core/metadata/image_random.h"
+#include "test/rig/image_random.h"
 
 #include "gen/abort_transaction_record.h"
 #include "gen/begin_transaction_record.h"

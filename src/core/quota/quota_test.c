@@ -1,7 +1,7 @@
 /* quota_test.c - client quotas with a clock that the test turns: rates, tokens, who shares what. */
 #include <stdio.h>
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "core/quota/quota.h"
 

@@ -5,6 +5,8 @@
  * none counts as healthy. */
 #include "core/raft/quorum_internal.h"
 
+#include "base/decimal.h"
+
 #define REPORT_PREFIX "dohle-disk "
 
 /* ---- reports --------------------------------------------------------------------------------- */
@@ -24,11 +26,9 @@ static uint8_t *put_number(uint8_t *to, uint32_t value)
 /* Take a number and a space off the front of `text`; -1 if they are not there. */
 static int32_t take_number(struct view *text)
 {
-    int64_t value = 0;
-    uint32_t at = 0;
-    for (; at < MIN(text->size, 10U) && text->data[at] >= '0' && text->data[at] <= '9'; at++)
-        value = value * 10 + (text->data[at] - '0');
-    if (at == 0 || at == text->size || text->data[at] != ' ' || value > INT32_MAX) return -1;
+    uint32_t at = decimal_digits(*text);
+    int64_t value = decimal_parse(view_of(text->data, at), INT32_MAX);
+    if (value < 0 || at > 10 || at == text->size || text->data[at] != ' ') return -1;
     *text = view_of(text->data + at + 1, text->size - at - 1);
     return (int32_t)value;
 }

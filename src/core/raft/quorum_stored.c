@@ -5,7 +5,8 @@
  */
 #include "core/raft/quorum.h"
 
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+#include "base/decimal.h"
+#include "base/uuid.h"
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
@@ -28,37 +29,18 @@ static bool member_int(struct view text, struct view name, int32_t *out)
 {
     struct view rest = member(text, name);
     if (rest.null) return false;
-    uint32_t at = 0;
     bool negative = rest.size > 0 && rest.data[0] == '-';
-    if (negative) at++;
-    int64_t value = 0;
-    uint32_t digits = 0;
-    for (; at < rest.size && rest.data[at] >= '0' && rest.data[at] <= '9' && digits < 11;
-         at++, digits++)
-        value = value * 10 + (rest.data[at] - '0');
-    if (digits == 0 || value > INT32_MAX) return false;
+    rest = view_of(rest.data + negative, rest.size - negative);
+    int64_t value = decimal_parse(view_of(rest.data, decimal_digits(rest)), INT32_MAX);
+    if (value < 0) return false;
     *out = (int32_t)(negative ? -value : value);
     return true;
 }
 
 static bool uuid_parse(struct view text, struct uuid *out)
 {
-    uint64_t bits = 0;
-    uint32_t have = 0, at = 0;
-    if (text.size < 23 || text.data[0] != '"') return false;
-    for (uint32_t i = 1; i <= 22; i++) {
-        const char *found = NULL;
-        for (const char *c = alphabet; *c != '\0' && found == NULL; c++)
-            if (*c == (char)text.data[i]) found = c;
-        if (found == NULL) return false;
-        bits = (bits << 6) | (uint64_t)(found - alphabet);
-        have += 6;
-        if (have >= 8 && at < sizeof(out->bytes)) {
-            have -= 8;
-            out->bytes[at++] = (uint8_t)(bits >> have);
-        }
-    }
-    return true;
+    return text.size > UUID_BASE64_BYTES && text.data[0] == '"' &&
+           uuid_from_base64(view_of(text.data + 1, UUID_BASE64_BYTES), out);
 }
 
 bool quorum_stored_read(struct view text, struct quorum_stored *out)
@@ -111,16 +93,8 @@ static void put_int(struct text *t, int64_t value)
 
 static void put_uuid(struct text *t, struct uuid id)
 {
-    uint32_t bits = 0, have = 0;
-    for (uint32_t i = 0; i < sizeof(id.bytes); i++) {
-        bits = (bits << 8) | id.bytes[i];
-        have += 8;
-        while (have >= 6) {
-            have -= 6;
-            *t->at++ = (uint8_t)alphabet[(bits >> have) & 63];
-        }
-    }
-    *t->at++ = (uint8_t)alphabet[(bits << (6 - have)) & 63];
+    uuid_to_base64(id, t->at);
+    t->at += UUID_BASE64_BYTES;
 }
 
 struct view quorum_stored_write(const struct quorum *quorum,

@@ -1,6 +1,7 @@
 /* quorum_voters.c - see quorum_voters.h. */
 #include "core/raft/quorum_voters.h"
 
+#include "base/decimal.h"
 #include "gen/voters_record.h"
 
 static size_t voter_bytes(const struct quorum_voter *voter)
@@ -147,30 +148,18 @@ static struct view take_last(struct view *text, uint8_t separator)
     return last;
 }
 
-/* -1 unless it is a decimal number of at most `max`. */
-static int32_t parse_number(struct view text, int32_t max)
-{
-    int64_t value = 0;
-    for (uint32_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return -1;
-        value = value * 10 + (text.data[i] - '0');
-        if (value > max) return -1;
-    }
-    return text.size == 0 ? -1 : (int32_t)value;
-}
-
 static bool parse_voter(struct view text,
                         struct quorum_voter *voter,
                         struct quorum_endpoint *endpoint)
 {
-    int32_t port = parse_number(take_last(&text, ':'), UINT16_MAX);
+    int32_t port = (int32_t)decimal_parse(take_last(&text, ':'), UINT16_MAX);
     struct view address = take_last(&text, '@');
     struct view host = take_last(&address, '/'); /* Kafka ignores a scheme. */
     if (host.size > 2 && host.data[0] == '[') host = view_of(host.data + 1, host.size - 2);
     endpoint->host = host;
     endpoint->port = (uint16_t)port;
     *voter = (struct quorum_voter){
-        .id = parse_number(text, INT32_MAX), .endpoints = endpoint, .endpoint_count = 1};
+        .id = (int32_t)decimal_parse(text, INT32_MAX), .endpoints = endpoint, .endpoint_count = 1};
     return port >= 0 && (text.size == 0 || voter->id >= 0);
 }
 

@@ -1,7 +1,7 @@
 /* catch_up_test.c - when a gap in the leader's offsets may hide a deletion. */
 #include "core/replication/catch_up.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 static const struct catch_up_limits limits = {.delete_retention_ms = 1000, .replica_lag_ms = 30000};
 

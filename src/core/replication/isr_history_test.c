@@ -1,7 +1,7 @@
 /* isr_history_test.c - what replica 1 learns from the changes of a partition. */
 #include "core/replication/isr_history.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 enum { SELF = 1, NONE = IMAGE_NO_LEADER, IDS_MAX = 8, BROKER_EPOCH = 70 };
 

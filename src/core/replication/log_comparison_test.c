@@ -1,7 +1,7 @@
 /* log_comparison_test.c - which replica leads after all eligible ones have crashed. */
 #include "core/replication/log_comparison.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 enum { LAST_LEADER = 1, WAITS = -1, UNDECIDED = -2, GRACE_MS = 9000 };
 

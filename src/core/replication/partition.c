@@ -161,11 +161,6 @@ int64_t partition_high_watermark(const struct partition *partition)
     return partition->high_watermark;
 }
 
-uint32_t partition_isr_count(const struct partition *partition)
-{
-    return partition->isr_count;
-}
-
 int16_t partition_check_epoch(const struct partition *partition, int32_t epoch)
 {
     if (epoch >= 0 && epoch < partition->leader_epoch) return KAFKA_FENCED_LEADER_EPOCH;

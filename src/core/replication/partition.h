@@ -66,7 +66,6 @@ int32_t partition_leader_epoch(const struct partition *partition);
 int32_t partition_epoch(const struct partition *partition);
 int64_t partition_leader_epoch_start(const struct partition *partition); /* The end at its start. */
 int64_t partition_high_watermark(const struct partition *partition);
-uint32_t partition_isr_count(const struct partition *partition);
 
 /* The check that opens Produce, Fetch, ListOffsets and others: `epoch` is the client's current
  * leader epoch, -1 if it has none.

@@ -1,5 +1,5 @@
 /* share_window_test.c - the share window and the merge of state batches. */
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "core/share/share_window.h"
 

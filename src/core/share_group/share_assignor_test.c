@@ -1,7 +1,7 @@
 /* share_assignor_test.c - coverage, balance and stickiness while members join and leave. */
 #include "core/share_group/share_assignor.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #define MEMBERS_MAX 20u
 

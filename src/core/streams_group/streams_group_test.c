@@ -2,7 +2,7 @@
  * appends and allocations, timeouts, static members, and reloads of a compacted log.
  *
  * Usage: streams_group_test [SEEDS] */
-#include "core/consumer_group/consumer_group_rig.h"
+#include "test/rig/consumer_group.h"
 
 #include "core/config.h"
 #include "core/streams_group/streams_internal.h"

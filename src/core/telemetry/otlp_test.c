@@ -1,5 +1,5 @@
 /* otlp_test.c - a report with gauges, sums, histograms and attributes; damaged ones; too many. */
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "base/limits.h"
 #include "core/telemetry/otlp.h"

@@ -1,5 +1,5 @@
 /* telemetry_test.c - whose turn it is to push, with a clock that the test turns; what is kept. */
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "base/limits.h"
 #include "core/telemetry/telemetry.h"

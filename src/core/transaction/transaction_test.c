@@ -2,7 +2,7 @@
  * into a second machine, which must reach the same state. */
 #include "core/transaction/transaction.h"
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #define ID            VIEW("tx")
 #define TIMEOUT_MS    60000

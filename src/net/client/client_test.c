@@ -1,5 +1,5 @@
 /* client_test.c - the outbound client against a listener of its own shard. */
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 #include "net/client/client.h"
 

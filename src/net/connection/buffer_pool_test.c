@@ -1,5 +1,5 @@
 /* buffer_pool_test.c - reuse, bounds and expiry of receive buffers. */
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 enum { LARGE = 1000000 };
 

@@ -1,7 +1,7 @@
 /* connection_test.c - holds, limits, file ranges, timers, the horizon, failed allocations. */
 #include <fcntl.h>
 
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 static void throttled(void **state)
 {

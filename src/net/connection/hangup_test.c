@@ -1,5 +1,5 @@
 /* hangup_test.c - requests that arrived before the client closed or reset its connection. */
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 enum { JOIN_GROUP = 11, HEARTBEAT = 12, PARKS = 13, QUEUED = 200 };
 

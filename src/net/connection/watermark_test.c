@@ -1,6 +1,6 @@
 /* watermark_test.c - waiting input holds back the watermark of its own connection, on all shards.
  */
-#include "net/rig_test.h"
+#include "test/rig/net.h"
 
 enum { PRODUCE = 0, JOIN_GROUP = 11, HEARTBEAT = 12, PARKS = 13 };
 

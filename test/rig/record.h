@@ -1,4 +1,4 @@
-/* record_test.h - what the tests of this folder share: memory that is counted, hex, byte vectors.
+/* record.h - what the tests of src/record share: memory that is counted, hex, byte vectors.
  */
 #pragma once
 

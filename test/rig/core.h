@@ -1,4 +1,4 @@
-/* core_test.h - what the tests of this folder share: a counted heap that can be told to fail, and
+/* core.h - what the tests of src/core share: a counted heap that can be told to fail, and
  * records from hexadecimal text. */
 #pragma once
 

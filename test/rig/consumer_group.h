@@ -1,4 +1,4 @@
-/* consumer_group_rig.h - consumer groups in tests: topics in an image, members as text, and what a
+/* consumer_group.h - consumer groups in tests: topics in an image, members as text, and what a
  * step has done as one line.
  *
  * A trace is the answer and the records: "2 {foo 0 1} | 5 m1 foo; 3 e2; 7 m1 foo 0 1; 6 e2; 8 m1
@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "base/bytes.h"
 #include "core/consumer_group/consumer_group_internal.h"

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "base/bytes.h"
 #include "core/group/group_internal.h"

@@ -1,4 +1,4 @@
-/* cluster_rig.h - a controller in a test: its log is a number and a list of follower images, its
+/* controller.h - a controller in a test: its log is a number and a list of follower images, its
  * clock is set by hand, what it does is told as text.
  *
  * Each step is appended, applied and committed at once. A follower image gets the same records in
@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "core/metadata/image_rig.h"
+#include "test/rig/image.h"
 
 #include "core/controller/cluster.h"
 #include "gen/broker_heartbeat_request.h"

@@ -1,4 +1,4 @@
-/* text_test.h - what tests of this folder share: a counted heap and an arena for each test. */
+/* text.h - what tests of src/text share: a counted heap and an arena for each test. */
 #pragma once
 
 #include <setjmp.h>

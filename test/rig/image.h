@@ -1,7 +1,7 @@
-/* image_rig.h - a whole image as records, for tests. */
+/* image.h - a whole image as records, for tests. */
 #pragma once
 
-#include "core/core_test.h"
+#include "test/rig/core.h"
 
 #include "core/metadata/image.h"
 

@@ -1,4 +1,4 @@
-/* rig_test.h - a shard, or a few, over real sockets for the tests of this folder.
+/* net.h - a shard, or a few, over real sockets for the tests of src/net.
  *
  * The client's ends are blocking sockets of the same thread: send, turn the shard, receive. What
  * one test file does not use is marked so. */

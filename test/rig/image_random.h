@@ -2,7 +2,7 @@
  * so that records meet. */
 #pragma once
 
-#include "core/metadata/image_rig.h"
+#include "test/rig/image.h"
 
 #include "gen/broker_registration_change_record.h"
 #include "gen/clear_elr_record.h"
