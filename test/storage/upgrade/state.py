@@ -10,6 +10,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from batches import batch  # noqa: E402
 from dohle import Node  # noqa: E402
 from kmsg import Connection  # noqa: E402
+from nodes import Cluster, wait_for  # noqa: E402
 
 # Nothing in a fixture may expire, however old it gets.
 SETTINGS = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1, "offsets.topic.num.partitions": 3,
@@ -19,6 +20,43 @@ FUTURE_MS = 4102444800000
 GROUPS = ("classic", "consumer")
 TOPIC, BROKER, GROUP = 2, 4, 32
 DYNAMIC_SOURCES = (1, 2, 3, 8)
+# A cluster's additions. Leaders stay where they are.
+CLUSTER_SETTINGS = {**SETTINGS, "auto.leader.rebalance.enable": "false", "log.cleaner.backoff.ms": 500, "super.users": "User:ANONYMOUS",
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+# The topic is not known yet, another broker is the leader or coordinator, it is loading, or a transaction is still ending.
+TRY_AGAIN = {3, 5, 6, 14, 15, 16, 51, 78}
+
+
+def error_codes(value: object) -> set[int]:
+    if isinstance(value, dict):
+        return {code for key, item in value.items() for code in ({item} if key.endswith("ErrorCode") else error_codes(item))}
+    return {code for item in value for code in error_codes(item)} if isinstance(value, list) else set()
+
+
+class ClusterClient:
+    """Has the interface of Connection, and sends each request to the brokers in turn until one accepts it."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.connections = [node.connect(seconds=120) for node in cluster.brokers]
+
+    def ask(self, api: str, version: int, values: dict[str, Any]) -> dict[str, Any]:
+        if api == "ListGroups":
+            lists = [connection.ask(api, version, values) for connection in self.connections]
+            return {"ErrorCode": max(each["ErrorCode"] for each in lists), "Groups": [group for each in lists for group in each["Groups"]]}
+        return wait_for(f"a broker to accept {api}", lambda: next((
+            response for connection in self.connections
+            if not error_codes(response := connection.ask(api, version, values)) & TRY_AGAIN), None))
+
+    def __enter__(self) -> "ClusterClient":
+        return self
+
+    def __exit__(self, *unused: object) -> None:
+        for connection in self.connections:
+            connection.close()
+
+
+def connect(server: Node | Cluster) -> Connection | ClusterClient:
+    return ClusterClient(server) if isinstance(server, Cluster) else Connection(server.port)
 
 
 def until(condition: Callable[[], object], what: str) -> None:
@@ -28,10 +66,11 @@ def until(condition: Callable[[], object], what: str) -> None:
         time.sleep(0.05)
 
 
-def produce(client: Connection, topic: str, records: bytes, partition: int = 0) -> tuple[int, int]:
+def produce(client: Connection, topic: str, records: bytes, partition: int = 0, transactional_id: str | None = None) -> tuple[int, int]:
     """Error code and base offset."""
     data = [{"Name": topic, "PartitionData": [{"Index": partition, "Records": records}]}]
-    result = client.ask("Produce", 8, {"Acks": -1, "TimeoutMs": 15000, "TopicData": data})["Responses"][0]["PartitionResponses"][0]
+    request = {"TransactionalId": transactional_id, "Acks": -1, "TimeoutMs": 60000, "TopicData": data}
+    result = client.ask("Produce", 8, request)["Responses"][0]["PartitionResponses"][0]
     return result["ErrorCode"], result["BaseOffset"]
 
 
@@ -46,6 +85,30 @@ def new_producer_id(client: Connection) -> int:
             return int(response["ProducerId"])
         time.sleep(0.05)
     raise AssertionError(response)
+
+
+def init_transactions(client: ClusterClient, transactional_id: str) -> dict[str, Any]:
+    """Aborts the ID's open transaction, if any. Returns the fields that identify the new producer."""
+    client.ask("FindCoordinator", 2, {"Key": transactional_id, "KeyType": 1})
+    response = client.ask("InitProducerId", 1, {"TransactionalId": transactional_id, "TransactionTimeoutMs": 900000})
+    assert response["ErrorCode"] == 0, response
+    return {"TransactionalId": transactional_id, "ProducerId": response["ProducerId"], "ProducerEpoch": response["ProducerEpoch"]}
+
+
+def transact(client: ClusterClient, transactional_id: str, topic: str, outcome: str) -> None:
+    """Writes `outcome` as a record and, with an offset of the group "classic", commits it, aborts it or leaves it open."""
+    producer = init_transactions(client, transactional_id)
+    added = {f"V3AndBelow{name}": value for name, value in {**producer, "Topics": [{"Name": topic, "Partitions": [0]}]}.items()}
+    assert error_codes(client.ask("AddPartitionsToTxn", 3, added)) == {0}
+    records = batch(values=[outcome.encode()], attributes=0x10, pid=producer["ProducerId"], producer_epoch=producer["ProducerEpoch"], sequence=0)
+    error, offset = produce(client, topic, records, 0, transactional_id)
+    assert error == 0
+    offsets = [{"Name": topic, "Partitions": [{"PartitionIndex": 0, "CommittedOffset": offset, "CommittedMetadata": outcome}]}]
+    assert error_codes(client.ask("AddOffsetsToTxn", 2, {**producer, "GroupId": "classic"})) == {0}
+    assert error_codes(client.ask("TxnOffsetCommit", 2, {**producer, "GroupId": "classic", "Topics": offsets})) == {0}
+    if outcome != "open":
+        assert error_codes(client.ask("EndTxn", 2, {**producer, "Committed": outcome == "commit"})) == {0}
+        init_transactions(client, transactional_id)  # Succeeds once the markers are written.
 
 
 def configs(client: Connection, kind: int, name: str) -> dict[str, str]:
@@ -80,11 +143,19 @@ def committed(client: Connection, group: str) -> dict[str, str]:
             for topic in client.ask(*request)["Topics"] for p in topic["Partitions"]}
 
 
-def observe(node: Node) -> dict[str, Any]:
-    with Connection(node.port) as client:
+def acls(client: ClusterClient) -> list[str]:
+    everything = {"ResourceTypeFilter": 1, "ResourceNameFilter": None, "PatternTypeFilter": 1, "PrincipalFilter": None,
+                  "HostFilter": None, "Operation": 1, "PermissionType": 1}
+    return sorted(" ".join(map(str, [resource["ResourceType"], resource["ResourceName"], resource["PatternType"], *acl.values()]))
+                  for resource in client.ask("DescribeAcls", 3, everything)["Resources"] for acl in resource["Acls"])
+
+
+def observe(node: Node | Cluster) -> dict[str, Any]:
+    with connect(node) as client:
         metadata = client.ask("Metadata", 12, {"Topics": None})
         until(lambda: client.ask("ListGroups", 5, {})["ErrorCode"] == 0, "the group coordinator")
         return {
+            **({"acls": acls(client)} if isinstance(client, ClusterClient) else {}),
             "cluster_id": metadata["ClusterId"],
             "topics": {t["Name"]: topic_state(node, client, t) for t in metadata["Topics"] if not t["IsInternal"]},
             "offsets": {group: committed(client, group) for group in GROUPS},
