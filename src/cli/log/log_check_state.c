@@ -133,6 +133,8 @@ static void compare_aborted(struct replay *replay,
     struct view bytes = replay->txns.bytes;
     skip_removed_transactions(replay, txn->offset_last);
     if (bytes.size < replay->txn_at + INDEX_TXN_BYTES) {
+        /* Above the recovery point the index need not be on disk yet; recovery rebuilds it. */
+        if (txn->offset_last >= replay->part->recovery) return;
         check_problem(replay->part,
                       "the transaction of producer %lld aborted at offset %lld is not in the "
                       "transaction index",
