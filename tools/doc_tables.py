@@ -99,11 +99,17 @@ def metrics() -> str:
     return table(["Metric", "Type", "Description", "Closest JMX metric"], map(metric_row, schema["collected"] + schema["metrics"]))
 
 
+def exported_metrics() -> str:
+    rows = [[f"`{metric['exporter']}`", metric_row(metric)[0]] for metric in load(SCHEMA / "metrics.json")["collected"] if "exporter" in metric]
+    return table(["Series", "From"], sorted(rows))
+
+
 BLOCKS = [
     ("docs/compatibility.md", "apis", apis),
     ("docs/compatibility.md", "settings", settings),
     ("docs/settings.md", "own settings", own_settings),
     ("docs/monitoring.md", "metrics", metrics),
+    ("docs/monitoring.md", "exported metrics", exported_metrics),
 ]
 
 

@@ -3,7 +3,8 @@
  *   metricc SCHEMA_DIR OUTPUT_DIR
  *
  * Writes OUTPUT_DIR/metrics.h (enum metric) and OUTPUT_DIR/metrics.c (the table of net/metrics.h),
- * and OUTPUT_DIR/collected_metrics.inc (one macro call for each metric that a scrape computes).
+ * OUTPUT_DIR/collected_metrics.inc (one macro call for each metric that a scrape computes), and
+ * OUTPUT_DIR/exported_metrics.inc (one for each of those that /metrics/kafka has).
  */
 #include <ctype.h>
 #include <json-c/json.h>
@@ -44,6 +45,24 @@ static void write_collected(FILE *out, struct json_object *metrics)
                 json_object_object_get_ex(entry, "labels", NULL) || strcmp(kind, "histogram") == 0,
                 json_object_to_json_string_ext(about, JSON_C_TO_STRING_NOSLASHESCAPE));
         json_object_put(about);
+    }
+}
+
+static void write_exported(FILE *out, struct json_object *metrics)
+{
+    fputs("/* Made by tools/metricc from schema/metrics.json. */\n", out);
+    for (size_t i = 0; i < json_object_array_length(metrics); i++) {
+        struct json_object *entry = json_object_array_get_idx(metrics, i);
+        if (!json_object_object_get_ex(entry, "exporter", NULL)) continue;
+        const char *series = text_of(entry, "exporter");
+        int length = (int)strcspn(series, "{");
+        struct json_object *labels = json_object_new_string(series + length);
+        fputs("EXPORTED(", out);
+        write_upper(out, text_of(entry, "name"));
+        fprintf(out, ", \"%.*s\", %s, \"%s\", %d)\n", length, series,
+                json_object_to_json_string(labels), strstr(series, "_total") ? "counter" : "gauge",
+                json_object_object_get_ex(entry, "labels", NULL));
+        json_object_put(labels);
     }
 }
 
@@ -104,6 +123,9 @@ int main(int argc, char **argv)
     struct output collected = output_open("%s/collected_metrics.inc", argv[2]);
     write_collected(collected.file, json_object_object_get(root, "collected"));
     output_close(&collected);
+    struct output exported = output_open("%s/exported_metrics.inc", argv[2]);
+    write_exported(exported.file, json_object_object_get(root, "collected"));
+    output_close(&exported);
     json_object_put(root);
     return 0;
 }

@@ -166,7 +166,28 @@ static void put_process(struct out *out)
                (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 }
 
-static void metrics_page(struct console *console, struct console_reply *reply)
+static bool print_own_names(struct metrics_question *question, struct console_reply *reply)
+{
+    prometheus_family(&reply->body, "dohle_ready", "gauge", "1 if the node is ready, else 0.");
+    out_format(&reply->body, "dohle_ready %d\n", question->stats.missing[0] == '\0');
+    put_values(&reply->body, &question->metrics);
+    put_requests(&reply->body, &question->metrics);
+    put_process(&reply->body);
+    if (!reply->restricted) {
+        out_view(&reply->body, out_so_far(&question->quotas));
+        out_view(&reply->body, out_so_far(&question->clients));
+    }
+    return scrape_print(question->scrape, reply->restricted, &reply->body);
+}
+
+static bool print_kafka_names(struct metrics_question *question, struct console_reply *reply)
+{
+    return scrape_print_exported(question->scrape, reply->restricted, &reply->body);
+}
+
+static void scrape_page(struct console *console,
+                        struct console_reply *reply,
+                        bool (*print)(struct metrics_question *, struct console_reply *))
 {
     struct metrics_question *question = calloc(1, sizeof(*question));
     if (question != NULL) question->scrape = scrape_new();
@@ -192,20 +213,21 @@ static void metrics_page(struct console *console, struct console_reply *reply)
     }
     reply->status = 200;
     reply->type = "text/plain; version=0.0.4; charset=utf-8";
-    prometheus_family(&reply->body, "dohle_ready", "gauge", "1 if the node is ready, else 0.");
-    out_format(&reply->body, "dohle_ready %d\n", question->stats.missing[0] == '\0');
-    put_values(&reply->body, &question->metrics);
-    put_requests(&reply->body, &question->metrics);
-    put_process(&reply->body);
-    if (!reply->restricted) {
-        out_view(&reply->body, out_so_far(&question->quotas));
-        out_view(&reply->body, out_so_far(&question->clients));
-    }
-    if (!scrape_print(question->scrape, reply->restricted, &reply->body)) {
+    if (!print(question, reply)) {
         out_reset(&reply->body);
         text_reply(reply, 500, "out of memory");
     }
     drop_metrics(question);
+}
+
+static void metrics_page(struct console *console, struct console_reply *reply)
+{
+    scrape_page(console, reply, print_own_names);
+}
+
+static void kafka_metrics_page(struct console *console, struct console_reply *reply)
+{
+    scrape_page(console, reply, print_kafka_names);
 }
 
 /* ---- pages that others write ----------------------------------------------------------------- */
@@ -274,9 +296,10 @@ void page_make(struct console *console,
         const char *path;
         void (*make)(struct console *console, struct console_reply *reply);
     } pages[] = {
-        {"/healthz", health_page },
-        {"/readyz",  ready_page  },
-        {"/metrics", metrics_page},
+        {"/healthz",       health_page       },
+        {"/readyz",        ready_page        },
+        {"/metrics",       metrics_page      },
+        {"/metrics/kafka", kafka_metrics_page},
     };
     out_init(&reply->body, mem);
     for (size_t i = 0; i < ARRAY_SIZE(pages); i++) {

@@ -30,3 +30,6 @@ enum scrape_status scrape_step(struct scrape *scrape, struct shard *shard);
 /* Append Prometheus text; once, after SCRAPE_DONE, on any thread. With `restricted` no topic or
  * group is named. False: out of memory, now or in a step. */
 MUST_USE bool scrape_print(struct scrape *scrape, bool restricted, struct out *out);
+
+/* Instead of scrape_print(): the metrics that Kafka has too, named as by the JMX exporter. */
+MUST_USE bool scrape_print_exported(struct scrape *scrape, bool restricted, struct out *out);

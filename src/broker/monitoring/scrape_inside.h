@@ -35,7 +35,8 @@ struct scrape_partition {
     struct map_node node;
     struct scrape_topic *topic;
     int32_t index;
-    bool counted, wanted;
+    bool counted, wanted, size_known;
+    uint64_t size_bytes;
     int64_t high_watermark;                /* -1: unknown. */
     const struct scrape_group *last_group; /* A sweep may visit an offset twice. */
     struct scrape_partition *next_wanted, *next_opening;
@@ -104,7 +105,21 @@ struct scrape {
     struct disk_report disks[LOG_DIRS_MAX];
     uint32_t disk_count;
     const char *quorum_role; /* NULL: unknown. */
+    bool broker_only, controller_only;
 };
+
+#define SCRAPE_TOPICS_MAX 2000u
+
+struct scrape_selection {
+    const void **entries; /* In the scrape's arena. */
+    uint32_t count;
+};
+
+/* The first `max` eligible entries of a map, in the order of their keys. */
+struct scrape_selection scrape_select(struct scrape *scrape,
+                                      const struct map *map,
+                                      bool (*eligible)(const void *entry),
+                                      uint32_t max);
 
 static inline void scrape_add(struct scrape *scrape, enum collected metric, uint64_t amount)
 {

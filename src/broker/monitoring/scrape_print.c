@@ -7,7 +7,6 @@
 
 #include "text/prometheus.h"
 
-#define TOPICS_MAX        2000u
 #define GROUPS_MAX        2000u
 #define LAGS_MAX          5000u
 #define GROUP_LABEL_BYTES 200u
@@ -88,11 +87,6 @@ static void put_series(struct out *out,
 
 /* ---- selection ------------------------------------------------------------------------------- */
 
-struct selection {
-    const void **entries;
-    uint32_t count;
-};
-
 struct selector {
     bool (*eligible)(const void *entry);
     int (*compare)(const void *a, const void *b);
@@ -100,11 +94,11 @@ struct selector {
 };
 
 /* The first eligible entries in the selector's order. `map` may be NULL. */
-static struct selection select_entries(struct scrape *scrape,
-                                       const struct map *map,
-                                       struct selector selector)
+static struct scrape_selection select_entries(struct scrape *scrape,
+                                              const struct map *map,
+                                              struct selector selector)
 {
-    struct selection result = {0};
+    struct scrape_selection result = {0};
     if (map == NULL || map->count == 0) return result;
     result.entries = arena_take(&scrape->arena, map->count * sizeof(*result.entries));
     if (result.entries == NULL) return result;
@@ -122,6 +116,14 @@ static int by_key(const void *a, const void *b)
 {
     const struct map_node *left = *(const void *const *)a, *right = *(const void *const *)b;
     return view_compare(left->key, right->key);
+}
+
+struct scrape_selection scrape_select(struct scrape *scrape,
+                                      const struct map *map,
+                                      bool (*eligible)(const void *entry),
+                                      uint32_t max)
+{
+    return select_entries(scrape, map, (struct selector){eligible, by_key, max});
 }
 
 static int by_lag(const void *a, const void *b)
@@ -158,8 +160,7 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
                                              COLLECTED_TOPIC_SIZE_BYTES,
                                              COLLECTED_TOPIC_UNDER_REPLICATED_PARTITIONS,
                                              COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS};
-    struct selection topics =
-        select_entries(scrape, map, (struct selector){topic_is_local, by_key, TOPICS_MAX});
+    struct scrape_selection topics = scrape_select(scrape, map, topic_is_local, SCRAPE_TOPICS_MAX);
     for (size_t m = 0; m < ARRAY_SIZE(metrics); m++) {
         const char *name = put_family(out, metrics[m]);
         for (uint32_t i = 0; i < topics.count; i++) {
@@ -179,8 +180,7 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
 
 static void put_members(struct scrape *scrape, const struct map *map, struct out *out)
 {
-    struct selection groups =
-        select_entries(scrape, map, (struct selector){group_is_local, by_key, GROUPS_MAX});
+    struct scrape_selection groups = scrape_select(scrape, map, group_is_local, GROUPS_MAX);
     const char *name = put_family(out, COLLECTED_GROUP_MEMBERS);
     for (uint32_t i = 0; i < groups.count; i++) {
         const struct scrape_group *group = groups.entries[i];
@@ -194,7 +194,7 @@ static void put_lags(struct scrape *scrape,
                      enum collected metric,
                      struct out *out)
 {
-    struct selection lags =
+    struct scrape_selection lags =
         select_entries(scrape, map, (struct selector){lag_is_known, by_lag, LAGS_MAX});
     const char *name = put_family(out, metric);
     for (uint32_t i = 0; i < lags.count; i++) {

@@ -50,10 +50,10 @@ static void read_log(struct scrape *scrape,
 {
     if (replica_metadata(replica)->leader == scrape->node->options.node_id)
         read_leader(scrape, replica, partition);
-    if (log_is_ready(replica->log) || !log_has_files(replica->log))
-        partition->topic->size_bytes += log_size_bytes(replica->log);
-    else
-        partition->topic->size_unknown = true;
+    partition->size_known = log_is_ready(replica->log) || !log_has_files(replica->log);
+    if (partition->size_known) partition->size_bytes = log_size_bytes(replica->log);
+    partition->topic->size_bytes += partition->size_bytes;
+    partition->topic->size_unknown |= !partition->size_known;
 }
 
 /* True: the log is being opened, and read_opened() reads it. */

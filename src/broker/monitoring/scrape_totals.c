@@ -26,9 +26,28 @@ static void collect_quorum(struct scrape *scrape, struct raft *raft)
     values[COLLECTED_QUORUM_SNAPSHOT_OFFSET] = (double)status.snapshot_end;
 }
 
+static uint32_t count_imbalanced(const struct image *image)
+{
+    uint32_t count = 0;
+    for (const struct image_object *at = NULL; (at = image_next(image, IMAGE_TOPIC, at)) != NULL;) {
+        const struct image_topic *topic = (const struct image_topic *)at;
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            const struct image_partition *partition = image_partition(topic, i);
+            if (partition == NULL) continue;
+            struct image_ids replicas = image_list(partition, IMAGE_REPLICAS);
+            count += replicas.count > 0 && partition->leader != replicas.items[0];
+        }
+    }
+    return count;
+}
+
 static void collect_cluster(struct scrape *scrape, const struct node *node)
 {
     const struct image *image = node->image;
+    scrape->broker_only = node->options.broker_only;
+    scrape->controller_only = node->options.controller_only;
+    if (!scrape->broker_only)
+        scrape_add(scrape, COLLECTED_CLUSTER_IMBALANCED_PARTITIONS, count_imbalanced(image));
     scrape_add(scrape, COLLECTED_CONTROLLER_ACTIVE,
                node->process->controller != NULL && controller_active(node));
     scrape_add(scrape, COLLECTED_CLUSTER_TOPICS, image_count(image, IMAGE_TOPIC));
