@@ -1,0 +1,76 @@
+{{- range $role, $nodes := dict "broker" .Values.brokers "controller" .Values.controllers }}
+{{- if $nodes.replicas }}
+{{- $labels := printf "%s\napp.kubernetes.io/component: %s" (include "dohle.labels" $) $role }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $.Release.Name }}-{{ $role }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  serviceName: {{ $.Release.Name }}-nodes
+  replicas: {{ $nodes.replicas }}
+  # No pod is ready before a quorum has formed.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+      annotations:
+        checksum/config: {{ include (print $.Template.BasePath "/config.yaml") $ | sha256sum }}
+    spec:
+      {{- include "dohle.podSecurity" $ | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add $.Values.inSyncWaitSeconds 60 }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: {{ ternary "topology.kubernetes.io/zone" "kubernetes.io/hostname" $.Values.rackFromZone }}
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- $labels | nindent 14 }}
+      containers:
+        - name: dohle
+          image: {{ quote $.Values.image }}
+          command: [sh, /mnt/shared/config/start]
+          env:
+            - {name: ROLE, value: {{ $role }}}
+            - {name: CLUSTER_ID, value: {{ quote $.Values.clusterId }}}
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+          ports:
+            - {name: http, containerPort: 9644}
+          # An empty voter serves no HTTP until all voters have started.
+          startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 1800}
+          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 10, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 10}
+          # A rolling update stops this pod only when the previous one has caught up.
+          lifecycle:
+            preStop:
+              exec:
+                command: [dohle, cluster, health, -F, /mnt/shared/config/admin.properties, --wait, "{{ int $.Values.inSyncWaitSeconds }}"]
+          resources: {{ toJson $nodes.resources }}
+          {{- include "dohle.containerSecurity" $ | nindent 10 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
+            {{- include "dohle.mounts" $ | nindent 12 }}
+      volumes: {{- include "dohle.volumes" $ | nindent 8 }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $.Values.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: {requests: {storage: {{ $nodes.storage }}}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $.Release.Name }}-{{ $role }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}
+{{- end }}
+{{- end }}
