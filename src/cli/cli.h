@@ -116,6 +116,10 @@ void cli_warn(struct cli *cli, const char *format, ...) PRINTF(2, 3);
  * CLI_USAGE: more than one was, and that was said. */
 MUST_USE enum cli_exit cli_only_one(struct cli *cli, const char *const *names, const char **given);
 
+/* For a command with a --yes flag: unless that was given, asks on the terminal. CLI_USAGE: there is
+ * no terminal. CLI_FAILED: the answer was no. */
+MUST_USE enum cli_exit cli_confirm(struct cli *cli, const char *question);
+
 /* Say which word of the command line is missing, and how the command is called. Returns CLI_USAGE.
  */
 int cli_missing(struct cli *cli);
@@ -125,7 +129,8 @@ int cli_missing(struct cli *cli);
 MUST_USE enum cli_exit cli_flush(struct cli *cli);
 
 /* The whole of a file, "-" for standard input, at most `limit_bytes`; in memory of cli->mem of
- * `*room_bytes` to be given back by the caller. The null view: it failed and that was said. */
+ * `*room_bytes` to be given back by the caller. The null view: it failed, which was printed; errno
+ * is EFBIG above the limit. */
 MUST_USE struct view cli_read_file(struct cli *cli,
                                    const char *path,
                                    size_t limit_bytes,

@@ -5,6 +5,9 @@
 extern const struct cli_command command_acl_add;
 extern const struct cli_command command_acl_list;
 extern const struct cli_command command_acl_remove;
+extern const struct cli_command command_quota_set;
+extern const struct cli_command command_quota_list;
+extern const struct cli_command command_quota_delete;
 extern const struct cli_command command_check_broker_liveness;
 extern const struct cli_command command_check_liveness;
 extern const struct cli_command command_check_migration;
@@ -21,6 +24,7 @@ extern const struct cli_command command_cluster_elect;
 extern const struct cli_command command_cluster_features;
 extern const struct cli_command command_cluster_set;
 extern const struct cli_command command_config_explain;
+extern const struct cli_command command_config_describe;
 extern const struct cli_command command_config_list;
 extern const struct cli_command command_consume;
 extern const struct cli_command command_doctor;
@@ -32,8 +36,10 @@ extern const struct cli_command command_explain_quorum;
 extern const struct cli_command command_format;
 extern const struct cli_command command_group_delete;
 extern const struct cli_command command_group_describe;
+extern const struct cli_command command_group_alter;
 extern const struct cli_command command_group_list;
 extern const struct cli_command command_group_reset_offsets;
+extern const struct cli_command command_group_delete_offsets;
 extern const struct cli_command command_log_check;
 extern const struct cli_command command_log_dump;
 extern const struct cli_command command_man;
@@ -42,8 +48,10 @@ extern const struct cli_command command_ready;
 extern const struct cli_command command_start;
 extern const struct cli_command command_completions;
 extern const struct cli_command command_topic_alter;
+extern const struct cli_command command_topic_usage;
 extern const struct cli_command command_topic_create;
 extern const struct cli_command command_topic_delete;
+extern const struct cli_command command_topic_delete_records;
 extern const struct cli_command command_topic_describe;
 extern const struct cli_command command_topic_list;
 extern const struct cli_command command_txn_abort;
@@ -69,13 +77,16 @@ const struct cli_command *const cli_commands[] = {
     &command_ready,
     &command_config_list,
     &command_config_explain,
+    &command_config_describe,
     &command_produce,
     &command_consume,
     &command_topic_create,
     &command_topic_list,
     &command_topic_describe,
     &command_topic_alter,
+    &command_topic_usage,
     &command_topic_delete,
+    &command_topic_delete_records,
     &command_cluster_describe,
     &command_cluster_brokers,
     &command_cluster_quorum,
@@ -90,7 +101,9 @@ const struct cli_command *const cli_commands[] = {
     &command_cluster_set,
     &command_group_list,
     &command_group_describe,
+    &command_group_alter,
     &command_group_reset_offsets,
+    &command_group_delete_offsets,
     &command_group_delete,
     &command_txn_list,
     &command_txn_describe,
@@ -101,6 +114,9 @@ const struct cli_command *const cli_commands[] = {
     &command_acl_add,
     &command_acl_list,
     &command_acl_remove,
+    &command_quota_set,
+    &command_quota_list,
+    &command_quota_delete,
     &command_explain_access,
     &command_explain_broker,
     &command_explain_member,
@@ -126,12 +142,13 @@ const struct cli_command *const cli_commands[] = {
 const int cli_command_count = ARRAY_SIZE(cli_commands);
 
 const struct cli_family cli_families[] = {
-    {"config", CLI_RUN, "broker configs: list, explain"},
-    {"topic", CLI_TALK, "topics: create, list, describe, alter, delete"},
-    {"group", CLI_TALK, "groups: list, describe, reset-offsets, delete"},
+    {"config", CLI_RUN, "configs: list, explain, describe"},
+    {"topic", CLI_TALK, "topics: create, list, describe, alter, usage, delete, delete-records"},
+    {"group", CLI_TALK, "groups: list, describe, alter, reset-offsets, delete-offsets, delete"},
     {"txn", CLI_TALK, "transactions: list, describe, abort"},
     {"user", CLI_TALK, "SCRAM users: set, list, delete"},
     {"acl", CLI_TALK, "access control: add, list, remove"},
+    {"quota", CLI_TALK, "client quotas: set, list, delete"},
     {"cluster", CLI_TALK, "clusters: status, rebalancing, members, features, defaults"},
     {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},
     {"log", CLI_LOOK, "log segments and indexes: dump, check"},

@@ -127,6 +127,20 @@ enum cli_exit cli_only_one(struct cli *cli, const char *const *names, const char
     return CLI_OK;
 }
 
+enum cli_exit cli_confirm(struct cli *cli, const char *question)
+{
+    char answer[16] = "";
+    if (cli_has(cli, "yes")) return CLI_OK;
+    if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
+    if (isatty(STDIN_FILENO) != 1)
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "nothing was deleted; add --yes to confirm");
+    fprintf(cli->errors, "%s [y/N] ", question);
+    if (fgets(answer, sizeof(answer), stdin) != NULL &&
+        (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0))
+        return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "nothing was deleted");
+}
+
 /* The words of a usage line that are neither in brackets nor options: "MESSAGE", "V1". The one at
  * `index`; the null view if there are not so many. */
 static struct view usage_word(const char *text, int index)
@@ -239,7 +253,6 @@ static const struct {
     {"from-beginning",    "from",          "beginning"},
     {"offset",            "from",          NULL       },
     {"max-messages",      "count",         NULL       },
-    {"to-datetime",       "to-time",       NULL       },
 };
 
 /* Kafka's tools take --topic or --group where a command here has a first argument. */
@@ -373,6 +386,7 @@ struct view cli_read_file(struct cli *cli, const char *path, size_t limit_bytes,
     }
     if (error != 0) {
         out_free(&bytes);
+        errno = error;
         return VIEW_NULL;
     }
     *room_bytes = bytes.room_bytes;

@@ -37,14 +37,14 @@ static bool is_zone_name(const char *text)
 }
 
 /* What follows the date and time in `tm`: nothing, Z, UTC or an offset. */
-static bool apply_zone(const char *text, struct tm tm, int64_t *seconds)
+static bool apply_zone(const char *text, struct tm tm, bool utc, int64_t *seconds)
 {
     struct tm zone = {0}, day = {.tm_year = tm.tm_year, .tm_mon = tm.tm_mon, .tm_mday = tm.tm_mday};
     (void)timegm(&day);
     if (day.tm_mday != tm.tm_mday) return false; /* February 30. */
     text += strspn(text, " ");
     if (*text == '\0') {
-        *seconds = mktime(&tm);
+        *seconds = utc ? timegm(&tm) : mktime(&tm);
         return true;
     }
     if (strcasecmp(text, "Z") != 0 && strcasecmp(text, "UTC") != 0 &&
@@ -56,7 +56,7 @@ static bool apply_zone(const char *text, struct tm tm, int64_t *seconds)
     return true;
 }
 
-static bool parse_date(const char *text, int64_t *out_ms)
+static bool parse_date(const char *text, bool utc, int64_t *out_ms)
 {
     static const char *const formats[] = {"%FT%H:%M:%S",
                                           "%Ft%H:%M:%S",
@@ -83,14 +83,14 @@ static bool parse_date(const char *text, int64_t *out_ms)
             isdigit((uint8_t)at[1]))
             for (int64_t scale = 100; isdigit((uint8_t)(*++at)); scale /= 10)
                 ms += (*at - '0') * scale;
-        if (!apply_zone(at, tm, &seconds)) continue;
+        if (!apply_zone(at, tm, utc, &seconds)) continue;
         *out_ms = seconds * 1000 + ms;
         return true;
     }
     return false;
 }
 
-bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms)
+static bool parse_instant(const char *text, int64_t now_ms, bool utc, int64_t *out_ms)
 {
     char trimmed[128];
     int64_t age_ms = 0;
@@ -104,13 +104,13 @@ bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms)
         *out_ms = now_ms - age_ms;
         return true;
     }
-    if (*text == '\0' || text[strspn(text, DIGITS)] != '\0') return parse_date(text, out_ms);
+    if (*text == '\0' || text[strspn(text, DIGITS)] != '\0') return parse_date(text, utc, out_ms);
     errno = 0;
     *out_ms = strtoll(text, NULL, 10);
     return errno == 0;
 }
 
-bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
+static bool parse_position(const char *text, int64_t now_ms, bool utc, int64_t *out_ms)
 {
     const char *word = text + (*text == '@');
     if (strcasecmp(word, "earliest") == 0 || strcasecmp(word, "beginning") == 0) {
@@ -118,10 +118,53 @@ bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
     } else if (strcasecmp(word, "latest") == 0 || strcasecmp(word, "end") == 0) {
         *out_ms = TIMESTAMP_LATEST;
     } else {
-        if (!timestamp_parse_instant(text, now_ms, out_ms)) return false;
+        if (!parse_instant(text, now_ms, utc, out_ms)) return false;
         *out_ms = MAX(*out_ms, 0);
     }
     return true;
+}
+
+bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms)
+{
+    return parse_instant(text, now_ms, false, out_ms);
+}
+
+bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms)
+{
+    return parse_position(text, now_ms, false, out_ms);
+}
+
+bool timestamp_parse_utc(const char *text, int64_t now_ms, int64_t *out_ms)
+{
+    return parse_position(text, now_ms, true, out_ms);
+}
+
+/* Adds "12H" or, for seconds, "1.5S" to `*ms`, if `*text` begins with that unit. */
+static bool take_iso_unit(const char **text, char unit, int64_t unit_ms, int64_t *ms)
+{
+    size_t digits = strspn(*text, DIGITS);
+    const char *end = *text + digits;
+    int64_t fraction_ms = 0;
+    if (unit == 'S' && (*end == '.' || *end == ','))
+        for (int64_t scale = 100; isdigit((uint8_t)(*++end)); scale /= 10)
+            fraction_ms += (*end - '0') * scale;
+    if (digits == 0 || digits > 9 || toupper((uint8_t)*end) != unit) return false;
+    *ms += strtoll(*text, NULL, 10) * unit_ms + fraction_ms;
+    *text = end + 1;
+    return true;
+}
+
+bool timestamp_parse_iso_duration(const char *text, int64_t *out_ms)
+{
+    *out_ms = 0;
+    if (toupper((uint8_t)*text++) != 'P') return false;
+    bool days = take_iso_unit(&text, 'D', 86400000, out_ms);
+    if (toupper((uint8_t)*text) != 'T') return days && *text == '\0';
+    text++;
+    bool hours = take_iso_unit(&text, 'H', 3600000, out_ms);
+    bool minutes = take_iso_unit(&text, 'M', 60000, out_ms);
+    bool seconds = take_iso_unit(&text, 'S', 1000, out_ms);
+    return (hours || minutes || seconds) && *text == '\0';
 }
 
 bool timestamp_warn_about_unit(struct cli *cli, int64_t time_ms)

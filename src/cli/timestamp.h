@@ -14,7 +14,13 @@
  * one of the constants above. A time without a zone is local. False: invalid. */
 MUST_USE bool timestamp_parse(const char *text, int64_t now_ms, int64_t *out_ms);
 
-/* The same without earliest and latest. A time before 1970 is negative. */
+/* The same, but a time without a zone is in UTC, as in Kafka's tools. */
+MUST_USE bool timestamp_parse_utc(const char *text, int64_t now_ms, int64_t *out_ms);
+
+/* An ISO 8601 duration in days and less, such as PT1H30M or P2DT0.5S. False: invalid. */
+MUST_USE bool timestamp_parse_iso_duration(const char *text, int64_t *out_ms);
+
+/* timestamp_parse without earliest and latest. A time before 1970 is negative. */
 MUST_USE bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms);
 
 /* Warn if seconds, microseconds or YYYYMMDD were probably meant. True: it did. */

@@ -27,8 +27,10 @@
 
 bool dial_host_parse(const char *text, struct dial_host *out)
 {
-    static const char scheme[] = "PLAINTEXT://";
-    if (strncasecmp(text, scheme, strlen(scheme)) == 0) text += strlen(scheme);
+    static const char *const schemes[] = {"PLAINTEXT://", "SSL://", "SASL_PLAINTEXT://",
+                                          "SASL_SSL://"};
+    for (size_t i = 0; i < ARRAY_SIZE(schemes); i++)
+        if (strncasecmp(text, schemes[i], strlen(schemes[i])) == 0) text += strlen(schemes[i]);
     const char *colon = strrchr(text, ':');
     const char *end = text + strlen(text);
     bool brackets = text[0] == '[';
@@ -311,6 +313,7 @@ static const char *set_up(struct dial *dial)
     enum dial_result result = dial_versions(dial, &arena, &versions);
     arena_free(&arena);
     if (result == DIAL_OK) result = dial_authenticate(dial);
+    dial->failure = result;
     if (result == DIAL_OK) return NULL;
     (void)snprintf(text, sizeof(text), "%s%.520s", result == DIAL_FAILED ? "" : "the server ",
                    dial_result_text(dial, result));
@@ -318,19 +321,47 @@ static const char *set_up(struct dial *dial)
     return memcpy(dial->reason, text, sizeof(text));
 }
 
+const char *dial_reach_address(struct dial *dial,
+                               const struct dial_address *address,
+                               int timeout_ms)
+{
+    int code = dial_open(dial, address, timeout_ms);
+    if (code == 0) return set_up(dial);
+    dial->failure = code == -ETIMEDOUT ? DIAL_SILENT : DIAL_FAILED;
+    return strerror(-code);
+}
+
 const char *dial_reach(struct dial *dial, const struct dial_host *host, int timeout_ms)
 {
     struct dial_addresses addresses;
     int code = dial_resolve(host, &addresses);
+    dial->failure = DIAL_FAILED;
     if (code != 0) return gai_strerror(code);
-    const char *error = NULL; /* Of a server that was reached, which says more than a refusal. */
+    const char *error = NULL;
+    enum dial_result failure = DIAL_FAILED;
     for (uint32_t i = 0; i < addresses.count; i++) {
-        code = dial_open(dial, &addresses.items[i], timeout_ms);
-        if (code != 0) continue;
-        error = set_up(dial);
-        if (error == NULL) return NULL;
+        const char *next = dial_reach_address(dial, &addresses.items[i], timeout_ms);
+        if (next == NULL) return NULL;
+        /* The error of a server that was reached says more than a refusal. */
+        if (next != dial->reason && error == dial->reason) continue;
+        error = next;
+        failure = dial->failure;
     }
-    return error != NULL ? error : strerror(-code);
+    dial->failure = failure;
+    return error;
+}
+
+bool dial_was_rejected(const struct dial *dial)
+{
+    switch (dial->failure) {
+    case DIAL_FOREIGN:
+    case DIAL_SASL_UNUSED:
+    case DIAL_SASL_MECHANISM:
+    case DIAL_SASL_FAILED: return true;
+    /* A port forwarder also closes the connection while its broker is starting. */
+    case DIAL_TLS_FAILED: return dial->tls_problem != TLS_PROBLEM_NOT_TLS;
+    default: return false;
+    }
 }
 
 /* ---- what else it may be --------------------------------------------------------------------- */

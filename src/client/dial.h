@@ -68,6 +68,20 @@ struct dial_range {
     int16_t min, max; /* max < min: not offered. */
 };
 
+enum dial_result {
+    DIAL_OK,
+    DIAL_CLOSED,  /* The other side closed the connection instead of an answer. */
+    DIAL_SILENT,  /* No whole answer in time. */
+    DIAL_FOREIGN, /* What came is no answer of this protocol. */
+    DIAL_DAMAGED, /* It is an answer whose body cannot be read. */
+    DIAL_LACKING, /* The server offers no version of this API that is in the range asked for. */
+    DIAL_FAILED,  /* The socket failed: `error`. */
+    DIAL_TLS_FAILED,
+    DIAL_SASL_UNUSED,    /* The listener has no SASL. */
+    DIAL_SASL_MECHANISM, /* The listener does not offer the mechanism. */
+    DIAL_SASL_FAILED,
+};
+
 struct dial {
     int fd;              /* -1: not connected. */
     int timeout_ms;      /* Of each step. */
@@ -87,20 +101,7 @@ struct dial {
     int64_t authenticate_ms;      /* When SASL is next due. */
     enum tls_problem tls_problem; /* With DIAL_TLS_FAILED. */
     char reason[544];
-};
-
-enum dial_result {
-    DIAL_OK,
-    DIAL_CLOSED,  /* The other side closed the connection instead of an answer. */
-    DIAL_SILENT,  /* No whole answer in time. */
-    DIAL_FOREIGN, /* What came is no answer of this protocol. */
-    DIAL_DAMAGED, /* It is an answer whose body cannot be read. */
-    DIAL_LACKING, /* The server offers no version of this API that is in the range asked for. */
-    DIAL_FAILED,  /* The socket failed: `error`. */
-    DIAL_TLS_FAILED,
-    DIAL_SASL_UNUSED,    /* The listener has no SASL. */
-    DIAL_SASL_MECHANISM, /* The listener does not offer the mechanism. */
-    DIAL_SASL_FAILED,
+    enum dial_result failure; /* Why dial_reach() failed. */
 };
 
 /* What a result means, for a person, lower case, no full stop. May point into `dial`. */
@@ -116,6 +117,13 @@ void dial_close(struct dial *dial);
 /* Connects to the first address of `host` that works, learns its versions and authenticates.
  * Returns NULL, or the error, which may point into `dial`. */
 MUST_USE const char *dial_reach(struct dial *dial, const struct dial_host *host, int timeout_ms);
+
+MUST_USE const char *dial_reach_address(struct dial *dial,
+                                        const struct dial_address *address,
+                                        int timeout_ms);
+
+/* Whether `failure` shows wrong client settings, so that a retry is useless. */
+bool dial_was_rejected(const struct dial *dial);
 
 /* Single steps, without effect unless they are due. SASL needs dial_versions() first. */
 MUST_USE enum dial_result dial_start_tls(struct dial *dial);

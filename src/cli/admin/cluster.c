@@ -1,98 +1,120 @@
 /* cluster.c - `dohle cluster describe`: the brokers, the controller, how the partitions are. */
-#include "cli/client/client.h"
+#include "cli/admin/cluster_state.h"
+#include "cli/tasks/replication.h"
+#include "gen/describe_quorum_response.h"
 
-struct totals {
-    int topics, partitions, not_in_sync, without_leader;
+struct summary {
+    const struct metadata_response *metadata;
+    struct replication_counts counts;
+    int32_t controller; /* -1: unknown. */
 };
 
-static struct totals count_all(const struct rd_kafka_metadata *metadata)
-{
-    struct totals totals = {.topics = metadata->topic_cnt};
-    for (int i = 0; i < metadata->topic_cnt; i++) {
-        const rd_kafka_metadata_topic_t *topic = &metadata->topics[i];
-        totals.partitions += topic->partition_cnt;
-        for (int j = 0; j < topic->partition_cnt; j++) {
-            const rd_kafka_metadata_partition_t *partition = &topic->partitions[j];
-            totals.not_in_sync += partition->isr_cnt < partition->replica_cnt;
-            totals.without_leader += partition->leader < 0;
-        }
-    }
-    return totals;
-}
-
-static int leads(const struct rd_kafka_metadata *metadata, int32_t broker)
+static int count_led(const struct metadata_response *metadata, int32_t broker)
 {
     int count = 0;
-    for (int i = 0; i < metadata->topic_cnt; i++)
-        for (int j = 0; j < metadata->topics[i].partition_cnt; j++)
-            count += metadata->topics[i].partitions[j].leader == broker;
+    for (int32_t i = 0; i < metadata->topics.count; i++)
+        for (int32_t j = 0; j < metadata->topics.items[i].partitions.count; j++)
+            count += metadata->topics.items[i].partitions.items[j].leader_id == broker;
     return count;
 }
 
-static void as_text(struct client *client, const struct rd_kafka_metadata *metadata, const char *id)
+static void as_text(struct talk *talk, const struct summary *summary)
 {
-    struct out *out = &client->cli->out;
-    struct totals totals = count_all(metadata);
-    int32_t controller = client->rd.controllerid(client->handle, client->timeout_ms);
-
-    out_format(out, "cluster %s\n", id == NULL ? "(no id)" : id);
-    for (int i = 0; i < metadata->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *broker = &metadata->brokers[i];
-        bool six = strchr(broker->host, ':') != NULL;
-        out_format(out, six ? "  broker %-5d  [%s]:%d" : "  broker %-5d  %s:%d", broker->id,
-                   broker->host, broker->port);
-        int led = leads(metadata, broker->id);
-        out_format(out, "  leads %d partition%s%s%s\n", led, led == 1 ? "" : "s",
-                   broker->id == controller ? ", controller" : "",
-                   broker->id == metadata->orig_broker_id ? ", sent this metadata" : "");
+    const struct metadata_response *metadata = summary->metadata;
+    struct out *out = &talk->cli->out;
+    struct replication_counts counts = summary->counts;
+    bool controller_shown = summary->controller < 0;
+    out_text(out, "cluster ");
+    out_escaped(out, metadata->cluster_id.null ? VIEW("(no id)") : metadata->cluster_id);
+    out_char(out, '\n');
+    for (int32_t i = 0; i < metadata->brokers.count; i++) {
+        const struct metadata_response_metadata_response_broker *broker =
+            &metadata->brokers.items[i];
+        bool six =
+            broker->host.size > 0 && memchr(broker->host.data, ':', broker->host.size) != NULL;
+        bool asked =
+            view_is(broker->host, talk->boot_host.name) && broker->port == talk->boot_host.port;
+        int led = count_led(metadata, broker->node_id);
+        out_format(out, "  broker %-5d  %s", broker->node_id, six ? "[" : "");
+        out_escaped(out, broker->host);
+        out_format(out, "%s:%d  leads %d partition%s%s%s\n", six ? "]" : "", broker->port, led,
+                   led == 1 ? "" : "s",
+                   broker->node_id == summary->controller ? ", controller" : "",
+                   asked ? ", sent this metadata" : "");
+        controller_shown = controller_shown || broker->node_id == summary->controller;
     }
-    out_format(out, "%d topic%s, %d partition%s", totals.topics, totals.topics == 1 ? "" : "s",
-               totals.partitions, totals.partitions == 1 ? "" : "s");
-    if (totals.not_in_sync + totals.without_leader == 0) {
+    if (!controller_shown) out_format(out, "  controller %d\n", summary->controller);
+    out_format(out, "%d topic%s, %d partition%s", metadata->topics.count,
+               metadata->topics.count == 1 ? "" : "s", counts.partitions,
+               counts.partitions == 1 ? "" : "s");
+    if (counts.under_replicated + counts.offline == 0)
         out_text(out, ", all in sync\n");
-    } else {
-        out_format(out, ", %d under-replicated, %d offline\n", totals.not_in_sync,
-                   totals.without_leader);
-    }
+    else
+        out_format(out, ", %d under-replicated, %d offline\n", counts.under_replicated,
+                   counts.offline);
 }
 
-static void as_json(struct client *client, const struct rd_kafka_metadata *metadata, const char *id)
+static void as_json(struct talk *talk, const struct summary *summary)
 {
-    struct out *out = &client->cli->out;
-    struct totals totals = count_all(metadata);
-
+    const struct metadata_response *metadata = summary->metadata;
+    struct out *out = &talk->cli->out;
     out_text(out, "{\"cluster\":");
-    out_quoted(out, view_of_string(id == NULL ? "" : id));
-    out_format(out, ",\"controller\":%d,\"brokers\":[",
-               client->rd.controllerid(client->handle, client->timeout_ms));
-    for (int i = 0; i < metadata->broker_cnt; i++) {
-        out_format(out, "%s{\"id\":%d,\"host\":", i == 0 ? "" : ",", metadata->brokers[i].id);
-        out_quoted(out, view_of_string(metadata->brokers[i].host));
-        out_format(out, ",\"port\":%d,\"leads\":%d}", metadata->brokers[i].port,
-                   leads(metadata, metadata->brokers[i].id));
+    out_quoted(out, metadata->cluster_id.null ? VIEW_EMPTY : metadata->cluster_id);
+    out_format(out, ",\"controller\":%d,\"brokers\":[", summary->controller);
+    for (int32_t i = 0; i < metadata->brokers.count; i++) {
+        const struct metadata_response_metadata_response_broker *broker =
+            &metadata->brokers.items[i];
+        out_format(out, "%s{\"id\":%d,\"host\":", i == 0 ? "" : ",", broker->node_id);
+        out_quoted(out, broker->host);
+        out_format(out, ",\"port\":%d,\"leads\":%d}", broker->port,
+                   count_led(metadata, broker->node_id));
     }
     out_format(out, "],\"topics\":%d,\"partitions\":%d,\"notInSync\":%d,\"withoutLeader\":%d}\n",
-               totals.topics, totals.partitions, totals.not_in_sync, totals.without_leader);
+               metadata->topics.count, summary->counts.partitions, summary->counts.under_replicated,
+               summary->counts.offline);
 }
 
-static int show(struct client *client, const struct rd_kafka_metadata *metadata)
+/* With KRaft, Metadata names any broker as the controller; the quorum's leader is the real one.
+ * False: the quorum did not tell. */
+static bool find_controller(struct talk *talk, int32_t *out)
 {
-    char *id = client->rd.clusterid(client->handle, client->timeout_ms);
-    if (cli_has(client->cli, "json")) {
-        as_json(client, metadata, id);
-    } else {
-        as_text(client, metadata, id);
+    int16_t error;
+    const struct describe_quorum_response_partition_data *quorum =
+        cluster_state_try_quorum(talk, &error);
+    *out = quorum != NULL                       ? quorum->leader_id
+           : error == KAFKA_UNSUPPORTED_VERSION ? talk->metadata->controller_id
+                                                : -1;
+    if (*out >= 0) return true;
+    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+        cli_warn(talk->cli, "the controller is not shown; that needs Describe on the cluster");
+        return true;
     }
-    client->rd.mem_free(client->handle, id);
-    return CLI_OK;
+    (void)cli_fail(talk->cli, CLI_FAILED,
+                   "the controller is unknown, and the metadata may be stale: %s",
+                   error == KAFKA_NETWORK_EXCEPTION ? talk->problem : kafka_error_name(error));
+    cli_hint(talk->cli,
+             "the quorum may have no leader; run `dohle explain quorum` on a controller");
+    return false;
+}
+
+static int show(struct talk *talk, void *unused)
+{
+    struct summary summary = {.metadata = talk->metadata};
+    struct replication replication = {.talk = talk};
+    bool complete = find_controller(talk, &summary.controller);
+    replication.listed = !complete; /* Reassignments come from the controller too. */
+    for (int32_t i = 0; i < summary.metadata->topics.count; i++)
+        replication_count(&replication, &summary.metadata->topics.items[i], &summary.counts);
+    (cli_has(talk->cli, "json") ? as_json : as_text)(talk, &summary);
+    return complete ? CLI_OK : CLI_FAILED;
 }
 
 static int run(struct cli *cli)
 {
-    return client_run(cli, RD_KAFKA_PRODUCER, show);
+    return talk_run(cli, show, NULL);
 }
 
-static const struct cli_option options[] = {CLIENT_OPTIONS, CLI_OPTIONS_END};
+static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 
 extern const struct cli_command command_cluster_describe;
 const struct cli_command command_cluster_describe = {
@@ -100,6 +122,8 @@ const struct cli_command command_cluster_describe = {
     .group = CLI_TALK,
     .summary = "show brokers, controller and partition health",
     .arguments = "[-b HOST:PORT] [--json]",
+    .about = "This is one broker's metadata, in which a failed broker stays until it is fenced. "
+             "`dohle cluster health` contacts every broker. The controller is the quorum's leader.",
     .options = options,
     .run = run,
 };

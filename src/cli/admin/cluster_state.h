@@ -12,3 +12,8 @@ MUST_USE const struct describe_cluster_response *cluster_state_brokers(struct ta
 /* The metadata quorum as its leader sees it. */
 MUST_USE const struct describe_quorum_response_partition_data *cluster_state_quorum(
     struct talk *talk);
+
+/* The same without printing. `*error` is NETWORK_EXCEPTION if there was no response. */
+MUST_USE const struct describe_quorum_response_partition_data *cluster_state_try_quorum(
+    struct talk *talk,
+    int16_t *error);

@@ -1,24 +1,14 @@
 /* group.c - `dohle group list` and `dohle group delete`. */
-#include <stdlib.h>
-
-#include "cli/client/talk.h"
-
+#include "cli/tasks/group.h"
 #include "gen/delete_groups_request.h"
 #include "gen/delete_groups_response.h"
-#include "gen/list_groups_request.h"
-#include "gen/list_groups_response.h"
-#include "gen/metadata_response.h"
 
-/* ---- list -------------------------------------------------------------------------------------
- */
+/* ---- list ------------------------------------------------------------------------------------ */
 
-static int by_id(const void *a, const void *b)
-{
-    const struct list_groups_response_listed_group *one = a, *two = b;
-    return view_compare(one->group_id, two->group_id);
-}
-
-static void list_print(struct cli *cli, const struct list_groups_response_listed_group *group)
+/* `lag` is -1 if it is unknown or was not asked for. */
+static void list_print(struct cli *cli,
+                       const struct list_groups_response_listed_group *group,
+                       int64_t lag)
 {
     struct out *out = &cli->out;
     if (cli_has(cli, "json")) {
@@ -30,6 +20,7 @@ static void list_print(struct cli *cli, const struct list_groups_response_listed
         out_quoted(out, group->protocol_type);
         out_text(out, ",\"state\":");
         out_quoted(out, group->group_state);
+        if (lag >= 0) out_format(out, ",\"totalLag\":%lld", (long long)lag);
         out_text(out, "}\n");
         return;
     }
@@ -39,41 +30,41 @@ static void list_print(struct cli *cli, const struct list_groups_response_listed
     out_escaped(out, group->group_type);
     out_column(out, 52);
     out_escaped(out, group->group_state);
+    if (cli_has(cli, "lag")) {
+        out_column(out, 72);
+        if (lag < 0)
+            out_text(out, " lag unknown");
+        else
+            out_format(out, " lag %lld", (long long)lag);
+    }
     out_char(out, '\n');
 }
 
-static int16_t list_error(const void *answer)
+/* -1: an error was printed. */
+static int64_t total_lag(struct talk *talk, struct view id)
 {
-    return ((const struct list_groups_response *)answer)->error_code;
+    struct group_description description;
+    const char *name = group_name(talk, id);
+    if (name == NULL || !group_load(talk, name, &description) ||
+        !group_load_offsets(talk, name, &description))
+        return -1;
+    (void)offsets_report(talk, &description.offsets);
+    struct group_lag lag = group_total_lag(&description.offsets);
+    return lag.unknown == 0 ? lag.records : -1;
 }
 
 static int list(struct talk *talk)
 {
-    struct list_groups_response_listed_group *all = NULL;
-    size_t count = 0;
-    for (int32_t i = 0; i < talk->metadata->brokers.count; i++) {
-        struct dial *dial = talk_broker(talk, talk->metadata->brokers.items[i].node_id);
-        struct list_groups_request *ask = talk_new(talk, &wire_list_groups_request);
-        if (dial == NULL) return CLI_FAILED;
-        const struct list_groups_response *answer = talk_ask(
-            talk, dial, &(struct talk_question){&wire_list_groups_request, ask, 5, list_error});
-        if (answer == NULL) return CLI_FAILED;
-        if (answer->error_code != KAFKA_NONE)
-            return talk_fail(talk, "ListGroups", answer->error_code);
-        size_t more = (size_t)MAX(answer->groups.count, 0);
-        struct list_groups_response_listed_group *grown =
-            talk_get(talk, (count + more) * sizeof(*grown));
-        if (grown == NULL) return CLI_FAILED;
-        if (count > 0) memcpy(grown, all, count * sizeof(*grown));
-        if (more > 0) memcpy(grown + count, answer->groups.items, more * sizeof(*grown));
-        all = grown;
-        count += more;
+    struct group_list groups;
+    bool complete = group_list(talk, &groups), with_lag = cli_has(talk->cli, "lag");
+    for (size_t i = 0; i < groups.count; i++) {
+        int64_t lag = with_lag ? total_lag(talk, groups.items[i].group_id) : -1;
+        complete = complete && (!with_lag || lag >= 0);
+        list_print(talk->cli, &groups.items[i], lag);
     }
-    if (count > 0) qsort(all, count, sizeof(*all), by_id);
-    for (size_t i = 0; i < count; i++)
-        list_print(talk->cli, &all[i]);
-    if (count == 0 && !cli_has(talk->cli, "json")) fputs("no groups\n", talk->cli->errors);
-    return CLI_OK;
+    if (complete && groups.count == 0 && !cli_has(talk->cli, "json"))
+        fputs("no groups\n", talk->cli->errors);
+    return complete ? CLI_OK : CLI_FAILED;
 }
 
 static int run_list(struct cli *cli)
@@ -134,13 +125,19 @@ static int run_delete(struct cli *cli)
 
 static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 
+static const struct cli_option list_options[] = {
+    CLI_FLAG("lag", 0, "Show each group's total lag."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
 extern const struct cli_command command_group_list;
 const struct cli_command command_group_list = {
     .name = "group list",
     .group = CLI_TALK,
     .summary = "list groups with their type and state",
-    .arguments = "[-b HOST:PORT] [--json]",
-    .options = options,
+    .arguments = "[--lag] [-b HOST:PORT] [--json]",
+    .options = list_options,
     .run = run_list,
 };
 

@@ -1,275 +1,310 @@
-/* group_reset.c - `dohle group reset-offsets`: where a group without members goes on reading. */
-#include "cli/client/talk.h"
-
+/* group_reset.c - `dohle group reset-offsets` and `dohle group delete-offsets`. */
 #include <stdlib.h>
 
-#include "cli/admin/group_share_offsets.h"
+#include "cli/tasks/group_offsets.h"
 #include "cli/timestamp.h"
-#include "gen/metadata_response.h"
-#include "gen/offset_commit_request.h"
-#include "gen/offset_commit_response.h"
-#include "gen/offset_fetch_request.h"
+#include "core/config.h"
 #include "sys/clock.h"
 
-/* One of the ways to say where to; CLI_USAGE: none, or several, said. */
-struct where {
-    int64_t timestamp; /* For talk_offsets_find(). */
-    int64_t offset;    /* -1: see `timestamp`. */
-};
+#define PLAN_FILE_BYTES ((size_t)16 * 1024 * 1024)
 
-static enum cli_exit where_to(struct cli *cli, struct where *out)
+/* ---- options --------------------------------------------------------------------------------- */
+
+static enum cli_exit read_time(struct cli *cli, const char *option, struct group_reset *out)
 {
-    long long offset = -1;
-    const char *time = cli_value(cli, "to-time");
-    *out = (struct where){.timestamp = TIMESTAMP_LATEST, .offset = -1};
-    int ways = cli_has(cli, "to-earliest") + cli_has(cli, "to-latest") + cli_has(cli, "to-offset") +
-               cli_has(cli, "to-time");
-    enum cli_exit code = cli_integer(cli, "to-offset", (struct cli_range){0, INT64_MAX}, &offset);
-    if (code == CLI_OK && ways != 1)
-        return (enum cli_exit)cli_fail(
-            cli, CLI_USAGE,
-            "specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time");
-    out->offset = offset;
-    if (cli_has(cli, "to-earliest") || offset >= 0) out->timestamp = TIMESTAMP_EARLIEST;
-    if (time != NULL && !timestamp_parse(time, clock_wall_ms(), &out->timestamp)) {
-        cli_fail(cli, CLI_USAGE, "invalid --to-time \"%s\"", time);
-        cli_hint(cli, TIMESTAMP_EXAMPLES);
+    const char *text = cli_value(cli, option);
+    int64_t now_ms = clock_wall_ms();
+    bool duration = strcmp(option, "by-duration") == 0;
+    bool valid = duration ? timestamp_parse_iso_duration(text, &out->number)
+                 : strcmp(option, "to-datetime") == 0
+                     ? timestamp_parse_utc(text, now_ms, &out->number)
+                     : timestamp_parse(text, now_ms, &out->number);
+    if (!valid) {
+        cli_fail(cli, CLI_USAGE, "invalid --%s \"%s\"", option, text);
+        cli_hint(cli, "%s", duration ? "PT30M, P1DT12H" : TIMESTAMP_EXAMPLES);
         return CLI_USAGE;
     }
-    (void)timestamp_warn_about_unit(cli, out->timestamp);
+    if (duration) out->number = MAX(now_ms - out->number, 0);
+    if (out->number == TIMESTAMP_EARLIEST) out->kind = GROUP_RESET_EARLIEST;
+    if (out->number == TIMESTAMP_LATEST) out->kind = GROUP_RESET_LATEST;
+    (void)timestamp_warn_about_unit(cli, out->number);
+    return CLI_OK;
+}
+
+static enum cli_exit read_reset(struct cli *cli, struct group_reset *out)
+{
+    static const struct {
+        const char *option;
+        enum group_reset_kind kind;
+    } ways[] = {
+        {"to-earliest", GROUP_RESET_EARLIEST},
+        {"to-latest",   GROUP_RESET_LATEST  },
+        {"to-offset",   GROUP_RESET_OFFSET  },
+        {"to-time",     GROUP_RESET_TIME    },
+        {"to-datetime", GROUP_RESET_TIME    },
+        {"by-duration", GROUP_RESET_TIME    },
+        {"shift-by",    GROUP_RESET_SHIFT   },
+        {"to-current",  GROUP_RESET_CURRENT },
+        {"from-file",   GROUP_RESET_GIVEN   },
+    };
+    const char *option = NULL;
+    int count = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
+        if (!cli_has(cli, ways[i].option)) continue;
+        *out = (struct group_reset){.kind = ways[i].kind};
+        option = ways[i].option;
+        count++;
+    }
+    if (count != 1)
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time, --to-datetime, --by-duration, --shift-by, --to-current, --from-file");
+    if (out->kind == GROUP_RESET_TIME) return read_time(cli, option, out);
+    if (out->kind != GROUP_RESET_OFFSET && out->kind != GROUP_RESET_SHIFT) return CLI_OK;
+    long long number = 0;
+    struct cli_range range = {out->kind == GROUP_RESET_SHIFT ? -INT64_MAX : 0, INT64_MAX};
+    enum cli_exit code = cli_integer(cli, option, range, &number);
+    out->number = number;
     return code;
 }
 
-static bool has_topic(const struct group_offsets *offsets, const char *name)
+/* The text before `separator`, without spaces and quotes; `*rest` moves past it. */
+static struct view take_field(struct view *rest, char separator)
 {
-    for (uint32_t i = 0; i < offsets->count; i++)
-        if (view_is(offsets->items[i].topic, name)) return true;
-    return false;
+    const uint8_t *end = memchr(rest->data, separator, rest->size);
+    struct view field =
+        view_of(rest->data, end == NULL ? rest->size : (uint32_t)(end - rest->data));
+    uint32_t used = field.size + (end != NULL);
+    *rest = view_of(rest->data + used, rest->size - used);
+    while (field.size > 0 && memchr(" \t\"", field.data[0], 3) != NULL)
+        field = view_of(field.data + 1, field.size - 1);
+    while (field.size > 0 && memchr(" \t\"\r", field.data[field.size - 1], 4) != NULL)
+        field.size--;
+    return field;
 }
 
-static int64_t committed_of(const struct group_offsets *committed,
-                            struct view topic,
-                            int32_t partition)
+/* Lines of TOPIC,PARTITION,OFFSET, as --export and kafka-consumer-groups.sh write them. */
+static enum cli_exit parse_plan(struct talk *talk,
+                                const char *path,
+                                struct view text,
+                                struct offset_rows *rows)
 {
-    for (uint32_t i = 0; i < committed->count; i++)
-        if (committed->items[i].partition == partition &&
-            view_equal(committed->items[i].topic, topic))
-            return committed->items[i].committed;
-    return -1;
-}
-
-/* All partitions of the topics that --topic names. False: an error was printed. */
-static bool named_partitions(struct talk *talk,
-                             const struct group_offsets *committed,
-                             struct group_offsets *out)
-{
-    const struct metadata_response *metadata = talk->metadata;
-    const char *name;
-    int at = 0;
-    uint32_t room = 0;
-    for (int32_t i = 0; i < metadata->topics.count; i++)
-        room += (uint32_t)MAX(metadata->topics.items[i].partitions.count, 0);
-    *out = (struct group_offsets){.items = talk_get(talk, room * sizeof(*out->items))};
-    if (out->items == NULL) return false;
-    while ((name = cli_next(talk->cli, "topic", &at)) != NULL) {
-        bool repeated = has_topic(out, name);
-        for (int32_t i = 0; !repeated && i < metadata->topics.count; i++) {
-            const struct metadata_response_metadata_response_topic *topic =
-                &metadata->topics.items[i];
-            if (!view_is(topic->name, name)) continue;
-            for (int32_t j = 0; j < topic->partitions.count && out->count < room; j++)
-                out->items[out->count++] = (struct group_offset){
-                    .topic = topic->name,
-                    .partition = topic->partitions.items[j].partition_index,
-                    .committed = committed_of(committed, topic->name,
-                                              topic->partitions.items[j].partition_index),
-                    .found = -1,
-                };
-        }
-        if (has_topic(out, name)) continue;
-        (void)cli_fail(talk->cli, CLI_FAILED, "topic \"%s\" does not exist", name);
-        if (strchr(name, ':') != NULL)
-            cli_hint(talk->cli,
-                     "--topic takes no partition list; all partitions of a topic are reset");
-        return false;
+    for (uint32_t number = 1; text.size > 0; number++) {
+        struct view line = take_field(&text, '\n');
+        int64_t partition, offset;
+        if (line.size == 0) continue;
+        struct view topic = take_field(&line, ',');
+        if (!config_parse_int64(take_field(&line, ','), &partition) ||
+            !config_parse_int64(take_field(&line, '\n'), &offset) || partition < 0 ||
+            partition > INT32_MAX || offset < 0)
+            return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE,
+                                           "%s:%u: expected TOPIC,PARTITION,OFFSET", path, number);
+        if (talk_find_partition(talk, topic, (int32_t)partition) == NULL)
+            return (enum cli_exit)cli_fail(
+                talk->cli, CLI_FAILED, "%s:%u: partition %.*s-%lld does not exist", path, number,
+                (int)MIN(topic.size, 255u), (const char *)topic.data, (long long)partition);
+        struct offset_row *row =
+            offsets_add(talk, rows, talk_find_topic(talk, topic)->name, (int32_t)partition);
+        if (row == NULL) return CLI_FAILED;
+        row->target = offset;
     }
-    return true;
+    uint32_t count = rows->count;
+    offsets_sort(rows);
+    if (count > 0 && count == rows->count) return CLI_OK;
+    return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE, "%s: %s", path,
+                                   count == 0 ? "no offsets" : "a partition is listed twice");
 }
 
-/* Partitions of the topics that were named; of none, those that the group has committed. */
-static bool choose(struct talk *talk,
-                   struct dial *coordinator,
-                   const char *group,
-                   bool share,
-                   struct group_offsets *out)
+static enum cli_exit read_plan(struct talk *talk, struct offset_rows *rows)
 {
-    struct group_offsets committed = {0};
-    bool named = cli_has(talk->cli, "topic");
-    /* With --topic, the previous offsets are only printed, so an older broker may lack them. */
-    bool fetch = share || !named || coordinator->apis[wire_offset_fetch_request.api_key].max >= 8;
-    if (fetch && !(share ? group_share_offsets_fetch(talk, coordinator, group, &committed, NULL)
-                         : talk_offsets_fetch(talk, coordinator, group, &committed)))
-        return false;
-    *out = committed;
-    if (!named) return true;
-    if (!named_partitions(talk, &committed, out)) return false;
-    if (fetch && committed.count == 0)
-        cli_warn(talk->cli, "group \"%s\" has no committed offsets yet; check its name", group);
-    return true;
+    const char *path = cli_value(talk->cli, "from-file");
+    size_t size_bytes = 0;
+    struct view text = cli_read_text(talk->cli, path, PLAN_FILE_BYTES, &size_bytes);
+    if (text.null) return CLI_FAILED;
+    enum cli_exit code = parse_plan(talk, path, text, rows);
+    void *block;
+    memcpy((void *)&block, (const void *)&text.data, sizeof(block));
+    if (size_bytes > 0) mem_put(talk->cli->mem, block, size_bytes);
+    return code;
 }
 
-/* All partitions stand or fall together while the coordinator loads. */
-static int16_t commit_error(const void *answer)
+/* The partitions that --topic names, or else those with a committed offset. */
+static enum cli_exit choose(struct talk *talk,
+                            const struct group_offsets *group,
+                            struct offset_rows *rows)
 {
-    const struct offset_commit_response *committed = answer;
-    bool any = committed->topics.count > 0 && committed->topics.items[0].partitions.count > 0;
-    return any ? committed->topics.items[0].partitions.items[0].error_code : (int16_t)KAFKA_NONE;
+    struct cli *cli = talk->cli;
+    enum cli_exit code = CLI_OK;
+    const char *text;
+    for (int at = 0; code == CLI_OK && (text = cli_next(cli, "topic", &at)) != NULL;)
+        code = offsets_add_selection(talk, rows, text);
+    for (uint32_t i = 0; !cli_has(cli, "topic") && i < group->committed.count; i++)
+        if (offsets_add(talk, rows, group->committed.items[i].topic,
+                        group->committed.items[i].partition) == NULL)
+            return CLI_FAILED;
+    offsets_sort(rows);
+    if (code != CLI_OK || rows->count > 0) return code;
+    return (enum cli_exit)cli_fail(
+        cli, CLI_FAILED, "group \"%s\" has no committed offsets; specify topics with --topic",
+        group->group);
 }
 
-/* Each partition as a topic of its own: Kafka takes it, and so the answer is in the same order. */
-static const struct offset_commit_response *commit(struct talk *talk,
-                                                   struct dial *coordinator,
-                                                   const char *group,
-                                                   const struct group_offsets *offsets)
+/* ---- reset ----------------------------------------------------------------------------------- */
+
+static void put_partition(struct cli *cli, const struct offset_row *row)
 {
-    struct offset_commit_request *ask = talk_new(talk, &wire_offset_commit_request);
-    struct offset_commit_request_offset_commit_request_topic *topics =
-        talk_get(talk, offsets->count * sizeof(*topics));
-    struct offset_commit_request_offset_commit_request_partition *partitions =
-        talk_get(talk, offsets->count * sizeof(*partitions));
-    if (ask == NULL || topics == NULL || partitions == NULL) return NULL;
-    for (uint32_t i = 0; i < offsets->count; i++) {
-        wire_struct_defaults(&wire_offset_commit_request_offset_commit_request_topic_shape,
-                             &topics[i]);
-        wire_struct_defaults(&wire_offset_commit_request_offset_commit_request_partition_shape,
-                             &partitions[i]);
-        partitions[i].partition_index = offsets->items[i].partition;
-        partitions[i].committed_offset = offsets->items[i].found;
-        partitions[i].committed_metadata = VIEW_EMPTY;
-        topics[i].name = offsets->items[i].topic;
-        topics[i].partitions.items = &partitions[i];
-        topics[i].partitions.count = 1;
+    if (cli_has(cli, "json")) {
+        out_text(&cli->out, "{\"topic\":");
+        out_quoted(&cli->out, row->topic);
+        out_format(&cli->out, ",\"partition\":%d", row->partition);
+    } else {
+        out_escaped(&cli->out, row->topic);
+        out_format(&cli->out, "-%d", row->partition);
+        out_column(&cli->out, 40);
     }
-    ask->group_id = view_of_string(group);
-    ask->generation_id_or_member_epoch = -1;
-    ask->topics.items = topics;
-    ask->topics.count = (int32_t)offsets->count;
-    return talk_ask(talk, coordinator,
-                    &(struct talk_question){&wire_offset_commit_request, ask, 9, commit_error});
 }
 
-static void tell(struct cli *cli, const struct group_offset *offset)
+static void put_reset(struct cli *cli, const struct offset_row *row, bool executed)
 {
     struct out *out = &cli->out;
-    if (cli_has(cli, "json")) {
-        out_text(out, "{\"topic\":");
-        out_quoted(out, offset->topic);
-        out_format(out, ",\"partition\":%d,\"offset\":%lld,\"executed\":%s}\n", offset->partition,
-                   (long long)offset->found, cli_has(cli, "dry-run") ? "false" : "true");
+    if (cli_has(cli, "export")) {
+        out_escaped(out, row->topic);
+        out_format(out, ",%d,%lld\n", row->partition, (long long)row->target);
         return;
     }
-    out_escaped(out, offset->topic);
-    out_format(out, "-%d", offset->partition);
-    out_column(out, 40);
-    out_format(out, " %lld", (long long)offset->found);
-    if (offset->committed >= 0) out_format(out, " (was %lld)", (long long)offset->committed);
-    out_text(out, cli_has(cli, "dry-run") ? " (dry run)\n" : "\n");
+    put_partition(cli, row);
+    if (cli_has(cli, "json")) {
+        out_format(out, ",\"offset\":%lld,\"executed\":%s}\n", (long long)row->target,
+                   executed ? "true" : "false");
+        return;
+    }
+    out_format(out, " %lld", (long long)row->target);
+    if (row->committed >= 0) out_format(out, " (was %lld)", (long long)row->committed);
+    out_text(out, executed ? "\n" : " (dry run)\n");
 }
 
-static int reset_to(struct talk *talk,
-                    struct dial *coordinator,
-                    const char *group,
-                    bool share,
-                    struct group_offsets *offsets)
+static int finish(struct talk *talk, struct offset_rows *rows)
 {
-    int code = CLI_OK;
-    bool dry = cli_has(talk->cli, "dry-run");
-    const struct offset_commit_response *answer =
-        dry || share ? NULL : commit(talk, coordinator, group, offsets);
-    if (!dry &&
-        (share ? !group_share_offsets_alter(talk, coordinator, group, offsets) : answer == NULL))
-        return CLI_FAILED;
-    for (uint32_t i = 0; i < offsets->count; i++) {
-        const struct group_offset *offset = &offsets->items[i];
-        char what[300];
-        int16_t error = offset->error;
-        if (answer != NULL && (int32_t)i < answer->topics.count &&
-            answer->topics.items[i].partitions.count == 1)
-            error = answer->topics.items[i].partitions.items[0].error_code;
-        (void)snprintf(what, sizeof(what), "%.*s-%d", (int)offset->topic.size,
-                       (const char *)offset->topic.data, offset->partition);
-        if (error == KAFKA_NONE)
-            tell(talk->cli, offset);
-        else
-            code = talk_fail(talk, what, error);
-    }
-    if (answer != NULL && commit_error(answer) == KAFKA_UNKNOWN_MEMBER_ID)
+    if (offsets_report(talk, rows)) return CLI_OK;
+    for (uint32_t i = 0; i < rows->count; i++) {
+        if (rows->items[i].error != KAFKA_UNKNOWN_MEMBER_ID &&
+            rows->items[i].error != KAFKA_GROUP_SUBSCRIBED_TO_TOPIC)
+            continue;
         cli_hint(talk->cli, "the group has active members; stop them first");
-    return code;
-}
-
-/* ListOffsets for all partitions. False: one failed, and the error was printed. */
-static bool find_all(struct talk *talk, struct group_offsets *offsets, int64_t timestamp)
-{
-    if (!talk_offsets_find(talk, offsets, timestamp)) return false;
-    for (uint32_t i = 0; i < offsets->count; i++) {
-        if (offsets->items[i].error == KAFKA_NONE) continue;
-        (void)talk_fail(talk, "ListOffsets", offsets->items[i].error);
-        return false;
+        break;
     }
-    return true;
+    return CLI_FAILED;
 }
 
-/* Limit `wanted` to the log, as kafka-consumer-groups does. `found` is the log start offset. */
-static void clamp(struct cli *cli, struct group_offset *offset, int64_t wanted, int64_t end)
+static int reset_group(struct talk *talk, struct group_reset reset)
 {
-    offset->found = MIN(MAX(wanted, offset->found), end);
-    if (offset->found != wanted)
-        cli_warn(cli, "%.*s-%d: offset %lld is out of range; using the %s offset, %lld",
-                 (int)offset->topic.size, (const char *)offset->topic.data, offset->partition,
-                 (long long)wanted, wanted > end ? "latest" : "earliest", (long long)offset->found);
-}
-
-static int reset(struct talk *talk, const char *group, const struct where *where)
-{
-    struct group_offsets offsets;
-    int32_t id;
-    struct dial *coordinator = talk_coordinator(talk, group, &id);
-    int share = coordinator == NULL ? -1 : group_share_offsets_used(talk, coordinator, group);
-    if (share < 0 || !choose(talk, coordinator, group, share, &offsets)) return CLI_FAILED;
-    if (offsets.count == 0)
-        return cli_fail(talk->cli, CLI_FAILED,
-                        "group \"%s\" has no committed offsets; specify topics with --topic",
-                        group);
-    if (!find_all(talk, &offsets, where->timestamp)) return CLI_FAILED;
-    /* A time after the last record has no offset: the end, as Kafka's tool takes it. */
-    struct group_offsets ends = {.items = talk_get(talk, offsets.count * sizeof(*ends.items)),
-                                 .count = offsets.count};
-    if (ends.items == NULL) return CLI_FAILED;
-    memcpy(ends.items, offsets.items, offsets.count * sizeof(*ends.items));
-    if (!find_all(talk, &ends, TIMESTAMP_LATEST)) return CLI_FAILED;
-    for (uint32_t i = 0; i < offsets.count; i++) {
-        if (offsets.items[i].found < 0) offsets.items[i].found = ends.items[i].found;
-        if (where->offset >= 0)
-            clamp(talk->cli, &offsets.items[i], where->offset, ends.items[i].found);
+    struct cli *cli = talk->cli;
+    struct group_offsets group;
+    struct offset_rows rows = {0};
+    if (!group_offsets_open(talk, cli->words[0], &group)) return CLI_FAILED;
+    enum cli_exit code =
+        reset.kind == GROUP_RESET_GIVEN ? read_plan(talk, &rows) : choose(talk, &group, &rows);
+    if (code != CLI_OK) return (int)code;
+    if (group.committed.count == 0)
+        cli_warn(cli, "group \"%s\" has no committed offsets yet; check its name", group.group);
+    if (!group_offsets_plan(talk, &group, reset, &rows)) return CLI_FAILED;
+    bool execute = cli_has(cli, "execute") || !(cli_has(cli, "dry-run") || cli_has(cli, "export"));
+    if (!offsets_report(talk, &rows) && execute) {
+        cli_hint(cli, "nothing was reset; --topic TOPIC:0,1 selects the available partitions");
+        return CLI_FAILED;
     }
-    return reset_to(talk, coordinator, group, share, &offsets);
+    if (execute && !group_offsets_commit(talk, &group, &rows)) return CLI_FAILED;
+    for (uint32_t i = 0; i < rows.count; i++)
+        if (rows.items[i].error == KAFKA_NONE) put_reset(cli, &rows.items[i], execute);
+    return finish(talk, &rows);
 }
 
-static int run(struct cli *cli)
+static int run_reset(struct cli *cli)
 {
     struct talk talk;
-    struct where where;
-    const char *mode;
-    enum cli_exit code = where_to(cli, &where);
+    struct group_reset reset = {0};
+    const char *given;
+    enum cli_exit code = read_reset(cli, &reset);
     if (code == CLI_OK)
-        code = cli_only_one(cli, (const char *const[]){"dry-run", "execute", NULL}, &mode);
+        code = cli_only_one(cli, (const char *const[]){"dry-run", "execute", NULL}, &given);
+    if (code == CLI_OK)
+        code = cli_only_one(cli, (const char *const[]){"export", "json", NULL}, &given);
+    if (code == CLI_OK)
+        code = cli_only_one(cli, (const char *const[]){"topic", "all-topics", "from-file", NULL},
+                            &given);
     if (code != CLI_OK) return (int)code;
     int result = (int)talk_open(cli, &talk);
-    if (result == CLI_OK) result = reset(&talk, cli->words[0], &where);
+    if (result == CLI_OK) result = reset_group(&talk, reset);
     talk_close(&talk);
     return result;
 }
+
+/* ---- delete ---------------------------------------------------------------------------------- */
+
+/* Keeps the rows that have a committed offset. */
+static enum cli_exit keep_committed(struct cli *cli,
+                                    const struct group_offsets *group,
+                                    struct offset_rows *rows)
+{
+    const char *text;
+    uint32_t kept = 0;
+    for (int at = 0; group->share && (text = cli_next(cli, "topic", &at)) != NULL;)
+        if (strchr(text, ':') != NULL)
+            return (enum cli_exit)cli_fail(
+                cli, CLI_USAGE, "a share group's offsets are deleted by topic, not by partition");
+    for (uint32_t i = 0; i < rows->count; i++) {
+        const struct offset_row *old =
+            offsets_row_of(&group->committed, rows->items[i].topic, rows->items[i].partition);
+        if (old != NULL) rows->items[kept++] = *old;
+    }
+    rows->count = kept;
+    if (kept > 0) return CLI_OK;
+    return (enum cli_exit)cli_fail(
+        cli, CLI_FAILED, "group \"%s\" has no committed offsets in these partitions", group->group);
+}
+
+static void put_deleted(struct cli *cli, const struct offset_rows *rows, bool executed)
+{
+    for (const struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
+        if (row->error != KAFKA_NONE) continue;
+        put_partition(cli, row);
+        if (cli_has(cli, "json"))
+            out_format(&cli->out, ",\"committed\":%lld,\"executed\":%s}\n",
+                       (long long)row->committed, executed ? "true" : "false");
+        else
+            out_format(&cli->out, " %s offset %lld\n", executed ? "deleted" : "would delete",
+                       (long long)row->committed);
+    }
+}
+
+static int delete_offsets(struct talk *talk, void *unused)
+{
+    struct cli *cli = talk->cli;
+    struct group_offsets group;
+    struct offset_rows rows = {0};
+    if (!group_offsets_open(talk, cli->words[0], &group)) return CLI_FAILED;
+    enum cli_exit code = choose(talk, &group, &rows);
+    if (code == CLI_OK) code = keep_committed(cli, &group, &rows);
+    if (code != CLI_OK) return (int)code;
+    if (cli_has(cli, "dry-run") || !cli_has(cli, "yes")) put_deleted(cli, &rows, false);
+    if (cli_has(cli, "dry-run")) return finish(talk, &rows);
+    code = cli_confirm(cli, "Delete these offsets?");
+    if (code != CLI_OK) return (int)code;
+    if (!group_offsets_delete(talk, &group, &rows)) return CLI_FAILED;
+    put_deleted(cli, &rows, true);
+    return finish(talk, &rows);
+}
+
+static int run_delete(struct cli *cli)
+{
+    const char *given;
+    if (cli_only_one(cli, (const char *const[]){"topic", "all-topics", NULL}, &given) != CLI_OK)
+        return CLI_USAGE;
+    if (given == NULL) return cli_fail(cli, CLI_USAGE, "specify --topic or --all-topics");
+    return talk_run(cli, delete_offsets, NULL);
+}
+
+/* ---- the tables ------------------------------------------------------------------------------ */
 
 static const struct cli_option options[] = {
     TALK_OPTIONS,
@@ -283,7 +318,23 @@ static const struct cli_option options[] = {
                0,
                "TIME",
                "Reset to the first record at or after TIME: " TIMESTAMP_EXAMPLES "."),
-    CLI_OPTION("topic", 't', "TOPIC", "Reset only this topic; may be repeated."),
+    CLI_OPTION("to-datetime",
+               0,
+               "TIME",
+               "Like --to-time, but a time without a zone is in UTC, not local."),
+    CLI_OPTION("by-duration",
+               0,
+               "DURATION",
+               "Reset to this long ago, in ISO 8601: PT30M, P1DT12H."),
+    CLI_OPTION("shift-by", 0, "N", "Move each committed offset by N, which may be negative."),
+    CLI_FLAG("to-current", 0, "Keep the committed offsets; with --export, a backup of them."),
+    CLI_OPTION("from-file", 0, "FILE", "Reset to the offsets in lines of TOPIC,PARTITION,OFFSET."),
+    CLI_OPTION("topic",
+               't',
+               "TOPIC[:0,1]",
+               "Reset only this topic, or these partitions of it; may be repeated."),
+    CLI_FLAG("all-topics", 0, "Reset all partitions with a committed offset (the default)."),
+    CLI_FLAG("export", 0, "Print lines for --from-file. Commits only with --execute."),
     CLI_FLAG("dry-run", 'n', "Print the new offsets without committing them."),
     CLI_FLAG("execute", 0, "Commit the new offsets (the default)."),
     CLI_OPTIONS_END,
@@ -295,13 +346,42 @@ const struct cli_command command_group_reset_offsets = {
     .destructive = true,
     .group = CLI_TALK,
     .summary = "reset the committed offsets of an inactive group",
-    .arguments = "GROUP --to-earliest|--to-latest|--to-offset N|--to-time TIME [--topic TOPIC]... "
-                 "[--dry-run]",
+    .arguments =
+        "GROUP --to-earliest|--to-latest|--to-offset N|--to-time TIME|--shift-by N [--topic TOPIC]... "
+        "[--dry-run]",
     .about =
         "The group must have no active members. Without --topic, all partitions with "
-        "committed offsets are reset. Prints the new and the previous offset of each partition.",
+        "committed offsets are reset. Prints the new and the previous offset of each partition. "
+        "Unlike kafka-consumer-groups.sh, it commits unless --dry-run is given. If a partition is unavailable, nothing is reset.",
     .options = options,
     .words_min = 1,
     .words_max = 1,
-    .run = run,
+    .run = run_reset,
+};
+
+static const struct cli_option delete_options[] = {
+    CLI_OPTION("topic",
+               't',
+               "TOPIC[:0,1]",
+               "This topic, or these partitions of it; may be repeated."),
+    CLI_FLAG("all-topics", 0, "All partitions with a committed offset."),
+    CLI_FLAG("dry-run", 'n', "Print the offsets without deleting them."),
+    CLI_FLAG("yes", 'y', "Do not ask for confirmation."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_group_delete_offsets;
+const struct cli_command command_group_delete_offsets = {
+    .name = "group delete-offsets",
+    .destructive = true,
+    .group = CLI_TALK,
+    .summary = "delete a group's committed offsets for some topics",
+    .arguments = "GROUP --topic TOPIC|--all-topics [--dry-run] [--yes]",
+    .about =
+        "The group may be active, but no member may subscribe to the topic. A share group must be empty.",
+    .options = delete_options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run_delete,
 };

@@ -64,11 +64,13 @@ static int by_id(const void *a, const void *b)
                         ((const listed_transaction *)b)->transactional_id);
 }
 
-/* Of all brokers, sorted. `state` may be null and `producer_id` -1. */
+/* Sorted. `state` may be null and `producer_id` -1. With `complete`, failed brokers are left out.
+ */
 static listed_transaction *list_all(struct talk *talk,
                                     struct view state,
                                     int64_t producer_id,
-                                    size_t *count)
+                                    size_t *count,
+                                    bool *complete)
 {
     struct list_transactions_request request = {
         .state_filters.items = &state,
@@ -82,7 +84,11 @@ static listed_transaction *list_all(struct talk *talk,
         const struct list_transactions_response *response =
             call(talk, talk_broker(talk, talk->metadata->brokers.items[i].node_id),
                  &(struct talk_question){&wire_list_transactions_request, &request, 0, list_error});
-        if (response == NULL) return NULL;
+        if (response == NULL && complete == NULL) return NULL;
+        if (response == NULL) {
+            *complete = false;
+            continue;
+        }
         listed_transaction *grown =
             talk_get(talk, (*count + (size_t)response->transaction_states.count) * sizeof(*all));
         if (grown == NULL) return NULL;
@@ -98,9 +104,10 @@ static bool list(struct talk *talk, void *producer_id)
 {
     struct out *out = &talk->cli->out;
     bool json = cli_has(talk->cli, "json");
+    bool complete = talk_coordinators_online(talk, "__transaction_state", "transactions");
     size_t count;
     const listed_transaction *all = list_all(talk, view_of_string(cli_value(talk->cli, "state")),
-                                             *(long long *)producer_id, &count);
+                                             *(long long *)producer_id, &count, &complete);
     if (all == NULL) return false;
     for (size_t i = 0; i < count; i++) {
         if (json) {
@@ -115,8 +122,8 @@ static bool list(struct talk *talk, void *producer_id)
         out_column(out, 56);
         out_format(out, " producer %lld\n", (long long)all[i].producer_id);
     }
-    if (count == 0 && !json) (void)fputs("no transactional ids\n", talk->cli->errors);
-    return true;
+    if (complete && count == 0 && !json) (void)fputs("no transactional ids\n", talk->cli->errors);
+    return complete;
 }
 
 static int run_list(struct cli *cli)
@@ -320,7 +327,7 @@ static bool is_hanging(struct talk *talk, const struct hanging *where, int64_t p
 {
     size_t count;
     int32_t coordinator;
-    const listed_transaction *owner = list_all(talk, VIEW_NULL, producer_id, &count);
+    const listed_transaction *owner = list_all(talk, VIEW_NULL, producer_id, &count, NULL);
     if (owner == NULL || count == 0) return owner != NULL;
     const described_transaction *found = describe_one(talk, owner->transactional_id, &coordinator);
     for (int32_t t = 0; found != NULL && t < found->topics.count; t++) {

@@ -25,7 +25,8 @@ static const char *const ignored[] = {
     "compression.*.level", /* client.c applies that of the codec in use. */
     "application.id", "auto.register.schemas", "specific.avro.*", "use.latest.version", "*.serde",
     "*.subject.name.strategy", "spring.*", "share.*", "security.providers", "ssl.provider",
-    "ssl.secure.random.implementation",
+    "ssl.secure.random.implementation", "sasl.kerberos.min.time.before.relogin",
+    "ssl.ca.certificate.stores",
 };
 
 /* Java properties that librdkafka lacks, with the value that asks for nothing. */
@@ -35,16 +36,44 @@ static const char *const neutral[][2] = {
     {"*.class", ""},
 };
 
-/* Properties that client_credentials.c applies. */
+/* Properties that client_security.c applies. librdkafka never gets them. */
 static const char *const credentials[] = {
-    "sasl.jaas.config", "sasl.login.*", "sasl.oauthbearer.client.*", "sasl.oauthbearer.jwt.*",
-    "sasl.oauthbearer.method", "sasl.oauthbearer.scope*", "sasl.oauthbearer.sub.claim.name",
-    "sasl.oauthbearer.token.endpoint.url", "ssl.cipher.suites", "ssl.keystore.key", "ssl.keystore.type",
-    "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.certificate.chain",
+    "security.protocol", "enable.sasl.oauthbearer.unsecure.jwt", "enable.ssl.certificate.verification",
+    "sasl.jaas.config", "sasl.login.*", "sasl.mechanism", "sasl.mechanisms", "sasl.username", "sasl.password",
+    "sasl.client.callback.handler.class", "sasl.kerberos.keytab", "sasl.kerberos.principal",
+    "sasl.kerberos.service.name", "sasl.oauthbearer.*", "ssl.cipher.suites", "ssl.keystore.key",
+    "ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.certificate.chain",
     "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
-    "ssl.truststore.certificates", "sasl.oauthbearer.assertion.algorithm", "sasl.oauthbearer.assertion.claim.*",
-    "sasl.oauthbearer.assertion.file", "sasl.oauthbearer.assertion.template.file",
-    "sasl.oauthbearer.assertion.private.key.file", "sasl.oauthbearer.assertion.private.key.passphrase",
+    "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location",
+    "ssl.certificate.pem", "ssl.crl.location", "ssl.endpoint.identification.algorithm", "ssl.key.location",
+    "ssl.key.password", "ssl.key.pem",
+};
+
+/* Options of librdkafka's own TLS and Kerberos code, which does not run. */
+static const char *const unsupported[] = {
+    "sasl.kerberos.kinit.cmd", "ssl.curves.list", "ssl.engine.id", "ssl.engine.location", "ssl.providers",
+    "ssl.sigalgs.list",
+};
+
+/* librdkafka's other properties. They tune `produce` and `consume`, where the library checks them. */
+static const char *const tuning[] = {
+    "acks", "allow.auto.create.topics", "api.version.*", "auto.commit.*", "auto.offset.reset",
+    "batch.num.messages", "batch.size", "broker.address.*", "broker.version.fallback", "builtin.features",
+    "check.crcs", "client.id", "client.rack", "client.software.*", "compression.codec", "compression.level",
+    "compression.type", "connections.max.idle.ms", "consume.callback.max.messages",
+    "coordinator.query.interval.ms", "debug", "delivery.report.only.error", "delivery.timeout.ms",
+    "enable.auto.commit", "enable.auto.offset.store", "enable.gapless.guarantee", "enable.idempotence",
+    "enable.partition.eof", "enable.random.seed", "enabled_events", "fetch.*.ms", "fetch.*.bytes", "group.id",
+    "group.instance.id", "group.protocol.type", "heartbeat.interval.ms", "internal.termination.signal",
+    "isolation.level", "linger.ms", "log.connection.close", "log.queue", "log.thread.name", "log_level",
+    "max.in.flight", "max.in.flight.requests.per.connection", "max.partition.fetch.bytes",
+    "max.poll.interval.ms", "message.*max.bytes", "message.send.max.retries", "message.timeout.ms",
+    "metadata.*.ms", "offset.store.*", "partition.assignment.strategy", "partitioner",
+    "plugin.library.paths", "produce.offset.report", "queue.buffering.*", "queued.*", "queuing.strategy",
+    "receive.message.max.bytes", "reconnect.backoff.*", "request.required.acks", "request.timeout.ms",
+    "retries", "retry.backoff.ms", "session.timeout.ms", "socket.*.ms", "socket.*.buffer.bytes",
+    "socket.keepalive.enable", "socket.max.fails", "socket.nagle.disable", "statistics.interval.ms",
+    "sticky.partitioning.linger.ms", "topic.*", "transaction.timeout.ms", "transactional.id",
 };
 
 /* Java's name, librdkafka's name. */
@@ -58,7 +87,6 @@ static const char *const revalued[][3] = {
     {"auto.offset.reset", "none", "error"},
     {"batch.size", "0", "1"},
     {"connections.max.idle.ms", "-1", "0"},
-    {"ssl.endpoint.identification.algorithm", "", "none"},
     {"partition.assignment.strategy", "*.RangeAssignor*", "range"},
     {"partition.assignment.strategy", "*.RoundRobinAssignor*", "roundrobin"},
     {"partition.assignment.strategy", "*.CooperativeStickyAssignor*", "cooperative-sticky"},
@@ -97,17 +125,17 @@ static void add(struct config_reader *r, const char *name, const char *value)
         (struct property){.name = view_of_string(name), .value = view_of_string(value)};
 }
 
-static bool is_credential(const char *name)
+static bool matches_any(const char *const *patterns, size_t count, const char *name)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(credentials); i++)
-        if (fnmatch(credentials[i], name, 0) == 0) return true;
+    for (size_t i = 0; i < count; i++)
+        if (fnmatch(patterns[i], name, 0) == 0) return true;
     return false;
 }
+#define MATCHES(patterns, name) matches_any(patterns, ARRAY_SIZE(patterns), name)
 
 static bool is_ignored(const char *name, const char *value)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
-        if (fnmatch(ignored[i], name, 0) == 0) return true;
+    if (MATCHES(ignored, name)) return true;
     for (size_t i = 0; i < ARRAY_SIZE(neutral); i++)
         if (fnmatch(neutral[i][0], name, 0) == 0 && strcmp(neutral[i][1], value) == 0) return true;
     return false;
@@ -133,7 +161,11 @@ static enum cli_exit translate(struct config_reader *r, const char *name, const 
     /* Ignoring this typo would send the command to another cluster. */
     if (nearest_distance(view_of_string(name), VIEW("bootstrap.servers")) <= 3)
         return invalid(r, name, "unknown property; did you mean bootstrap.servers?");
-    if (providers_setting(view_of_string(name)) || is_credential(name)) return CLI_OK;
+    if (providers_setting(view_of_string(name)) || MATCHES(credentials, name)) return CLI_OK;
+    if (MATCHES(unsupported, name)) {
+        cli_warn(r->cli, "%s: %s is not supported and has no effect", r->source, name);
+        return CLI_OK;
+    }
     if (is_ignored(name, value)) return CLI_OK;
     for (size_t i = 0; i < ARRAY_SIZE(renamed); i++)
         if (strcmp(name, renamed[i][0]) == 0) name = renamed[i][1];
@@ -244,6 +276,24 @@ enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct cl
     if (code == CLI_OK && *out->bootstrap == '\0')
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "the list of bootstrap servers is empty");
     return code;
+}
+
+enum cli_exit client_config_check(struct cli *cli, const struct client_config *config, bool strict)
+{
+    static bool warned; /* A long-running command reads its settings for each connection. */
+    const struct properties *lists[] = {&config->file, &config->overrides};
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (uint32_t j = 0; j < lists[i]->count; j++) {
+            const char *name = (const char *)lists[i]->items[j].name.data;
+            if (MATCHES(tuning, name)) continue;
+            if (strict && lists[i] == &config->overrides)
+                return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                               "setting %s: No such configuration property: \"%s\"",
+                                               name, name);
+            if (!warned) cli_warn(cli, "the client property %s is unknown and has no effect", name);
+        }
+    warned = true;
+    return CLI_OK;
 }
 
 const char *client_config_get(const struct client_config *config, const char *name)

@@ -21,7 +21,7 @@
 /* Names and values are NUL-terminated. */
 struct client_config {
     const char *bootstrap;       /* Never empty. Not repeated in the lists below. */
-    struct properties file;      /* From -F, translated for librdkafka. */
+    struct properties file;      /* From -F, translated for librdkafka; no TLS or SASL. */
     struct properties overrides; /* From -X, likewise. */
     struct properties given;     /* Both, merged and not translated. */
 };
@@ -35,6 +35,11 @@ MUST_USE enum cli_exit client_config_read(struct cli *cli,
 MUST_USE enum cli_exit client_config_read_properties(struct cli *cli,
                                                      struct arena *arena,
                                                      struct client_config *out);
+
+/* Warns once about properties that neither client knows. With `strict`, one in -X is an error. */
+MUST_USE enum cli_exit client_config_check(struct cli *cli,
+                                           const struct client_config *config,
+                                           bool strict);
 
 /* A property of `given`, or NULL; and whether it has this value, ignoring case. */
 const char *client_config_get(const struct client_config *config, const char *name);

@@ -8,16 +8,15 @@
 
 bool leaders_open(struct client *client, const char *topic, struct leaders *out)
 {
-    *out =
-        (struct leaders){.client = client, .retries = INT64_MAX, .timeout_ms = client->timeout_ms};
+    *out = (struct leaders){
+        .client = client, .retries = INT64_MAX, .timeout_ms = client->talk.timeout_ms};
     arena_init(&out->arena, client->cli->mem, 0);
     out->topic = client->rd.topic_new(client->handle, topic, NULL);
     if (out->topic == NULL) {
         (void)client_fail(client, topic, client->rd.last_error(), NULL);
         return false;
     }
-    return client_security_open(client->cli, &client->config, &client->arena, &out->security) ==
-           CLI_OK;
+    return true;
 }
 
 static size_t brokers_bytes(const rd_kafka_metadata_t *metadata)
@@ -39,7 +38,6 @@ void leaders_close(struct leaders *leaders)
 {
     drop_metadata(leaders);
     if (leaders->topic != NULL) leaders->client->rd.topic_destroy(leaders->topic);
-    client_security_close(&leaders->security);
     arena_free(&leaders->arena);
 }
 
@@ -67,8 +65,8 @@ static rd_kafka_resp_err_t load_metadata(struct leaders *leaders, int timeout_ms
         leaders->brokers[i] = (struct dial){
             .fd = -1,
             .mem = client->cli->mem,
-            .security = &leaders->security,
-            .client_id = client_config_get(&client->config, "client.id"),
+            .security = &client->talk.security,
+            .client_id = client_config_get(&client->talk.config, "client.id"),
             .frame_max = (uint32_t)client_number(client, "receive.message.max.bytes")};
     return error;
 }
@@ -93,10 +91,10 @@ static bool back_off(struct leaders *leaders, rd_kafka_resp_err_t error, int64_t
 
 rd_kafka_resp_err_t leaders_count(struct leaders *leaders, int32_t *count)
 {
-    int64_t deadline_ms = clock_now_ms() + leaders->client->timeout_ms;
+    int64_t deadline_ms = clock_now_ms() + leaders->client->talk.timeout_ms;
     rd_kafka_resp_err_t error;
     do {
-        error = load_metadata(leaders, leaders->client->timeout_ms);
+        error = load_metadata(leaders, leaders->client->talk.timeout_ms);
     } while (back_off(leaders, error, deadline_ms));
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) *count = leaders->metadata->topics->partition_cnt;
     return error;
@@ -126,7 +124,7 @@ static rd_kafka_resp_err_t send_once(struct leaders *leaders,
     struct dial_host host = {.port = (uint16_t)broker->port};
     (void)snprintf(host.name, sizeof(host.name), "%s", broker->host);
     const char *problem =
-        dial->fd < 0 ? dial_reach(dial, &host, MIN(timeout_ms, client->timeout_ms)) : NULL;
+        dial->fd < 0 ? dial_reach(dial, &host, MIN(timeout_ms, client->talk.timeout_ms)) : NULL;
     if (problem == NULL) {
         arena_reset(&leaders->arena);
         dial->timeout_ms = timeout_ms;

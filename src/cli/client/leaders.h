@@ -10,9 +10,8 @@ struct leaders {
     rd_kafka_topic_t *topic;
     const rd_kafka_metadata_t *metadata; /* Of the topic. NULL: must be fetched. */
     struct dial *brokers;                /* In the metadata's order. */
-    struct client_security security;
-    struct arena arena;          /* The last response. */
-    int64_t retries, timeout_ms; /* For each call. Initially unlimited, and --timeout. */
+    struct arena arena;                  /* The last response. */
+    int64_t retries, timeout_ms;         /* For each call. Initially unlimited, and --timeout. */
 };
 
 /* `client` must outlive `out`. Errors are printed. leaders_close() is needed in any case. */

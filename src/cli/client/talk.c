@@ -1,26 +1,28 @@
-/* talk.c - see talk.h. */
+/* talk.c - connections, the time budget and requests. See talk.h. */
 #include "cli/client/talk.h"
 
-#include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-#include "sys/clock.h"
-
-#include "gen/describe_quorum_request.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
-#include "gen/list_offsets_request.h"
-#include "gen/list_offsets_response.h"
-#include "gen/metadata_request.h"
-#include "gen/metadata_response.h"
-#include "gen/offset_fetch_request.h"
-#include "gen/offset_fetch_response.h"
+#include "sys/clock.h"
 
-#define PAUSE_MS 50 /* Before a coordinator that loads is asked again. */
+#define TIMEOUT_DEFAULT_S 10
+#define PAUSE_MIN_MS      50
+#define PAUSE_MAX_MS      800
+#define BRIEF_WAIT_MS     2000
+#define WAIT_MIN_MS       400  /* Healthy brokers can still respond when the budget is spent. */
+#define FIRST_ATTEMPT_MS  2000 /* For each of several bootstrap servers, in the first round. */
 
-/* ---- talking ----------------------------------------------------------------------------------
- */
+struct talk_peer {
+    struct talk_peer *next;
+    int32_t id;
+    struct dial_host host;
+    struct dial dial;
+    char problem[900]; /* Empty: the last attempt succeeded. */
+};
+
+/* ---- memory and messages --------------------------------------------------------------------- */
 
 void *talk_get(struct talk *talk, size_t size)
 {
@@ -36,85 +38,183 @@ void *talk_new(struct talk *talk, const struct wire_message *message)
     return body;
 }
 
-int talk_fail(struct talk *talk, const char *what, int16_t error)
+static const char *error_text(int16_t error)
 {
     int32_t at = error + 1; /* The table begins with -1. */
-    bool known = at >= 0 && at < (int32_t)kafka_error_count;
-    return cli_fail(talk->cli, CLI_FAILED, "%s: %s: %s", what,
-                    known ? kafka_errors[at].name : "unknown error",
-                    known ? kafka_errors[at].message : "");
+    return at >= 0 && at < (int32_t)kafka_error_count ? kafka_errors[at].message : "";
+}
+
+int talk_fail(struct talk *talk, const char *what, int16_t error)
+{
+    return cli_fail(talk->cli, CLI_FAILED, "%s: %s: %s", what, kafka_error_name(error),
+                    error_text(error));
+}
+
+static void hint_at_quorum(struct talk *talk)
+{
+    cli_hint(talk->cli,
+             "the quorum may have no leader; run `dohle explain quorum` on a controller");
+}
+
+int talk_fail_with(struct talk *talk, const char *what, int16_t error, struct view message)
+{
+    if (message.size == 0) message = view_of_string(error_text(error));
+    return cli_fail(talk->cli, CLI_FAILED, "%s: %.*s (%s)", what, (int)message.size,
+                    (const char *)message.data, kafka_error_name(error));
+}
+
+/* ---- time ------------------------------------------------------------------------------------ */
+
+int64_t talk_left_ms(const struct talk *talk)
+{
+    if (talk->deadline_ms != 0) return talk->deadline_ms - clock_now_ms();
+    return MAX(talk->budget_ms, WAIT_MIN_MS);
+}
+
+static int64_t share_ms(const struct talk *talk, const struct dial *dial)
+{
+    if (talk->deadline_ms != 0) return talk_left_ms(talk) / 2;
+    return dial == &talk->boot ? talk_left_ms(talk) : MAX(talk->budget_ms / 2, WAIT_MIN_MS);
 }
 
 int64_t talk_request_deadline_ms(const struct talk *talk)
 {
-    int64_t now_ms = clock_now_ms();
-    return talk->deadline_ms == 0 ? 0 : now_ms + (talk->deadline_ms - now_ms) / 2;
+    return clock_now_ms() + share_ms(talk, NULL);
 }
 
-static const void *ask_once(struct talk *talk,
-                            struct dial *dial,
-                            const struct talk_question *question)
+int32_t talk_server_timeout_ms(const struct talk *talk, const struct dial *dial)
 {
-    const struct wire_api *api = wire_api(question->request->api_key);
-    void *answer = talk_new(talk, api->response);
-    struct dial_question ask = {api, question->body, question->version_max};
-    if (answer == NULL || question->body == NULL) return NULL;
-    dial->deadline_ms = talk_request_deadline_ms(talk);
-    enum dial_result result = dial_ask(dial, &ask, &talk->arena, answer);
-    if (result == DIAL_OK) return answer;
-    (void)cli_fail(talk->cli, CLI_FAILED, "%s: the broker %s", api->name,
-                   dial_result_text(dial, result));
-    if (result == DIAL_LACKING && question->request == &wire_metadata_request)
-        fputs("hint: this may be a controller listener; give a broker's address with -b\n",
-              talk->cli->errors);
-    if (result == DIAL_SILENT && question->request == &wire_describe_quorum_request)
-        fputs("hint: the quorum may have no leader; run `dohle explain quorum` on a controller\n",
-              talk->cli->errors);
-    return NULL;
+    return (int32_t)MAX(share_ms(talk, dial) / 10 * 9, 1);
 }
 
-const void *talk_ask(struct talk *talk, struct dial *dial, const struct talk_question *question)
+static bool wait_before_retry(struct talk *talk, int pause_ms, int64_t reserve_ms)
 {
-    int64_t until_ms = clock_now_ms() + talk->timeout_ms;
-    for (;;) {
-        const void *answer = ask_once(talk, dial, question);
-        if (answer == NULL || question->error == NULL) return answer;
-        int16_t error = question->error(answer);
-        bool passes =
-            error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS || error == KAFKA_COORDINATOR_NOT_AVAILABLE;
-        if (!passes || clock_now_ms() + PAUSE_MS >= until_ms) return answer;
-        usleep(PAUSE_MS * 1000);
-    }
+    int64_t left_ms = talk->deadline_ms != 0 ? talk_left_ms(talk) : talk->budget_ms;
+    if (left_ms - pause_ms <= reserve_ms) return false;
+    talk->budget_ms -= pause_ms;
+    (void)usleep((useconds_t)pause_ms * 1000);
+    return true;
+}
+
+bool talk_backoff(struct talk *talk, int64_t reserve_ms)
+{
+    talk->pause_ms = MIN(MAX(2 * talk->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+    return wait_before_retry(talk, talk->pause_ms, reserve_ms) && talk_try_metadata(talk);
+}
+
+/* ---- connections ----------------------------------------------------------------------------- */
+
+static const char *reach_within(struct talk *talk,
+                                const struct dial_host *host,
+                                struct dial *dial,
+                                int64_t wait_ms)
+{
+    int64_t began_ms = clock_now_ms();
+    *dial = (struct dial){.fd = -1,
+                          .mem = talk->cli->mem,
+                          .security = &talk->security,
+                          .client_id = client_config_get(&talk->config, "client.id"),
+                          .deadline_ms = began_ms + wait_ms};
+    const char *error = dial_reach(dial, host, talk->timeout_ms);
+    if (error != NULL) talk->budget_ms -= clock_now_ms() - began_ms;
+    if (client_config_get(&talk->config, "debug") != NULL)
+        (void)fprintf(talk->cli->errors, "debug: connection to %s:%d: %s\n", host->name, host->port,
+                      error != NULL ? error : "ready");
+    return error;
 }
 
 const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial)
 {
-    *dial = (struct dial){.fd = -1, .mem = talk->cli->mem, .security = &talk->security};
-    dial->deadline_ms = talk_request_deadline_ms(talk);
-    return dial_reach(dial, host, talk->timeout_ms);
+    return reach_within(talk, host, dial, share_ms(talk, NULL));
 }
 
-/* The first of the bootstrap servers that answers. */
-static enum cli_exit reach_any(struct talk *talk, const char *servers)
+/* Copies the next address of a list and advances `*at`. False: the end. */
+static bool next_address(const char **at, char text[DIAL_TEXT_BYTES])
 {
-    char text[300];
-    struct dial_host host;
-    const char *error = strerror(EINVAL);
-    for (const char *at = servers; *at != '\0';) {
-        size_t size = strcspn(at, ", ");
-        (void)snprintf(text, sizeof(text), "%.*s", (int)MIN(size, sizeof(text) - 1), at);
-        at += size + strspn(at + size, ", ");
-        if (size == 0) continue;
-        if (!dial_host_parse(text, &host))
-            return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE,
-                                           "invalid address \"%s\": expected HOST:PORT", text);
-        error = talk_reach(talk, &host, &talk->boot);
-        if (error == NULL) return CLI_OK;
+    *at += strspn(*at, ", ");
+    size_t size = strcspn(*at, ", ");
+    (void)snprintf(text, DIAL_TEXT_BYTES, "%.*s", (int)MIN(size, DIAL_TEXT_BYTES - 1u), *at);
+    *at += size;
+    return size > 0;
+}
+
+enum round { ROUND_CONNECTED, ROUND_UNREACHABLE, ROUND_TIMED_OUT, ROUND_REJECTED };
+
+/* Tries each bootstrap server once. */
+static enum round bootstrap_round(struct talk *talk, bool first)
+{
+    enum round worst = ROUND_UNREACHABLE;
+    char text[DIAL_TEXT_BYTES];
+    for (const char *at = talk->config.bootstrap; next_address(&at, text);) {
+        bool last = at[strspn(at, ", ")] == '\0';
+        int64_t wait_ms = share_ms(talk, last ? &talk->boot : NULL);
+        if (first && !last) wait_ms = MIN(wait_ms, FIRST_ATTEMPT_MS);
+        if (!dial_host_parse(text, &talk->boot_host)) continue;
+        const char *error = reach_within(talk, &talk->boot_host, &talk->boot, wait_ms);
+        if (error == NULL) return ROUND_CONNECTED;
+        enum round result = dial_was_rejected(&talk->boot)      ? ROUND_REJECTED
+                            : talk->boot.failure == DIAL_SILENT ? ROUND_TIMED_OUT
+                                                                : ROUND_UNREACHABLE;
+        if (result >= worst) (void)snprintf(talk->problem, sizeof(talk->problem), "%s", error);
+        worst = MAX(worst, result);
     }
-    (void)cli_fail(talk->cli, CLI_FAILED, "could not connect to a broker at %s: %s", servers,
-                   error);
+    return worst;
+}
+
+static enum cli_exit bootstrap(struct talk *talk, bool wait)
+{
+    const char *servers = talk->config.bootstrap;
+    enum round result = bootstrap_round(talk, true);
+    while ((result == ROUND_TIMED_OUT || (wait && result == ROUND_UNREACHABLE)) &&
+           wait_before_retry(talk, 2 * PAUSE_MIN_MS, 0))
+        result = bootstrap_round(talk, false);
+    if (result == ROUND_CONNECTED) return CLI_OK;
+    if (wait && result != ROUND_REJECTED)
+        (void)cli_fail(talk->cli, CLI_FAILED, "no response from %s in %d s: %s", servers,
+                       talk->timeout_ms / 1000, talk->problem);
+    else
+        (void)cli_fail(talk->cli, CLI_FAILED, "could not connect to a broker at %s: %s", servers,
+                       talk->problem);
     cli_hint(talk->cli, "run `dohle doctor %s` to diagnose the connection", servers);
     return CLI_FAILED;
+}
+
+enum cli_exit talk_configure(struct cli *cli, struct talk *out)
+{
+    long long seconds = TIMEOUT_DEFAULT_S;
+    char text[DIAL_TEXT_BYTES];
+    *out = (struct talk){.cli = cli, .boot.fd = -1};
+    arena_init(&out->arena, cli->mem, 0);
+    enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &seconds);
+    out->budget_ms = out->timeout_ms = (int)seconds * 1000;
+    if (code == CLI_OK) code = client_config_read(cli, &out->arena, &out->config);
+    if (code != CLI_OK) return code;
+    const char *at = out->config.bootstrap;
+    bool valid = false;
+    while (!valid && next_address(&at, text))
+        valid = dial_host_parse(text, &out->boot_host);
+    if (!valid)
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "invalid address \"%s\": expected HOST:PORT",
+                                       out->config.bootstrap);
+    return client_security_open(cli, &out->config, &out->arena, &out->security);
+}
+
+enum cli_exit talk_connect(struct talk *talk, bool wait)
+{
+    enum cli_exit code = bootstrap(talk, wait);
+    if (code != CLI_OK || talk_try_metadata(talk)) return code;
+    (void)cli_fail(talk->cli, CLI_FAILED, "%s", talk->problem);
+    if (talk->boot.failure == DIAL_LACKING)
+        cli_hint(talk->cli, "this may be a controller listener; give a broker's address with -b");
+    return CLI_FAILED;
+}
+
+enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms)
+{
+    enum cli_exit code = talk_configure(cli, out);
+    out->deadline_ms = MIN(latest_ms, clock_now_ms() + out->timeout_ms);
+    if (code == CLI_OK) code = client_config_check(cli, &out->config, false);
+    return code == CLI_OK ? talk_connect(out, false) : code;
 }
 
 enum cli_exit talk_open(struct cli *cli, struct talk *out)
@@ -122,62 +222,178 @@ enum cli_exit talk_open(struct cli *cli, struct talk *out)
     return talk_open_bounded(cli, out, 0);
 }
 
-enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms)
+int talk_run(struct cli *cli, int (*run)(struct talk *talk, void *context), void *context)
 {
-    long long seconds = 10;
-    struct client_config config;
-    *out = (struct talk){.cli = cli};
-    out->boot.fd = -1;
-    arena_init(&out->arena, cli->mem, 0);
-    enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &seconds);
-    if (code != CLI_OK) return code;
-    out->timeout_ms = (int)seconds * 1000;
-    out->deadline_ms = MIN(latest_ms, clock_now_ms() + out->timeout_ms);
-    code = client_config_read(cli, &out->arena, &config);
-    if (code == CLI_OK) code = client_security_open(cli, &config, &out->arena, &out->security);
-    if (code == CLI_OK) code = reach_any(out, config.bootstrap);
-    if (code != CLI_OK) return code;
-    struct metadata_request *ask = talk_new(out, &wire_metadata_request);
-    if (ask != NULL) ask->topics.count = -1;
-    out->metadata =
-        talk_ask(out, &out->boot, &(struct talk_question){&wire_metadata_request, ask, 12, NULL});
-    if (out->metadata == NULL) return CLI_FAILED;
-    out->brokers =
-        talk_get(out, (size_t)MAX(out->metadata->brokers.count, 0) * sizeof(*out->brokers));
-    if (out->brokers == NULL) return CLI_FAILED;
-    while (out->broker_count < out->metadata->brokers.count)
-        out->brokers[out->broker_count++].fd = -1;
-    return CLI_OK;
+    struct talk talk;
+    int code = talk_configure(cli, &talk);
+    if (code == CLI_OK) code = client_config_check(cli, &talk.config, true);
+    if (code == CLI_OK) code = talk_connect(&talk, true);
+    if (code == CLI_OK) code = run(&talk, context);
+    talk_close(&talk);
+    return code;
 }
 
 void talk_close(struct talk *talk)
 {
     if (talk->boot.fd >= 0) dial_close(&talk->boot);
-    for (int i = 0; i < talk->broker_count; i++)
-        if (talk->brokers[i].fd >= 0) dial_close(&talk->brokers[i]);
+    for (struct talk_peer *peer = talk->peers; peer != NULL; peer = peer->next)
+        if (peer->dial.fd >= 0) dial_close(&peer->dial);
+    talk->peers = NULL;
     client_security_close(&talk->security);
     arena_free(&talk->arena);
 }
 
-struct dial *talk_broker(struct talk *talk, int32_t id)
+static struct talk_peer *find_peer(const struct talk *talk, int32_t id)
 {
-    int32_t count = MIN(talk->metadata->brokers.count, talk->broker_count);
-    for (int32_t i = 0; i < count; i++) {
+    struct talk_peer *peer = talk->peers;
+    while (peer != NULL && peer->id != id)
+        peer = peer->next;
+    return peer;
+}
+
+const char *talk_broker_problem(const struct talk *talk, int32_t id)
+{
+    const struct talk_peer *peer = find_peer(talk, id);
+    return peer == NULL || peer->problem[0] == '\0' ? NULL : peer->problem;
+}
+
+static bool find_address(const struct talk *talk, int32_t id, struct dial_host *out)
+{
+    for (int32_t i = 0; i < talk->metadata->brokers.count; i++) {
         const struct metadata_response_metadata_response_broker *broker =
             &talk->metadata->brokers.items[i];
-        struct dial_host host = {.port = (uint16_t)broker->port};
         if (broker->node_id != id) continue;
-        if (talk->brokers[i].fd >= 0) return &talk->brokers[i];
-        (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)broker->host.size,
+        out->port = (uint16_t)broker->port;
+        (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)broker->host.size,
                        (const char *)broker->host.data);
-        const char *error = talk_reach(talk, &host, &talk->brokers[i]);
-        if (error == NULL) return &talk->brokers[i];
-        (void)cli_fail(talk->cli, CLI_FAILED, "broker %d at %s:%d: %s", id, host.name, broker->port,
-                       error);
-        return NULL;
+        return true;
     }
-    (void)cli_fail(talk->cli, CLI_FAILED, "broker %d is not available", id);
+    return false;
+}
+
+static void connect_peer(struct talk *talk, struct talk_peer *peer)
+{
+    if (!find_address(talk, peer->id, &peer->host)) {
+        (void)snprintf(peer->problem, sizeof(peer->problem), "broker %d is not available",
+                       peer->id);
+        return;
+    }
+    const char *error = talk_reach(talk, &peer->host, &peer->dial);
+    peer->problem[0] = '\0';
+    if (error != NULL)
+        (void)snprintf(peer->problem, sizeof(peer->problem), "broker %d at %s:%d: %s", peer->id,
+                       peer->host.name, peer->host.port, error);
+}
+
+struct dial *talk_try_broker(struct talk *talk, int32_t id)
+{
+    struct talk_peer *peer = find_peer(talk, id);
+    if (peer == NULL) {
+        (void)snprintf(talk->problem, sizeof(talk->problem), "out of memory");
+        peer = arena_get(&talk->arena, sizeof(*peer));
+        if (peer == NULL) return NULL;
+        *peer = (struct talk_peer){.next = talk->peers, .id = id, .dial.fd = -1};
+        talk->peers = peer;
+    }
+    if (peer->dial.fd < 0 && peer->dial.failure != DIAL_SILENT && !dial_was_rejected(&peer->dial))
+        connect_peer(talk, peer);
+    if (peer->dial.fd >= 0) return &peer->dial;
+    memcpy(talk->problem, peer->problem, sizeof(talk->problem));
     return NULL;
+}
+
+struct dial *talk_broker(struct talk *talk, int32_t id)
+{
+    struct dial *dial = talk_try_broker(talk, id);
+    if (dial == NULL) (void)cli_fail(talk->cli, CLI_FAILED, "%s", talk->problem);
+    return dial;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+bool talk_offers(const struct dial *dial, const struct wire_message *request)
+{
+    struct dial_range range = dial->apis[request->api_key];
+    return range.max >= MAX(range.min, request->version_min);
+}
+
+static void record_failure(struct talk *talk,
+                           struct dial *dial,
+                           const struct wire_api *api,
+                           enum dial_result result)
+{
+    struct talk_peer *peer = talk->peers;
+    while (peer != NULL && &peer->dial != dial)
+        peer = peer->next;
+    const char *text = dial_result_text(dial, result);
+    if (peer == NULL) {
+        (void)snprintf(talk->problem, sizeof(talk->problem), "%s: the broker %s", api->name, text);
+    } else {
+        (void)snprintf(talk->problem, sizeof(talk->problem), "%s: broker %d at %s:%d: %s",
+                       api->name, peer->id, peer->host.name, peer->host.port, text);
+        memcpy(peer->problem, talk->problem, sizeof(peer->problem));
+    }
+    dial->failure = result;
+    if (result != DIAL_LACKING) dial_close(dial); /* A late response would be misread. */
+}
+
+static const void *try_once(struct talk *talk,
+                            struct dial *dial,
+                            const struct talk_question *question)
+{
+    const struct wire_api *api = wire_api(question->request->api_key);
+    void *answer = talk_new(talk, api->response);
+    (void)snprintf(talk->problem, sizeof(talk->problem), "%s: %s", api->name,
+                   dial->fd < 0 ? "the connection has failed" : "out of memory");
+    if (dial == &talk->boot && dial->fd < 0) (void)bootstrap_round(talk, true);
+    if (answer == NULL || question->body == NULL || dial->fd < 0) return NULL;
+    int64_t began_ms = clock_now_ms(), wait_ms = share_ms(talk, dial);
+    dial->deadline_ms = began_ms + wait_ms;
+    enum dial_result result =
+        dial_ask(dial, &(struct dial_question){api, question->body, question->version_max},
+                 &talk->arena, answer);
+    int64_t took_ms = clock_now_ms() - began_ms;
+    if (result != DIAL_OK || took_ms > wait_ms / 4 * 3) talk->budget_ms -= took_ms;
+    if (client_config_get(&talk->config, "debug") != NULL)
+        (void)fprintf(talk->cli->errors, "debug: %s to %s: %s after %lld ms\n", api->name,
+                      dial->host, result == DIAL_OK ? "response" : dial_result_text(dial, result),
+                      (long long)took_ms);
+    if (result == DIAL_OK) return answer;
+    record_failure(talk, dial, api, result);
+    return NULL;
+}
+
+const void *talk_try(struct talk *talk, struct dial *dial, const struct talk_question *question)
+{
+    for (;;) {
+        int64_t began_ms = clock_now_ms(), budget_ms = talk->budget_ms;
+        const void *answer = try_once(talk, dial, question);
+        if (answer == NULL || question->error == NULL) return answer;
+        int16_t error = question->error(answer);
+        if (error != KAFKA_COORDINATOR_LOAD_IN_PROGRESS && error != KAFKA_COORDINATOR_NOT_AVAILABLE)
+            return answer;
+        talk->budget_ms = budget_ms - (clock_now_ms() - began_ms);
+        if (!wait_before_retry(talk, PAUSE_MIN_MS, 0)) return answer;
+    }
+}
+
+const void *talk_ask(struct talk *talk, struct dial *dial, const struct talk_question *question)
+{
+    const void *answer = talk_try(talk, dial, question);
+    if (answer != NULL) return answer;
+    (void)cli_fail(talk->cli, CLI_FAILED, "%s", talk->problem);
+    /* The broker has sent metadata before, so it is probably waiting for the controller. */
+    if (dial == &talk->boot && dial->failure == DIAL_SILENT) hint_at_quorum(talk);
+    return NULL;
+}
+
+const void *talk_try_briefly(struct talk *talk, const struct talk_question *question)
+{
+    int64_t budget_ms = talk->budget_ms, brief_ms = MIN(budget_ms / 2, BRIEF_WAIT_MS);
+    talk->budget_ms = brief_ms;
+    const void *answer = talk_try(talk, &talk->boot, question);
+    talk->budget_ms += budget_ms - brief_ms;
+    return answer;
 }
 
 static int16_t coordinator_error(const void *answer)
@@ -187,123 +403,25 @@ static int16_t coordinator_error(const void *answer)
 
 struct dial *talk_coordinator(struct talk *talk, const char *group, int32_t *id)
 {
-    struct find_coordinator_request *ask = talk_new(talk, &wire_find_coordinator_request);
-    if (ask != NULL) ask->key = view_of_string(group);
-    const struct find_coordinator_response *answer = talk_ask(
-        talk, &talk->boot,
-        &(struct talk_question){&wire_find_coordinator_request, ask, 3, coordinator_error});
-    if (answer == NULL) return NULL;
-    if (answer->error_code != KAFKA_NONE) {
-        (void)talk_fail(talk, "FindCoordinator", answer->error_code);
-        return NULL;
-    }
-    *id = answer->node_id;
-    return talk_broker(talk, answer->node_id);
-}
-
-/* ---- offsets ----------------------------------------------------------------------------------
- */
-
-static bool keep_offsets(struct talk *talk,
-                         const struct offset_fetch_response_offset_fetch_response_group *group,
-                         struct group_offsets *out)
-{
-    uint32_t room = 0;
-    for (int32_t i = 0; i < group->topics.count; i++)
-        room += (uint32_t)MAX(group->topics.items[i].partitions.count, 0);
-    *out = (struct group_offsets){.items = talk_get(talk, room * sizeof(*out->items))};
-    if (out->items == NULL) return false;
-    for (int32_t i = 0; i < group->topics.count; i++)
-        for (int32_t j = 0; j < group->topics.items[i].partitions.count; j++)
-            out->items[out->count++] = (struct group_offset){
-                .topic = group->topics.items[i].name,
-                .partition = group->topics.items[i].partitions.items[j].partition_index,
-                .committed = group->topics.items[i].partitions.items[j].committed_offset,
-                .found = -1,
-            };
-    return true;
-}
-
-static int16_t offsets_error(const void *answer)
-{
-    const struct offset_fetch_response *offsets = answer;
-    return offsets->groups.count == 1 ? offsets->groups.items[0].error_code : (int16_t)KAFKA_NONE;
-}
-
-bool talk_offsets_fetch(struct talk *talk,
-                        struct dial *coordinator,
-                        const char *group,
-                        struct group_offsets *out)
-{
-    struct offset_fetch_request_offset_fetch_request_group one;
-    struct offset_fetch_request *ask = talk_new(talk, &wire_offset_fetch_request);
-    wire_struct_defaults(&wire_offset_fetch_request_offset_fetch_request_group_shape, &one);
-    one.group_id = view_of_string(group);
-    one.topics.count = -1;
-    if (ask == NULL) return false;
-    ask->groups.items = &one;
-    ask->groups.count = 1;
-    const struct offset_fetch_response *answer =
-        talk_ask(talk, coordinator,
-                 &(struct talk_question){&wire_offset_fetch_request, ask, 9, offsets_error});
-    if (answer == NULL) return false;
-    if (answer->groups.count != 1) {
-        (void)cli_fail(talk->cli, CLI_FAILED, "the broker's OffsetFetch is older than version 8");
-        return false;
-    }
-    if (answer->groups.items[0].error_code == KAFKA_NONE)
-        return keep_offsets(talk, &answer->groups.items[0], out);
-    (void)talk_fail(talk, "OffsetFetch", answer->groups.items[0].error_code);
-    return false;
-}
-
-/* The partition's leader by the metadata; -1: none. */
-static int32_t leader_of(const struct talk *talk, const struct group_offset *offset)
-{
-    for (int32_t i = 0; i < talk->metadata->topics.count; i++) {
-        const struct metadata_response_metadata_response_topic *topic =
-            &talk->metadata->topics.items[i];
-        if (!view_equal(topic->name, offset->topic)) continue;
-        for (int32_t j = 0; j < topic->partitions.count; j++)
-            if (topic->partitions.items[j].partition_index == offset->partition)
-                return topic->partitions.items[j].leader_id;
-    }
-    return -1;
-}
-
-static bool find_one(struct talk *talk, struct group_offset *offset, int64_t timestamp)
-{
-    struct list_offsets_request_list_offsets_partition partition;
-    struct list_offsets_request_list_offsets_topic topic;
-    struct list_offsets_request *ask = talk_new(talk, &wire_list_offsets_request);
-    int32_t leader = leader_of(talk, offset);
-
-    offset->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (leader < 0) return true;
-    struct dial *dial = talk_broker(talk, leader);
-    if (dial == NULL || ask == NULL) return false;
-    wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, &partition);
-    wire_struct_defaults(&wire_list_offsets_request_list_offsets_topic_shape, &topic);
-    partition.partition_index = offset->partition;
-    partition.timestamp = timestamp;
-    topic.name = offset->topic;
-    topic.partitions.items = &partition;
-    topic.partitions.count = 1;
-    ask->replica_id = -1;
-    ask->topics.items = &topic;
-    ask->topics.count = 1;
-    const struct list_offsets_response *answer =
-        talk_ask(talk, dial, &(struct talk_question){&wire_list_offsets_request, ask, 7, NULL});
-    if (answer == NULL) return false;
-    if (answer->topics.count != 1 || answer->topics.items[0].partitions.count != 1) return true;
-    offset->error = answer->topics.items[0].partitions.items[0].error_code;
-    offset->found = answer->topics.items[0].partitions.items[0].offset;
-    return true;
-}
-
-bool talk_offsets_find(struct talk *talk, struct group_offsets *offsets, int64_t timestamp)
-{
-    for (uint32_t i = 0; i < offsets->count; i++)
-        if (!find_one(talk, &offsets->items[i], timestamp)) return false;
-    return true;
+    struct find_coordinator_request request = {.key = view_of_string(group)};
+    struct talk_question question = {&wire_find_coordinator_request, &request, 3,
+                                     coordinator_error};
+    int64_t reserve_ms = talk_left_ms(talk) / 2;
+    char what[400];
+    (void)snprintf(what, sizeof(what), "the coordinator of group \"%.300s\"", group);
+    do {
+        const struct find_coordinator_response *answer = talk_ask(talk, &talk->boot, &question);
+        if (answer == NULL) return NULL;
+        if (answer->error_code != KAFKA_NONE) {
+            (void)talk_fail(talk, what, answer->error_code);
+            return NULL;
+        }
+        *id = answer->node_id;
+        struct dial *dial = talk_try_broker(talk, *id);
+        if (dial != NULL) return dial;
+    } while (talk_backoff(talk, reserve_ms));
+    const char *problem = talk_broker_problem(talk, *id);
+    (void)cli_fail(talk->cli, CLI_FAILED, "%s: %s", what,
+                   problem != NULL ? problem : talk->problem);
+    return NULL;
 }

@@ -1,95 +1,135 @@
-/* talk.h - what the `dohle group`, `cluster brokers` and `cluster quorum` share: questions to the
- * brokers of a cluster.
+/* talk.h - the admin client that all commands share, on top of dial.h and the wire library.
  *
- * Over the wire library and dial.h, not librdkafka: older librdkafkas cannot describe groups of the
- * new protocol. A question that fails was said on standard error. */
+ * --timeout is a budget for the whole command. Failed attempts, pauses between retries and very
+ * slow responses use it up; other responses do not, so a command may send any number of requests.
+ * One broker gets at most half of what is left, so that the others can still be queried.
+ *
+ * Failures are printed to `cli->errors`, except by the talk_try functions. Blocking; one thread. */
 #pragma once
 
 #include "cli/cli.h"
 #include "cli/client/client_security.h"
 #include "client/dial.h"
 #include "gen/errors.h"
+#include "gen/metadata_response.h"
 
 #define TALK_OPTIONS                                                                               \
-    CLIENT_CONFIG_OPTIONS, CLI_OPTION("timeout", 0, "SECONDS", "Request timeout (default: 10)."),  \
+    CLIENT_CONFIG_OPTIONS,                                                                         \
+        CLI_OPTION("timeout", 0, "SECONDS", "How long to wait for the cluster (default: 10)."),    \
         CLI_FLAG("json", 'j', "Print JSON.")
 
-struct metadata_response;
+typedef struct metadata_response_metadata_response_topic topic_metadata;
+typedef struct metadata_response_metadata_response_partition partition_metadata;
 
 struct talk {
     struct cli *cli;
-    struct arena arena; /* Every answer, until talk_close. */
+    struct arena arena; /* Every response, until talk_close. */
     int timeout_ms;
-    int64_t deadline_ms; /* Of all requests together, on clock_now_ms(). 0: none. */
+    int64_t budget_ms;   /* What is left of the timeout. */
+    int64_t deadline_ms; /* Replaces the budget, on clock_now_ms(). 0: none. */
+    int pause_ms;        /* The last pause of talk_backoff(). */
     struct dial boot;
-    const struct metadata_response *metadata; /* All brokers and topics. */
-    struct dial *brokers;                     /* By their place in the metadata. */
-    int32_t broker_count;
+    struct dial_host boot_host;
+    const struct metadata_response *metadata; /* Topics are sorted by name, partitions by index. */
+    struct talk_peer *peers;
+    struct client_config config;
     struct client_security security;
+    char problem[900]; /* Why the last talk_try function failed. */
 };
 
-/* Reach the cluster by the command's options. CLI_OK, or it was said. talk_close in any case.
- */
+/* ---- connecting ------------------------------------------------------------------------------ */
+
+/* Connects as the command's options say. talk_close is needed in any case. */
 MUST_USE enum cli_exit talk_open(struct cli *cli, struct talk *out);
 void talk_close(struct talk *talk);
 
-/* The same, but --timeout bounds all requests together, and so does `latest_ms` (clock_now_ms()).
- * A request may take half of the time that is left, so that a silent broker does not use it up. */
+/* The same, but --timeout and `latest_ms` (clock_now_ms()) bound all requests together, also those
+ * that succeed. Any request may take half of the time that is left. */
 MUST_USE enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms);
 
-/* The dial.deadline_ms of a request that starts now. */
-int64_t talk_request_deadline_ms(const struct talk *talk);
+/* The two halves of talk_open. With `wait`, a broker that is still starting is waited for. */
+MUST_USE enum cli_exit talk_configure(struct cli *cli, struct talk *out);
+MUST_USE enum cli_exit talk_connect(struct talk *talk, bool wait);
+
+/* Connects, waiting for a broker that is starting, and returns the exit code of `run`. An unknown
+ * -X property is a usage error. */
+MUST_USE int talk_run(struct cli *cli, int (*run)(struct talk *talk, void *context), void *context);
 
 /* Connects to any host with the command's security settings; the caller closes `dial`. Returns
  * NULL, or the error, which is not printed. */
 MUST_USE const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial);
 
-/* The connection to a broker of the cluster; NULL: said. */
+/* The connection to a broker of the cluster, or NULL. One that timed out is not tried again. */
 MUST_USE struct dial *talk_broker(struct talk *talk, int32_t id);
+MUST_USE struct dial *talk_try_broker(struct talk *talk, int32_t id);
 
-/* The connection to the group's coordinator; NULL: said. `id` gets its broker id. */
+/* Why the broker could not be used, with its id and address; NULL if it has not failed. */
+const char *talk_broker_problem(const struct talk *talk, int32_t id);
+
+/* The connection to the group's coordinator, or NULL. `id` gets its broker id. */
 MUST_USE struct dial *talk_coordinator(struct talk *talk, const char *group, int32_t *id);
 
-/* Ask; the answer's struct is in the arena. NULL: said. A coordinator that is still loading, or not
- * yet chosen, is asked again until the command's timeout: Kafka's error for it means just that. */
+/* ---- time ------------------------------------------------------------------------------------ */
+
+/* The time that the command may still wait. */
+int64_t talk_left_ms(const struct talk *talk);
+
+/* The clock_now_ms() after half of that. */
+int64_t talk_request_deadline_ms(const struct talk *talk);
+
+/* The timeout to put into a request on this connection; the broker's expires first. */
+int32_t talk_server_timeout_ms(const struct talk *talk, const struct dial *dial);
+
+/* Pauses before a retry and reloads the metadata. False: that would leave less than `reserve_ms`
+ * of the budget, or the metadata is unavailable. */
+MUST_USE bool talk_backoff(struct talk *talk, int64_t reserve_ms);
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
 struct talk_question {
     const struct wire_message *request;
     const void *body;
     int16_t version_max;
-    int16_t (*error)(const void *answer); /* What the answer says; NULL: no coordinator is asked. */
+    /* The response's error code. If set, the request is repeated while a coordinator loads. */
+    int16_t (*error)(const void *answer);
 };
+
+/* The response, in the arena, or NULL. After a failure the connection is closed. */
 MUST_USE const void *talk_ask(struct talk *talk,
                               struct dial *dial,
                               const struct talk_question *question);
+MUST_USE const void *talk_try(struct talk *talk,
+                              struct dial *dial,
+                              const struct talk_question *question);
 
-/* A zeroed block, or a message's defaults, in the arena; NULL: no memory, said. */
+/* talk_try on the bootstrap connection with a short wait, for details that can be left out. */
+MUST_USE const void *talk_try_briefly(struct talk *talk, const struct talk_question *question);
+
+/* Whether the server offers this request. */
+bool talk_offers(const struct dial *dial, const struct wire_message *request);
+
+/* A zeroed block, or a message's defaults, in the arena; NULL: out of memory. */
 MUST_USE void *talk_get(struct talk *talk, size_t size);
 MUST_USE void *talk_new(struct talk *talk, const struct wire_message *message);
 
-/* Say that `what` failed with this error and what it means. CLI_FAILED. */
+/* Print that `what` failed, with the error's description or the broker's message. CLI_FAILED. */
 int talk_fail(struct talk *talk, const char *what, int16_t error);
+int talk_fail_with(struct talk *talk, const char *what, int16_t error, struct view message);
 
-/* What a group has committed for one partition, and where the log stands. */
-struct group_offset {
-    struct view topic;
-    int32_t partition;
-    int64_t committed; /* -1: nothing. */
-    int64_t found;     /* What talk_offsets_find() found; -1: nothing. */
-    int16_t error;     /* Of that. */
-};
-struct group_offsets {
-    struct group_offset *items; /* In the arena. */
-    uint32_t count;
-};
+/* ---- metadata (talk_metadata.c) -------------------------------------------------------------- */
 
-/* What is committed. False: said. */
-MUST_USE bool talk_offsets_fetch(struct talk *talk,
-                                 struct dial *coordinator,
-                                 const char *group,
-                                 struct group_offsets *out);
+/* Replaces `metadata`; the old one stays valid. False: see `problem`. */
+MUST_USE bool talk_try_metadata(struct talk *talk);
 
-/* Fill `found` with the offset of this time in milliseconds, or of -1, the end, or -2, the
- * beginning. False: said. */
-MUST_USE bool talk_offsets_find(struct talk *talk,
-                                struct group_offsets *offsets,
-                                int64_t timestamp);
+/* NULL if there is none; nothing is printed. */
+const topic_metadata *talk_find_topic(const struct talk *talk, struct view name);
+const partition_metadata *talk_find_partition(const struct talk *talk,
+                                              struct view topic,
+                                              int32_t index);
+
+/* NULL: there is no such topic, which is printed with the most similar name. */
+MUST_USE const topic_metadata *talk_topic(struct talk *talk, const char *name);
+
+/* False: partitions of this internal topic are offline, so that a list of `what` ("groups") is
+ * incomplete. */
+MUST_USE bool talk_coordinators_online(struct talk *talk, const char *topic, const char *what);

@@ -4,11 +4,11 @@
 #include <signal.h>
 
 #include "cli/client/client.h"
+#include "cli/client/offsets.h"
 #include "record/record.h"
 
-#define CONSUME_PARTITIONS_MAX 10000
-
-/* ---- where to begin (consume_where.c) -------------------------------------------------------- */
+/* ---- where to begin and end (consume_where.c)
+ * -------------------------------------------------------- */
 
 enum consume_where { CONSUME_BEGINNING, CONSUME_END, CONSUME_OFFSET, CONSUME_LAST, CONSUME_TIME };
 
@@ -21,27 +21,11 @@ struct consume_from {
  * milliseconds need the "@". False: invalid. */
 MUST_USE bool consume_from_parse(const char *text, int64_t wall_ms, struct consume_from *out);
 
-/* One partition's way: from the first to before the end. */
-struct consume_part {
-    int32_t id;
-    bool started, done;
-    int64_t low, next; /* What the partition held at the start. */
-    int64_t at;        /* The next offset to come. */
-};
-
-/* Sets `low` and `next`, with two requests per leader. False if any partition failed; no error is
+/* Sets `target` of each row to that position. `start` and `end` must be known. False: an error was
  * printed. */
-MUST_USE bool consume_watermarks(struct client *client,
-                                 const char *topic,
-                                 struct consume_part *parts,
-                                 uint32_t count);
-
-/* Set `at` of all parts. CLI_OK, or it was said. */
-MUST_USE enum cli_exit consume_where(struct client *client,
-                                     const char *topic,
-                                     const struct consume_from *from,
-                                     struct consume_part *parts,
-                                     uint32_t count);
+MUST_USE bool consume_where(struct talk *talk,
+                            struct offset_rows *rows,
+                            const struct consume_from *where);
 
 /* ---- how a record is printed (consume_print.c) ----------------------------------------------- */
 
@@ -50,8 +34,8 @@ enum consume_format { CONSUME_VALUE, CONSUME_FULL, CONSUME_JSON, CONSUME_HEX, CO
 struct consume_printer {
     struct client *client;
     enum consume_format format;
-    const char *pattern; /* Of CONSUME_TEMPLATE. */
-    char topic[256];
+    const char *pattern;           /* Of CONSUME_TEMPLATE. */
+    const char *topic;             /* Of the current record. */
     struct record_header *headers; /* Of the current record, in the client's arena. */
     size_t header_count, header_capacity;
     struct consume_refetch *refetch; /* NULL until it is needed. */
@@ -66,19 +50,48 @@ void consume_headers_close(struct consume_printer *printer);
 /* Is the template sound? False: it was said. */
 MUST_USE bool consume_template_check(struct cli *cli, const char *pattern);
 
-/* ---- as a member of a group (consume_group.c) ------------------------------------------------ */
-
-struct consume_grouped {
-    struct client *client; /* Open, with a group's settings. */
-    struct consume_printer *printer;
-    struct client_progress *progress;
-    bool follow;
-    uint64_t limit;                       /* Records; 0: no limit. */
-    const sig_atomic_t volatile *stopped; /* Not 0: end. */
-};
-
-/* Join, print what comes, commit what was printed, leave. CLI_OK, or it was said. */
-MUST_USE enum cli_exit consume_grouped(struct consume_grouped *grouped);
-
 /* False: an error was printed instead of the record. */
 MUST_USE bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *message);
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+struct consume_part {
+    rd_kafka_topic_t *topic; /* Not NULL: fetching has started. Unused in a group. */
+    int64_t stop;            /* The first offset that is not printed. */
+    bool done;
+    bool behind_transaction; /* `stop` is where an open transaction begins. */
+};
+
+struct consume {
+    struct client client;
+    struct consume_printer printer;
+    struct client_progress progress;
+    struct offset_rows rows;    /* `target` is the next offset to read. */
+    struct consume_part *parts; /* In the order of `rows`. */
+    rd_kafka_queue_t *queue;    /* For records, or in a group for the results of commits. */
+    bool follow;
+    uint64_t limit;    /* Records; 0: no limit. */
+    int64_t active_ms; /* When the last record or end of a partition was handled. */
+};
+
+/* Set by SIGINT and SIGTERM. */
+extern volatile sig_atomic_t consume_stopped;
+
+/* The message's partition; NULL if it is not in `rows`. */
+struct consume_part *consume_part_of(struct consume *consume, const rd_kafka_message_t *message);
+
+/* Whether nothing has arrived for --timeout. Never with --follow. */
+bool consume_is_stalled(const struct consume *consume);
+
+/* Prints the partitions whose rows have REQUEST_TIMED_OUT. */
+void consume_report_stalled(struct consume *consume);
+
+/* Read `rows` without a group (consume_partitions.c), up to `until` if it is not NULL, or as a
+ * member (consume_group.c). Errors are printed; those of single partitions are left in the rows. */
+MUST_USE enum cli_exit consume_partitions(struct consume *consume,
+                                          const struct consume_from *from,
+                                          const struct consume_from *until);
+MUST_USE enum cli_exit consume_grouped(struct consume *consume);
+
+/* Whether isolation.level hides open transactions. */
+bool consume_reads_committed(const struct consume *consume);

@@ -1,114 +1,184 @@
 /* consume_group.c - `dohle consume --group`: a member that prints its share and commits it.
  *
- * What is committed has been written out before: an end at the wrong moment prints records twice,
- * and loses none. Without --follow it ends when every partition that it was given has been read to
- * its end. */
+ * Records are written out before they are committed, so a crash repeats records and loses none.
+ * Without --follow it ends when every assigned partition has been read to its end. */
 #include "cli/records/consume.h"
+#include "cli/tasks/group.h"
 #include "sys/clock.h"
 
 #define POLL_MS   100
 #define COMMIT_MS 1000 /* How often what was printed is committed. */
 
-struct ends {
-    int32_t *ids; /* Partitions that were read to their end. */
-    uint32_t count;
-    uint32_t room;
-};
-
-static bool ends_have(const struct ends *ends, int32_t id)
+/* The number of assigned partitions that are not done; -1: none is assigned. Their rows get the
+ * error `mark`, unless that is KAFKA_NONE. */
+static int count_unfinished(struct consume *consume, int16_t mark)
 {
-    for (uint32_t i = 0; i < ends->count; i++)
-        if (ends->ids[i] == id) return true;
-    return false;
+    const struct client *client = &consume->client;
+    rd_kafka_topic_partition_list_t *assigned = NULL;
+    if (client->rd.assignment(client->handle, &assigned) != 0) return -1;
+    int count = assigned->cnt > 0 ? 0 : -1;
+    for (int i = 0; i < assigned->cnt; i++) {
+        struct offset_row *row = offsets_row_of(
+            &consume->rows, view_of_string(assigned->elems[i].topic), assigned->elems[i].partition);
+        if (row == NULL || consume->parts[row - consume->rows.items].done) continue;
+        if (mark != KAFKA_NONE) row->error = mark;
+        count++;
+    }
+    client->rd.topic_partition_list_destroy(assigned);
+    return count;
 }
 
-/* Is everything that we were given read to its end? Nothing given: no. */
-static bool all_ended(struct consume_grouped *grouped, const struct ends *ends)
+/* Flushes the output, then commits. With --follow a failover is waited for until a signal. */
+static enum cli_exit commit(struct consume *consume)
 {
-    const struct client *client = grouped->client;
-    rd_kafka_topic_partition_list_t *given = NULL;
-    if (ends->count == 0 || client->rd.assignment(client->handle, &given) != 0) return false;
-    bool all = given->cnt > 0;
-    for (int i = 0; i < given->cnt; i++)
-        all = all && ends_have(ends, given->elems[i].partition);
-    client->rd.topic_partition_list_destroy(given);
-    return all;
-}
-
-/* Write out, then commit. */
-static enum cli_exit settle(struct consume_grouped *grouped)
-{
-    struct client *client = grouped->client;
+    struct client *client = &consume->client;
     enum cli_exit code = cli_flush(client->cli);
     if (code != CLI_OK) return code;
-    rd_kafka_resp_err_t error = client->rd.commit(client->handle, NULL, 0);
+    rd_kafka_resp_err_t error =
+        client->rd.commit_queue(client->handle, NULL, consume->queue, NULL, NULL);
+    if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_event_t *event;
+        do {
+            event = client->rd.queue_poll(consume->queue, client->talk.timeout_ms);
+        } while (event == NULL && consume->follow && !consume_stopped);
+        error = event == NULL ? RD_KAFKA_RESP_ERR__TIMED_OUT : client->rd.event_error(event);
+        if (event != NULL) client->rd.event_destroy(event);
+    }
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR || error == RD_KAFKA_RESP_ERR__NO_OFFSET) return CLI_OK;
     return (enum cli_exit)client_fail(client, "could not commit offsets", error, NULL);
 }
 
-static enum cli_exit take(struct consume_grouped *grouped,
-                          struct ends *ends,
-                          const rd_kafka_message_t *message)
+static enum cli_exit take(struct consume *consume, const rd_kafka_message_t *message)
 {
-    struct client *client = grouped->client;
+    struct client *client = &consume->client;
     if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-        if (!ends_have(ends, message->partition) && ends->count < ends->room)
-            ends->ids[ends->count++] = message->partition;
+        struct consume_part *part = consume_part_of(consume, message);
+        if (part != NULL) *part = (struct consume_part){.done = true, .stop = message->offset};
         return CLI_OK;
     }
+    /* The library reconnects by itself. */
+    if (message->err == RD_KAFKA_RESP_ERR__TRANSPORT) return CLI_OK;
     if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR)
         return (enum cli_exit)client_fail(client, "reading", message->err,
                                           client->rd.message_errstr(message));
-    if (!consume_print(grouped->printer, message)) return CLI_FAILED;
-    grouped->progress->records++;
-    grouped->progress->bytes += message->len + message->key_len;
+    if (!consume_print(&consume->printer, message)) return CLI_FAILED;
+    consume->progress.records++;
+    consume->progress.bytes += message->len + message->key_len;
     return CLI_OK;
 }
 
-static enum cli_exit loop(struct consume_grouped *grouped, struct ends *ends)
+/* A rebalance may take longer than --timeout on a healthy cluster, and the coordinator bounds it.
+ * True: keep waiting. */
+static bool is_rebalancing(struct consume *consume, bool *unreachable)
 {
-    struct client *client = grouped->client;
-    enum cli_exit code = CLI_OK;
-    int64_t commit_ms = clock_us(CLOCK_MONOTONIC) / 1000 + COMMIT_MS;
-    while (code == CLI_OK && !*grouped->stopped) {
-        if (grouped->limit > 0 && grouped->progress->records >= grouped->limit) break;
-        if (!grouped->follow && all_ended(grouped, ends)) break;
-        rd_kafka_message_t *message = client->rd.consumer_poll(client->handle, POLL_MS);
-        if (message != NULL) {
-            code = take(grouped, ends, message);
-            client->rd.message_destroy(message);
-        }
-        int64_t now_ms = clock_us(CLOCK_MONOTONIC) / 1000;
-        if (code == CLI_OK && (message == NULL || now_ms >= commit_ms)) {
-            code = settle(grouped);
-            commit_ms = now_ms + COMMIT_MS;
-        }
-        client_progress_tell(grouped->progress);
-    }
-    return code == CLI_OK ? settle(grouped) : code;
+    struct talk *talk = &consume->client.talk;
+    struct group_description group;
+    talk->budget_ms = talk->timeout_ms / 4;
+    *unreachable = !group_load(talk, cli_value(talk->cli, "group"), &group);
+    return !*unreachable && (view_is(group.state, "PreparingRebalance") ||
+                             view_is(group.state, "CompletingRebalance"));
 }
 
-enum cli_exit consume_grouped(struct consume_grouped *grouped)
+/* Nothing has arrived for --timeout. False: give up. `*waited` is set while a rebalance may just
+ * have ended. */
+static bool keep_waiting(struct consume *consume, bool *waited)
 {
-    struct client *client = grouped->client;
-    struct ends ends = {.room = CONSUME_PARTITIONS_MAX};
-    const rd_kafka_metadata_t *metadata = client_metadata(client);
-    if (metadata == NULL) return CLI_FAILED;
-    bool known = client_topic(client, metadata, grouped->printer->topic) != NULL;
-    client->rd.metadata_destroy(metadata);
-    if (!known) return CLI_FAILED;
-    ends.ids = mem_get(client->cli->mem, ends.room * sizeof(*ends.ids));
-    if (ends.ids == NULL) return (enum cli_exit)cli_fail(client->cli, CLI_FAILED, "out of memory");
-    rd_kafka_topic_partition_list_t *topics = client->rd.topic_partition_list_new(1);
-    client->rd.topic_partition_list_add(topics, grouped->printer->topic, RD_KAFKA_PARTITION_UA);
+    struct cli *cli = consume->client.cli;
+    bool unreachable = false, unassigned = count_unfinished(consume, KAFKA_NONE) < 0;
+    bool rebalancing = unassigned && is_rebalancing(consume, &unreachable);
+    if (rebalancing && !*waited) cli_warn(cli, "waiting for the group's rebalance to finish");
+    if (rebalancing || (!unreachable && *waited)) {
+        *waited = rebalancing;
+        return true;
+    }
+    if (unassigned && !unreachable)
+        (void)cli_fail(
+            cli, CLI_FAILED,
+            "the group assigned no partitions to this member; see `dohle group describe`");
+    (void)count_unfinished(consume, KAFKA_REQUEST_TIMED_OUT);
+    consume_report_stalled(consume);
+    return false;
+}
+
+static enum cli_exit read_assigned(struct consume *consume)
+{
+    struct client *client = &consume->client;
+    enum cli_exit code = CLI_OK;
+    bool uncommitted = false, waited = false, assigned = false;
+    int64_t commit_ms = clock_now_ms() + COMMIT_MS;
+    consume->active_ms = clock_now_ms();
+    while (code == CLI_OK && !consume_stopped &&
+           (consume->limit == 0 || consume->progress.records < consume->limit)) {
+        rd_kafka_message_t *message = client->rd.consumer_poll(client->handle, POLL_MS);
+        bool is_record = message != NULL && message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
+        bool active =
+            is_record || (message != NULL && message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF);
+        if (message != NULL) {
+            code = take(consume, message);
+            client->rd.message_destroy(message);
+        }
+        uncommitted = uncommitted || active;
+        if (code == CLI_OK && uncommitted && (message == NULL || clock_now_ms() >= commit_ms)) {
+            code = commit(consume);
+            commit_ms = clock_now_ms() + COMMIT_MS;
+            uncommitted = false;
+            active = true;
+        }
+        client_progress_tell(&consume->progress);
+        if (active) consume->active_ms = clock_now_ms();
+        if (is_record || consume->follow || code != CLI_OK) continue;
+        int unfinished = count_unfinished(consume, KAFKA_NONE);
+        if (unfinished == 0) break;
+        if (assigned != (unfinished > 0)) consume->active_ms = clock_now_ms();
+        assigned = unfinished > 0;
+        if (!consume_is_stalled(consume)) continue;
+        if (!keep_waiting(consume, &waited)) code = CLI_FAILED;
+        consume->active_ms = clock_now_ms();
+    }
+    return code == CLI_OK && uncommitted ? commit(consume) : code;
+}
+
+/* Marks the partitions whose end was the beginning of an open transaction. */
+static bool find_open_transactions(struct consume *consume)
+{
+    struct talk *talk = &consume->client.talk;
+    struct offset_rows ended = {0};
+    if (consume->follow || consume_stopped || !consume_reads_committed(consume)) return true;
+    for (uint32_t i = 0; i < consume->rows.count; i++) {
+        const struct offset_row *row = &consume->rows.items[i];
+        if (consume->parts[i].done && offsets_add(talk, &ended, row->topic, row->partition) == NULL)
+            return false;
+    }
+    if (!offsets_list(talk, &ended, OFFSETS_END) || !offsets_list(talk, &ended, OFFSETS_STABLE))
+        return false;
+    for (const struct offset_row *now = ended.items; now < ended.items + ended.count; now++) {
+        struct offset_row *row = offsets_row_of(&consume->rows, now->topic, now->partition);
+        struct consume_part *part = &consume->parts[row - consume->rows.items];
+        row->end = now->end;
+        row->stable = now->stable;
+        part->behind_transaction = now->stable == part->stop && now->stable < now->end;
+    }
+    return true;
+}
+
+enum cli_exit consume_grouped(struct consume *consume)
+{
+    struct client *client = &consume->client;
+    struct cli *cli = client->cli;
+    rd_kafka_topic_partition_list_t *topics = client->rd.topic_partition_list_new(cli->word_count);
+    for (int i = 0; i < cli->word_count; i++) {
+        int first = 0;
+        while (strcmp(cli->words[first], cli->words[i]) != 0)
+            first++;
+        if (first == i)
+            client->rd.topic_partition_list_add(topics, cli->words[i], RD_KAFKA_PARTITION_UA);
+    }
+    consume->queue = client->rd.queue_new(client->handle);
     (void)client->rd.poll_set_consumer(client->handle);
     rd_kafka_resp_err_t error = client->rd.subscribe(client->handle, topics);
     client->rd.topic_partition_list_destroy(topics);
-    enum cli_exit code =
-        error == RD_KAFKA_RESP_ERR_NO_ERROR
-            ? loop(grouped, &ends)
-            : (enum cli_exit)client_fail(client, "could not subscribe", error, NULL);
-    (void)client->rd.consumer_close(client->handle);
-    mem_put(client->cli->mem, ends.ids, ends.room * sizeof(*ends.ids));
-    return code;
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
+        return (enum cli_exit)client_fail(client, "could not subscribe", error, NULL);
+    enum cli_exit code = read_assigned(consume);
+    return code == CLI_OK && !find_open_transactions(consume) ? CLI_FAILED : code;
 }

@@ -104,10 +104,13 @@ static bool find_record(struct consume_printer *printer,
 {
     struct client *client = printer->client;
     char what[400];
-    if (printer->refetch == NULL) {
-        printer->refetch = allocate(printer, &client->arena, sizeof(*printer->refetch));
+    if (printer->refetch == NULL ||
+        strcmp(client->rd.topic_name(printer->refetch->leaders.topic), printer->topic) != 0) {
+        consume_headers_close(printer);
+        if (printer->refetch == NULL)
+            printer->refetch = allocate(printer, &client->arena, sizeof(*printer->refetch));
         if (printer->refetch == NULL) return false;
-        printer->refetch->partition = -1;
+        *printer->refetch = (struct consume_refetch){.partition = -1};
         compress_work_init(&printer->refetch->work, client->cli->mem);
         if (!leaders_open(client, printer->topic, &printer->refetch->leaders)) return false;
     }

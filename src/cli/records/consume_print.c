@@ -188,6 +188,7 @@ static void put_template(struct consume_printer *printer, const rd_kafka_message
 bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *message)
 {
     struct out *out = &printer->client->cli->out;
+    printer->topic = printer->client->rd.topic_name(message->rkt);
     bool with_headers =
         printer->format == CONSUME_FULL || printer->format == CONSUME_JSON ||
         (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);

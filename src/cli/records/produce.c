@@ -1,5 +1,6 @@
 /* produce.c - `dohle produce`: lines, JSON or one whole file become records. */
 #include "cli/records/produce.h"
+#include "cli/tasks/configs.h"
 #include "sys/clock.h"
 
 #include <errno.h>
@@ -12,9 +13,12 @@
 #include <time.h>
 #include <unistd.h>
 
-/* What librdkafka copies of a record; the broker's limit is nearer. */
-#define PRODUCE_RECORD_MAX (1000u * 1000u * 1000u)
-#define PRODUCE_SETTINGS   4
+#define ACK_TIMEOUT_DEFAULT_MS 30000 /* Outlasts the failover after a broker's crash. */
+#define PURGE_WAIT_MS          500
+#define POLL_MS                100
+#define JSON_ESCAPE_BYTES      6 /* The longest form of one byte. */
+#define JSON_LINE_BYTES        (256u * 1024u * 1024u)
+#define PRODUCE_SETTINGS       4
 
 static volatile sig_atomic_t produce_stopped;
 
@@ -36,12 +40,48 @@ void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t si
     if (produce->failed++ == 0) produce->first_error = error;
 }
 
+void produce_note_unavailable(struct produce *produce, int32_t partition)
+{
+    struct offset_row *row =
+        offsets_row_of(&produce->rows, view_of_string(produce->topic), partition);
+    if (row != NULL) row->error = KAFKA_REQUEST_TIMED_OUT;
+}
+
 static void on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque)
 {
     (void)handle;
     struct client *client = opaque;
-    produce_count(container_of(client, struct produce, client), message->err,
-                  message->key_len + message->len);
+    struct produce *produce = container_of(client, struct produce, client);
+    produce->reported = true;
+    if (message->err == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT || (produce->stalled && message->err != 0))
+        produce_note_unavailable(produce, message->partition);
+    produce_count(produce, message->err, message->key_len + message->len);
+}
+
+/* Gives up on all outstanding records. */
+static void abandon(struct produce *produce)
+{
+    struct client *client = &produce->client;
+    produce->stalled = true;
+    (void)client->rd.purge(client->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT |
+                                               RD_KAFKA_PURGE_F_NON_BLOCKING);
+    (void)client->rd.flush(client->handle, PURGE_WAIT_MS);
+    for (uint64_t left = produce->progress.records - produce->delivered; produce->failed < left;)
+        produce_count(produce, RD_KAFKA_RESP_ERR__PURGE_INFLIGHT, 0);
+}
+
+/* Serves delivery reports. False: none has come for too long, now or earlier. */
+static bool serve_reports(struct produce *produce, int wait_ms)
+{
+    struct client *client = &produce->client;
+    if (produce->stalled) return false;
+    (void)client->rd.poll(client->handle, wait_ms);
+    int64_t now_ms = clock_now_ms();
+    if (produce->reported || client->rd.outq_len(client->handle) == 0) produce->active_ms = now_ms;
+    produce->reported = false;
+    if (produce->ack_timeout_ms > 0 && now_ms - produce->active_ms > produce->ack_timeout_ms)
+        abandon(produce);
+    return !produce->stalled;
 }
 
 /* All that is queued is delivered or has failed. */
@@ -49,8 +89,8 @@ static void drain(struct produce *produce)
 {
     struct client *client = &produce->client;
     produce_direct_flush(produce);
-    while (client->rd.outq_len(client->handle) > 0) {
-        (void)client->rd.flush(client->handle, 100);
+    while (serve_reports(produce, 0) && client->rd.outq_len(client->handle) > 0) {
+        (void)client->rd.flush(client->handle, POLL_MS);
         client_progress_tell(&produce->progress);
     }
 }
@@ -97,8 +137,8 @@ static bool enqueue(struct produce *produce, const struct produce_record *record
         if (error == NULL) return true;
         rd_kafka_resp_err_t code = client->rd.error_code(error);
         client->rd.error_destroy(error);
-        if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL && !produce_stopped) {
-            (void)client->rd.poll(client->handle, 50);
+        if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL && !produce_stopped &&
+            serve_reports(produce, 50)) {
             client_progress_tell(&produce->progress);
             continue;
         }
@@ -220,6 +260,13 @@ static void tell_part(struct produce *produce, uint64_t read_bytes)
     client_progress_tell(&produce->progress);
 }
 
+static void hint_at_size_limit(struct produce *produce)
+{
+    cli_hint(produce->client.cli,
+             "a record can have at most %" PRId64 " bytes; -X message.max.bytes=N changes that",
+             client_number(&produce->client, "message.max.bytes"));
+}
+
 static enum cli_exit read_lines(struct produce *produce, FILE *in)
 {
     char *line = NULL;
@@ -233,13 +280,21 @@ static enum cli_exit read_lines(struct produce *produce, FILE *in)
         if (ferror(in)) break; /* The line is incomplete. */
         fine = take_line(produce, (struct produce_bytes){line, (size_t)size});
         if (produce->line_number % 64 == 0) {
-            (void)produce->client.rd.poll(produce->client.handle, 0);
+            fine = serve_reports(produce, 0) && fine && produce->failed == 0;
             tell_part(produce, total);
-            fine = fine && produce->failed == 0;
         }
     }
     int error = produce_stopped ? EINTR : errno;
     free(line);
+    if (produce->stalled) return CLI_FAILED;
+    if (fine && !feof(in) && error == EFBIG) {
+        cli_fail(produce->client.cli, CLI_FAILED,
+                 "could not read line %" PRIu64 ": it is longer than the limit of %" PRIu64
+                 " bytes",
+                 produce->line_number + 1, produce->size_max_bytes);
+        hint_at_size_limit(produce);
+        return CLI_FAILED;
+    }
     /* getline does not set the stream's error flag when it runs out of memory. */
     if (fine && !feof(in))
         return (enum cli_exit)cli_fail(produce->client.cli, CLI_FAILED,
@@ -252,8 +307,11 @@ static enum cli_exit read_whole(struct produce *produce, const char *path)
 {
     struct cli *cli = produce->client.cli;
     size_t room = 0;
-    struct view bytes = cli_read_file(cli, path, PRODUCE_RECORD_MAX, &room);
-    if (bytes.null) return CLI_FAILED;
+    struct view bytes = cli_read_file(cli, path, produce->size_max_bytes, &room);
+    if (bytes.null) {
+        if (errno == EFBIG) hint_at_size_limit(produce);
+        return CLI_FAILED;
+    }
     char *mine;
     memcpy(&mine, &bytes.data, sizeof(mine)); /* Ours to give back. */
     struct produce_record record = {
@@ -261,6 +319,7 @@ static enum cli_exit read_whole(struct produce *produce, const char *path)
         .value = {mine == NULL ? "" : mine, bytes.size},
         .partition = produce->partition,
     };
+    produce->active_ms = clock_now_ms();
     bool fine = produce_send(produce, &record);
     if (room > 0) mem_put(cli->mem, mine, room);
     return fine || produce->failed > 0 ? CLI_OK : CLI_FAILED; /* What failed is told at the end. */
@@ -368,25 +427,69 @@ static enum cli_exit open_producer(struct produce *produce, struct cli *cli)
         cli, CLI_USAGE, "this command does not use transactions; remove transactional.id");
 }
 
-/* A slip in the name shall not make a topic. */
-static enum cli_exit check_topic(struct produce *produce)
+static void set_limits(struct produce *produce)
 {
-    const struct rd_kafka_metadata *metadata = client_metadata(&produce->client);
-    if (metadata == NULL) return CLI_FAILED;
-    bool fine = cli_has(produce->client.cli, "create") ||
-                client_topic(&produce->client, metadata, produce->topic) != NULL;
-    produce->client.rd.metadata_destroy(metadata);
-    return fine ? CLI_OK : CLI_FAILED;
+    const struct client *client = &produce->client;
+    const struct client_config *config = &client->talk.config;
+    uint64_t record_bytes = (uint64_t)client_number(client, "message.max.bytes");
+    produce->size_max_bytes =
+        produce->format != PRODUCE_JSON
+            ? record_bytes
+            : MIN(JSON_ESCAPE_BYTES * record_bytes, MAX(2 * record_bytes, JSON_LINE_BYTES));
+    bool configured = client_config_get(config, "message.timeout.ms") != NULL ||
+                      client_config_get(config, "delivery.timeout.ms") != NULL;
+    if (cli_has(client->cli, "timeout"))
+        produce->ack_timeout_ms = client->talk.timeout_ms;
+    else if (!configured)
+        produce->ack_timeout_ms = ACK_TIMEOUT_DEFAULT_MS;
+    if (produce->ack_timeout_ms > 0) produce->ack_timeout_ms += client_number(client, "linger.ms");
+    produce->active_ms = clock_now_ms();
 }
 
-/* Buffered records must not wait for more input beyond linger.ms. */
+/* A mistyped name must not create a topic. */
+static enum cli_exit open_topic(struct produce *produce)
+{
+    struct client *client = &produce->client;
+    bool missing = talk_find_topic(&client->talk, view_of_string(produce->topic)) == NULL;
+    if (!(missing && cli_has(client->cli, "create")) &&
+        !offsets_add_topic(&client->talk, &produce->rows, produce->topic))
+        return CLI_FAILED;
+    /* This starts the lookup of the leaders, which would otherwise wait for a timer. */
+    produce->handle = client->rd.topic_new(client->handle, produce->topic, NULL);
+    return produce->handle != NULL
+               ? CLI_OK
+               : (enum cli_exit)client_fail(client, produce->topic, client->rd.last_error(), NULL);
+}
+
+/* While the input is idle, buffered records are sent after linger.ms and failures are noticed. */
+static bool await_input(struct produce *produce)
+{
+    struct client *client = &produce->client;
+    struct pollfd input = {produce->input_fd, POLLIN, 0};
+    int linger_ms = produce_direct_linger_ms(produce->direct);
+    if (linger_ms >= 0 && poll(&input, 1, linger_ms) <= 0) produce_direct_flush(produce);
+    while (!produce_stopped && client->rd.outq_len(client->handle) > 0 &&
+           poll(&input, 1, POLL_MS) == 0)
+        if (!serve_reports(produce, 0)) return false;
+    return !produce_stopped;
+}
+
+/* getline() calls this only while it has no complete line. */
 static ssize_t read_or_flush(void *cookie, char *buffer, size_t size)
 {
     struct produce *produce = cookie;
-    int linger_ms = produce_direct_linger_ms(produce->direct);
-    if (linger_ms >= 0 && poll(&(struct pollfd){produce->input_fd, POLLIN, 0}, 1, linger_ms) <= 0)
-        produce_direct_flush(produce);
-    return produce_stopped ? -1 : read(produce->input_fd, buffer, size);
+    if (produce->unended_bytes > produce->size_max_bytes) {
+        errno = EFBIG;
+        return -1;
+    }
+    if (!await_input(produce)) return -1;
+    ssize_t got = read(produce->input_fd, buffer, size);
+    if (got <= 0) return got;
+    (void)serve_reports(produce, 0);
+    const char *line_feed = memrchr(buffer, '\n', (size_t)got);
+    produce->unended_bytes = line_feed == NULL ? produce->unended_bytes + (uint64_t)got
+                                               : (uint64_t)(buffer + got - line_feed - 1);
+    return produce->stalled ? -1 : got;
 }
 
 static enum cli_exit read_input(struct produce *produce)
@@ -424,10 +527,43 @@ static const char *hint_for(rd_kafka_resp_err_t error)
     }
 }
 
+static void hint_at_topic_limit(struct produce *produce)
+{
+    struct talk *talk = &produce->client.talk;
+    int64_t limit_bytes = configs_try_topic_number(talk, produce->topic, "max.message.bytes");
+    if (limit_bytes < 0 || limit_bytes > client_number(&produce->client, "message.max.bytes"))
+        hint_at_size_limit(produce);
+    if (limit_bytes >= 0)
+        cli_hint(talk->cli, "the topic's max.message.bytes is %" PRId64 ", for a whole batch",
+                 limit_bytes);
+    else
+        cli_hint(talk->cli, "the topic's max.message.bytes also applies");
+}
+
+static int report_failure(struct produce *produce)
+{
+    struct cli *cli = produce->client.cli;
+    char what[320];
+    (void)snprintf(what, sizeof(what), "%" PRIu64 " record%s not written to \"%s\"",
+                   produce->failed, produce->failed == 1 ? " was" : "s were", produce->topic);
+    if (produce->stalled)
+        cli_fail(cli, CLI_FAILED, "%s: no acknowledgment in %" PRId64 " s%s", what,
+                 produce->ack_timeout_ms / 1000, client_reason(&produce->client));
+    else
+        (void)client_fail(&produce->client, what, produce->first_error, NULL);
+    offsets_report_error(&produce->client.talk, &produce->rows, KAFKA_REQUEST_TIMED_OUT,
+                         "records were not acknowledged, but may have been stored");
+    if (produce->stalled) cli_hint(cli, "see `dohle cluster health`; --timeout sets the wait");
+    if (produce->first_error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) hint_at_topic_limit(produce);
+    const char *hint = hint_for(produce->first_error);
+    if (hint != NULL) cli_hint(cli, "%s", hint);
+    return CLI_FAILED;
+}
+
 static int finish(struct produce *produce)
 {
     struct cli *cli = produce->client.cli;
-    char count[CLIENT_NUMBER_BYTES], bytes[CLIENT_NUMBER_BYTES], what[320];
+    char count[CLIENT_NUMBER_BYTES], bytes[CLIENT_NUMBER_BYTES];
     int64_t ms = clock_now_ms() - produce->progress.start_ms;
 
     client_progress_end(&produce->progress);
@@ -443,13 +579,7 @@ static int finish(struct produce *produce)
                    client_count_text(produce->delivered, count), produce->delivered == 1 ? "" : "s",
                    client_bytes_text(produce->progress.bytes, bytes), (double)ms / 1000);
     }
-    if (produce->failed == 0) return CLI_OK;
-    (void)snprintf(what, sizeof(what), "%" PRIu64 " record%s not written to \"%s\"",
-                   produce->failed, produce->failed == 1 ? " was" : "s were", produce->topic);
-    int code = client_fail(&produce->client, what, produce->first_error, NULL);
-    const char *hint = hint_for(produce->first_error);
-    if (hint != NULL) cli_hint(cli, "%s", hint);
-    return code;
+    return produce->failed == 0 ? CLI_OK : report_failure(produce);
 }
 
 static int run(struct cli *cli)
@@ -458,19 +588,23 @@ static int run(struct cli *cli)
     struct sigaction stop = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
 
     enum cli_exit code = read_options(&produce, cli);
-    if (code == CLI_OK) code = open_producer(&produce, cli);
+    if (code != CLI_OK) return (int)code;
+    code = open_producer(&produce, cli);
     if (code == CLI_OK) code = read_headers(&produce);
-    if (code == CLI_OK) code = check_topic(&produce);
+    if (code == CLI_OK) code = open_topic(&produce);
     int result = (int)code;
     if (code == CLI_OK) {
         sigaction(SIGINT, &stop, NULL);
         client_progress_begin(&produce.progress);
+        set_limits(&produce);
         code = read_input(&produce);
         drain(&produce);
         result = finish(&produce);
         if (result == CLI_OK) result = (int)code;
     }
+    result = client_limit_shutdown(&produce.client, result);
     produce_direct_close(produce.direct);
+    if (produce.handle != NULL) produce.client.rd.topic_destroy(produce.handle);
     client_close(&produce.client);
     return result;
 }
@@ -504,7 +638,13 @@ static const struct cli_option options[] = {
                "Compression type (default: none)."),
     CLI_CHOICE("acks", 0, "ACKS", "all|-1|1|0", "Required acknowledgments (default: all)."),
     CLI_FLAG("create", 0, "Let the broker auto-create the topic."),
-    CLIENT_OPTIONS,
+    CLIENT_CONFIG_OPTIONS,
+    CLI_OPTION(
+        "timeout",
+        0,
+        "SECONDS",
+        "How long to wait for a connection (default: 10) or the next acknowledgment (default: 30)."),
+    CLI_FLAG("json", 'j', "Print JSON."),
     CLI_OPTIONS_END,
 };
 

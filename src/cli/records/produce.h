@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cli/client/client.h"
+#include "cli/client/offsets.h"
 #include "record/record.h"
 
 enum produce_format { PRODUCE_LINES, PRODUCE_JSON, PRODUCE_WHOLE };
@@ -27,6 +28,7 @@ struct produce {
     struct client client;
     enum produce_format format;
     const char *topic;
+    rd_kafka_topic_t *handle;
     char separator[256];           /* Of key and value, unescaped. */
     size_t separator_size;         /* 0: none. */
     struct produce_bytes key;      /* Of records that bring none. */
@@ -38,8 +40,15 @@ struct produce {
     bool null_empty, raw;
     bool warned_separator, warned_windows, warned_blank, warned_cr, warned_unit;
     uint64_t line_number;
-    uint64_t input_bytes; /* 0: not known. */
+    uint64_t input_bytes;    /* 0: not known. */
+    uint64_t size_max_bytes; /* Of a line, or of the whole input. */
+    uint64_t unended_bytes;  /* Read since the last line feed. */
     uint64_t delivered, failed;
+    int64_t ack_timeout_ms;  /* 0: message.timeout.ms alone applies. */
+    int64_t active_ms;       /* The last acknowledgment, or when none was outstanding. */
+    bool reported;           /* A delivery report has come since `active_ms` was set. */
+    bool stalled;            /* ack_timeout_ms has passed; outstanding records count as failed. */
+    struct offset_rows rows; /* The partitions that the topic had at the start, with errors. */
     rd_kafka_resp_err_t first_error;
     struct client_progress progress;
 };
@@ -49,6 +58,9 @@ MUST_USE bool produce_add_header(struct produce *produce, struct record_header h
 
 /* Counts the result for a queued record, whose key and value have this size. */
 void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t size_bytes);
+
+/* Notes that records for this partition were not acknowledged. */
+void produce_note_unavailable(struct produce *produce, int32_t partition);
 
 /* Apply --null-empty and queue the record; its bytes are copied. Waits while the queue is full.
  * False: it was refused for good, and is counted in `failed`. */

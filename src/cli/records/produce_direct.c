@@ -80,6 +80,7 @@ bool produce_direct_open(struct produce *produce)
         !check(produce, leaders_count(&direct->leaders, &direct->partition_count)))
         return false;
     read_settings(direct, client);
+    if (produce->ack_timeout_ms > 0) direct->leaders.timeout_ms = produce->ack_timeout_ms;
     direct->partitions =
         arena_get(&client->arena, (size_t)direct->partition_count * sizeof(*direct->partitions));
     return direct->partitions != NULL || check(produce, RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE);
@@ -181,8 +182,12 @@ void produce_direct_flush(struct produce *produce)
     if (direct == NULL || direct->count == 0) return;
     for (int32_t i = 0; i < direct->partition_count; i++) {
         struct partition_buffer *partition = &direct->partitions[i];
-        if (partition->first != NULL && error == RD_KAFKA_RESP_ERR_NO_ERROR)
+        if (partition->first != NULL && error == RD_KAFKA_RESP_ERR_NO_ERROR) {
             error = send_partition(produce, i);
+            if (error == RD_KAFKA_RESP_ERR__TRANSPORT ||
+                error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE)
+                produce_note_unavailable(produce, i);
+        }
         for (const struct buffered_record *record = partition->first; record != NULL;
              record = record->next)
             produce_count(produce, error,

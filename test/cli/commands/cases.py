@@ -4,6 +4,8 @@ import os
 import subprocess
 import time
 
+import kmsg
+from batches import batch
 from dohle import DOHLE
 from nodes import wait_for
 
@@ -308,6 +310,120 @@ def test_group_errors():
     assert 'topic "g-nothing" does not exist' in dohle.errors, dohle.errors
     dohle("group", "delete", "g-none", code=1)
     assert "GROUP_ID_NOT_FOUND" in dohle.errors, dohle.errors
+
+
+def test_several_topics_and_an_upper_bound():
+    dohle("topic", "create", "s-one", "s-two", "-p", "1", "-c", "retention.ms=-1")
+    for topic in "s-one", "s-two":
+        records = [{"value": f"{topic}{i}", "timestamp": 1700000000000 + i, "headers": [{"name": "\0", "value": topic}]} for i in range(4)]
+        dohle("produce", topic, "-f", "json", data="\n".join(map(json.dumps, records)).encode())
+    assert sorted(values("s-one", "s-two", "s-one", "--from", "1", "--until", "3")) == ["s-one1", "s-one2", "s-two1", "s-two2"]
+    assert values("s-one", "--until", "@1700000000001") == values("s-one", "--until", "1", "--follow") == ["s-one0"]
+    assert len(values("s-one", "--until", "99")) == 4 and values("s-one", "--from", "2", "--until", "2") == []
+    for more in (), ("--group", "s-both"):
+        records = lines(dohle("consume", "s-one", "s-two", "--json", *more))
+        assert len(records) == 8 and all(r["value"][:5] == r["topic"] == r["headers"][0]["value"] for r in records), records
+    dohle("consume", "s-one", "--until", "1", "--group", "s-both", code=2)
+
+
+def open_transaction(topic):
+    """Writes the record "open" to partition 0 in a transaction with the topic's name as its id."""
+    with kmsg.Connection(int(BROKER["address"].partition(":")[2]), 60) as connection:
+        def retried(api, version, request, error):
+            return wait_for(api, lambda: error(response := connection.ask(api, version, request)) == 0 and response)
+
+        retried("FindCoordinator", 3, {"Key": topic, "KeyType": 1}, lambda r: r["ErrorCode"])
+        producer = retried("InitProducerId", 2, {"TransactionalId": topic, "TransactionTimeoutMs": 600000}, lambda r: r["ErrorCode"])
+        request = {"V3AndBelowTransactionalId": topic, "V3AndBelowProducerId": producer["ProducerId"],
+                   "V3AndBelowProducerEpoch": producer["ProducerEpoch"], "V3AndBelowTopics": [{"Name": topic, "Partitions": [0]}]}
+        retried("AddPartitionsToTxn", 3, request, lambda r: r["ResultsByTopicV3AndBelow"][0]["ResultsByPartition"][0]["PartitionErrorCode"])
+        records = batch(values=[b"open"], attributes=0x10, pid=producer["ProducerId"], producer_epoch=producer["ProducerEpoch"], sequence=0)
+        request = {"TransactionalId": topic, "Acks": -1, "TimeoutMs": 30000,
+                   "TopicData": [{"Name": topic, "PartitionData": [{"Index": 0, "Records": records}]}]}
+        retried("Produce", 9, request, lambda r: r["Responses"][0]["PartitionResponses"][0]["ErrorCode"])
+
+
+def test_an_open_transaction_and_a_partition_without_a_commit():
+    dohle("topic", "create", "x-open", "-p", "2")
+    dohle("produce", "x-open", "-p", "0", data=b"a\nb\n")
+    open_transaction("x-open")
+    dohle("produce", "x-open", "-p", "0", data=b"later\n")
+    for more in (), ("--group", "x-read"):
+        assert values("x-open", *more) == ["a", "b"] and "x-open-0: stopped at an open transaction at offset 2" in dohle.errors, dohle.errors
+    assert values("x-open", "--until", "2") == ["a", "b"] and not dohle.errors, dohle.errors
+    assert values("x-open", "--isolation-level", "read_uncommitted") == ["a", "b", "open", "later"] and not dohle.errors, dohle.errors
+    assert json.loads(dohle("topic", "describe", "x-open", "--json"))["partitions"][0]["nextOffset"] == 4
+    dohle("produce", "x-open", "-p", "1", data=b"unread\n")
+    reader = subprocess.Popen(["kcat", "-b", BROKER["address"], "-X", "enable.auto.offset.store=false", "-G", "x-read", "x-open"],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        wait_for("an assignment", lambda: " holds x-open-0" in dohle("group", "describe", "x-read"))
+        group = json.loads(dohle("group", "describe", "x-read", "--json"))
+        assert [(row["committed"], row["end"], row.get("lag")) for row in group["offsets"]] == [(2, 4, 2), (-1, 1, None)], group
+        assert group["totalLag"] == 2 and "total lag: 2, not counting 1 partition" in dohle("group", "describe", "x-read")
+        assert [(g["group"], g["lag"]) for g in json.loads(dohle("topic", "usage", "x-open", "--json"))["groups"]] == [("x-read", 2)]
+        dohle("group", "delete-offsets", "x-read", "--all-topics", "--yes", code=1)
+        assert "GROUP_SUBSCRIBED_TO_TOPIC" in dohle.errors, dohle.errors
+    finally:
+        reader.kill()
+        reader.wait()
+
+
+def answer(reply, *arguments):
+    """The exit code of a command that asks on a terminal."""
+    ours, theirs = os.openpty()
+    os.write(ours, reply)
+    done = subprocess.run([DOHLE, *arguments, "-b", BROKER["address"]], stdin=theirs, capture_output=True, timeout=60, check=False)
+    os.close(ours)
+    os.close(theirs)
+    assert b"would delete" in done.stdout and b"[y/N]" in done.stderr, done
+    return done.returncode
+
+
+def test_deleting_asks_first():
+    dohle("topic", "create", "d-log", "-p", "2", "-c", "retention.ms=-1")
+    records = [{"value": str(i), "timestamp": 1700000000000 + i, "partition": 0} for i in range(4)]
+    dohle("produce", "d-log", "-f", "json", data="\n".join(map(json.dumps, records)).encode())
+    dohle("group", "reset-offsets", "d-group", "-t", "d-log", "--to-latest")
+    delete, forget = ("topic", "delete-records", "d-log"), ("group", "delete-offsets", "d-group", "-t", "d-log:0")
+    for command in (*delete, "--all"), forget:
+        dohle(*command, data=b"y\n", code=2)
+        dohle(*command, "--dry-run", "--yes")
+        assert answer(b"\n", *command) == 1
+    dohle(*delete, "--before-offset", "2", "--yes", code=1)
+    assert 'partition 1 of "d-log": the offset is beyond the end' in dohle.errors, dohle.errors
+    dohle(*delete, "--before-time", "1700000000000000", "--yes", code=2)
+    assert len(values("d-log")) == 4
+    assert answer(b"y\n", *delete, "--before-time", "1700000000003") == 0 and values("d-log") == ["3"]
+    assert answer(b"yes\n", *forget) == 0
+    assert [row["partition"] for row in json.loads(dohle("group", "describe", "d-group", "--json"))["offsets"]] == [1]
+    dohle(*forget, "--yes", code=1)
+    dohle("group", "reset-offsets", "d-group", "-t", "d-log", "--shift-by", "1", code=1)
+    assert "d-log-0 has no committed offset" in dohle.errors, dohle.errors
+
+
+def test_offset_files():
+    dohle("topic", "create", "f-log", "-p", "2")
+    dohle("produce", "f-log", "-p", "1", data=b"a\nb\n")
+    reset = ("group", "reset-offsets", "f-group", "--from-file", "-", "--export")
+    assert dohle(*reset, data=b'\xef\xbb\xbf"f-log", 1 ,1\r\n\r\nf-log,0,9') == "f-log,0,0\nf-log,1,1\n"
+    for data, code in ((b"", 2), (b"f-log,0", 2), (b"f-log,0,1,2", 2), (b"f-log,0,-1", 2), (b"f-log,0,0\nf-log,0,0", 2), (b"f-log,2,0", 1)):
+        dohle(*reset, data=data, code=code)
+    dohle("group", "describe", "f-group", code=1)
+
+
+def test_quotas():
+    dohle("quota", "set", "--user", "q\x1b", "--client-defaults", "request_percentage=12.5", "consumer_byte_rate=1e9")
+    dohle("quota", "set", "--ip", "192.0.2.1", "connection_creation_rate=7")
+    wait_for("the quotas", lambda: len(lines(dohle("quota", "list", "--json"))) == 2)
+    assert dohle("quota", "list", "--client-defaults") == 'user "q\\u001b", default client-id: consumer_byte_rate=1000000000 request_percentage=12.5\n'
+    assert lines(dohle("quota", "list", "--ip", "192.0.2.1", "--json")) == [{"entity": {"ip": "192.0.2.1"}, "quotas": {"connection_creation_rate": 7}}]
+    dohle("quota", "set", "--user", "q", "no_such_rate=1", code=1)
+    dohle("quota", "set", "--user", "q", "producer_byte_rate=1M", code=2)
+    dohle("quota", "delete", "--user", "q\x1b", code=1)
+    dohle("quota", "delete", "--user", "q\x1b", "--client-defaults")
+    dohle("quota", "delete", "--ip", "192.0.2.1")
+    wait_for("the removal", lambda: dohle("quota", "list") == "")
 
 
 ALL = [test for name, test in list(globals().items()) if name.startswith("test_")]

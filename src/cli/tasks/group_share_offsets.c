@@ -1,5 +1,5 @@
 /* group_share_offsets.c - see group_share_offsets.h. */
-#include "cli/admin/group_share_offsets.h"
+#include "cli/tasks/group_share_offsets.h"
 
 #include "gen/alter_share_group_offsets_request.h"
 #include "gen/alter_share_group_offsets_response.h"
@@ -52,8 +52,7 @@ static int16_t fetch_error(const void *response)
 bool group_share_offsets_fetch(struct talk *talk,
                                struct dial *coordinator,
                                const char *group,
-                               struct group_offsets *out,
-                               int64_t **lags)
+                               struct offset_rows *out)
 {
     wanted_group wanted = {.group_id = view_of_string(group), .topics.count = -1};
     struct describe_share_group_offsets_request in = {.groups.items = &wanted, .groups.count = 1};
@@ -63,23 +62,17 @@ bool group_share_offsets_fetch(struct talk *talk,
     if (response == NULL) return false;
     const described_topic *topics = response->groups.items[0].topics.items;
     int32_t count = response->groups.items[0].topics.count;
-    size_t total = 1;
-    for (int32_t t = 0; t < count; t++)
-        total += (size_t)topics[t].partitions.count;
-    *out = (struct group_offsets){.items = talk_get(talk, total * sizeof(*out->items))};
-    int64_t *lag = talk_get(talk, total * sizeof(*lag));
-    if (out->items == NULL || lag == NULL) return false;
-    if (lags != NULL) *lags = lag;
+    *out = (struct offset_rows){0};
     for (int32_t t = 0; t < count; t++)
         for (int32_t p = 0; p < topics[t].partitions.count; p++) {
-            lag[out->count] = topics[t].partitions.items[p].lag;
-            out->items[out->count++] = (struct group_offset){
-                .topic = topics[t].topic_name,
-                .partition = topics[t].partitions.items[p].partition_index,
-                .committed = topics[t].partitions.items[p].start_offset,
-                .found = -1,
-            };
+            struct offset_row *row = offsets_add(talk, out, topics[t].topic_name,
+                                                 topics[t].partitions.items[p].partition_index);
+            if (row == NULL) return false;
+            row->committed = topics[t].partitions.items[p].start_offset;
+            row->lag = topics[t].partitions.items[p].lag;
+            row->error = topics[t].partitions.items[p].error_code;
         }
+    offsets_sort(out);
     return true;
 }
 
@@ -92,7 +85,7 @@ static int16_t alter_error(const void *response)
 static bool alter_topic(struct talk *talk,
                         struct dial *coordinator,
                         const char *group,
-                        struct group_offsets offsets)
+                        struct offset_rows offsets)
 {
     struct alter_share_group_offsets_request_alter_share_group_offsets_request_topic topic = {
         .topic_name = offsets.items[0].topic, .partitions.count = (int32_t)offsets.count};
@@ -102,7 +95,7 @@ static bool alter_topic(struct talk *talk,
     if (topic.partitions.items == NULL) return false;
     for (uint32_t i = 0; i < offsets.count; i++) {
         topic.partitions.items[i].partition_index = offsets.items[i].partition;
-        topic.partitions.items[i].start_offset = offsets.items[i].found;
+        topic.partitions.items[i].start_offset = offsets.items[i].target;
         offsets.items[i].error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
     const struct alter_share_group_offsets_response *out = request(
@@ -121,14 +114,14 @@ static bool alter_topic(struct talk *talk,
 bool group_share_offsets_alter(struct talk *talk,
                                struct dial *coordinator,
                                const char *group,
-                               struct group_offsets *offsets)
+                               struct offset_rows *offsets)
 {
     for (uint32_t first = 0, end = 0; first < offsets->count; first = end) {
         while (end < offsets->count &&
                view_equal(offsets->items[end].topic, offsets->items[first].topic))
             end++;
         if (!alter_topic(talk, coordinator, group,
-                         (struct group_offsets){offsets->items + first, end - first}))
+                         (struct offset_rows){offsets->items + first, end - first, 0}))
             return false;
     }
     return true;

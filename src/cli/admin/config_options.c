@@ -1,0 +1,69 @@
+/* config_options.c - see config_options.h. */
+#include "cli/admin/config_options.h"
+
+/* The existing change of this config, or a new one without a name. */
+static configs_change *slot_for(struct config_options *options, struct view name)
+{
+    for (int32_t i = 0; i < options->count; i++)
+        if (view_equal(options->items[i].name, name)) return &options->items[i];
+    assert(options->count < CLI_GIVEN_MAX);
+    options->items[options->count] = (configs_change){0};
+    return &options->items[options->count++];
+}
+
+enum cli_exit config_options_read(struct cli *cli, bool unset, struct config_options *out)
+{
+    const char *text;
+    out->count = 0;
+    for (int at = 0; (text = cli_next(cli, "config", &at)) != NULL;) {
+        const char *equals = strchr(text, '=');
+        if (equals == NULL || equals == text)
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--config takes NAME=VALUE, not \"%s\"",
+                                           text);
+        struct view name = view_of(text, (uint32_t)(equals - text));
+        *slot_for(out, name) = (configs_change){
+            .name = name, .config_operation = CONFIGS_SET, .value = view_of_string(equals + 1)};
+    }
+    for (int at = 0; unset && (text = cli_next(cli, "unset", &at)) != NULL;) {
+        configs_change *change = slot_for(out, view_of_string(text));
+        if (change->name.size > 0 && change->config_operation == CONFIGS_SET)
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                           "\"%s\" is given to both --config and --unset", text);
+        *change = (configs_change){
+            .name = view_of_string(text), .config_operation = CONFIGS_DELETE, .value = VIEW_NULL};
+    }
+    return CLI_OK;
+}
+
+static bool has_config(const struct configs *configs, struct view name)
+{
+    for (size_t i = 0; i < configs->count; i++)
+        if (view_equal(configs->items[i].name, name)) return true;
+    return false;
+}
+
+bool config_options_apply(struct talk *talk,
+                          struct configs_resource resource,
+                          struct config_options *options)
+{
+    struct cli *cli = talk->cli;
+    const char *type = resource.type == CONFIGS_TOPIC ? "topic" : "group";
+    struct configs known = {0};
+    int32_t kept = 0;
+    if (cli_has(cli, "unset") && !configs_describe(talk, resource, &known)) return false;
+    for (int32_t i = 0; i < options->count; i++) {
+        configs_change change = options->items[i];
+        if (change.config_operation == CONFIGS_SET || has_config(&known, change.name))
+            options->items[kept++] = change;
+        else
+            cli_warn(cli, "--unset has no effect: the %s has no config \"%.*s\"", type,
+                     (int)change.name.size, (const char *)change.name.data);
+    }
+    options->count = kept;
+    if (!configs_alter(talk, resource, options->items, kept)) return false;
+    if (cli_has(cli, "json")) return true;
+    out_format(&cli->out, "altered %s ", type);
+    out_literal(&cli->out, view_of_string(resource.name));
+    out_char(&cli->out, '\n');
+    return true;
+}

@@ -1,0 +1,17 @@
+/* config_options.h - the --config and --unset options of the commands that change configs. */
+#pragma once
+
+#include "cli/tasks/configs.h"
+
+struct config_options {
+    configs_change items[CLI_GIVEN_MAX]; /* Views into the command line. */
+    int32_t count;
+};
+
+/* Reads every --config NAME=VALUE and, with `unset`, every --unset NAME. Errors are printed. */
+MUST_USE enum cli_exit config_options_read(struct cli *cli, bool unset, struct config_options *out);
+
+/* Applies them and prints the result. Unsetting an unknown config is a warning. */
+MUST_USE bool config_options_apply(struct talk *talk,
+                                   struct configs_resource resource,
+                                   struct config_options *options);

@@ -1,0 +1,214 @@
+/* quota.c - `dohle quota set`, `list` and `delete`. */
+#include <math.h>
+#include <stdlib.h>
+
+#include "cli/tasks/quotas.h"
+
+#define EXACT_INTEGER_MAX 9007199254740992.0
+
+struct quota_options {
+    struct quotas_entity entity;
+    quotas_change changes[CLI_WORDS_MAX];
+    int32_t count;
+};
+
+static enum cli_exit read_entity(struct cli *cli, bool required, struct quotas_entity *out)
+{
+    /* The option with a name, the flag for the default, and the entity type. */
+    static const char *const types[QUOTAS_TYPES_MAX][3] = {
+        {"user",   "user-defaults",   "user"     },
+        {"client", "client-defaults", "client-id"},
+        {"ip",     "ip-defaults",     "ip"       },
+    };
+    for (size_t i = 0; i < QUOTAS_TYPES_MAX; i++) {
+        const char *given;
+        int at = 0;
+        if (cli_only_one(cli, (const char *const[]){types[i][0], types[i][1], NULL}, &given) !=
+            CLI_OK)
+            return CLI_USAGE;
+        if (given == NULL) continue;
+        out->parts[out->count].entity_type = view_of_string(types[i][2]);
+        out->parts[out->count++].entity_name = view_of_string(cli_next(cli, types[i][0], &at));
+        if (cli_next(cli, types[i][0], &at) != NULL)
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s can be given only once",
+                                           types[i][0]);
+    }
+    if (out->count > 0 || !required) return CLI_OK;
+    return (enum cli_exit)cli_fail(
+        cli, CLI_USAGE, "specify --user, --client, --ip or one of their -defaults flags");
+}
+
+static void put_number(struct out *out, double value)
+{
+    if (value >= 0 && value < EXACT_INTEGER_MAX && (double)(long long)value == value)
+        out_format(out, "%lld", (long long)value);
+    else
+        out_double(out, value);
+}
+
+static void put_entry_json(struct out *out, const quotas_entry *entry)
+{
+    out_text(out, "{\"entity\":{");
+    for (int32_t i = 0; i < entry->entity.count; i++) {
+        out_text(out, i > 0 ? "," : "");
+        out_quoted(out, entry->entity.items[i].entity_type);
+        out_text(out, entry->entity.items[i].entity_name.null ? ":null" : ":");
+        if (!entry->entity.items[i].entity_name.null)
+            out_quoted(out, entry->entity.items[i].entity_name);
+    }
+    out_text(out, "},\"quotas\":{");
+    for (int32_t i = 0; i < entry->values.count; i++) {
+        out_text(out, i > 0 ? "," : "");
+        out_quoted(out, entry->values.items[i].key);
+        out_char(out, ':');
+        put_number(out, entry->values.items[i].value);
+    }
+    out_text(out, "}}\n");
+}
+
+static void put_entry_text(struct out *out, const quotas_entry *entry)
+{
+    for (int32_t i = 0; i < entry->entity.count; i++) {
+        struct view name = entry->entity.items[i].entity_name;
+        out_text(out, i > 0 ? ", " : "");
+        out_text(out, name.null ? "default " : "");
+        out_escaped(out, entry->entity.items[i].entity_type);
+        if (name.null) continue;
+        out_char(out, ' ');
+        out_literal(out, name);
+    }
+    out_char(out, ':');
+    for (int32_t i = 0; i < entry->values.count; i++) {
+        out_char(out, ' ');
+        out_escaped(out, entry->values.items[i].key);
+        out_char(out, '=');
+        put_number(out, entry->values.items[i].value);
+    }
+    out_char(out, '\n');
+}
+
+static int list(struct talk *talk, void *filter)
+{
+    struct cli *cli = talk->cli;
+    struct quotas quotas;
+    if (!quotas_describe(talk, filter, false, &quotas)) return CLI_FAILED;
+    for (size_t i = 0; i < quotas.count; i++)
+        (cli_has(cli, "json") ? put_entry_json : put_entry_text)(&cli->out, &quotas.items[i]);
+    if (quotas.count == 0 && !cli_has(cli, "json")) (void)fputs("no quotas\n", cli->errors);
+    return CLI_OK;
+}
+
+static int run_list(struct cli *cli)
+{
+    struct quotas_entity filter = {0};
+    return read_entity(cli, false, &filter) == CLI_OK ? talk_run(cli, list, &filter) : CLI_USAGE;
+}
+
+/* Without names, all of the entity's quotas are deleted. */
+static bool remove_all(struct talk *talk, struct quota_options *options)
+{
+    struct quotas quotas;
+    if (!quotas_describe(talk, &options->entity, true, &quotas)) return false;
+    for (int32_t i = 0; quotas.count == 1 && i < MIN(quotas.items->values.count, CLI_WORDS_MAX);
+         i++)
+        options->changes[options->count++] =
+            (quotas_change){.key = quotas.items->values.items[i].key, .remove = true};
+    if (options->count == 0) (void)cli_fail(talk->cli, CLI_FAILED, "this entity has no quotas");
+    return options->count > 0;
+}
+
+static int alter(struct talk *talk, void *context)
+{
+    struct quota_options *options = context;
+    struct cli *cli = talk->cli;
+    if ((options->count == 0 && !remove_all(talk, options)) ||
+        !quotas_alter(talk, options->entity, options->changes, options->count))
+        return CLI_FAILED;
+    bool json = cli_has(cli, "json");
+    for (int32_t i = 0; i < options->count; i++) {
+        const char *done = options->changes[i].remove ? "deleted" : "set";
+        out_format(&cli->out, json ? "{\"done\":\"%s\",\"quota\":" : "%s ", done);
+        (json ? out_quoted : out_escaped)(&cli->out, options->changes[i].key);
+        out_text(&cli->out, json ? "}\n" : "\n");
+    }
+    return CLI_OK;
+}
+
+static int run_set(struct cli *cli)
+{
+    struct quota_options options = {0};
+    if (read_entity(cli, true, &options.entity) != CLI_OK) return CLI_USAGE;
+    for (int i = 0; i < cli->word_count; i++) {
+        const char *word = cli->words[i], *equals = strchr(word, '=');
+        char *end = NULL;
+        double value = equals == NULL ? 0 : strtod(equals + 1, &end);
+        if (equals == NULL || end == equals + 1 || *end != '\0' || !isfinite(value))
+            return cli_fail(cli, CLI_USAGE,
+                            "expected NAME=NUMBER, such as producer_byte_rate=1048576, not \"%s\"",
+                            word);
+        options.changes[options.count++] =
+            (quotas_change){.key = view_of(word, (uint32_t)(equals - word)), .value = value};
+    }
+    return talk_run(cli, alter, &options);
+}
+
+static int run_delete(struct cli *cli)
+{
+    struct quota_options options = {0};
+    if (read_entity(cli, true, &options.entity) != CLI_OK) return CLI_USAGE;
+    for (int i = 0; i < cli->word_count; i++)
+        options.changes[options.count++] =
+            (quotas_change){.key = view_of_string(cli->words[i]), .remove = true};
+    return talk_run(cli, alter, &options);
+}
+
+static const struct cli_option options[] = {
+    CLI_OPTION("user", 0, "NAME", "This user."),
+    CLI_FLAG("user-defaults", 0, "The default for all users."),
+    CLI_OPTION("client", 0, "ID", "This client id."),
+    CLI_FLAG("client-defaults", 0, "The default for all client ids."),
+    CLI_OPTION("ip", 0, "ADDRESS", "This IP address."),
+    CLI_FLAG("ip-defaults", 0, "The default for all IP addresses."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_quota_set;
+const struct cli_command command_quota_set = {
+    .name = "quota set",
+    .group = CLI_TALK,
+    .summary = "set quotas for a user, a client id or an IP address",
+    .arguments = "NAME=NUMBER... [--user NAME] [--client ID] [--ip ADDRESS]",
+    .about =
+        "Users and client ids, alone or combined, have producer_byte_rate, consumer_byte_rate, "
+        "request_percentage and controller_mutation_rate. IP addresses have connection_creation_rate. "
+        "Each broker applies a quota by itself.\n\n"
+        "    dohle quota set --user alice producer_byte_rate=1048576",
+    .options = options,
+    .words_min = 1,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_set,
+};
+
+extern const struct cli_command command_quota_list;
+const struct cli_command command_quota_list = {
+    .name = "quota list",
+    .group = CLI_TALK,
+    .summary = "list client quotas",
+    .arguments = "[--user NAME] [--client ID] [--ip ADDRESS] [--json]",
+    .about = "--json prints one line per entity; a null name is the default.",
+    .options = options,
+    .run = run_list,
+};
+
+extern const struct cli_command command_quota_delete;
+const struct cli_command command_quota_delete = {
+    .name = "quota delete",
+    .destructive = true,
+    .group = CLI_TALK,
+    .summary = "remove some or all quotas of an entity",
+    .arguments = "[NAME...] [--user NAME] [--client ID] [--ip ADDRESS]",
+    .options = options,
+    .words_max = CLI_WORDS_MAX,
+    .run = run_delete,
+};

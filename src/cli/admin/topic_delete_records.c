@@ -1,0 +1,139 @@
+/* topic_delete_records.c - `dohle topic delete-records`. */
+#include "cli/client/offsets.h"
+#include "cli/timestamp.h"
+#include "sys/clock.h"
+
+struct deletion {
+    long long offset; /* -1: see `time_ms`. */
+    int64_t time_ms;  /* Or TIMESTAMP_LATEST. */
+};
+
+static bool plan(struct talk *talk, const struct deletion *deletion, struct offset_rows *rows)
+{
+    if (!offsets_list(talk, rows, OFFSETS_START) || !offsets_list(talk, rows, OFFSETS_END))
+        return false;
+    if (deletion->time_ms >= 0 && !offsets_list_time(talk, rows, deletion->time_ms)) return false;
+    for (struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
+        if (row->error != KAFKA_NONE) continue;
+        if (deletion->time_ms < 0)
+            row->target = deletion->offset >= 0 ? deletion->offset : row->end;
+        row->target = MAX(row->target, row->start);
+        /* Limiting it to the end would turn a typo into the loss of the whole partition. */
+        if (row->target > row->end) row->error = KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    offsets_report_error(talk, rows, KAFKA_OFFSET_OUT_OF_RANGE,
+                         "the offset is beyond the end; --all deletes all records");
+    return true;
+}
+
+static void print_rows(struct cli *cli,
+                       const struct offset_rows *rows,
+                       const int64_t *starts,
+                       bool executed)
+{
+    struct out *out = &cli->out;
+    for (uint32_t i = 0; i < rows->count; i++) {
+        const struct offset_row *row = &rows->items[i];
+        long long first = executed ? row->start : row->target, was = starts[i];
+        if (row->error != KAFKA_NONE) continue;
+        if (cli_has(cli, "json")) {
+            out_text(out, "{\"topic\":");
+            out_quoted(out, row->topic);
+            out_format(out,
+                       ",\"partition\":%d,\"firstOffset\":%lld,\"deleted\":%lld,\"executed\":%s}\n",
+                       row->partition, first, first - was, executed ? "true" : "false");
+            continue;
+        }
+        out_escaped(out, row->topic);
+        out_format(out, "-%d", row->partition);
+        out_column(out, 40);
+        out_format(out, " %s %lld offset%s; first offset %lld\n",
+                   executed ? "deleted" : "would delete", first - was, first - was == 1 ? "" : "s",
+                   first);
+    }
+}
+
+static int delete_records(struct talk *talk, void *deletion)
+{
+    struct cli *cli = talk->cli;
+    struct offset_rows rows = {0};
+    enum cli_exit code = offsets_add_chosen(talk, &rows, cli->words[0]);
+    if (code != CLI_OK) return (int)code;
+    offsets_sort(&rows);
+    int64_t *starts = talk_get(talk, rows.count * sizeof(*starts));
+    if (starts == NULL || !plan(talk, deletion, &rows)) return CLI_FAILED;
+    for (uint32_t i = 0; i < rows.count; i++)
+        starts[i] = rows.items[i].start;
+    if (cli_has(cli, "dry-run") || !cli_has(cli, "yes")) print_rows(cli, &rows, starts, false);
+    if (!offsets_report(talk, &rows)) {
+        cli_hint(cli, "nothing was deleted; --partition selects other partitions");
+        return CLI_FAILED;
+    }
+    if (cli_has(cli, "dry-run")) return CLI_OK;
+    code = cli_confirm(cli, "Delete these records for good?");
+    if (code != CLI_OK) return (int)code;
+    if (!offsets_delete_records(talk, &rows)) return CLI_FAILED;
+    print_rows(cli, &rows, starts, true);
+    offsets_report_error(talk, &rows, KAFKA_POLICY_VIOLATION,
+                         "cleanup.policy must include delete (POLICY_VIOLATION)");
+    offsets_report_error(
+        talk, &rows, KAFKA_REQUEST_TIMED_OUT,
+        "deleted on the leader, but a follower has not confirmed it (REQUEST_TIMED_OUT)");
+    return offsets_report(talk, &rows) ? CLI_OK : CLI_FAILED;
+}
+
+static int run(struct cli *cli)
+{
+    struct deletion deletion = {.offset = -1, .time_ms = TIMESTAMP_LATEST};
+    const char *given, *time = cli_value(cli, "before-time");
+    if (cli_only_one(cli, (const char *const[]){"before-offset", "before-time", "all", NULL},
+                     &given) != CLI_OK ||
+        cli_integer(cli, "before-offset", (struct cli_range){0, INT64_MAX}, &deletion.offset) !=
+            CLI_OK)
+        return CLI_USAGE;
+    if (given == NULL)
+        return cli_fail(cli, CLI_USAGE, "specify one of --before-offset, --before-time, --all");
+    if (time != NULL) {
+        if (!timestamp_parse_instant(time, clock_wall_ms(), &deletion.time_ms)) {
+            cli_fail(cli, CLI_USAGE, "invalid --before-time \"%s\"", time);
+            cli_hint(cli, "2026-11-30, 2026-11-30T10:00:00+01:00, -7d, or epoch milliseconds");
+            return CLI_USAGE;
+        }
+        deletion.time_ms = MAX(deletion.time_ms, 0);
+        if (timestamp_warn_about_unit(cli, deletion.time_ms))
+            return cli_fail(cli, CLI_USAGE, "nothing was deleted; correct --before-time");
+    }
+    return talk_run(cli, delete_records, &deletion);
+}
+
+static const struct cli_option options[] = {
+    CLI_OPTION("before-offset", 0, "N", "Delete the records before this offset."),
+    CLI_OPTION(
+        "before-time",
+        0,
+        "TIME",
+        "Delete up to the first record at or after TIME: 2026-11-30T10:00Z, -7d. A time without a zone is local."),
+    CLI_FLAG("all", 0, "Delete all records."),
+    CLI_OPTION("partition", 'p', "N", "Only this partition; may be repeated."),
+    CLI_FLAG("dry-run", 'n', "Print what would be deleted."),
+    CLI_FLAG("yes", 'y', "Do not ask for confirmation."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_topic_delete_records;
+const struct cli_command command_topic_delete_records = {
+    .name = "topic delete-records",
+    .destructive = true,
+    .group = CLI_TALK,
+    .summary = "delete the oldest records of a topic",
+    .arguments =
+        "TOPIC --before-offset N|--before-time TIME|--all [--partition N]... [--dry-run] [--yes]",
+    .about =
+        "Advances the first offset of each partition. If a partition is unavailable or ends before the "
+        "offset, nothing is deleted.",
+    .options = options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run,
+};

@@ -1,0 +1,113 @@
+/* topic_usage_show.c - `dohle topic usage`: the size of topics and the groups that read them. */
+#include "cli/client/progress.h"
+#include "cli/tasks/topic_usage.h"
+
+static struct topic_partition_size add_up(const struct topic_usage *usage)
+{
+    struct topic_partition_size sum = {0};
+    for (int32_t i = 0; usage->sizes != NULL && i < usage->topic->partitions.count; i++) {
+        sum.leader_bytes += MAX(usage->sizes[i].leader_bytes, 0);
+        sum.total_bytes += usage->sizes[i].total_bytes;
+    }
+    return sum;
+}
+
+static void put_json(struct out *out, const struct topic_usage *usage, bool complete)
+{
+    struct topic_partition_size sum = add_up(usage);
+    out_text(out, "{\"topic\":");
+    out_quoted(out, usage->topic->name);
+    out_format(out, ",\"complete\":%s,\"bytes\":%lld,\"bytesWithReplicas\":%lld,\"partitions\":[",
+               complete ? "true" : "false", (long long)sum.leader_bytes,
+               (long long)sum.total_bytes);
+    for (int32_t i = 0; usage->sizes != NULL && i < usage->topic->partitions.count; i++)
+        out_format(out, "%s{\"partition\":%d,\"bytes\":%lld,\"bytesWithReplicas\":%lld}",
+                   i > 0 ? "," : "", i, (long long)usage->sizes[i].leader_bytes,
+                   (long long)usage->sizes[i].total_bytes);
+    out_text(out, "],\"groups\":[");
+    for (const struct topic_consumer *group = usage->consumers; group != NULL;
+         group = group->next) {
+        out_text(out, group == usage->consumers ? "{\"group\":" : ",{\"group\":");
+        out_quoted(out, group->group);
+        out_text(out, ",\"type\":");
+        out_quoted(out, group->type);
+        out_text(out, ",\"state\":");
+        out_quoted(out, group->state);
+        out_format(out, ",\"members\":%u", group->members);
+        if (group->lag.unknown == 0)
+            out_format(out, ",\"lag\":%lld", (long long)group->lag.records);
+        out_char(out, '}');
+    }
+    out_text(out, "]}\n");
+}
+
+static void put_text(struct out *out, const struct topic_usage *usage, bool complete)
+{
+    struct topic_partition_size sum = add_up(usage);
+    char leader[CLIENT_NUMBER_BYTES], total[CLIENT_NUMBER_BYTES];
+    out_escaped(out, usage->topic->name);
+    out_format(
+        out, ": %s, %s with replicas%s\n", client_bytes_text((uint64_t)sum.leader_bytes, leader),
+        client_bytes_text((uint64_t)sum.total_bytes, total), complete ? "" : " (incomplete)");
+    for (const struct topic_consumer *group = usage->consumers; group != NULL;
+         group = group->next) {
+        out_text(out, "  group ");
+        out_literal(out, group->group);
+        out_text(out, ": ");
+        out_escaped(out, group->state);
+        out_format(out, ", %u member%s, lag %s%lld\n", group->members,
+                   group->members == 1 ? "" : "s", group->lag.unknown > 0 ? "at least " : "",
+                   (long long)group->lag.records);
+    }
+}
+
+static bool is_chosen(struct cli *cli, struct view topic)
+{
+    for (int i = 0; i < cli->word_count; i++)
+        if (view_is(topic, cli->words[i])) return true;
+    return cli->word_count == 0;
+}
+
+static int show(struct talk *talk, void *unused)
+{
+    struct cli *cli = talk->cli;
+    const struct metadata_response *metadata = talk->metadata;
+    struct topic_usage *usages =
+        talk_get(talk, (size_t)MAX(metadata->topics.count, 0) * sizeof(*usages));
+    size_t count = 0;
+    bool exist = true;
+    if (usages == NULL) return CLI_FAILED;
+    for (int i = 0; i < cli->word_count; i++)
+        exist = talk_topic(talk, cli->words[i]) != NULL && exist;
+    for (int32_t i = 0; i < metadata->topics.count; i++)
+        if (is_chosen(cli, metadata->topics.items[i].name))
+            usages[count++].topic = &metadata->topics.items[i];
+    if (count == 0) return exist ? CLI_OK : CLI_FAILED;
+    bool complete = topic_usage_sizes(talk, usages, count);
+    complete = topic_usage_consumers(talk, usages, count) && complete;
+    for (size_t i = 0; i < count; i++)
+        (cli_has(cli, "json") ? put_json : put_text)(&cli->out, &usages[i], complete);
+    return exist && complete ? CLI_OK : CLI_FAILED;
+}
+
+static int run(struct cli *cli)
+{
+    return talk_run(cli, show, NULL);
+}
+
+static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
+
+extern const struct cli_command command_topic_usage;
+const struct cli_command command_topic_usage = {
+    .name = "topic usage",
+    .group = CLI_TALK,
+    .summary = "show the size of topics and the groups that read them",
+    .arguments = "[TOPIC...] [-b HOST:PORT] [--json]",
+    .about =
+        "Without a name, shows all topics. The size is that of the leaders' log segments; it needs "
+        "Describe on the cluster. A group is listed if it has an assignment or a committed offset in "
+        "the topic. --json prints one line per topic, with the size of each partition.",
+    .options = options,
+    .words_max = CLI_WORDS_MAX,
+    .run = run,
+};

@@ -1,0 +1,181 @@
+/* consume_partitions.c - `dohle consume` without a group: nothing is committed.
+ *
+ * Without --follow, each partition ends at the offset that it had when the command began. */
+#include "cli/records/consume.h"
+#include "sys/clock.h"
+
+#define BATCH_RECORDS 1000
+#define BATCH_WAIT_MS 20
+#define FLUSH_BYTES   ((size_t)64 * 1024)
+
+struct reading {
+    struct consume *consume;
+    uint32_t remaining; /* Partitions that are not done. */
+    uint64_t total;     /* Offsets between the start and the stop of all partitions. */
+    enum cli_exit code;
+};
+
+static void warn_about_offset(struct consume *consume, const struct consume_from *from)
+{
+    int64_t end = -1;
+    for (uint32_t i = 0; i < consume->rows.count; i++)
+        end = MAX(end, consume->rows.items[i].end);
+    if (from->where == CONSUME_OFFSET && end >= 0 && from->number > end)
+        cli_warn(
+            consume->client.cli,
+            "offset %lld is beyond the end offset, %lld; write a time as YYYY-MM-DD or @MILLISECONDS",
+            (long long)from->number, (long long)end);
+}
+
+/* Sets each row's `target` and each partition's `stop`. The stable offset is listed last, so that
+ * it is below the end offset only while a transaction is open. */
+static bool plan(struct consume *consume,
+                 const struct consume_from *from,
+                 const struct consume_from *until)
+{
+    struct talk *talk = &consume->client.talk;
+    struct offset_rows *rows = &consume->rows;
+    if (!offsets_list(talk, rows, OFFSETS_START) || !offsets_list(talk, rows, OFFSETS_END) ||
+        (consume_reads_committed(consume) && !offsets_list(talk, rows, OFFSETS_STABLE)) ||
+        (until != NULL && !consume_where(talk, rows, until)))
+        return false;
+    for (uint32_t i = 0; i < rows->count; i++)
+        consume->parts[i].stop = until != NULL ? rows->items[i].target : INT64_MAX;
+    if (!consume_where(talk, rows, from)) return false;
+    warn_about_offset(consume, from);
+    /* Following would leave out the missing partitions for good. */
+    if (!offsets_report(talk, rows)) consume->follow = false;
+    for (uint32_t i = 0; i < rows->count && !consume->follow; i++) {
+        const struct offset_row *row = &rows->items[i];
+        struct consume_part *part = &consume->parts[i];
+        part->stop = MIN(part->stop, row->end);
+        if (row->stable < 0 || row->stable >= part->stop) continue;
+        part->behind_transaction = row->target < part->stop;
+        part->stop = row->stable;
+    }
+    return true;
+}
+
+static enum cli_exit start_fetching(struct reading *reading)
+{
+    struct consume *consume = reading->consume;
+    struct client *client = &consume->client;
+    consume->queue = client->rd.queue_new(client->handle);
+    for (uint32_t i = 0; i < consume->rows.count; i++) {
+        const struct offset_row *row = &consume->rows.items[i];
+        struct consume_part *part = &consume->parts[i];
+        char name[UINT8_MAX + 1];
+        part->done = row->error != KAFKA_NONE || row->target >= part->stop;
+        if (part->done) continue;
+        if (!consume->follow) reading->total += (uint64_t)(part->stop - row->target);
+        (void)snprintf(name, sizeof(name), "%.*s", (int)row->topic.size,
+                       (const char *)row->topic.data);
+        part->topic = client->rd.topic_new(client->handle, name, NULL);
+        if (part->topic == NULL || client->rd.consume_start_queue(part->topic, row->partition,
+                                                                  row->target, consume->queue) != 0)
+            return (enum cli_exit)client_fail(client, "could not start consuming",
+                                              client->rd.last_error(), NULL);
+        reading->remaining++;
+    }
+    return CLI_OK;
+}
+
+static bool is_finished(const struct reading *reading)
+{
+    const struct consume *consume = reading->consume;
+    return consume_stopped || reading->code != CLI_OK || reading->remaining == 0 ||
+           (consume->limit > 0 && consume->progress.records >= consume->limit);
+}
+
+static void take_error(struct reading *reading,
+                       struct consume_part *part,
+                       const rd_kafka_message_t *message)
+{
+    struct consume *consume = reading->consume;
+    struct offset_row *row = &consume->rows.items[part - consume->parts];
+    char what[320];
+    (void)snprintf(what, sizeof(what), "reading partition %d of \"%.*s\"", row->partition,
+                   (int)row->topic.size, (const char *)row->topic.data);
+    (void)client_fail(&consume->client, what, message->err,
+                      consume->client.rd.message_errstr(message));
+    row->error = KAFKA_UNKNOWN_SERVER_ERROR;
+    row->reported = true;
+    part->behind_transaction = false;
+    if (consume->follow) reading->code = CLI_FAILED;
+}
+
+/* True: the partition is done. */
+static bool take(struct reading *reading,
+                 struct consume_part *part,
+                 const rd_kafka_message_t *message)
+{
+    struct consume *consume = reading->consume;
+    struct cli *cli = consume->client.cli;
+    if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) return message->offset >= part->stop;
+    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        take_error(reading, part, message);
+        return true;
+    }
+    if (message->offset >= part->stop) return true;
+    if (!consume_print(&consume->printer, message)) {
+        reading->code = CLI_FAILED;
+        return false;
+    }
+    consume->progress.records++;
+    consume->progress.bytes += message->len + message->key_len;
+    if (cli->out.size_bytes >= FLUSH_BYTES) reading->code = cli_flush(cli);
+    return message->offset + 1 >= part->stop;
+}
+
+/* True: an unfinished partition has made progress. */
+static bool take_batch(struct reading *reading)
+{
+    struct consume *consume = reading->consume;
+    struct client *client = &consume->client;
+    rd_kafka_message_t *batch[BATCH_RECORDS];
+    const rd_kafka_topic_t *topic = NULL;
+    struct consume_part *part = NULL;
+    int32_t partition = -1;
+    bool active = false;
+    ssize_t count =
+        client->rd.consume_batch_queue(consume->queue, BATCH_WAIT_MS, batch, BATCH_RECORDS);
+    for (ssize_t i = 0; i < count; i++) {
+        if (batch[i]->rkt != topic || batch[i]->partition != partition) {
+            part = consume_part_of(consume, batch[i]);
+            topic = batch[i]->rkt;
+            partition = batch[i]->partition;
+        }
+        if (part != NULL && !part->done && !is_finished(reading)) {
+            part->done = take(reading, part, batch[i]);
+            reading->remaining -= part->done;
+            active = true;
+        }
+        client->rd.message_destroy(batch[i]);
+    }
+    return active;
+}
+
+enum cli_exit consume_partitions(struct consume *consume,
+                                 const struct consume_from *from,
+                                 const struct consume_from *until)
+{
+    struct client *client = &consume->client;
+    struct reading reading = {.consume = consume};
+    reading.code = plan(consume, from, until) ? start_fetching(&reading) : CLI_FAILED;
+    consume->active_ms = clock_now_ms();
+    while (!is_finished(&reading)) {
+        bool active = take_batch(&reading);
+        (void)client->rd.poll(client->handle, 0);
+        if (consume->follow && reading.code == CLI_OK) reading.code = cli_flush(client->cli);
+        if (reading.total > 0)
+            consume->progress.part = (double)consume->progress.records / (double)reading.total;
+        client_progress_tell(&consume->progress);
+        if (active) consume->active_ms = clock_now_ms();
+        if (active || !consume_is_stalled(consume)) continue;
+        for (uint32_t i = 0; i < consume->rows.count; i++)
+            if (!consume->parts[i].done) consume->rows.items[i].error = KAFKA_REQUEST_TIMED_OUT;
+        consume_report_stalled(consume);
+        break;
+    }
+    return reading.code;
+}
