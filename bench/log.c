@@ -30,6 +30,7 @@
 #include <unistd.h>
 
 #include "io/posix/posix.h"
+#include "log/format/meta_properties.h"
 #include "log/log_manager.h"
 #include "record/batch_build.h"
 #include "sys/memory.h"

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "broker/broker.h"
-#include "log/state.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
 
 #define LOOKAHEAD_MS    3500
 #define INTERVAL_MS_MAX 5000
@@ -69,10 +71,10 @@ static const char *compaction_problem(const struct subject *subject)
 {
     const struct log *log = subject->log;
     const struct log_config *config = &log->config;
-    int64_t dirty_from = MAX(log->checkpoint_cleaner, log->start);
+    int64_t dirty_from = MAX(log->checkpoint.cleaner, log->start);
     uint64_t clean_bytes = 0;
     uint64_t dirty_bytes = 0;
-    if (log->unclean) return "it is uncleanable";
+    if (log->cleaner.uncleanable) return "it is uncleanable";
     for (uint32_t i = 0; i + 1 < log->segment_count; i++) {
         uint32_t size_bytes = log->segments[i]->size_bytes;
         if (segment_end(log, i) <= dirty_from) {
@@ -115,7 +117,7 @@ static void add_keys(struct keys *keys,
     record_iter_begin(&iter, &keys->work, header, batch);
     while (record_next(&iter, &record))
         if (!record.key.null && record.offset >= log->start &&
-            record.offset < log->checkpoint_cleaner)
+            record.offset < log->checkpoint.cleaner)
             hashes[keys->count++] = map_hash(0, record.key);
     if (record_iter_end(&iter) != RECORD_OK) abort();
 }
@@ -134,7 +136,7 @@ static bool has_duplicate_key(const struct subject *subject)
     memory_init(&mem, 0);
     struct keys keys = {0};
     compress_work_init(&keys.work, &mem);
-    for (uint32_t i = 0; i < log->segment_count && log->segments[i]->base < log->checkpoint_cleaner;
+    for (uint32_t i = 0; i < log->segment_count && log->segments[i]->base < log->checkpoint.cleaner;
          i++) {
         struct batch_scan scan = scan_segment(subject, i);
         struct batch_header header;
@@ -157,29 +159,31 @@ static const char *log_problem(const struct subject *subject)
 {
     const struct log *log = subject->log;
     const struct logs_options *options = &log->logs->options;
-    if (!log->configured || log->unlisted || log->future || !log->has_folder) return NULL;
-    if (log->state == LOG_BROKEN || log->directory->error != 0) return NULL;
+    if (!log->configured || log->kind == LOG_KIND_METADATA || log->kind == LOG_KIND_FUTURE ||
+        !log->has_dir)
+        return NULL;
+    if (log->state == LOG_OFFLINE || log->directory->error != 0) return NULL;
     bool compacts = log->config.cleanup_compact && !options->cleaner_off &&
                     options->cleaner_backoff_ms <= INTERVAL_MS_MAX;
     if (!compacts && options->retention_interval_ms > INTERVAL_MS_MAX) return NULL;
-    if (log->state != LOG_READY) return "it is not opened";
+    if (!log_is_readable(log)) return "it is not opened";
     const char *problem = retention_problem(subject);
     if (problem != NULL || !compacts) return problem;
     problem = compaction_problem(subject);
-    if (problem != NULL || log->cleaning != NULL) return problem;
+    if (problem != NULL || log_job_is_running(log, LOG_JOB_COMPACTION)) return problem;
     return has_duplicate_key(subject) ? "its compacted part has a key twice" : NULL;
 }
 
 static void trace_log(const struct world *world, const struct log *log)
 {
     world_trace(world, "cleaner checkpoint %lld, %u failed passes",
-                (long long)log->checkpoint_cleaner, log->clean_failures);
-    for (uint32_t i = 0; log->state == LOG_READY && i < log->segment_count; i++) {
+                (long long)log->checkpoint.cleaner, log->cleaner.failures);
+    for (uint32_t i = 0; log_is_readable(log) && i < log->segment_count; i++) {
         const struct segment *segment = log->segments[i];
         world_trace(
             world, "segment %lld: %u bytes, %s, timestamps %lld to %lld", (long long)segment->base,
             segment->size_bytes, segment->sealed ? "sealed" : "not sealed",
-            (long long)segment->first_timestamp_ms, (long long)segment->most.max_timestamp_ms);
+            (long long)segment->first_timestamp_ms, (long long)segment->max_time.max_timestamp_ms);
     }
 }
 
@@ -197,7 +201,7 @@ static bool shard_settled(struct world *world,
         if (required) trace_log(world, log);
         if (required)
             history_violation(&world->history, "I23: %s does not clean up %s: %s", server->name,
-                              log_folder(log).text, problem);
+                              log_dir_path(log).text, problem);
         return false;
     }
     return true;

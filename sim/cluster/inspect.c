@@ -5,7 +5,9 @@
 
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
+#include "log/replica/replica.h"
 #include "sim/cluster/storage.h"
 
 /* The process, while it has its logs and images. */
@@ -43,7 +45,7 @@ static void verify_segment(struct world *world,
 {
     struct ledger *ledger = &partition->ledger;
     struct world_replica *replica = &partition->replicas[server->id - 1];
-    struct disk_path path = log_path(log, segment_file_name(base, ".log").text);
+    struct disk_path path = log_path(log, names_segment_file(base, ".log").text);
     struct batch_scan scan = batch_scan_of(sim_node_peek(server->base.machine, path.text));
     struct batch_header header;
     struct view batch;
@@ -120,7 +122,7 @@ static void inspect_replica(struct world *world,
     if (partition_role(replica->state) == PARTITION_LEADER)
         world->counts[COUNT_LEADER_EPOCHS] +=
             ledger_leader(ledger, partition_leader_epoch(replica->state), server->id);
-    if (log == NULL || log->state != LOG_READY) return;
+    if (log == NULL || !log_is_readable(log)) return;
     verify_log(world, server, partition, log, partition->may_lose ? 0 : log->watermark);
     int64_t kept = world->unsynced ? log->written : log->durable;
     if ((partition->isr | partition->elr) & 1U << server->id && kept < ledger->end)

@@ -2,7 +2,7 @@
 #include "sim/cluster/reload.h"
 
 #include "log/check/reload_check.h"
-#include "log/state.h"
+#include "log/partition/partition.h"
 #include "sim/cluster/world.h"
 
 static void note_changes(struct reload_state *state, const struct log *log)
@@ -14,7 +14,7 @@ static void note_changes(struct reload_state *state, const struct log *log)
         state->due |= log_directory(log) != state->directory || log->end < state->end ||
                       restarted || log->end - state->end > INT32_MAX;
         frequent = log->start != state->start || first_base != state->first_base ||
-                   log->checkpoint_cleaner != state->cleaned;
+                   log->checkpoint.cleaner != state->cleaned;
     }
     if (frequent) {
         state->due |= (state->changes & (state->changes + 1)) == 0;
@@ -25,7 +25,7 @@ static void note_changes(struct reload_state *state, const struct log *log)
     state->start = log->start;
     state->end = log->end;
     state->first_base = first_base;
-    state->cleaned = log->checkpoint_cleaner;
+    state->cleaned = log->checkpoint.cleaner;
 }
 
 void reload_inspect(struct world *world,

@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/segment/file_cache.h"
 #include "sim/cluster/inspect.h"
 
 #define FEW_OPEN_FILES 6U

@@ -2,7 +2,9 @@
 #include "sim/cluster/storage.h"
 
 #include "broker/replica/placed.h"
-#include "log/state.h"
+#include "log/partition/segment_list.h"
+#include "log/replica/move.h"
+#include "log/replica/replica.h"
 
 /* Whether a job is replacing the log's files, so that their names do not match its segments. */
 static bool is_swapping(const struct log *log)
@@ -124,7 +126,7 @@ static const char *replica_problem(const struct replica *replica)
     if (log->move != NULL) return "a move between log directories does not finish";
     if (!uuid_equal(placed_recorded(replica->node, topic, replica->partition), log->directory->id))
         return "the metadata has another log directory for a replica";
-    if (log->state == LOG_READY && log_last_stable(log) < log->end)
+    if (log_is_readable(log) && log_last_stable(log) < log->end)
         return "a last stable offset does not reach the end";
     return NULL;
 }

@@ -10,6 +10,7 @@
 #include "core/controller/cluster.h"
 #include "core/metadata/image.h"
 #include "gen/errors.h"
+#include "log/format/meta_properties.h"
 #include "log/log_manager.h"
 #include "net/connection/range.h"
 #include "net/request.h"

@@ -1,9 +1,8 @@
-/* log_config.h - what a topic may set about its logs: Kafka's names, units and defaults.
+/* log_config.h - the topic settings that a log uses, with Kafka's units and defaults.
  *
- * The caller has parsed and checked the values (ranges: Kafka's TopicConfig). A log copies the
- * struct; log_configure() changes it at run time, for the next append, roll or task. `flush.ms` and
- * `flush.messages` have no place here: what is acknowledged is durable without them (storage.md).
- */
+ * The caller has validated the values. A log copies the struct, and log_configure() replaces it for
+ * the next append, roll or job. flush.ms and flush.messages are absent: acknowledged records are
+ * durable without them (storage.md). */
 #pragma once
 
 #include "base/base.h"

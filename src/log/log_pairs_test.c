@@ -4,6 +4,11 @@
  * second starts at each of several moments of the first. Both must finish. The log must then equal
  * its model and what a restart would load, take appends and shut down. PAIRS_DELAYS=N tries every
  * delay below N event-loop iterations. */
+#include "log/compaction/cleaner.h"
+#include "log/directory/flush.h"
+#include "log/partition/jobs.h"
+#include "log/partition/segment_list.h"
+#include "log/segment/index_cache.h"
 #include "test/storage/rig/jobs.h"
 
 #define STALL_MS 300
@@ -23,7 +28,7 @@ struct job {
 
 static bool takes_changes(const struct pair_run *run)
 {
-    return log_is_ready(run->jobs->log) && !run->jobs->log->frozen;
+    return log_is_ready(run->jobs->log) && run->jobs->log->state != LOG_FROZEN;
 }
 
 /* ---- the jobs -------------------------------------------------------------------------------- */
@@ -57,14 +62,15 @@ static bool sync_done(struct pair_run *run)
 static void compaction_begin(struct pair_run *run)
 {
     jobs_compact(run->jobs, true);
-    run->jobs->rig->logs->next_clean_ms = 0;
+    run->jobs->rig->logs->cleaner->next_ms = 0;
 }
 
 static bool compaction_done(struct pair_run *run)
 {
     const struct log *log = run->jobs->log;
     bool nothing = !log->config.cleanup_compact || log->size_bytes == log_active(log)->size_bytes;
-    return log->cleaning == NULL && (nothing || log->logs->cleaned > 0);
+    return !log_job_is_running(log, LOG_JOB_COMPACTION) &&
+           (nothing || log->logs->cleaner->passes > 0);
 }
 
 static void retention_begin(struct pair_run *run)
@@ -130,24 +136,23 @@ static bool change_done(struct pair_run *run)
 
 static void flush_begin(struct pair_run *run)
 {
-    run->jobs->rig->logs->next_checkpoint_ms = 0;
+    run->jobs->rig->logs->flusher->next_checkpoint_ms = 0;
 }
 
 static bool flush_done(struct pair_run *run)
 {
-    return run->jobs->rig->logs->next_checkpoint_ms > 0 && list_empty(&run->jobs->log->works);
+    return run->jobs->rig->logs->flusher->next_checkpoint_ms > 0 &&
+           list_empty(&run->jobs->log->works);
 }
 
 /* A read that has to load a closed segment's indexes first. */
 static void lookup_begin(struct pair_run *run)
 {
     struct log *log = run->jobs->log;
-    jobs_await(run->jobs, takes_changes(run) && !log->looking);
+    jobs_await(run->jobs, takes_changes(run) && !log_job_is_running(log, LOG_JOB_LOOKUP));
     struct segment *segment = log->segments[0];
     if (!segment->sealed) return;
-    look_forget(segment);
-    index_unload(log->logs->mem, &segment->offsets);
-    index_unload(log->logs->mem, &segment->times);
+    index_cache_evict(log->logs, segment);
     struct log_range range;
     struct log_read in = {log->start + 1, INT64_MAX, 1, true};
     if (log_read(log, &in, &range) == LOG_OK) log_range_release(&range);
@@ -155,7 +160,7 @@ static void lookup_begin(struct pair_run *run)
 
 static bool lookup_done(struct pair_run *run)
 {
-    return !run->jobs->log->looking;
+    return !log_job_is_running(run->jobs->log, LOG_JOB_LOOKUP);
 }
 
 static void deletion_begin(struct pair_run *run)

@@ -2,6 +2,7 @@
  * in memory what a restart would load.
  *
  * RELOAD_SEEDS sets the number of sequences, and RELOAD_FIRST the first seed. */
+#include "log/directory/flush.h"
 #include "test/storage/rig/jobs.h"
 
 #define FAR INT64_C(3000000000) /* Beyond what a segment's relative offsets can hold. */
@@ -68,7 +69,7 @@ static void random_step(struct jobs *jobs, uint64_t *random)
         break;
     case 9: jobs_stop_and_start(jobs); break;
     case 10: random_crash(jobs, random); break;
-    case 11: log->logs->next_checkpoint_ms = 0; break;
+    case 11: log->logs->flusher->next_checkpoint_ms = 0; break;
     case 12:
     case 13: jobs_check(jobs); break;
     case 14:

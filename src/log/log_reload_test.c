@@ -1,4 +1,11 @@
 /* log_reload_test.c - after every operation, a log holds in memory what a restart would load. */
+#include "log/compaction/cleaner.h"
+#include "log/directory/flush.h"
+#include "log/format/names.h"
+#include "log/partition/checkpoint_offsets.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/roll.h"
+#include "log/replica/move.h"
 #include "test/storage/rig/jobs.h"
 
 #define FAR INT64_C(3000000000) /* Beyond what a segment's relative offsets can hold. */
@@ -37,11 +44,11 @@ static void compact_twice(struct jobs *jobs)
 {
     jobs_compact(jobs, true);
     for (int pass = 0; pass < 3; pass++) {
-        uint64_t passes = jobs->rig->logs->cleaned;
+        uint64_t passes = jobs->rig->logs->cleaner->passes;
         jobs_fill(jobs, 3);
         jobs_roll(jobs);
         jobs_commit(jobs);
-        jobs_await(jobs, jobs->rig->logs->cleaned > passes);
+        jobs_await(jobs, jobs->rig->logs->cleaner->passes > passes);
     }
     jobs_compact(jobs, false);
     jobs_check(jobs);
@@ -467,7 +474,7 @@ static void test_shutdown_after_failed_retention(void **state)
     sim_node_fault(jobs->node, &(struct sim_fault){.calls = SIM_CALL_RENAME,
                                                    .under = "/tmp/d/t-0/00000000000000000000.index",
                                                    .error = -ENOSPC});
-    jobs_await(jobs, jobs->log->retain_failed);
+    jobs_await(jobs, jobs->log->retention.failed);
     jobs_stop_and_start(jobs);
     jobs_check(jobs);
 }
@@ -545,7 +552,7 @@ static void test_move_overtaken_by_compaction(void **state)
         jobs_turns(jobs, 40);
     }
     finish_move(jobs);
-    jobs_await(jobs, jobs->rig->logs->cleaned > 0);
+    jobs_await(jobs, jobs->rig->logs->cleaner->passes > 0);
 }
 
 /* The copy stays on disk, as after a failure of its log directory. */
@@ -592,7 +599,7 @@ static void test_resumed_move_keeps_aborted_transactions(void **state)
     jobs_check(jobs);
     /* Index files, but no snapshot, as a recovery leaves them. */
     struct log *future = logs_find_future(jobs->rig->logs, VIEW("t"), 0);
-    struct disk_path snapshot = log_path(future, segment_file_name(future->end, ".snapshot").text);
+    struct disk_path snapshot = log_path(future, names_segment_file(future->end, ".snapshot").text);
     jobs_stop(jobs);
     assert_int_equal(io_disk_unlink(jobs->rig->io, snapshot.text), 0);
     jobs_start(jobs);
@@ -615,7 +622,7 @@ static void test_move_leaves_no_deleted_segments(void **state)
     jobs->move_rate = 20000;
     jobs_move_begin(jobs);
     const struct log *future = jobs->log->move->future;
-    jobs_await(jobs, future->state == LOG_READY && future->segment_count == 3);
+    jobs_await(jobs, log_is_readable(future) && future->segment_count == 3);
     jobs_delete_records(jobs, future->segments[1]->base);
     jobs_await(jobs, future->segments[0]->base > 0);
     finish_move(jobs);

@@ -4,9 +4,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "log/format/checkpoint.h"
+#include "log/directory/checkpointer.h"
+#include "log/format/names.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
 #include "log/partition/replay.h"
-#include "log/state.h"
+#include "log/partition/segment_list.h"
+#include "log/recovery/recovery.h"
+#include "log/replica/move.h"
 
 #define OPEN_TURNS_MAX 100000U
 
@@ -46,17 +51,18 @@ static bool same(struct reload_check *check, const char *what, int64_t memory, i
 static bool awaits_a_file(const struct log *log)
 {
     for (uint32_t i = 0; i + 1 < log->segment_count; i++)
-        if (!log->segments[i]->made && !log->segments[i]->sealed) return true;
+        if (!log->segments[i]->has_file && !log->segments[i]->sealed) return true;
     return false;
 }
 
 bool reload_check_possible(const struct log *log)
 {
     bool moving = log->move != NULL && log->move->state >= MOVE_FROZEN;
-    bool replaces = !log->has_folder && log_name_taken(log); /* The old directory is still there. */
-    return log_is_ready(log) && !log->future && !moving && !replaces && !log->retain_failed &&
-           log->cleaning == NULL && log->durable == log->end && list_empty(&log->writes) &&
-           list_empty(&log->works) && list_empty(&log->names) && !awaits_a_file(log);
+    bool replaces = !log->has_dir && log_name_taken(log); /* The old directory is still there. */
+    return log_is_ready(log) && log->kind != LOG_KIND_FUTURE && !moving && !replaces &&
+           !log->retention.failed && !log_job_is_running(log, LOG_JOB_COMPACTION) &&
+           !log_job_is_running(log, LOG_JOB_COMMIT) && !log_job_is_running(log, LOG_JOB_WRITE) &&
+           !log_job_is_running(log, LOG_JOB_QUEUED) && !awaits_a_file(log);
 }
 
 /* Replaying a log does not apply the expiration, and loading a snapshot does. */
@@ -95,10 +101,10 @@ static bool replay_segment(struct replay *replay,
     }
     if (result != SCAN_END)
         return differs(replay->check, "segment %lld is unreadable", (long long)segment->base);
-    return !segment->times_known || segment->most.max_timestamp_ms == max_ms ||
+    return !segment->times_known || segment->max_time.max_timestamp_ms == max_ms ||
            differs(replay->check, "%s, segment %lld has the max timestamp %lld instead of %lld",
                    replay->name, (long long)segment->base,
-                   (long long)segment->most.max_timestamp_ms, (long long)max_ms);
+                   (long long)segment->max_time.max_timestamp_ms, (long long)max_ms);
 }
 
 static bool replay_segments(struct replay *replay, const struct log *loaded)
@@ -107,7 +113,7 @@ static bool replay_segments(struct replay *replay, const struct log *loaded)
     for (uint32_t i = 0; i < replay->log->segment_count && good; i++) {
         const struct segment *segment = replay->log->segments[i];
         if (segment->size_bytes == 0) continue;
-        struct disk_path path = log_path(loaded, segment_file_name(segment->base, ".log").text);
+        struct disk_path path = log_path(loaded, names_segment_file(segment->base, ".log").text);
         struct io_file *file;
         if (io_disk_open(replay->check->io, path.text, IO_OPEN_READ, &file) < 0)
             return differs(replay->check, "\"%s\" cannot be opened", path.text);
@@ -201,7 +207,7 @@ static bool same_segments(struct reload_check *check,
                           const struct log *loaded)
 {
     uint32_t count = log->segment_count;
-    if (count == loaded->segment_count + 1 && !log_active(log)->made) count--;
+    if (count == loaded->segment_count + 1 && !log_active(log)->has_file) count--;
     bool good = same(check, "the number of segments", count, loaded->segment_count);
     for (uint32_t i = 0; i < count && good; i++)
         good = same(check, "a base offset", log->segments[i]->base, loaded->segments[i]->base) &&
@@ -213,7 +219,7 @@ static bool same_segments(struct reload_check *check,
 /* The log start offset reaches its checkpoint in the background, and the metadata log has none. */
 static bool same_start(struct reload_check *check, const struct log *log, const struct log *loaded)
 {
-    bool may_lag = !check->checkpoint || log->unlisted;
+    bool may_lag = !check->checkpoint || log->kind == LOG_KIND_METADATA;
     return (may_lag && loaded->start < log->start) ||
            same(check, "the log start offset", log->start, loaded->start);
 }
@@ -232,7 +238,7 @@ static bool same_producers(struct reload_check *check,
                            const struct log *log,
                            const struct log *loaded)
 {
-    if (log->config.cleanup_compact || log->checkpoint_cleaner >= 0) return true;
+    if (log->config.cleanup_compact || log->checkpoint.cleaner >= 0) return true;
     const struct producers *const sides[] = {&log->producers, &loaded->producers};
     for (size_t i = 0; i < ARRAY_SIZE(sides); i++)
         map_foreach (node, &sides[i]->map) {
@@ -289,15 +295,15 @@ static bool load_and_compare(struct reload_check *check, const struct log *log, 
         .topic_id = log->topic_id,
         .config = &log->config,
         .directory = 0,
-        .on_disk = log->unlisted,
-        .is_new = !log->has_folder,
+        .on_disk = log->kind == LOG_KIND_METADATA,
+        .is_new = !log->has_dir,
     };
     struct log *loaded;
     int result = logs_replica(logs, &replica, &loaded);
     if (result != LOG_OK) return differs(check, "the log is not found: result %d", result);
     if (!check_epoch_file(check, log, loaded)) return false;
     for (uint32_t i = 0; (result = log_open(loaded)) == LOG_LATER && i < OPEN_TURNS_MAX; i++) {
-        if (!list_empty(&logs->recovery_queue)) logs_recovery_turn(logs);
+        if (!list_empty(&logs->queues->grouped)) logs_recovery_group_turn(logs);
         io_turn(check->io, io_now_ms(check->io) + 1);
     }
     if (result != LOG_OK) return differs(check, "the log does not open: result %d", result);

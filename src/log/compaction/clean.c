@@ -1,18 +1,23 @@
-/* clean.c - compaction in the shard: starting a pass, and taking the result.
+/* clean.c - the shard's side of compaction: starts a pass and applies its results.
  *
- * One log at a time (clean_select.h). Its segments up to the first uncleanable one are given to
- * jobs (clean_job.c) as immutable facts; retention, truncation and sealing leave them alone
- * meanwhile. When a group has been put in place, its sources are replaced in memory. Readers that
- * hold a source's file go on with it. */
-#include "log/compaction/clean_job.h"
+ * The segments below the first uncleanable offset are the pass's sources. Jobs (clean_job.c) read
+ * them, and nothing else changes them meanwhile. After a group has been swapped in on disk, its
+ * sources are replaced in memory. A reader that holds a source's file keeps reading it. */
+#include "log/compaction/clean.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
+#include "log/compaction/clean_job.h"
 #include "log/compaction/clean_select.h"
+#include "log/compaction/cleaner.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/segment/index_cache.h"
 
-/* ---- what the job is told ----------------------------------------------------------------------
- */
+/* ---- the input of a pass --------------------------------------------------------------------- */
 
 static int clean_gather_sources(struct clean *clean)
 {
@@ -106,7 +111,7 @@ static void clean_copy_producer(void *context, struct map_node *node)
 static uint64_t clean_map_limit(const struct log *log)
 {
     uint64_t bytes = log->logs->options.cleaner_map_bytes;
-    return MAX(bytes >> MIN(2 * log->clean_failures, 32U), MIN(bytes, CLEAN_BUFFER_BYTES_MIN));
+    return MAX(bytes >> MIN(2 * log->cleaner.failures, 32U), MIN(bytes, CLEAN_BUFFER_BYTES_MIN));
 }
 
 static struct clean *clean_new(struct log *log, const struct clean_range *range)
@@ -119,12 +124,12 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     compress_work_init(&clean->compress, &clean->memory.mem);
     clean->config = log->config;
     clean->wall_ms = io_wall_ms(logs->io);
-    clean->keep_deletions = io_now_ms(logs->io) < log->keep_deletions_ms;
+    clean->keep_deletions = io_now_ms(logs->io) < log->cleaner.keep_deletions_ms;
     clean->watermark = log->watermark;
     clean->dirty_from = range->dirty_from;
     clean->dirty_end = range->dirty_end;
     clean->map_bytes = clean_map_limit(log);
-    clean->group_max = MAX(logs->files_max / 8, 2u);
+    clean->group_max = MAX(logs->files->max / 8, 2u);
     clean->map.hash_key[0] = io_random(logs->io, IO_RANDOM_HASH);
     clean->map.hash_key[1] = io_random(logs->io, IO_RANDOM_HASH);
     int error = clean_gather_sources(clean);
@@ -151,8 +156,7 @@ void clean_free(struct clean *clean)
     mem_put(logs->mem, clean, sizeof(*clean));
 }
 
-/* ---- taking the result -------------------------------------------------------------------------
- */
+/* ---- applying the result --------------------------------------------------------------------- */
 
 static uint32_t clean_index_of(const struct log *log, int64_t base)
 {
@@ -162,8 +166,8 @@ static uint32_t clean_index_of(const struct log *log, int64_t base)
     return at;
 }
 
-/* The group's segments are held open by their names of before: nothing may open the new files for
- * them. LOG_OK, or why a file could not be opened. */
+/* Open the group's segments before the swap, so that their names do not lead to the new files.
+ * LOG_OK, or why a file could not be opened. */
 static int clean_hold_sources(struct clean *clean)
 {
     struct log *log = clean->log;
@@ -178,7 +182,7 @@ static int clean_hold_sources(struct clean *clean)
     return LOG_OK;
 }
 
-/* Put the output in the place of the group's segments. */
+/* Replace the group's segments by the output. */
 static void clean_take_group(struct clean *clean)
 {
     struct log *log = clean->log;
@@ -193,12 +197,12 @@ static void clean_take_group(struct clean *clean)
     for (uint32_t i = from; i < from + count; i++) {
         struct segment *segment = log->segments[i];
         log_set_size(log, log->size_bytes - segment->size_bytes);
-        if (!log_removal_add_segment(log, segment->base, at_ms))
-            logs->retry = true; /* The next start. */
+        if (!log_removal_add_segment(log->directory, log_dir_path(log).text, segment->base, at_ms))
+            logs->retry = true; /* The next start removes the files. */
         struct log_file *file = segment->file;
         segment->swapping = false;
         if (i > from)
-            segment_free(logs->mem, segment);
+            log_segment_free(logs->mem, segment);
         else
             log_file_drop(segment);
         log_file_release(file);
@@ -207,22 +211,20 @@ static void clean_take_group(struct clean *clean)
             (log->segment_count - from - count) * sizeof(log->segments[0]));
     log->segment_count -= count - 1;
 
-    look_forget(kept);
-    index_unload(logs->mem, &kept->offsets);
-    index_unload(logs->mem, &kept->times);
+    index_cache_evict(logs, kept);
     index_unload(logs->mem, &kept->txns);
     kept->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     kept->times = (struct index){.width = INDEX_TIME_BYTES};
     kept->txns = out->txns;
     kept->txns.stored = kept->txns.count;
-    kept->txns_unproved = 0;
-    uint64_t moved = (uint64_t)kept->txns.capacity * kept->txns.width; /* Whose memory it is now. */
+    kept->txns_unverified = 0;
+    /* The segment owns it now. */
+    uint64_t moved = (uint64_t)kept->txns.capacity * kept->txns.width;
     clean->memory.mem.used_bytes -= moved;
     out->txns = (struct index){0};
-    kept->size_bytes = kept->written_bytes = kept->commit_bytes = kept->durable_bytes =
-        (uint32_t)out->bytes;
-    kept->written_end = kept->commit_end = kept->durable_end = end;
-    kept->most = out->most;
+    kept->size_bytes = (uint32_t)out->bytes;
+    segment_set_flushed(kept, end);
+    kept->max_time = out->max_time;
     kept->modified_wall_ms = clean->sources[clean->group_to - 1].modified_wall_ms;
     kept->first_timestamp_ms = out->first_timestamp_ms;
     kept->times_known = kept->first_known = true;
@@ -240,33 +242,34 @@ static void clean_end(struct clean *clean, int64_t result)
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
         if (!segment->swapping) continue;
-        segment->swapping = false; /* Given up before the swap. */
+        segment->swapping = false; /* The pass ended before the swap. */
         log_file_release(segment->file);
     }
     if (result < 0)
-        logs->next_clean_ms =
+        logs->cleaner->next_ms =
             io_now_ms(logs->io) + MIN(logs->options.cleaner_backoff_ms, CLEAN_RETRY_MS);
     bool corrupt = result == -EBADMSG || result == -EFBIG;
     bool swapping = clean->phase == CLEAN_SWAP && clean->begun;
     if (corrupt || (disk_is_bad_path(result) && !swapping)) {
-        log->unclean = true; /* As Kafka: until the next start. */
+        log->cleaner.uncleanable = true; /* As in Kafka, until the node restarts. */
         log_report(log, "is uncleanable until the next start: could not compact \"%s\": %s",
-                   log_folder(log).text, corrupt ? "corrupt record batch" : say_errno((int)result));
+                   log_dir_path(log).text,
+                   corrupt ? "corrupt record batch" : say_errno((int)result));
     } else if (result == 0 && clean->phase == CLEAN_DONE) {
-        log->checkpoint_cleaner = clean->map.offset_end;
-        log->clean_failures = 0;
-        logs->cleaner_moved = true;
-        logs->cleaned++;
+        log->checkpoint.cleaner = clean->map.offset_end;
+        log->cleaner.failures = 0;
+        logs->changed.cleaner_offsets = true;
+        logs->cleaner->passes++;
         log_debug(log, "compacted up to offset %lld", (long long)clean->map.offset_end);
     } else if (result < 0 && result != -ECANCELED) {
         clean_select_failed(log);
         log_error(log, result, "compact", NULL);
     }
-    log->cleaning = NULL;
-    logs->cleaning = NULL;
+    log_job_end(log, LOG_JOB_COMPACTION);
+    logs->cleaner->pass = NULL;
     log->holds--;
     clean_free(clean);
-    log_tell(log, LOG_EVENT_READY);
+    log_notify(log, LOG_EVENT_READY);
 }
 
 static void clean_undone(struct io_op *op)
@@ -276,7 +279,7 @@ static void clean_undone(struct io_op *op)
     clean_end(clean, op->result < 0 ? op->result : clean->failure);
 }
 
-static void clean_give_up(struct clean *clean, int64_t why)
+static void clean_abort(struct clean *clean, int64_t why)
 {
     struct logs *logs = clean->log->logs;
     clean->failure = why;
@@ -288,15 +291,16 @@ static void clean_give_up(struct clean *clean, int64_t why)
 
 static bool clean_must_stop(const struct log *log)
 {
-    return !log->config.cleanup_compact || log_is_being_copied(log) || log->state != LOG_READY ||
-           log->change_task != NULL || log->logs->stopping || log->directory->error != 0;
+    return !log->config.cleanup_compact || !log_job_may_start(log, LOG_JOB_COMPACTION_STEP) ||
+           log->logs->stopping || log->directory->error != 0;
 }
 
 /* Monotonic: when the rate limit allows the next slice. */
 static int64_t clean_allowed_ms(const struct logs *logs)
 {
-    if (logs->clean_rate == 0) return 0;
-    return logs->clean_slice_ms + (int64_t)(logs->clean_slice_bytes * 1000 / logs->clean_rate);
+    if (logs->cleaner->rate == 0) return 0;
+    return logs->cleaner->slice_ms +
+           (int64_t)(logs->cleaner->slice_bytes * 1000 / logs->cleaner->rate);
 }
 
 /* Start a slice that reads or copies, if the rate limit allows it. */
@@ -306,22 +310,22 @@ static void clean_submit_throttled(struct clean *clean)
     int64_t now_ms = io_now_ms(logs->io);
     clean->throttled = now_ms < clean_allowed_ms(logs);
     if (clean->throttled) return;
-    logs->clean_slice_ms = now_ms;
+    logs->cleaner->slice_ms = now_ms;
     clean->slice_bytes = 0;
     clean->slice_bytes_max = CLEAN_SLICE_BYTES;
-    if (logs->clean_rate > 0) /* A tenth of a second's worth. */
-        clean->slice_bytes_max = MIN(logs->clean_rate / 10 + 1, CLEAN_SLICE_BYTES);
+    if (logs->cleaner->rate > 0) /* A tenth of a second's worth. */
+        clean->slice_bytes_max = MIN(logs->cleaner->rate / 10 + 1, CLEAN_SLICE_BYTES);
     clean_submit(clean, clean_run);
 }
 
-/* What comes after a slice that went well. */
-static void clean_go_on(struct clean *clean)
+/* Take the next step after a successful slice. */
+static void clean_continue(struct clean *clean)
 {
     struct log *log = clean->log;
     if (clean->phase == CLEAN_SWAP && clean->replaced) {
         clean_take_group(clean);
         clean_output_free(clean, log->logs->io);
-        clean->begun = clean->counts = clean->replaced = false;
+        clean->begun = clean->committed = clean->replaced = false;
         clean->renamed = 0;
         clean->group_from = clean->group_to;
         clean->phase = CLEAN_COPY;
@@ -332,9 +336,9 @@ static void clean_go_on(struct clean *clean)
         return;
     }
     bool stop = clean_must_stop(log);
-    if (stop && !(clean->phase == CLEAN_SWAP && clean->counts)) {
+    if (stop && !(clean->phase == CLEAN_SWAP && clean->committed)) {
         if (clean->group_from < clean->source_count && clean->phase != CLEAN_MAP)
-            clean_give_up(clean, -ECANCELED);
+            clean_abort(clean, -ECANCELED);
         else
             clean_end(clean, -ECANCELED);
         return;
@@ -347,31 +351,31 @@ static void clean_go_on(struct clean *clean)
     if (result == LOG_OK)
         clean_submit(clean, clean_run);
     else
-        clean_give_up(clean, result == LOG_E_MEMORY ? -ENOMEM : result);
+        clean_abort(clean, result == LOG_E_MEMORY ? -ENOMEM : result);
 }
 
 static void clean_ran(struct io_op *op)
 {
     struct clean *clean = container_of(op, struct clean, op);
     clean->log->logs->in_flight--;
-    clean->log->logs->clean_slice_bytes = clean->slice_bytes;
+    clean->log->logs->cleaner->slice_bytes = clean->slice_bytes;
     if (op->result >= 0) {
-        clean_go_on(clean);
+        clean_continue(clean);
         return;
     }
-    bool counts = clean->phase == CLEAN_SWAP && clean->begun;
+    bool committed = clean->phase == CLEAN_SWAP && clean->begun;
     struct log_directory *directory = clean->log->directory;
-    if (counts && disk_is_temporary(op->result) && directory->error == 0) {
-        /* It counts already, or may: try until it is done. */
+    if (committed && disk_is_temporary(op->result) && directory->error == 0) {
+        /* The .swap file may be durable already, so the swap must be completed. */
         log_error(clean->log, op->result, "compact", NULL);
-        clean->log->logs->next_clean_ms = io_now_ms(clean->log->logs->io) + CLEAN_RETRY_MS;
-        clean->log->logs->clean_again = clean;
+        clean->log->logs->cleaner->next_ms = io_now_ms(clean->log->logs->io) + CLEAN_RETRY_MS;
+        clean->log->logs->cleaner->retrying = clean;
         return;
     }
-    if (clean->phase == CLEAN_MAP || counts)
+    if (clean->phase == CLEAN_MAP || committed)
         clean_end(clean, op->result);
     else
-        clean_give_up(clean, op->result);
+        clean_abort(clean, op->result);
 }
 
 static void clean_submit(struct clean *clean, int64_t (*run)(struct io *io, void *argument))
@@ -382,19 +386,18 @@ static void clean_submit(struct clean *clean, int64_t (*run)(struct io *io, void
     log_directory_job(clean->log->directory, &clean->op, run, clean);
 }
 
-/* ---- now and then ------------------------------------------------------------------------------
- */
+/* ---- scheduling ------------------------------------------------------------------------------ */
 
 void logs_clean_abandon(struct logs *logs)
 {
-    struct clean *clean = logs->cleaning;
+    struct clean *clean = logs->cleaner->pass;
     if (clean == NULL) return;
     struct log *log = clean->log;
     for (uint32_t i = 0; i < log->segment_count; i++)
         if (log->segments[i]->swapping) log_file_release(log->segments[i]->file);
     log->holds--;
     clean_free(clean);
-    logs->cleaning = NULL;
+    logs->cleaner->pass = NULL;
 }
 
 /* Copy one slice of the producers, and start the job after the last. Producers are independent of
@@ -403,7 +406,7 @@ static void clean_prepare(struct clean *clean)
 {
     const struct log *log = clean->log;
     const struct map *map = &log->producers.map;
-    if (log->state != LOG_READY || log->logs->stopping) {
+    if (!log_is_readable(log) || log->logs->stopping) {
         clean_end(clean, -ECANCELED);
         return;
     }
@@ -411,50 +414,71 @@ static void clean_prepare(struct clean *clean)
     if (clean->active_buckets != map->bucket_count || clean->active_count == clean->active_room) {
         if (clean_gather_active(clean) < 0) clean_end(clean, -ENOMEM);
     } else if (!more) {
-        clean_go_on(clean);
+        clean_continue(clean);
     }
 }
 
 void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_second)
 {
     logs->options.cleaner_map_bytes = map_bytes;
-    logs->clean_rate = bytes_per_second;
+    logs->cleaner->rate = bytes_per_second;
 }
 
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
 {
-    if (logs->cleaning != NULL && logs->cleaning->active_sweep.active) {
-        clean_prepare(logs->cleaning);
+    if (logs->cleaner->pass != NULL && logs->cleaner->pass->active_sweep.active) {
+        clean_prepare(logs->cleaner->pass);
         return now_ms;
     }
-    if (logs->cleaning != NULL && logs->cleaning->throttled) {
+    if (logs->cleaner->pass != NULL && logs->cleaner->pass->throttled) {
         int64_t allowed_ms = clean_allowed_ms(logs);
-        if (now_ms < allowed_ms && !clean_must_stop(logs->cleaning->log)) return allowed_ms;
-        logs->cleaning->throttled = false;
-        clean_go_on(logs->cleaning);
+        if (now_ms < allowed_ms && !clean_must_stop(logs->cleaner->pass->log)) return allowed_ms;
+        logs->cleaner->pass->throttled = false;
+        clean_continue(logs->cleaner->pass);
         return now_ms;
     }
-    if (logs->clean_again != NULL) {
-        if (now_ms < logs->next_clean_ms) return logs->next_clean_ms;
-        struct clean *clean = logs->clean_again;
-        logs->clean_again = NULL;
+    if (logs->cleaner->retrying != NULL) {
+        if (now_ms < logs->cleaner->next_ms) return logs->cleaner->next_ms;
+        struct clean *clean = logs->cleaner->retrying;
+        logs->cleaner->retrying = NULL;
         clean_submit(clean, clean_run);
     }
-    if (logs->options.cleaner_off || logs->cleaning != NULL || logs->stopping) return INT64_MAX;
-    if (now_ms < logs->next_clean_ms) return logs->next_clean_ms;
+    if (logs->options.cleaner_off || logs->cleaner->pass != NULL || logs->stopping)
+        return INT64_MAX;
+    if (now_ms < logs->cleaner->next_ms) return logs->cleaner->next_ms;
     if (clean_select_step(logs)) return now_ms;
     struct clean_range range;
     struct log *log = clean_select_result(logs, &range);
     struct clean *clean = log == NULL ? NULL : clean_new(log, &range);
     if (clean == NULL) {
         if (log != NULL) clean_select_failed(log);
-        logs->next_clean_ms = log_after_ms(now_ms, logs->options.cleaner_backoff_ms);
-        return logs->next_clean_ms;
+        logs->cleaner->next_ms = log_after_ms(now_ms, logs->options.cleaner_backoff_ms);
+        return logs->cleaner->next_ms;
     }
-    log->cleaning = clean;
-    logs->cleaning = clean;
+    log_job_begin(log, LOG_JOB_COMPACTION);
+    logs->cleaner->pass = clean;
     log->holds++;
-    log->touched = true;
+    log->modified = true;
     clean_prepare(clean);
     return now_ms;
+}
+
+void logs_clean_every(struct logs *logs, int64_t backoff_ms)
+{
+    backoff_ms = MAX(backoff_ms, 1);
+    if (logs->options.cleaner_backoff_ms == backoff_ms) return;
+    int64_t soon_ms =
+        log_after_ms(logs->cleaner->next_ms - logs->options.cleaner_backoff_ms, backoff_ms);
+    logs->cleaner->next_ms = MIN(logs->cleaner->next_ms, soon_ms);
+    logs->options.cleaner_backoff_ms = backoff_ms;
+}
+
+void logs_clean_init(struct logs *logs)
+{
+    logs->cleaner->next_ms = log_after_ms(logs->started_ms, logs->options.cleaner_backoff_ms);
+}
+
+void logs_clean_forget(const struct log *log)
+{
+    if (log->logs->cleaner->best == log) log->logs->cleaner->best = NULL;
 }

@@ -1,11 +1,12 @@
-/* clean.h - compaction's pass over one log: shared by clean*.c only.
+/* clean.h - one compaction pass over one log. Private to this folder.
  *
- * Everything here is the job's, from its start to its end, a slice at a time; the shard only hands
- * it on, and takes the result group by group. */
+ * The job owns the struct while a slice runs. Between slices, the shard applies finished groups. */
 #pragma once
 
 #include "log/compaction/clean_map.h"
-#include "log/state.h"
+#include "log/format/scan.h"
+#include "log/partition/partition.h"
+#include "sys/memory.h"
 
 /* A source segment, as it was when the pass began. */
 struct clean_source {
@@ -16,7 +17,7 @@ struct clean_source {
     bool has_txns;
 };
 
-/* The last thing that an active producer has in the log: its batch stays, if only empty. */
+/* The last batch of an active producer. Compaction keeps it, if necessary as an empty batch. */
 struct clean_active {
     int64_t producer_id;
     int64_t last_offset; /* Of its last data batch; -1: its last entry is a marker. */
@@ -26,7 +27,7 @@ struct clean_active {
 enum clean_phase {
     CLEAN_MAP,  /* Reading the dirty segments into the map. */
     CLEAN_COPY, /* Copying a group to its .cleaned file. */
-    CLEAN_SWAP, /* The group's files are whole: put them in place. */
+    CLEAN_SWAP, /* Renaming the group's finished files into place. */
     CLEAN_DONE,
 };
 
@@ -39,7 +40,7 @@ struct clean_output {
     struct index offsets;
     struct index times;
     struct index txns;
-    struct segment_times most;
+    struct segment_times max_time;
     int64_t first_timestamp_ms;
     struct sink buffer; /* Not written yet. */
 };
@@ -76,35 +77,33 @@ struct clean {
     struct compress_work compress;
     struct io_file *file; /* Of the source that is being read. */
     uint32_t source;      /* Its index; during COPY: in the group. */
-    int64_t next_offset;  /* The least that the source's next batch may have. */
+    int64_t next_offset;  /* The lowest base offset that the next batch may have. */
     uint32_t group_from;  /* Sources [from, to) become one segment. */
     uint32_t group_to;
     struct clean_output out;
     struct io *io;
     bool begun;         /* The phase's first slice is over. */
-    bool counts;        /* SWAP: the output is named .swap, durably. */
+    bool committed;     /* SWAP: the output is named .swap, durably. */
     bool replaced;      /* SWAP: it is in place. */
     uint32_t renamed;   /* SWAP: renames that are done. */
     uint32_t mapped_to; /* Sources wholly or partly in the map. */
-    int64_t failure;    /* Why it is given up. */
+    int64_t failure;    /* Why it is being aborted. */
     uint32_t group_max; /* Sources in one group: all are held open during its swap. */
 };
 
-/* clean.c */
 void clean_free(struct clean *clean);
 
-/* Bytes read and written in one slice: some milliseconds, so that other jobs get their turn. */
+/* Bytes read and written in one slice: a few milliseconds' worth, so that other jobs can run. */
 #define CLEAN_SLICE_BYTES (4u * 1024u * 1024u)
 
 /* Output gathered before it is written: the map's limit, within these bounds. */
 #define CLEAN_BUFFER_BYTES     (4u * 1024u * 1024u)
 #define CLEAN_BUFFER_BYTES_MIN (64u * 1024u)
 
-/* clean_filter.c: what stays of the batch that the scan has just read, into out.buffer. 0 or
- * -errno;
- * `*kept`: something was written, with this header. */
+/* Append the retained part of the batch just scanned to out.buffer. If anything was appended,
+ * `*kept` is true and `*header` is its header. 0 or -errno. */
 MUST_USE int clean_filter_batch(struct clean *clean, struct batch_header *header, bool *kept);
 
-/* Take a dirty batch's keys into the map. 0, -errno, or LOG_E_FULL: the map is full, and
- * its offset_end is the first record that did not fit. */
+/* Add a dirty batch's keys to the offset map. 0, -errno, or LOG_E_FULL: the map is full, and its
+ * offset_end is the first record that did not fit. */
 MUST_USE int clean_filter_map(struct clean *clean);

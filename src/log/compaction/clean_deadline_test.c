@@ -1,5 +1,7 @@
 /* clean_deadline_test.c - each compaction and retention setting acts neither early nor late,
  * whatever happens to the log meanwhile. An argument selects tests by name. */
+#include "log/compaction/cleaner.h"
+#include "log/partition/segment_list.h"
 #include "test/storage/rig/cleaner.h"
 #include "test/storage/rig/legacy.h"
 
@@ -92,7 +94,7 @@ static void try_promise(const struct promise *promise, enum event event, bool no
     bench_put(&bench, bench.log, (struct rig_batch){.count = 40, .key_from = 100});
     bench_roll(&bench, bench.log);
     bench_run(&bench, BACKOFF_MS + 200);
-    assert_int_equal(bench.rig->logs->cleaned, 1);
+    assert_int_equal(bench.rig->logs->cleaner->passes, 1);
     configure(&bench, &promise->first);
     bench_dirty(&bench, bench.log);
     bench_key(&bench, bench.log, 2);
@@ -164,7 +166,7 @@ static void tombstones_outlast_their_values(void **state)
     bench_put(&bench, bench.log, (struct rig_batch){.count = 1, .tombstones = true});
     bench_roll(&bench, bench.log);
     bench_run(&bench, SLACK_MS);
-    assert_int_equal(bench.rig->logs->cleaned, 2);
+    assert_int_equal(bench.rig->logs->cleaner->passes, 2);
     assert_int_equal(bench_records(&bench, bench.log), 20);
     bench_close(&bench);
 }
@@ -190,7 +192,7 @@ static void legacy_tombstones_get_a_horizon(void **state)
     bench_roll(&bench, bench.log);
     bench_run(&bench, DEADLINE_MS);
     bench_dirty(&bench, bench.log);
-    bench.log->checkpoint_cleaner = log_end_assigned(bench.log); /* As Kafka 3 may leave a log. */
+    bench.log->checkpoint.cleaner = log_end_assigned(bench.log); /* As Kafka 3 may leave a log. */
     configure(&bench, &(struct settings){.compact = true, .dirty_permil = 1});
     assert_int_equal(records_after_a_pass(&bench), 2);
     bench_run(&bench, 10000);

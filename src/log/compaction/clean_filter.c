@@ -1,11 +1,10 @@
-/* clean_filter.c - which records of a batch stay, and the batch that is made of them.
+/* clean_filter.c - decides which records of a batch are retained, and writes the new batch.
  *
- * A record stays if its offset is behind what the map knows, or if it is the newest of its key and
- * not a tombstone whose time is over. A batch all of whose records stay is copied as it is; of
- * others a new one is made with the same offsets, sequences and epoch. An empty one stays where
- * something rests on its header: the last batch of an active producer, and the one that ends at the
- * high watermark. The first time a tombstone, or a marker without data, is met, the batch gets the
- * time from which it may go (bit 6, in the base timestamp). */
+ * A record is retained if the offset map does not cover it, or if it is the latest of its key and
+ * not an expired tombstone. A batch that loses nothing is copied. Otherwise it is rebuilt with the
+ * same offsets, sequences and epoch. An empty batch is kept if it is the last of an active producer
+ * or ends at the high watermark. A tombstone, or a marker without data, gets its delete horizon
+ * (attribute bit 6, stored as the base timestamp) when a pass first sees it. */
 #include <errno.h>
 
 #include "log/compaction/clean.h"
@@ -18,13 +17,13 @@ struct filter {
     struct batch_header header;
     struct view batch;
     bool control;
-    bool discard;      /* No record of it stays. */
+    bool discard;      /* None of its records is retained. */
     bool empty_marker; /* A marker whose transaction has no data any more. */
     bool keep_empty;
-    uint32_t kept; /* Counted over its records: */
+    uint32_t kept; /* Numbers of records. */
     uint32_t dropped;
     bool tombstones;
-    int64_t first_kept; /* Offsets; magic 0 and 1 need them. */
+    int64_t first_kept; /* Offsets, needed for magic 0 and 1. */
     int64_t last_kept;
     int64_t horizon_ms; /* -1: none. */
 };
@@ -35,8 +34,7 @@ static int filter_error(enum record_fault fault)
     return fault == RECORD_MEMORY ? -ENOMEM : -EBADMSG;
 }
 
-/* ---- the batch as a whole ----------------------------------------------------------------------
- */
+/* ---- the batch as a whole -------------------------------------------------------------------- */
 
 static int filter_transaction(struct filter *filter)
 {
@@ -89,8 +87,7 @@ static bool filter_is_last_of_producer(const struct filter *filter)
     return filter->control && active->epoch == header->producer_epoch;
 }
 
-/* ---- its records -------------------------------------------------------------------------------
- */
+/* ---- its records ----------------------------------------------------------------------------- */
 
 static bool filter_tombstone_stays(const struct filter *filter)
 {
@@ -171,8 +168,7 @@ static void filter_copy(struct filter *filter, const struct record *record, void
     batch_build_add_at(build, &input);
 }
 
-/* ---- what is written ---------------------------------------------------------------------------
- */
+/* ---- output ---------------------------------------------------------------------------------- */
 
 static int filter_write_as_it_is(struct filter *filter)
 {
@@ -212,7 +208,7 @@ static int filter_rebuild(struct filter *filter)
     return filter_error(batch_build_finish(&build, v2 ? header->last_offset_delta : -1, &written));
 }
 
-/* Only the header: offsets, sequences, epochs and the greatest timestamp stay. */
+/* Keep only the header, with its offsets, sequences, epochs and max timestamp. */
 static int filter_write_empty(struct filter *filter)
 {
     struct sink *out = &filter->clean->out.buffer;
@@ -239,7 +235,7 @@ static int filter_write(struct filter *filter, bool *kept)
     }
     bool has_horizon = v2 && (filter->header.attributes & BATCH_DELETE_HORIZON) != 0;
     filter->horizon_ms = has_horizon ? filter->header.base_timestamp : -1;
-    /* A tombstone's time starts only when the records that it deletes are gone. */
+    /* The delete horizon is set only when the records that the tombstone deletes are gone. */
     bool mapped = batch_last_offset(&filter->header) < clean->map.offset_end;
     int64_t horizon_ms = log_after_ms(clean->wall_ms, clean->config.delete_retention_ms);
     bool new_horizon = !has_horizon && mapped && horizon_ms < INT64_MAX &&
@@ -255,7 +251,8 @@ int clean_filter_batch(struct clean *clean, struct batch_header *header, bool *k
     *kept = false;
     filter.batch = scan_batch(&clean->scan);
     if (filter.batch.null) return (int)clean->scan.error;
-    if (!batch_crc_valid(&filter.header, filter.batch)) return -EBADMSG; /* Damage is not spread. */
+    /* Do not give it a new CRC. */
+    if (!batch_crc_valid(&filter.header, filter.batch)) return -EBADMSG;
     filter.control = filter.header.magic == 2 && (filter.header.attributes & BATCH_CONTROL) != 0;
     int error = filter_transaction(&filter);
     if (error < 0) return error;
@@ -272,8 +269,7 @@ int clean_filter_batch(struct clean *clean, struct batch_header *header, bool *k
     return filter_error(batch_header_load(written, header));
 }
 
-/* ---- the map -----------------------------------------------------------------------------------
- */
+/* ---- the offset map -------------------------------------------------------------------------- */
 
 struct filter_mapping {
     bool full;

@@ -1,19 +1,23 @@
-/* clean_job.c - a compaction's slices: map, copy group by group, put in place.
+/* clean_job.c - the phases of a compaction pass, run in slices on a worker thread.
  *
- * MAP reads the dirty segments' keys until the map is full or all are read. COPY reads the segments
- * of a group and writes what stays to %020d.log.cleaned, with its indexes. SWAP makes that durable,
- * then renames it to .swap, which is the point from which it counts: a crash before loses the
- * output, one after loses the sources. Then the sources become .deleted and .swap loses its suffix.
- * After a failure SWAP goes on where it was. */
+ * 1. MAP reads the keys of the dirty segments until the offset map is full or all are read.
+ * 2. COPY writes the retained records of a group of segments to a .log.cleaned file.
+ * 3. SWAP syncs it with its indexes and renames it to .swap. That is the commit point: after a
+ *    crash before it, recovery discards the output, and after one beyond it, the sources. Then the
+ *    sources become .deleted and the output loses its suffix. A failed SWAP continues where it
+ *    stopped. */
 #include "log/compaction/clean_job.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
+
 static struct disk_path clean_path(const struct clean *clean, int64_t base, const char *suffix)
 {
-    return log_path(clean->log, segment_file_name(base, suffix).text);
+    return log_path(clean->log, names_segment_file(base, suffix).text);
 }
 
 static int64_t clean_group_base(const struct clean *clean)
@@ -21,8 +25,7 @@ static int64_t clean_group_base(const struct clean *clean)
     return clean->sources[clean->group_from].base;
 }
 
-/* ---- reading ----------------------------------------------------------------------------------
- */
+/* ---- reading --------------------------------------------------------------------------------- */
 
 static void clean_close_source(struct clean *clean, struct io *io)
 {
@@ -60,7 +63,7 @@ static bool clean_in_order(struct clean *clean)
            last - clean->sources[clean->source].base <= INT32_MAX;
 }
 
-/* The next batch of the sources [.., to). SCAN_END: all are read. */
+/* The next batch of the sources below index `to`. SCAN_END: all are read. */
 static enum scan_result clean_next(struct clean *clean, struct io *io, uint32_t to)
 {
     for (;;) {
@@ -77,8 +80,7 @@ static enum scan_result clean_next(struct clean *clean, struct io *io, uint32_t 
     }
 }
 
-/* ---- the map -----------------------------------------------------------------------------------
- */
+/* ---- the offset map -------------------------------------------------------------------------- */
 
 static int clean_compare_active(const void *a, const void *b)
 {
@@ -103,7 +105,7 @@ static int clean_map_first(struct clean *clean)
     return 0;
 }
 
-/* Sources that COPY has to look at: those that begin below the end of the map. */
+/* End the MAP phase. COPY reads the sources that begin below the end of the map. */
 static void clean_map_last(struct clean *clean, struct io *io)
 {
     if (clean->file != NULL) clean_close_source(clean, io);
@@ -130,7 +132,7 @@ static int clean_slice_map(struct clean *clean, struct io *io)
     while (clean->slice_bytes < clean->slice_bytes_max) {
         enum scan_result result = clean_next(clean, io, clean->source_count);
         if (result == SCAN_END) {
-            /* All is in: what follows the last batch in a source is no gap in the map. */
+            /* The map also covers the offsets after the last batch. */
             clean->map.offset_end = clean->dirty_end;
             clean_map_last(clean, io);
             return 0;
@@ -147,8 +149,7 @@ static int clean_slice_map(struct clean *clean, struct io *io)
     return 0;
 }
 
-/* ---- copying -----------------------------------------------------------------------------------
- */
+/* ---- copying --------------------------------------------------------------------------------- */
 
 /* The longest run of sources whose sizes and offsets fit one segment. */
 static void clean_group(struct clean *clean)
@@ -180,7 +181,7 @@ static int clean_copy_first(struct clean *clean, struct io *io)
         .offsets = index_new(INDEX_OFFSET_BYTES),
         .times = index_new(INDEX_TIME_BYTES),
         .txns = index_new(INDEX_TXN_BYTES),
-        .most = {-1, -1},
+        .max_time = {-1, -1},
         .first_timestamp_ms = -1,
     };
     sink_init(&out->buffer, &clean->memory.mem, UINT32_MAX);
@@ -196,11 +197,11 @@ static int clean_flush(struct clean *clean, struct io *io)
                                 out->bytes - out->buffer.size_bytes);
     sink_reset(&out->buffer);
     if (put < 0) return (int)put;
-    /* Written back as it goes, so that the end does not stall a commit. */
+    /* Sync as it grows, so that one large sync at the end does not stall a commit. */
     return io_disk_sync(io, out->file);
 }
 
-/* One output batch into the indexes. */
+/* Index one output batch. */
 static int clean_note(struct clean *clean, const struct batch_header *header)
 {
     struct clean_output *out = &clean->out;
@@ -208,7 +209,7 @@ static int clean_note(struct clean *clean, const struct batch_header *header)
     if (!index_reserve(mem, &out->offsets, 1) || !index_reserve(mem, &out->times, 2))
         return -ENOMEM;
     int64_t base = clean_group_base(clean);
-    struct segment_indexes indexes = {base, &out->offsets, &out->times, &out->most};
+    struct segment_indexes indexes = {base, &out->offsets, &out->times, &out->max_time};
     if (batch_last_offset(header) <= out->last_offset) return -EBADMSG;
     bool due = out->since_index_bytes > clean->config.index_interval_bytes;
     if (out->bytes == 0) out->first_timestamp_ms = header->max_timestamp;
@@ -251,13 +252,12 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
     return 0;
 }
 
-/* ---- putting in place --------------------------------------------------------------------------
- */
+/* ---- swapping -------------------------------------------------------------------------------- */
 
 static const char *const clean_suffixes[] = {".log", ".index", ".timeindex", ".txnindex"};
 
-/* A walk over the renames of a swap: a second try begins where the first one failed, so that it
- * never takes the output's files, which have the sources' names by then, for the sources'. */
+/* Counts the renames of a swap. A retry skips those that are done. Otherwise it could mistake the
+ * output's files, which have the sources' names by then, for the sources. */
 struct clean_walk {
     struct clean *clean;
     struct io *io;
@@ -268,15 +268,15 @@ static int clean_rename(struct clean_walk *walk, struct disk_path from, struct d
 {
     if (walk->at++ < walk->clean->renamed) return 0;
     int error = disk_rename(walk->io, from.text, to.text);
-    if (error < 0 && error != -ENOENT) return error; /* -ENOENT: there is no such file. */
+    if (error < 0 && error != -ENOENT) return error; /* Not every kind of file exists. */
     walk->clean->renamed = walk->at;
     return 0;
 }
 
-static struct disk_path clean_with(const struct clean *clean,
-                                   int64_t base,
-                                   size_t kind,
-                                   const char *end)
+static struct disk_path clean_file_path(const struct clean *clean,
+                                        int64_t base,
+                                        size_t kind,
+                                        const char *end)
 {
     char suffix[32];
     int length = snprintf(suffix, sizeof(suffix), "%s%s", clean_suffixes[kind], end);
@@ -284,39 +284,38 @@ static struct disk_path clean_with(const struct clean *clean,
     return clean_path(clean, base, suffix);
 }
 
-/* Indexes to their .cleaned files, everything durable. */
+/* Write the indexes to their .cleaned files and sync everything. */
 static int clean_finish_output(struct clean *clean, struct io *io)
 {
     struct clean_output *out = &clean->out;
     int64_t base = clean_group_base(clean);
     segment_index_last_time(
-        &(struct segment_indexes){base, &out->offsets, &out->times, &out->most});
+        &(struct segment_indexes){base, &out->offsets, &out->times, &out->max_time});
     io_disk_set_modified(io, out->file, clean->sources[clean->group_to - 1].modified_wall_ms);
     int error = io_disk_sync(io, out->file);
     if (error == 0)
-        error = index_store(io, clean_with(clean, base, 1, ".cleaned").text, &out->offsets);
+        error = index_store(io, clean_file_path(clean, base, 1, ".cleaned").text, &out->offsets);
     if (error == 0)
-        error = index_store(io, clean_with(clean, base, 2, ".cleaned").text, &out->times);
+        error = index_store(io, clean_file_path(clean, base, 2, ".cleaned").text, &out->times);
     if (error == 0 && out->txns.count > 0)
-        error = index_store(io, clean_with(clean, base, 3, ".cleaned").text, &out->txns);
-    if (error == 0) error = io_disk_sync_dir(io, log_folder(clean->log).text);
+        error = index_store(io, clean_file_path(clean, base, 3, ".cleaned").text, &out->txns);
+    if (error == 0) error = io_disk_sync_dir(io, log_dir_path(clean->log).text);
     return error;
 }
 
-/* .cleaned to .swap, the .log first: with it the others may be missing, without it they count for
- * nothing. */
-static int clean_count(struct clean_walk *walk)
+/* Rename .cleaned to .swap. The .log file goes first, because it is the commit point. */
+static int clean_rename_to_swap(struct clean_walk *walk)
 {
     const struct clean *clean = walk->clean;
     int64_t base = clean_group_base(clean);
-    struct disk_path folder = log_folder(clean->log);
+    struct disk_path dir = log_dir_path(clean->log);
     for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
-        int error = clean_rename(walk, clean_with(clean, base, k, ".cleaned"),
-                                 clean_with(clean, base, k, ".swap"));
-        if (error == 0 && k == 0) error = io_disk_sync_dir(walk->io, folder.text);
+        int error = clean_rename(walk, clean_file_path(clean, base, k, ".cleaned"),
+                                 clean_file_path(clean, base, k, ".swap"));
+        if (error == 0 && k == 0) error = io_disk_sync_dir(walk->io, dir.text);
         if (error < 0) return error;
     }
-    return io_disk_sync_dir(walk->io, folder.text);
+    return io_disk_sync_dir(walk->io, dir.text);
 }
 
 static int clean_replace(struct clean_walk *walk)
@@ -326,8 +325,8 @@ static int clean_replace(struct clean_walk *walk)
     for (uint32_t i = clean->group_from; i < clean->group_to; i++) {
         int64_t source = clean->sources[i].base;
         for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
-            int error = clean_rename(walk, clean_with(clean, source, k, ""),
-                                     clean_with(clean, source, k, ".deleted"));
+            int error = clean_rename(walk, clean_file_path(clean, source, k, ""),
+                                     clean_file_path(clean, source, k, ".deleted"));
             if (error < 0) return error;
         }
         if (i == clean->group_from) continue;
@@ -335,11 +334,11 @@ static int clean_replace(struct clean_walk *walk)
         if (error < 0) return error;
     }
     for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
-        int error =
-            clean_rename(walk, clean_with(clean, base, k, ".swap"), clean_with(clean, base, k, ""));
+        int error = clean_rename(walk, clean_file_path(clean, base, k, ".swap"),
+                                 clean_file_path(clean, base, k, ""));
         if (error < 0) return error;
     }
-    return io_disk_sync_dir(walk->io, log_folder(clean->log).text);
+    return io_disk_sync_dir(walk->io, log_dir_path(clean->log).text);
 }
 
 static int clean_slice_swap(struct clean *clean, struct io *io)
@@ -350,17 +349,16 @@ static int clean_slice_swap(struct clean *clean, struct io *io)
         clean->begun = true;
     }
     struct clean_walk walk = {clean, io, 0};
-    int error = clean_count(&walk);
+    int error = clean_rename_to_swap(&walk);
     if (error < 0) return error;
-    clean->counts = true;
+    clean->committed = true;
     error = clean_replace(&walk);
     if (error < 0) return error;
     clean->replaced = true;
     return 0;
 }
 
-/* ---- the slice ---------------------------------------------------------------------------------
- */
+/* ---- entry points ---------------------------------------------------------------------------- */
 
 int64_t clean_run(struct io *io, void *argument)
 {
@@ -392,7 +390,7 @@ int64_t clean_undo_run(struct io *io, void *argument)
     struct clean *clean = argument;
     if (clean->file != NULL) clean_close_source(clean, io);
     for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
-        struct disk_path path = clean_with(clean, clean_group_base(clean), k, ".cleaned");
+        struct disk_path path = clean_file_path(clean, clean_group_base(clean), k, ".cleaned");
         int error = disk_unlink_if_there(io, path.text);
         if (error < 0) return error;
     }

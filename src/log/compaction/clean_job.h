@@ -1,14 +1,13 @@
-/* clean_job.h - what clean.c hands to the work lane. */
+/* clean_job.h - the jobs of a compaction pass. Private to this folder. */
 #pragma once
 
 #include "log/compaction/clean.h"
 
-/* Job: one slice of the phase. 0: see clean->phase; -EBADMSG: the log's bytes do not hold;
- * other -errno. */
+/* Run one slice of clean->phase. 0; -EBADMSG if the log is corrupt; another -errno. */
 int64_t clean_run(struct io *io, void *argument);
 
-/* Job: give up the group that is being copied; its output goes. */
+/* Remove the output of the group that is being copied. */
 int64_t clean_undo_run(struct io *io, void *argument);
 
-/* Free the output's memory and file. Back in the shard, between jobs. */
+/* Free the output's memory and close its file. On the shard, between jobs. */
 void clean_output_free(struct clean *clean, struct io *io);

@@ -1,4 +1,4 @@
-/* clean_map.c - an open-addressed table of hashes, and a small map of producers. */
+/* clean_map.c - an open-addressed table of key hashes, and a map of transactional producers. */
 #include "log/compaction/clean_map.h"
 
 #include <openssl/evp.h>
@@ -109,8 +109,7 @@ int64_t clean_map_get(const struct clean_map *map, struct view key)
     return slot->hash_high == 0 ? -1 : slot->offset;
 }
 
-/* ---- transactions -----------------------------------------------------------------------------
- */
+/* ---- transactions ---------------------------------------------------------------------------- */
 
 void clean_txns_begin(struct clean_txns *txns,
                       struct mem *mem,
@@ -118,7 +117,7 @@ void clean_txns_begin(struct clean_txns *txns,
                       uint32_t count)
 {
     *txns = (struct clean_txns){.mem = mem, .aborted = aborted, .aborted_count = count};
-    map_init(&txns->map, mem, 0); /* Ids of producers are the server's own. */
+    map_init(&txns->map, mem, 0); /* No seed: the server assigns producer IDs. */
 }
 
 void clean_txns_end(struct clean_txns *txns)

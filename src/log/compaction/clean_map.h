@@ -1,7 +1,7 @@
-/* clean_map.h - compaction's memory of the newest offset of each key, and of transactions.
+/* clean_map.h - the cleaner's offset map (the latest offset of each key) and transaction tracking.
  *
- * Keys are kept as their 128-bit SipHash-2-4, so that a pass costs 24 bytes a key whatever keys
- * are; the hash key is random per pass, so no client can make keys collide. Nothing is stored. */
+ * A key is kept as its 128-bit SipHash-2-4, so each costs 24 bytes whatever its length. The hash
+ * key is random for each pass, so a client cannot cause collisions. */
 #pragma once
 
 #include <openssl/types.h>
@@ -25,7 +25,7 @@ struct clean_map {
     uint32_t used_max; /* Kafka's load factor, 0.9. */
     uint64_t hash_key[2];
     EVP_MAC_CTX *hash;
-    int64_t offset_end; /* All records below have been taken in. */
+    int64_t offset_end; /* The map covers all records below this offset. */
 };
 
 /* A small map that grows with its keys, using at most `max_bytes` but at least 16 slots. `mem` must
@@ -38,15 +38,13 @@ void clean_map_end(struct clean_map *map, struct mem *mem);
 MUST_USE bool clean_map_hash_begin(struct clean_map *map);
 void clean_map_hash_end(struct clean_map *map);
 
-/* This key's newest offset is `offset` (they rise). False: the map is full and cannot grow; nothing
- * changed. */
+/* Record the key's latest offset. False: the map is full and unchanged. */
 MUST_USE bool clean_map_put(struct clean_map *map, struct view key, int64_t offset);
 
-/* The key's newest offset, -1 if it has none here. */
+/* The key's latest offset, or -1. */
 int64_t clean_map_get(const struct clean_map *map, struct view key);
 
-/* ---- transactions -----------------------------------------------------------------------------
- */
+/* ---- transactions ---------------------------------------------------------------------------- */
 
 struct clean_aborted {
     int64_t producer_id;
@@ -58,9 +56,9 @@ struct clean_aborted {
 struct clean_producer {
     struct map_node node;
     int64_t id;
-    bool aborting;  /* Inside an aborted transaction, */
-    bool observed;  /* of which a data batch was seen in this pass. */
-    bool committed; /* A data batch of one that was not aborted was seen. */
+    bool aborting;  /* It is inside an aborted transaction. */
+    bool observed;  /* This pass has seen a data batch of that transaction. */
+    bool committed; /* This pass has seen a data batch that was not aborted. */
     struct clean_aborted transaction;
 };
 
@@ -81,7 +79,7 @@ void clean_txns_end(struct clean_txns *txns);
 
 struct clean_seen {
     bool discardable; /* Data of an aborted transaction, or a marker whose data is all gone. */
-    bool keep_abort;  /* An abort marker that stays: its txn index entry stays too. */
+    bool keep_abort;  /* An abort marker that is retained, with its transaction index entry. */
     struct clean_aborted transaction;
 };
 

@@ -1,5 +1,9 @@
 /* clean_progress_test.c - no log stops compaction or retention for itself or for the others, on
  * simulated time. An argument selects tests by name. */
+#include "log/compaction/cleaner.h"
+#include "log/partition/jobs.h"
+#include "log/partition/segment_list.h"
+#include "log/retention/retention.h"
 #include "record/crc.h"
 #include "test/storage/rig/cleaner.h"
 
@@ -18,10 +22,10 @@ static struct log *add_bystander(struct bench *bench)
 
 static void expect_idle(struct bench *bench)
 {
-    uint64_t passes = bench->rig->logs->cleaned;
+    uint64_t passes = bench->rig->logs->cleaner->passes;
     bench->iterations = 0;
     bench_run(bench, 60 * BACKOFF_MS);
-    assert_int_equal(bench->rig->logs->cleaned, passes);
+    assert_int_equal(bench->rig->logs->cleaner->passes, passes);
     assert_in_range(bench->iterations, 1, 400);
 }
 
@@ -52,7 +56,7 @@ static void batches_with_more_keys_than_the_map(void **state)
         bench_run(&bench, SETTLE_MS);
         assert_int_equal(bench_records(&bench, bench.log), rows[i].keys);
         assert_int_equal(bench_records(&bench, other), 41);
-        assert_in_range(bench.rig->logs->cleaned - 2, 1, rows[i].passes_max);
+        assert_in_range(bench.rig->logs->cleaner->passes - 2, 1, rows[i].passes_max);
         expect_idle(&bench);
         bench_close(&bench);
     }
@@ -70,7 +74,7 @@ static void logs_take_turns(void **state)
         bench_configure(&bench);
         bench_put(&bench, bench.log, (struct rig_batch){.count = 1000});
         bench_roll(&bench, bench.log);
-        while (bench.rig->logs->cleaned < 5)
+        while (bench.rig->logs->cleaner->passes < 5)
             bench_run(&bench, 1);
         assert_int_equal(bench_records(&bench, other), 41);
         bench_close(&bench);
@@ -85,10 +89,11 @@ static void an_overdue_log_goes_first(void **state)
     bench.rig->config.max_compaction_lag_ms = 1;
     log_configure(other, &bench.rig->config);
     bench_dirty(&bench, bench.log);
-    bench.rig->logs->next_clean_ms = io_now_ms(bench.rig->io) + 100; /* Both are sealed by then. */
-    while (bench.rig->logs->cleaning == NULL)
+    bench.rig->logs->cleaner->next_ms =
+        io_now_ms(bench.rig->io) + 100; /* Both are sealed by then. */
+    while (bench.rig->logs->cleaner->pass == NULL)
         bench_run(&bench, 1);
-    assert_non_null(other->cleaning);
+    assert_true(log_job_is_running(other, LOG_JOB_COMPACTION));
     bench_close(&bench);
 }
 
@@ -111,7 +116,7 @@ static void a_failing_log_is_retried_ever_less_often(void **state)
     bench_run(&bench, 600000);
     assert_int_equal(bench_records(&bench, other), 41);
     assert_int_equal(bench_records(&bench, bench.log), 2);
-    assert_in_range(bench.log->clean_failures, 10, 20);
+    assert_in_range(bench.log->cleaner.failures, 10, 20);
     limit_memory(&bench, 0);
     bench_run(&bench, 65000 + SETTLE_MS);
     assert_int_equal(bench_records(&bench, bench.log), 1);
@@ -159,7 +164,7 @@ static void a_damaged_batch_costs_only_its_log(void **state)
         bench_key(&bench, bench.log, 1);
         bench_key(&bench, bench.log, 2);
         bench_roll(&bench, bench.log);
-        assert_int_equal(bench.rig->logs->cleaned, 1);
+        assert_int_equal(bench.rig->logs->cleaner->passes, 1);
         bench.log->config.cleanup_compact = false;
         bench_run(&bench, 100);
         assert_true(sim_node_rot(bench.node, segment_path(bench.log->segments[0]).text, bits[i]));
@@ -199,7 +204,7 @@ static void start_throttled(struct bench *bench)
                   (struct rig_batch){.count = 1, .key_from = i % 50, .value_bytes = 930});
     bench_roll(bench, bench->log);
     bench_run(bench, SETTLE_MS);
-    assert_non_null(bench->log->cleaning);
+    assert_true(log_job_is_running(bench->log, LOG_JOB_COMPACTION));
 }
 
 /* The pass reads the segment twice and writes half of it. */
@@ -232,7 +237,7 @@ static void a_throttled_pass_gives_way(void **state)
         }
         bench_run(&bench, 500);
         static const int64_t records[] = {50, 90, 100, 100};
-        assert_null(bench.log->cleaning);
+        assert_false(log_job_is_running(bench.log, LOG_JOB_COMPACTION));
         assert_int_equal(bench_records(&bench, bench.log), records[i % CASES]);
         bench_close(&bench);
     }
@@ -250,7 +255,7 @@ static void retention_runs_between_passes(void **state)
     bench_put(&bench, bench.log, (struct rig_batch){.count = 1000});
     bench_roll(&bench, bench.log);
     bench_run(&bench, 10000);
-    assert_in_range(bench.rig->logs->cleaned, 2, 20);
+    assert_in_range(bench.rig->logs->cleaner->passes, 2, 20);
     assert_int_equal(bench_records(&bench, bench.log), 0);
     bench_close(&bench);
 }
@@ -274,8 +279,8 @@ static void a_waiting_log_does_not_block_retention(void **state)
     bench_key(&bench, bench.log, 1);
     struct log_task task = {.done = bench_truncated};
     log_truncate(bench.log, 1, &task);
-    log_retain_soon(bench.log);
-    log_retain_soon(other);
+    log_retention_schedule(bench.log);
+    log_retention_schedule(other);
     bench_run(&bench, SETTLE_MS);
     assert_int_equal(task.result, LOG_LATER);
     assert_int_equal(log_start(other), 2);

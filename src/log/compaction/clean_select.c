@@ -1,10 +1,15 @@
 /* clean_select.c - see clean_select.h. */
 #include "log/compaction/clean_select.h"
 
+#include "log/compaction/cleaner.h"
+#include "log/partition/jobs.h"
+#include "log/partition/time_query.h"
+#include "log/retention/retention.h"
+
 #define RETRY_DOUBLINGS_MAX 8U
 
-/* May this segment be cleaned: sealed, below the stable offset, old enough? */
-static bool clean_may(const struct log *log, uint32_t i, int64_t wall_ms)
+/* Whether the segment is sealed, below the last stable offset, and old enough. */
+static bool clean_segment_allowed(const struct log *log, uint32_t i, int64_t wall_ms)
 {
     const struct segment *segment = log->segments[i];
     if (i + 1 >= log->segment_count || !segment->sealed || segment->sealing) return false;
@@ -28,10 +33,11 @@ static bool clean_overdue(const struct log *log, int64_t dirty_from, int64_t wal
     return false;
 }
 
-static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
+static struct clean_range clean_range_of(const struct log *log, int64_t wall_ms)
 {
-    struct clean_range range = {.dirty_from = log->checkpoint_cleaner};
-    if (range.dirty_from < log->start || range.dirty_from > log->end) range.dirty_from = log->start;
+    struct clean_range range = {.dirty_from = log->checkpoint.cleaner};
+    if (range.dirty_from < log->local_start || range.dirty_from > log->end)
+        range.dirty_from = log->local_start;
     range.dirty_end = range.dirty_from;
     for (uint32_t i = 0; i < log->segment_count; i++) {
         const struct segment *segment = log->segments[i];
@@ -41,7 +47,7 @@ static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
             range.clean_bytes += segment->size_bytes;
             continue;
         }
-        if (!clean_may(log, i, wall_ms)) break;
+        if (!clean_segment_allowed(log, i, wall_ms)) break;
         range.dirty_bytes += segment->size_bytes;
         range.dirty_end = log->segments[i + 1]->base;
     }
@@ -49,7 +55,7 @@ static struct clean_range clean_look(const struct log *log, int64_t wall_ms)
     return range;
 }
 
-static bool clean_worth(const struct log *log, const struct clean_range *range)
+static bool clean_is_due(const struct log *log, const struct clean_range *range)
 {
     uint64_t all = range->clean_bytes + range->dirty_bytes;
     if (range->dirty_bytes == 0 || range->dirty_end <= range->dirty_from) return false;
@@ -59,19 +65,19 @@ static bool clean_worth(const struct log *log, const struct clean_range *range)
 
 static bool clean_eligible(const struct log *log)
 {
-    return log->configured && log->config.cleanup_compact && log->state == LOG_READY &&
-           !log->unclean && log->cleaning == NULL && log->directory->error == 0 &&
-           !log->directory->full && log->has_folder && log->change_task == NULL &&
-           !log->times_loading && !log->future && !log_is_being_copied(log);
+    return log->configured && log->config.cleanup_compact && log->has_dir &&
+           log->kind != LOG_KIND_FUTURE && !log->cleaner.uncleanable &&
+           log->directory->error == 0 && !log->directory->full &&
+           log_job_may_start(log, LOG_JOB_COMPACTION);
 }
 
 /* The highest rank goes first: the log that has waited longest, and of those the dirtiest. An
  * overdue log may jump the queue, but not right after another, so every log gets its turn. */
 static uint64_t clean_rank(const struct log *log, const struct clean_range *range)
 {
-    bool jumps = range->overdue && !log->logs->clean_was_overdue;
+    bool jumps = range->overdue && !log->logs->cleaner->was_overdue;
     uint64_t permil = range->dirty_bytes * 1000 / (range->clean_bytes + range->dirty_bytes);
-    return (uint64_t)jumps << 48 | (uint64_t)log->clean_waits << 16 | permil;
+    return (uint64_t)jumps << 48 | (uint64_t)log->cleaner.waits << 16 | permil;
 }
 
 /* Apply retention, as Kafka's cleaner does for compacted logs. That also opens a log that nobody
@@ -79,12 +85,13 @@ static uint64_t clean_rank(const struct log *log, const struct clean_range *rang
  * ready. */
 static bool clean_retain(struct log *log)
 {
-    if (!log->configured || !log->config.cleanup_compact || !log->has_folder) return false;
-    if (log->future || log->recover || log->directory->error != 0) return false;
-    log_retain_prepare(log);
-    int result = log->state == LOG_READY ? log_retain(log) : LOG_LATER;
-    if (result == LOG_LATER) log_retain_soon(log);
-    return log->state == LOG_READY && log_times_load(log) == LOG_OK;
+    if (!log->configured || !log->config.cleanup_compact || !log->has_dir) return false;
+    if (log->kind == LOG_KIND_FUTURE || log_needs_recovery(log) || log->directory->error != 0)
+        return false;
+    log_retention_reseal(log);
+    int result = log_is_readable(log) ? log_retention_run(log) : LOG_LATER;
+    if (result == LOG_LATER) log_retention_schedule(log);
+    return log_is_readable(log) && log_times_load(log) == LOG_OK;
 }
 
 static void clean_consider(void *context, struct map_node *node)
@@ -92,40 +99,40 @@ static void clean_consider(void *context, struct map_node *node)
     struct logs *logs = context;
     struct log *log = container_of(node, struct log, node);
     if (!clean_retain(log) || !clean_eligible(log)) return;
-    if (io_now_ms(logs->io) < log->clean_retry_ms) return;
-    struct clean_range range = clean_look(log, io_wall_ms(logs->io));
-    if (!clean_worth(log, &range)) return;
-    log->clean_waits++;
+    if (io_now_ms(logs->io) < log->cleaner.retry_ms) return;
+    struct clean_range range = clean_range_of(log, io_wall_ms(logs->io));
+    if (!clean_is_due(log, &range)) return;
+    log->cleaner.waits++;
     uint64_t rank = clean_rank(log, &range);
-    if (logs->clean_best != NULL && rank <= logs->clean_best_rank) return;
-    logs->clean_best = log;
-    logs->clean_best_rank = rank;
+    if (logs->cleaner->best != NULL && rank <= logs->cleaner->best_rank) return;
+    logs->cleaner->best = log;
+    logs->cleaner->best_rank = rank;
 }
 
 bool clean_select_step(struct logs *logs)
 {
-    if (!logs->clean_sweep.active) logs->clean_sweep = LOG_SWEEP_START;
-    return log_sweep_step(&logs->clean_sweep, &logs->map, clean_consider, logs);
+    if (!logs->cleaner->sweep.active) logs->cleaner->sweep = LOG_SWEEP_START;
+    return log_sweep_step(&logs->cleaner->sweep, &logs->map, clean_consider, logs);
 }
 
 /* Checked again, because the log may have changed since it was visited. */
 struct log *clean_select_result(struct logs *logs, struct clean_range *range)
 {
-    struct log *log = logs->clean_best;
-    logs->clean_best = NULL;
+    struct log *log = logs->cleaner->best;
+    logs->cleaner->best = NULL;
     if (log != NULL) clean_consider(logs, &log->node);
-    log = logs->clean_best;
-    logs->clean_best = NULL;
+    log = logs->cleaner->best;
+    logs->cleaner->best = NULL;
     if (log == NULL) return NULL;
-    *range = clean_look(log, io_wall_ms(logs->io));
-    log->clean_waits = 0;
-    logs->clean_was_overdue = range->overdue;
+    *range = clean_range_of(log, io_wall_ms(logs->io));
+    log->cleaner.waits = 0;
+    logs->cleaner->was_overdue = range->overdue;
     return log;
 }
 
 void clean_select_failed(struct log *log)
 {
-    int64_t delay_ms = CLEAN_RETRY_MS << MIN(log->clean_failures, RETRY_DOUBLINGS_MAX);
-    log->clean_failures++;
-    log->clean_retry_ms = io_now_ms(log->logs->io) + delay_ms;
+    int64_t delay_ms = CLEAN_RETRY_MS << MIN(log->cleaner.failures, RETRY_DOUBLINGS_MAX);
+    log->cleaner.failures++;
+    log->cleaner.retry_ms = io_now_ms(log->logs->io) + delay_ms;
 }

@@ -1,7 +1,7 @@
 /* clean_select.h - which log is compacted next, and which part of it. Thread: the shard's. */
 #pragma once
 
-#include "log/state.h"
+#include "log/partition/partition.h"
 
 #define CLEAN_RETRY_MS INT64_C(250)
 

@@ -1,5 +1,7 @@
 /* clean_test.c - compaction: what stays, what goes, and what is written in its place. */
 #include "log/compaction/clean.h"
+#include "log/compaction/cleaner.h"
+#include "log/partition/jobs.h"
 #include "test/storage/rig/legacy.h"
 #include "test/storage/rig/rig.h"
 
@@ -187,13 +189,13 @@ static void producers_are_copied_in_slices(void **state)
         rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = id});
     put(rig, log, 0, false);
     roll(rig, log);
-    while (log->cleaning == NULL)
+    while (!log_job_is_running(log, LOG_JOB_COMPACTION))
         rig_turn(rig);
-    assert_in_range(log->cleaning->active_count, 1, 2000);
+    assert_in_range(rig->logs->cleaner->pass->active_count, 1, 2000);
     for (; id <= 6000; id++) /* The map grows during the copy. */
         rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = id});
     rig_settle(rig);
-    assert_int_equal(rig->logs->cleaned, 1);
+    assert_int_equal(rig->logs->cleaner->passes, 1);
     assert_in_range(rig_file_size(rig, FIRST), 4001 * BATCH_HEADER_BYTES,
                     4002 * BATCH_HEADER_BYTES);
 }

@@ -1,7 +1,7 @@
 /* deletions.c - see deletions.h. */
 #include "log/compaction/deletions.h"
 
-#include "log/state.h"
+#include "log/partition/time_query.h"
 
 const struct log_config *log_config_of(const struct log *log)
 {
@@ -10,7 +10,7 @@ const struct log_config *log_config_of(const struct log *log)
 
 void log_keep_deletions(struct log *log, int64_t until_ms)
 {
-    log->keep_deletions_ms = until_ms;
+    log->cleaner.keep_deletions_ms = until_ms;
 }
 
 /* A follower's file is newer than the records that it copied, and a producer's clock may be ahead,
@@ -22,7 +22,7 @@ int log_last_write(struct log *log, int64_t skew_ms, int64_t *wall_ms)
         const struct segment *segment = log->segments[i - 1];
         if (segment->size_bytes == 0) continue;
         int result = segment->times_known ? LOG_OK : log_times_load(log);
-        int64_t timestamp_ms = MAX(segment->most.max_timestamp_ms, -1);
+        int64_t timestamp_ms = MAX(segment->max_time.max_timestamp_ms, -1);
         if (result == LOG_OK && timestamp_ms - skew_ms <= segment->modified_wall_ms)
             *wall_ms = MAX(MIN(timestamp_ms, segment->modified_wall_ms), -1);
         return result;

@@ -3,21 +3,23 @@
 
 #include <stdio.h>
 
-#include "log/state.h"
+#include "log/directory/ballast.h"
+#include "log/directory/commit.h"
+#include "log/partition/partition.h"
 
 _Static_assert(LOG_DIRS_MAX <= IO_DISKS_MAX, "each directory has its own worker threads");
 
 void logs_watch_syncs(struct logs *logs, struct logs_sync_watch *watch)
 {
-    logs->sync_watch = watch;
+    logs->sync_stats->watch = watch;
 }
 
 void log_directory_synced(struct log_directory *directory, int64_t duration_us)
 {
-    struct logs_sync_watch *watch = directory->logs->sync_watch;
-    directory->activity.stalled = false;
-    for (struct list *link; (link = list_pop(&directory->activity.parked)) != NULL;)
-        list_append(&directory->logs->write_queue, link);
+    struct logs_sync_watch *watch = directory->logs->sync_stats->watch;
+    directory->stalled = false;
+    for (struct list *link; (link = list_pop(&directory->parked)) != NULL;)
+        list_append(&directory->logs->queues->write_queue, link);
     if (watch != NULL) watch->synced(watch, directory->index, duration_us / 1000);
 }
 
@@ -25,12 +27,12 @@ int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);
     const struct log_directory *directory = &logs->directories[index];
-    const struct log_activity *activity = &directory->activity;
-    return sooner_ms(directory->commit.running ? activity->commit_started_ms : INT64_MAX,
+    const struct log_activity *activity = directory->activity;
+    return sooner_ms(directory->commit->running ? activity->commit_started_ms : INT64_MAX,
                      activity->probe.in_flight ? activity->probe_started_ms : INT64_MAX);
 }
 
-/* The name is like a ballast's, so that the next start removes what a crash has left. */
+/* Named like a ballast file, so that the next start removes it after a crash. */
 static int64_t probe_run(struct io *io, void *argument)
 {
     const struct log_directory *directory = argument;
@@ -43,10 +45,10 @@ static int64_t probe_run(struct io *io, void *argument)
     return error != 0 ? error : removed;
 }
 
-/* Other failures are left for the logs' own calls to find: they know what those cost. */
+/* Other errors are left to the logs' own I/O, which decides what goes offline. */
 static void probe_done(struct io_op *op)
 {
-    struct log_directory *directory = container_of(op, struct log_directory, activity.probe);
+    struct log_directory *directory = container_of(op, struct log_activity, probe)->directory;
     directory->logs->in_flight--;
     log_directory_synced(directory, op->took_us);
     if (disk_is_full(op->result) && !directory->full && directory->error == 0)
@@ -55,16 +57,16 @@ static void probe_done(struct io_op *op)
 
 bool logs_at_limit(const struct logs *logs)
 {
-    return logs->space_full;
+    return logs->space.full;
 }
 
 void logs_dir_probe(struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);
     struct log_directory *directory = &logs->directories[index];
-    struct io_op *op = &directory->activity.probe;
+    struct io_op *op = &directory->activity->probe;
     if (op->in_flight || logs->stopping || directory->error != 0) return;
-    directory->activity.probe_started_ms = io_now_ms(logs->io);
+    directory->activity->probe_started_ms = io_now_ms(logs->io);
     op->done = probe_done;
     op->disk = (uint8_t)index;
     logs->in_flight++;
@@ -74,22 +76,13 @@ void logs_dir_probe(struct logs *logs, uint32_t index)
 void logs_dir_judge(struct logs *logs, uint32_t index, uint8_t rank, bool stalled)
 {
     assert(index < logs->directory_count);
-    logs->directories[index].activity.rank = rank;
-    logs->directories[index].activity.stalled =
+    logs->directories[index].rank = rank;
+    logs->directories[index].stalled =
         stalled && logs_dir_sync_started_ms(logs, index) != INT64_MAX;
 }
 
 bool logs_dir_stalled(const struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);
-    return logs->directories[index].activity.stalled;
-}
-
-void log_directory_job(struct log_directory *directory,
-                       struct io_op *op,
-                       int64_t (*run)(struct io *io, void *argument),
-                       void *argument)
-{
-    op->disk = (uint8_t)directory->index;
-    io_job(directory->logs->io, op, run, argument);
+    return logs->directories[index].stalled;
 }

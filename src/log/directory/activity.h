@@ -1,19 +1,22 @@
-/* activity.h - the syncs of a log directory, for whoever judges its disk, and what follows from the
- * judgement. Times are monotonic milliseconds. Thread: the logs' shard. */
+/* activity.h - sync times and probes of a log directory, from which the broker derives its health.
+ * Times are monotonic milliseconds. Thread: the shard's. */
 #pragma once
 
+#include "base/histogram.h"
 #include "io/io.h"
 
 struct log_directory;
 struct logs;
 
-/* Part of a struct log_directory. */
 struct log_activity {
+    struct log_directory *directory;
     int64_t commit_started_ms, probe_started_ms;
     struct io_op probe;
-    uint8_t rank;
-    bool stalled;       /* Until the running sync ends. */
-    struct list parked; /* Logs taken out of logs->write_queue meanwhile. */
+};
+
+struct log_sync_stats {
+    struct histogram durations;    /* Of the file syncs of each commit. */
+    struct logs_sync_watch *watch; /* Or NULL. */
 };
 
 struct logs_sync_watch {
@@ -27,7 +30,7 @@ void logs_watch_syncs(struct logs *logs, struct logs_sync_watch *watch);
 /* When the oldest running commit or probe began. INT64_MAX: none runs. */
 int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index);
 
-/* Whether dohle.disk.max.bytes makes this shard refuse the appends of clients. */
+/* Whether this shard rejects clients' appends because of dohle.disk.max.bytes. */
 bool logs_at_limit(const struct logs *logs);
 
 /* Write and sync a temporary file, to time that and to see whether the disk is full. Does nothing
@@ -39,12 +42,6 @@ void logs_dir_probe(struct logs *logs, uint32_t index);
 void logs_dir_judge(struct logs *logs, uint32_t index, uint8_t rank, bool stalled);
 bool logs_dir_stalled(const struct logs *logs, uint32_t index);
 
-/* The rest is for this folder. */
+/* Private to src/log: a commit or a probe has ended. */
 
 void log_directory_synced(struct log_directory *directory, int64_t duration_us);
-
-/* io_job() on the directory's own worker thread. */
-void log_directory_job(struct log_directory *directory,
-                       struct io_op *op,
-                       int64_t (*run)(struct io *io, void *argument),
-                       void *argument);

@@ -1,29 +1,21 @@
-/* ballast.c - space is reserved before offsets are given: one file of blocks per directory.
- *
- * What a log has given offsets to must find room on the disk. Instead of reserving for each of ten
- * thousand logs, each directory keeps one ballast file whose blocks are at least as many as its
- * logs may have unsynced. When a write meets a full disk the ballast is given up and the same write
- * is made again; from then on appends answer LOG_E_FULL, until the ballast could be taken again.
- * Meanwhile a small one is kept for the internal logs: groups must still commit, and a topic
- * deletion must still be recorded (log_append.last_room). The last part is for the metadata log.
- *
- * `.dohle-ballast` is a plain file without bytes (its blocks lie behind its end); Apache Kafka
- * ignores plain files, and a clean stop removes it. Filesystems that cannot reserve have none. Of
- * several shards each has its own, `.dohle-ballast-N` but the first; the first one's start removes
- * what others have left. */
+/* ballast.c - see ballast.h. */
+#include "log/directory/ballast.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "log/state.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/write.h"
+#include "log/replica/replica.h"
 
 #define BALLAST_NAME       ".dohle-ballast"
 #define BALLAST_MIN        (1024u * 1024u)
 #define BALLAST_LAST_ROOM  (1024u * 1024u)
-#define BALLAST_LAST_MIN   (16u * 1024u) /* Coordinators leave this much to the metadata log. */
 #define BALLAST_START_ROOM (256u * 1024u)
-#define BALLAST_AGAIN_MS   1000
-#define BALLAST_LAST_TRIES 3 /* Of a log that is being stopped. */
+#define BALLAST_RETRY_MS   1000
+#define BALLAST_LAST_TRIES 3 /* Attempts during shutdown. */
 
 static struct disk_path ballast_path(const struct log_directory *directory)
 {
@@ -34,7 +26,7 @@ static struct disk_path ballast_path(const struct log_directory *directory)
     return disk_join(directory->path, name);
 }
 
-bool log_ballast_left(struct log_directory *directory, const char *name)
+bool log_ballast_remove_leftover(struct log_directory *directory, const char *name)
 {
     if (strncmp(name, BALLAST_NAME "-", sizeof(BALLAST_NAME)) != 0) return true;
     int error = disk_unlink_if_there(directory->logs->io, disk_join(directory->path, name).text);
@@ -43,7 +35,7 @@ bool log_ballast_left(struct log_directory *directory, const char *name)
     return directory->error == 0;
 }
 
-/* Bytes that could be reserved (at least `min`), 0 where reserving does not exist, or -errno. */
+/* Returns the bytes reserved (at least `min`), 0 if the file system cannot reserve, or -errno. */
 static int64_t ballast_reserve(struct io *io,
                                const struct log_directory *directory,
                                uint64_t wanted,
@@ -57,8 +49,8 @@ static int64_t ballast_reserve(struct io *io,
     /* A reservation that fails can keep every free block, so none is tried that cannot fit. */
     struct io_space space;
     bool known = io_disk_space(io, path, &space) == 0 && space.total_bytes > 0;
-    /* A start writes small files that cannot wait for the ballast to be released. */
-    if (known && directory->ballast_starting)
+    /* Startup writes small files that cannot wait for the ballast to be released. */
+    if (known && directory->ballast->starting)
         space.free_bytes -= MIN(space.free_bytes / 2, (uint64_t)BALLAST_START_ROOM);
     uint64_t bytes = wanted;
     for (;;) {
@@ -69,7 +61,7 @@ static int64_t ballast_reserve(struct io *io,
     }
     io_disk_close(io, file);
     if (error == 0) return (int64_t)bytes;
-    int ignored = disk_unlink_if_there(io, path); /* The first failure counts. */
+    int ignored = disk_unlink_if_there(io, path); /* Return the first error. */
     (void)ignored;
     return error == -EOPNOTSUPP || error == -ENOSYS || error == -EINVAL ? 0 : error;
 }
@@ -77,7 +69,7 @@ static int64_t ballast_reserve(struct io *io,
 /* The smallest ballast with which clients may append. */
 static uint64_t ballast_min(const struct log_directory *directory)
 {
-    if (directory->ballast_sized) return directory->unsynced_max;
+    if (directory->ballast->sized) return directory->unsynced_max;
     return MIN(directory->unsynced_max, (uint64_t)BALLAST_MIN);
 }
 
@@ -86,13 +78,14 @@ static uint64_t ballast_last_room(const struct log_directory *directory)
     return MIN((uint64_t)BALLAST_LAST_ROOM, ballast_min(directory) / 4);
 }
 
-/* The whole ballast, else a small one for the internal logs; results as ballast_reserve. */
+/* Reserve the full ballast, or else a small one for the internal logs. As ballast_reserve(). */
 static int64_t ballast_take_run(struct io *io, void *argument)
 {
     const struct log_directory *directory = argument;
     int64_t got = ballast_reserve(io, directory, directory->unsynced_max, ballast_min(directory));
     uint64_t last = ballast_last_room(directory);
-    return disk_is_full(got) ? ballast_reserve(io, directory, last, BALLAST_LAST_MIN) : got;
+    return disk_is_full(got) ? ballast_reserve(io, directory, last, LOG_METADATA_RESERVE_BYTES)
+                             : got;
 }
 
 static void ballast_set_full(struct log_directory *directory, bool full)
@@ -100,13 +93,13 @@ static void ballast_set_full(struct log_directory *directory, bool full)
     if (directory->full == full) return;
     directory->full = full;
     if (full) {
-        parts_shared(directory)->full_shards++;
-        directory->ballast_next_ms = io_now_ms(directory->logs->io) + BALLAST_AGAIN_MS;
+        log_directory_shared(directory)->ballast->full_shards++;
+        directory->ballast->next_ms = io_now_ms(directory->logs->io) + BALLAST_RETRY_MS;
         logs_say(directory->logs,
                  "log directory \"%s\" is full: appends are refused until there is space",
                  directory->path);
     } else {
-        parts_shared(directory)->full_shards--;
+        log_directory_shared(directory)->ballast->full_shards--;
         logs_say(directory->logs, "log directory \"%s\" has space again", directory->path);
     }
 }
@@ -119,7 +112,7 @@ static int ballast_taken(struct log_directory *directory, int64_t got)
     bool whole = directory->ballast_bytes >= ballast_min(directory);
     if (whole) {
         directory->unsynced_max = directory->ballast_bytes;
-        directory->ballast_sized = true;
+        directory->ballast->sized = true;
     }
     ballast_set_full(directory, got != 0 && !whole);
     return 0;
@@ -128,9 +121,9 @@ static int ballast_taken(struct log_directory *directory, int64_t got)
 int log_ballast_take(struct log_directory *directory)
 {
     directory->unsynced_max = directory->logs->options.unsynced_max_bytes;
-    directory->ballast_starting = true;
+    directory->ballast->starting = true;
     int64_t got = ballast_take_run(directory->logs->io, directory);
-    directory->ballast_starting = false;
+    directory->ballast->starting = false;
     return ballast_taken(directory, got);
 }
 
@@ -143,24 +136,13 @@ void log_ballast_free(struct log_directory *directory)
     if (error < 0) log_directory_error(directory, error, "remove", path.text);
 }
 
-int log_ballast_admit(const struct log *log, const struct log_append *in)
-{
-    const struct log_directory *directory = log->directory;
-    if (!directory->full) return LOG_OK;
-    bool coordinator = in->origin == LOG_COORDINATOR && !log->unlisted;
-    if (!in->last_room && !coordinator) return LOG_E_FULL;
-    uint64_t needed =
-        directory->unsynced_bytes + in->size_bytes + (coordinator ? BALLAST_LAST_MIN : 0);
-    return needed <= directory->reserve_bytes ? LOG_OK : LOG_E_FULL;
-}
-
 static bool resubmit(void *context, struct log *log)
 {
     if (log->directory == context && !list_empty(&log->writes)) log_writes_submit(log);
     return true;
 }
 
-/* ---- giving up ------------------------------------------------------------------------------- */
+/* ---- releasing ------------------------------------------------------------------------------- */
 
 /* Returns the bytes kept, or -errno. Some are kept because whoever filled the disk may take all
  * that is released; a write that still fails releases more. */
@@ -170,18 +152,18 @@ static int64_t ballast_drop_run(struct io *io, void *argument)
     struct disk_path path = ballast_path(directory);
     uint64_t keep = MIN(ballast_last_room(directory), directory->ballast_bytes / 2);
     int error = disk_unlink_if_there(io, path.text);
-    if (error < 0 || keep < BALLAST_LAST_MIN) return error;
-    int64_t kept = ballast_reserve(io, directory, keep, BALLAST_LAST_MIN);
+    if (error < 0 || keep < LOG_METADATA_RESERVE_BYTES) return error;
+    int64_t kept = ballast_reserve(io, directory, keep, LOG_METADATA_RESERVE_BYTES);
     if (disk_is_full(kept)) { /* The blocks may be free only once the unlink is durable. */
         error = io_disk_sync_dir(io, directory->path);
-        kept = error < 0 ? error : ballast_reserve(io, directory, keep, BALLAST_LAST_MIN);
+        kept = error < 0 ? error : ballast_reserve(io, directory, keep, LOG_METADATA_RESERVE_BYTES);
     }
     return disk_is_temporary(kept) ? 0 : kept;
 }
 
 static void ballast_drop_done(struct io_op *op)
 {
-    struct log_directory *directory = container_of(op, struct log_directory, ballast_op);
+    struct log_directory *directory = container_of(op, struct log_ballast, op)->directory;
     directory->logs->in_flight--;
     directory->ballast_busy = false;
     directory->ballast_bytes = (uint64_t)MAX(op->result, 0);
@@ -199,21 +181,21 @@ void log_directory_full(struct log_directory *directory)
     ballast_set_full(directory, true);
     if (directory->ballast_busy || directory->ballast_bytes == 0) return;
     directory->ballast_busy = true;
-    directory->ballast_op.done = ballast_drop_done;
+    directory->ballast->op.done = ballast_drop_done;
     logs->in_flight++;
-    log_directory_job(directory, &directory->ballast_op, ballast_drop_run, directory);
+    log_directory_job(directory, &directory->ballast->op, ballast_drop_run, directory);
 }
 
-/* ---- taking again ---------------------------------------------------------------------------- */
+/* ---- reserving again ------------------------------------------------------------------------- */
 
-static void ballast_again_done(struct io_op *op)
+static void ballast_retake_done(struct io_op *op)
 {
-    struct log_directory *directory = container_of(op, struct log_directory, ballast_op);
+    struct log_directory *directory = container_of(op, struct log_ballast, op)->directory;
     struct logs *logs = directory->logs;
     logs->in_flight--;
     directory->ballast_busy = false;
     directory->ballast_round++;
-    directory->ballast_next_ms = io_now_ms(logs->io) + BALLAST_AGAIN_MS;
+    directory->ballast->next_ms = io_now_ms(logs->io) + BALLAST_RETRY_MS;
     int error = ballast_taken(directory, op->result);
     if (error < 0)
         log_directory_error(directory, error, "reserve space in", ballast_path(directory).text);
@@ -228,36 +210,34 @@ struct ballast_wait {
 static bool find_waiting(void *context, struct log *log)
 {
     struct ballast_wait *wait = context;
-    wait->waits = log->directory == wait->directory &&
-                  (!list_empty(&log->writes) || !list_empty(&log->works) || log->looking);
+    wait->waits = log->directory == wait->directory && !log_job_may_start(log, LOG_JOB_SHUTDOWN);
     return !wait->waits;
 }
 
-/* A stop does not wait for an operator: what still has no room was not acknowledged, and the next
- * start recovers. */
-static bool stop_gives_up(struct log_directory *directory)
+/* Shutdown does not wait for an operator. What still does not fit was not acknowledged, and the
+ * next start recovers the logs. */
+static bool shutdown_has_waited(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
     if (!logs->stopping) return false;
     struct ballast_wait wait = {.directory = directory};
     logs_each(logs, find_waiting, &wait);
-    list_foreach (node, &logs->gone)
-        wait.waits |= container_of(node, struct log, gone)->directory == directory;
-    return wait.waits && directory->ballast_tries++ >= BALLAST_LAST_TRIES;
+    wait.waits |= log_directory_has_deletions(directory);
+    return wait.waits && directory->ballast->stop_attempts++ >= BALLAST_LAST_TRIES;
 }
 
 int64_t log_ballast_turn(struct log_directory *directory, int64_t now_ms)
 {
     struct logs *logs = directory->logs;
     if (!directory->full || directory->ballast_busy || directory->error != 0) return INT64_MAX;
-    if (now_ms < directory->ballast_next_ms) return directory->ballast_next_ms;
-    if (stop_gives_up(directory)) {
+    if (now_ms < directory->ballast->next_ms) return directory->ballast->next_ms;
+    if (shutdown_has_waited(directory)) {
         log_directory_fail(directory, -ENOSPC, "finish writing to", directory->path);
         return INT64_MAX;
     }
     directory->ballast_busy = true;
-    directory->ballast_op.done = ballast_again_done;
+    directory->ballast->op.done = ballast_retake_done;
     logs->in_flight++;
-    log_directory_job(directory, &directory->ballast_op, ballast_take_run, directory);
+    log_directory_job(directory, &directory->ballast->op, ballast_take_run, directory);
     return INT64_MAX;
 }

@@ -1,9 +1,13 @@
 /* checkpointer.c - see checkpointer.h. */
+#include "log/directory/checkpointer.h"
+
 #include <errno.h>
 #include <stdio.h>
 
-#include "log/format/checkpoint.h"
-#include "log/state.h"
+#include "log/directory/commit.h"
+#include "log/directory/shards.h"
+#include "log/partition/checkpoint_offsets.h"
+#include "log/partition/failure.h"
 
 #define RETRY_MS     250
 #define RESEND_MS    1000
@@ -20,57 +24,23 @@ const char *log_checkpoint_name(enum checkpoint_kind kind)
 void log_checkpoint_init(struct log_directory *directory)
 {
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
-        directory->checkpointer.files[kind] =
+        directory->checkpointer->files[kind] =
             (struct checkpointer_file){.directory = directory, .kind = (enum checkpoint_kind)kind};
 }
 
 void log_checkpoint_free(struct log_directory *directory)
 {
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
-        sink_free(&directory->checkpointer.files[kind].text);
+        sink_free(&directory->checkpointer->files[kind].text);
 }
 
 /* ---- lines ----------------------------------------------------------------------------------- */
-
-static bool is_open(const struct log *log)
-{
-    return log->state == LOG_READY || log->state == LOG_CHANGING;
-}
-
-/* The log's number in this checkpoint; -1: it has none there. */
-static int64_t checkpoint_value(const struct log *log, enum checkpoint_kind kind)
-{
-    if (!log->has_folder || log->unlisted) return -1;
-    switch (kind) {
-    case CHECKPOINT_OF_RECOVERY: return log_recovery_point(log);
-    case CHECKPOINT_OF_WATERMARKS:
-        if (!is_open(log)) return log->checkpoint_watermark;
-        return log->change_task == NULL ? log->watermark
-                                        : MIN(log->watermark, log->change_task->offset);
-    case CHECKPOINT_OF_CLEANER: return log->checkpoint_cleaner;
-    case CHECKPOINT_OF_STARTS: break;
-    }
-    if (!is_open(log)) return log->checkpoint_start;
-    /* A truncation below the log start lowers it. */
-    if (log->change_task != NULL && log->change_task->offset < log->start)
-        return log->change_task->offset;
-    bool files_below = log->retentions > 0 || log->retain_failed;
-    return log->start > log->segments[0]->base || files_below ? log->start : -1;
-}
-
-void log_checkpoint_remember(struct log *log)
-{
-    if (!is_open(log)) return;
-    log->checkpoint_recovery = log_recovery_point(log);
-    log->checkpoint_start = checkpoint_value(log, CHECKPOINT_OF_STARTS);
-    log->checkpoint_watermark = log->watermark;
-}
 
 /* Returns whether the log has a line. `out` may be NULL. */
 static bool line_add(const struct checkpointer_file *file, struct map_node *node, struct sink *out)
 {
     const struct log *log = container_of(node, struct log, node);
-    int64_t value = log->directory == file->directory ? checkpoint_value(log, file->kind) : -1;
+    int64_t value = log->directory == file->directory ? log_checkpoint_value(log, file->kind) : -1;
     if (value >= 0 && out != NULL)
         checkpoint_add(out, &(struct checkpoint_entry){log->topic, log->partition, value});
     return value >= 0;
@@ -82,7 +52,7 @@ uint32_t log_checkpoint_lines(struct log_directory *directory,
 {
     uint32_t count = log_missing_lines(directory, kind, out);
     map_foreach (node, &directory->logs->map)
-        count += line_add(&directory->checkpointer.files[kind], node, out);
+        count += line_add(&directory->checkpointer->files[kind], node, out);
     return count;
 }
 
@@ -90,10 +60,10 @@ void log_checkpoint_text(struct log_directory *directory,
                          enum checkpoint_kind kind,
                          struct sink *out)
 {
-    checkpoint_begin(out,
-                     parts_count(directory, kind) + log_checkpoint_lines(directory, kind, NULL));
+    checkpoint_begin(out, shards_count_lines(directory, kind) +
+                              log_checkpoint_lines(directory, kind, NULL));
     (void)log_checkpoint_lines(directory, kind, out);
-    parts_add(directory, kind, out);
+    shards_add_lines(directory, kind, out);
 }
 
 int log_checkpoint_write(struct log_directory *directory, enum checkpoint_kind kind)
@@ -117,7 +87,7 @@ static void pass_end(struct checkpointer_file *file, int64_t error)
     file->busy = false;
     sink_free(&file->text);
     if (error == 0) return;
-    file->due = true;
+    file->directory->checkpoints.due[file->kind] = true;
     file->retry_ms = io_now_ms(directory->logs->io) + RETRY_MS;
     log_directory_error(directory, error, "write",
                         disk_join(directory->path, log_checkpoint_name(file->kind)).text);
@@ -142,8 +112,8 @@ static void write_done(struct io_op *op)
     pass_end(file, op->result);
     if (op->result < 0) return;
     file->durable = file->barrier;
-    for (uint32_t part = 1; part <= parts_others(logs); part++) {
-        struct parts_lines *lines = parts_lines_of(file->directory, file->kind, part);
+    for (uint32_t part = 1; part <= logs_other_shards(logs); part++) {
+        struct shard_lines *lines = shards_lines_of(file->directory, file->kind, part);
         lines->durable = lines->writing;
     }
 }
@@ -169,16 +139,16 @@ static void pass_publish(struct checkpointer_file *file)
 {
     struct log_directory *directory = file->directory;
     struct logs *logs = directory->logs;
-    file->count +=
-        log_missing_lines(directory, file->kind, &file->text) + parts_count(directory, file->kind);
-    parts_add(directory, file->kind, &file->text);
+    file->count += log_missing_lines(directory, file->kind, &file->text) +
+                   shards_count_lines(directory, file->kind);
+    shards_add_lines(directory, file->kind, &file->text);
     if (file->text.fault != SINK_OK) {
         pass_end(file, -ENOMEM);
-    } else if (!parts_first(logs)) {
+    } else if (!logs_is_first_shard(logs)) {
         pass_send(file);
     } else {
-        for (uint32_t part = 1; part <= parts_others(logs); part++) {
-            struct parts_lines *lines = parts_lines_of(directory, file->kind, part);
+        for (uint32_t part = 1; part <= logs_other_shards(logs); part++) {
+            struct shard_lines *lines = shards_lines_of(directory, file->kind, part);
             lines->writing = lines->barrier;
         }
         file->op.done = write_done;
@@ -191,16 +161,17 @@ static void pass_begin(struct checkpointer_file *file)
 {
     static const uint8_t header[HEADER_BYTES] = {0};
     struct log_directory *directory = file->directory;
-    file->due = false;
+    file->directory->checkpoints.due[file->kind] = false;
     file->busy = true;
     file->sweep = LOG_SWEEP_START;
     file->buckets = directory->logs->map.bucket_count;
-    file->barrier = directory->checkpointer.barrier;
+    file->barrier = directory->checkpoints.barrier;
+    file->restarts = directory->checkpoints.restarts;
     file->count = 0;
     sink_free(&file->text);
     sink_init(&file->text, directory->logs->mem, CHECKPOINT_BYTES_MAX);
     sink_put(&file->text, header, sizeof(header));
-    if (file->kind == CHECKPOINT_OF_RECOVERY) directory->unmarked_bytes = 0;
+    if (file->kind == CHECKPOINT_OF_RECOVERY) directory->commit->unmarked_bytes = 0;
 }
 
 static void pass_visit(void *context, struct map_node *node)
@@ -213,28 +184,33 @@ static void pass_visit(void *context, struct map_node *node)
 static bool has_all_shards(const struct checkpointer_file *file)
 {
     const struct logs *logs = file->directory->logs;
-    for (uint32_t part = 1; parts_first(logs) && part <= parts_others(logs); part++)
-        if (!parts_lines_of(file->directory, file->kind, part)->received) return false;
+    for (uint32_t part = 1; logs_is_first_shard(logs) && part <= logs_other_shards(logs); part++)
+        if (!shards_lines_of(file->directory, file->kind, part)->received) return false;
     return true;
 }
 
 static uint64_t file_durable(const struct checkpointer_file *file)
 {
     const struct logs *logs = file->directory->logs;
-    if (parts_first(logs)) return file->durable;
-    return parts_lines_of(parts_shared(file->directory), file->kind, logs->options.part->index)
+    if (logs_is_first_shard(logs)) return file->durable;
+    return shards_lines_of(log_directory_shared(file->directory), file->kind,
+                           logs->options.part->index)
         ->durable;
 }
 
 static int64_t file_turn(struct checkpointer_file *file, int64_t now_ms)
 {
     struct logs *logs = file->directory->logs;
-    if (!file->busy && file->due && !logs->stopping && has_all_shards(file)) {
+    if (!file->busy && file->directory->checkpoints.due[file->kind] && !logs->stopping &&
+        has_all_shards(file)) {
         if (now_ms < file->retry_ms) return file->retry_ms;
         pass_begin(file);
     }
     if (!file->sweep.active) return INT64_MAX;
-    if (file->buckets != logs->map.bucket_count) pass_begin(file); /* Avoids duplicate lines. */
+    /* A log could otherwise be listed twice or be missed. */
+    if (file->buckets != logs->map.bucket_count ||
+        file->restarts != file->directory->checkpoints.restarts)
+        pass_begin(file);
     if (!log_sweep_step(&file->sweep, &logs->map, pass_visit, file)) pass_publish(file);
     return now_ms;
 }
@@ -242,20 +218,20 @@ static int64_t file_turn(struct checkpointer_file *file, int64_t now_ms)
 /* Note which barriers have passed. Another shard's write does not wake this one, so it polls. */
 static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
 {
-    struct checkpointer *checkpointer = &directory->checkpointer;
-    uint64_t passed = checkpointer->barrier;
-    if (checkpointer->passed == passed) return INT64_MAX;
-    bool polls = !parts_first(directory->logs);
+    struct checkpoint_requests *requests = &directory->checkpoints;
+    uint64_t passed = requests->barrier;
+    if (requests->passed == passed) return INT64_MAX;
+    bool polls = !logs_is_first_shard(directory->logs);
     for (uint32_t kind = CHECKPOINT_OF_RECOVERY; kind <= CHECKPOINT_OF_WATERMARKS; kind++) {
-        struct checkpointer_file *file = &checkpointer->files[kind];
+        struct checkpointer_file *file = &directory->checkpointer->files[kind];
         uint64_t durable = file_durable(file);
         passed = MIN(passed, durable);
-        if (polls && !file->busy && durable < checkpointer->barrier && now_ms >= file->resend_ms)
-            file->due = true;
+        if (polls && !file->busy && durable < requests->barrier && now_ms >= file->resend_ms)
+            file->directory->checkpoints.due[file->kind] = true;
     }
-    assert(passed >= checkpointer->passed);
-    if (passed == checkpointer->passed) return polls ? now_ms + POLL_MS : INT64_MAX;
-    checkpointer->passed = passed;
+    assert(passed >= requests->passed);
+    if (passed == requests->passed) return polls ? now_ms + POLL_MS : INT64_MAX;
+    requests->passed = passed;
     return now_ms;
 }
 
@@ -264,27 +240,6 @@ int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
     if (directory->error != 0) return INT64_MAX;
     int64_t next_ms = barrier_turn(directory, now_ms);
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
-        next_ms = sooner_ms(next_ms, file_turn(&directory->checkpointer.files[kind], now_ms));
+        next_ms = sooner_ms(next_ms, file_turn(&directory->checkpointer->files[kind], now_ms));
     return next_ms;
-}
-
-void log_checkpoint_restart(struct log_directory *directory)
-{
-    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
-        if (directory->checkpointer.files[kind].sweep.active)
-            pass_begin(&directory->checkpointer.files[kind]);
-}
-
-uint64_t log_checkpoint_barrier(struct log_directory *directory)
-{
-    struct checkpointer *checkpointer = &directory->checkpointer;
-    checkpointer->files[CHECKPOINT_OF_RECOVERY].due = true;
-    checkpointer->files[CHECKPOINT_OF_STARTS].due = true;
-    checkpointer->files[CHECKPOINT_OF_WATERMARKS].due = true;
-    return ++checkpointer->barrier;
-}
-
-bool log_checkpoint_passed(const struct log_directory *directory, uint64_t barrier)
-{
-    return directory->checkpointer.passed >= barrier;
 }

@@ -1,8 +1,8 @@
 /* checkpointer_test.c - deletions and moves on the second shard, while the first shard, which
  * writes the checkpoints, stands still. Also the limits on files and on work per iteration. */
+#include "log/directory/checkpointer.h"
+#include "log/partition/partition_dir.h"
 #include "test/storage/rig/script.h"
-
-#include "log/state.h"
 
 struct fixture {
     struct sim_world *world;
@@ -134,7 +134,7 @@ static void delete_directory_outlives_its_checkpoint_line(void **state)
 {
     struct fixture *f = *state;
     struct log *log = filled_log(f);
-    struct disk_path aside = log_aside(log, "delete");
+    struct disk_path aside = log_suffixed_path(log, "delete");
     f->paused = true;
     recreate(f, log);
     run_ms(f, 5000);
@@ -259,9 +259,9 @@ static void many_partitions_are_handled_in_slices(void **state)
     struct fixture *f = *state;
     struct logs *logs = f->rig->logs;
     for (f->replica.partition = 0; f->replica.partition < PARTITIONS; f->replica.partition++)
-        replica_log(f)->has_folder = true;
+        replica_log(f)->has_dir = true;
     const struct checkpointer_file *file =
-        &logs->directories[0].checkpointer.files[CHECKPOINT_OF_RECOVERY];
+        &logs->directories[0].checkpointer->files[CHECKPOINT_OF_RECOVERY];
     uint64_t barrier = log_checkpoint_barrier(&logs->directories[0]);
     (void)logs_turn(logs);
     assert_in_range(file->count, 1, LOG_SWEEP_BUCKETS);

@@ -1,22 +1,31 @@
-/* commit.c - group commit: one in flight per directory, what is written meanwhile joins the next.
+/* commit.c - the group commit. It starts in commit_start() and completes in commit_done().
  *
- * A commit makes durable the written bytes of the segments on the directory's dirty list, and the
- * names (folders, new files) of the logs on its names list. A segment comes on the list with its
- * first written byte and stays there or in the commit until all its bytes are durable. A segment is
- * made only when the one before it is durable (write.c), so the durable end never jumps a gap. All
- * names go with every commit: a file's name is on the list from its making on, before its first
- * byte is written.
+ * A directory has one commit in flight, and what is written meanwhile joins the next. It syncs the
+ * segments on the dirty list and the partition directories on the names list. A segment is on that
+ * list, or in the commit, from its first written byte until all are flushed. It is first written
+ * after its predecessor is flushed (partition/write.c), so the flushed offset never skips a gap. A
+ * new file's directory is on the names list before the file's first byte is written.
  *
- * A failed commit takes the directory offline for good: after a failed fsync the kernel may have
- * dropped the pages and say yes the next time. A commit that only lacked a descriptor to open a
- * directory has lost nothing: it closes the files that it has synced and is repeated. */
+ * A failed sync takes the log directory offline, because the kernel may have dropped the pages and
+ * report success the next time. A commit that only lacked a descriptor to open a directory has lost
+ * nothing: it closes the files that it has synced and is repeated. */
+#include "log/directory/commit.h"
+
 #include <errno.h>
 #include <stdio.h>
 
-#include "log/state.h"
+#include "log/directory/activity.h"
+#include "log/directory/flush.h"
+#include "log/partition/failure.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/roll.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/partition/write.h"
+#include "log/truncation/truncation.h"
 #include "sys/say.h"
 
-/* With acks that rest on the written end, commits come this often at the latest. */
+/* The longest delay of a commit under LOG_ACK_REPLICATED. */
 #define COMMIT_LAZY_MS 1000
 
 #define COMMIT_RETRY_MS 20
@@ -24,24 +33,8 @@
 /* A sync of less than this costs about the same whatever its size. */
 #define COMMIT_GATHER_BYTES (64u * 1024u)
 
-/* Folders that are synced side by side. */
+/* Directories that are synced in parallel. */
 #define COMMIT_NAMES_AT_ONCE 64u
-
-void log_names_dirty(struct log *log)
-{
-    log->names_dirty = true;
-    if (list_empty(&log->names)) list_append(&log->directory->names, &log->names);
-}
-
-void log_unsynced_drop(struct segment *segment)
-{
-    struct log_directory *directory = segment->log->directory;
-    uint32_t unsynced = segment->size_bytes - segment->durable_bytes;
-    assert(directory->unsynced_bytes >= unsynced);
-    directory->unsynced_bytes -= unsynced;
-    if (segment->file != NULL) log_file_set_dirty(segment->file, false);
-    list_remove(&segment->dirty);
-}
 
 /* ---- completion ------------------------------------------------------------------------------ */
 
@@ -59,27 +52,23 @@ static void commit_segment(struct log_directory *directory, struct segment *segm
 {
     struct log *log = segment->log;
     list_remove(&segment->dirty);
-    assert(segment->commit_bytes >= segment->durable_bytes);
-    directory->unsynced_bytes -= segment->commit_bytes - segment->durable_bytes;
-    directory->unmarked_bytes += segment->commit_bytes - segment->durable_bytes;
-    segment->durable_bytes = segment->commit_bytes;
-    segment->durable_end = segment->commit_end;
+    assert(segment->commit_bytes >= segment->flushed_bytes);
+    directory->unsynced_bytes -= segment->commit_bytes - segment->flushed_bytes;
+    directory->commit->unmarked_bytes += segment->commit_bytes - segment->flushed_bytes;
+    segment->flushed_bytes = segment->commit_bytes;
+    segment->flushed_end = segment->commit_end;
     commit_release(segment);
     log_seal_if_synced(segment);
-    if (segment->written_bytes > segment->durable_bytes)
+    if (segment->written_bytes > segment->flushed_bytes)
         list_prepend(&directory->dirty, &segment->dirty);
-    if (segment->durable_end > log->durable && !log->unsyncable) {
-        log->durable = segment->durable_end;
-        assert(log->durable <= log->written);
-        log_tell(log, LOG_EVENT_DURABLE);
-    }
-    if (!list_empty(&log->writes)) log_writes_submit(log); /* It may wait at a roll for this. */
+    if (!log->unsyncable) log_mark_flushed(log, segment->flushed_end);
+    if (!list_empty(&log->writes)) log_writes_submit(log); /* After a roll it waits for this. */
 }
 
 static void commit_names(struct log_directory *directory, struct log *log)
 {
     list_remove(&log->names);
-    if (log->names_dirty) { /* Again since the commit began. */
+    if (log->names_dirty) { /* It has changed again since the commit began. */
         list_prepend(&directory->names, &log->names);
         return;
     }
@@ -102,14 +91,14 @@ static void commit_postpone(struct log_commit *commit)
     }
     commit->retry_ms = io_now_ms(directory->logs->io) + COMMIT_RETRY_MS;
     directory->commit_wanted = true;
-    if (io_is_shortage(commit->names.result))
-        log_directory_error(directory, commit->names.result, "sync", directory->path);
+    if (io_is_shortage(commit->names_op.result))
+        log_directory_error(directory, commit->names_op.result, "sync", directory->path);
 }
 
 /* A partition directory cannot be opened: its partition goes offline with nothing acknowledged. */
 static void commit_exclude(struct log_commit *commit, struct log *log)
 {
-    log_error(log, commit->names.result, "sync", NULL);
+    log_error(log, commit->names_op.result, "sync", NULL);
     log->unsyncable = true;
     log->names_dirty = false;
     list_remove(&log->names);
@@ -119,15 +108,15 @@ static void commit_exclude(struct log_commit *commit, struct log *log)
 static void commit_fail(struct log_commit *commit)
 {
     struct log_directory *directory = commit->directory;
-    if (commit->durable.result == 0)
-        log_directory_fail(directory, commit->names.result, "sync the directories in",
+    if (commit->files_op.result == 0)
+        log_directory_fail(directory, commit->names_op.result, "sync the directories in",
                            directory->path);
     else if (commit->file_count == 1 && !list_empty(&commit->segments))
         log_directory_fail(
-            directory, commit->durable.result, "sync",
+            directory, commit->files_op.result, "sync",
             segment_path(container_of(commit->segments.next, struct segment, dirty)).text);
     else
-        log_directory_fail(directory, commit->durable.result, "sync the segments in",
+        log_directory_fail(directory, commit->files_op.result, "sync the segments in",
                            directory->path);
 }
 
@@ -139,40 +128,42 @@ static void commit_done(struct log_commit *commit)
     if (--commit->waiting > 0) return;
 
     commit->running = false;
-    log_directory_synced(directory, MAX(commit->durable.took_us, commit->names.took_us));
-    commit->stalled = io_is_shortage(commit->names.result) || commit->failed_path != NULL;
+    log_directory_synced(directory, MAX(commit->files_op.took_us, commit->names_op.took_us));
+    commit->directory->commit_postponed =
+        io_is_shortage(commit->names_op.result) || commit->failed_path != NULL;
     list_foreach (node, &commit->logs) {
         struct log *log = container_of(node, struct log, names);
-        if (commit->failed_path != NULL && strcmp(log_folder(log).text, commit->failed_path) == 0)
+        if (commit->failed_path != NULL && strcmp(log_dir_path(log).text, commit->failed_path) == 0)
             commit_exclude(commit, log);
     }
-    commit->folders = mem_put(logs->mem, commit->folders, commit->folders_size);
-    if (commit->durable.result < 0 || (commit->names.result < 0 && !commit->stalled)) {
+    commit->dirs = mem_put(logs->mem, commit->dirs, commit->dirs_size);
+    if (commit->files_op.result < 0 ||
+        (commit->names_op.result < 0 && !commit->directory->commit_postponed)) {
         commit_fail(commit);
         return;
     }
-    if (commit->stalled) {
+    if (commit->directory->commit_postponed) {
         commit_postpone(commit);
         return;
     }
-    directory->commits++;
-    directory->commit_files += commit->file_count;
+    directory->commit->total_commits++;
+    directory->commit->total_files += commit->file_count;
     directory->dirty_since_ms = io_now_ms(logs->io);
     list_foreach (node, &commit->segments)
         commit_segment(directory, container_of(node, struct segment, dirty));
     list_foreach (node, &commit->logs)
         commit_names(directory, container_of(node, struct log, names));
     if (list_empty(&directory->dirty)) commit->gather_until_us = 0;
-    if (directory->unmarked_bytes > LOG_UNMARKED_MAX && !logs->recovery_moved)
-        logs->recovery_moved = logs->resumes_wanted = true;
+    if (directory->commit->unmarked_bytes > LOG_UNMARKED_MAX && !logs->changed.recovery_points)
+        logs->changed.recovery_points = logs->flusher->resume_points_wanted = true;
 }
 
 static void commit_files_done(struct io_op *op)
 {
-    struct log_commit *commit = container_of(op, struct log_commit, durable);
+    struct log_commit *commit = container_of(op, struct log_commit, files_op);
     struct logs *logs = commit->directory->logs;
     int64_t now_us = io_now_us(logs->io), took_us = now_us - commit->started_us;
-    histogram_observe(&logs->sync_durations, took_us);
+    histogram_observe(&logs->sync_stats->durations, took_us);
     commit->gather_until_us = now_us + took_us;
     commit->gathered_bytes = 0;
     commit_done(commit);
@@ -180,26 +171,26 @@ static void commit_files_done(struct io_op *op)
 
 const struct histogram *log_sync_durations(const struct logs *logs)
 {
-    return &logs->sync_durations;
+    return &logs->sync_stats->durations;
 }
 
 static void commit_names_done(struct io_op *op)
 {
-    commit_done(container_of(op, struct log_commit, names));
+    commit_done(container_of(op, struct log_commit, names_op));
 }
 
 /* ---- start ----------------------------------------------------------------------------------- */
 
-/* Job: sync the folders and the directory that holds them. */
+/* Job: sync the partition directories and the log directory. */
 static int64_t commit_names_run(struct io *io, void *argument)
 {
     struct log_commit *commit = argument;
-    const char *folder = commit->folders;
-    const char *end = folder + commit->folders_size;
+    const char *dir = commit->dirs;
+    const char *end = dir + commit->dirs_size;
     struct io_sync parts[COMMIT_NAMES_AT_ONCE] = {{.folder = commit->directory->path}};
-    uint32_t count = 1, at_once = commit->stalled ? 1 : COMMIT_NAMES_AT_ONCE;
+    uint32_t count = 1, at_once = commit->directory->commit_postponed ? 1 : COMMIT_NAMES_AT_ONCE;
     for (;;) {
-        bool more = folder < end && *folder != '\0';
+        bool more = dir < end && *dir != '\0';
         if (count == at_once || !more) {
             int error = io_disk_sync_all(io, parts, count);
             for (uint32_t i = 0; i < count && disk_is_bad_path(error); i++)
@@ -208,8 +199,8 @@ static int64_t commit_names_run(struct io *io, void *argument)
             if (error < 0 || !more) return error;
             count = 0;
         }
-        parts[count++] = (struct io_sync){.folder = folder, .gone_ok = true}; /* Deleted since. */
-        folder += strlen(folder) + 1;
+        parts[count++] = (struct io_sync){.folder = dir, .gone_ok = true}; /* It may be deleted. */
+        dir += strlen(dir) + 1;
     }
 }
 
@@ -225,20 +216,20 @@ static bool commit_room(struct log_commit *commit, uint32_t files, uint32_t fold
         commit->file_capacity = capacity;
     }
     if (folder_bytes == 0) return true;
-    commit->folders = mem_get(mem, folder_bytes);
-    commit->folders_size = folder_bytes;
-    return commit->folders != NULL;
+    commit->dirs = mem_get(mem, folder_bytes);
+    commit->dirs_size = folder_bytes;
+    return commit->dirs != NULL;
 }
 
 static void commit_take_names(struct log_directory *directory)
 {
-    struct log_commit *commit = &directory->commit;
-    char *at = commit->folders;
+    struct log_commit *commit = directory->commit;
+    char *at = commit->dirs;
     list_foreach (node, &directory->names) {
         struct log *log = container_of(node, struct log, names);
-        struct disk_path folder = log_folder(log);
-        size_t size = strlen(folder.text) + 1;
-        memcpy(at, folder.text, size);
+        struct disk_path dir = log_dir_path(log);
+        size_t size = strlen(dir.text) + 1;
+        memcpy(at, dir.text, size);
         at += size;
         if (log->metadata_file != NULL) commit->files[commit->file_count++] = log->metadata_file;
         log->names_dirty = false;
@@ -249,7 +240,7 @@ static void commit_take_names(struct log_directory *directory)
 
 static void commit_take_segments(struct log_directory *directory)
 {
-    struct log_commit *commit = &directory->commit;
+    struct log_commit *commit = directory->commit;
     uint32_t taken = 0;
     list_foreach (node, &directory->dirty) {
         if (taken++ == LOG_COMMIT_FILES_MAX) break;
@@ -275,22 +266,22 @@ static uint32_t list_count(const struct list *head)
 static void commit_start(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
-    struct log_commit *commit = &directory->commit;
+    struct log_commit *commit = directory->commit;
     uint32_t names = list_count(&directory->names);
     uint32_t segments = list_count(&directory->dirty);
     uint32_t folder_bytes = 0;
     list_foreach (node, &directory->names)
         folder_bytes +=
-            (uint32_t)strlen(log_folder(container_of(node, struct log, names)).text) + 1;
+            (uint32_t)strlen(log_dir_path(container_of(node, struct log, names)).text) + 1;
     if (!commit_room(commit, names + segments, folder_bytes == 0 ? 0 : folder_bytes + 1)) {
         logs->retry = true;
         return;
     }
     commit->running = true;
-    directory->activity.commit_started_ms = io_now_ms(logs->io);
-    commit->durable.took_us = commit->names.took_us = 0;
+    directory->activity->commit_started_ms = io_now_ms(logs->io);
+    commit->files_op.took_us = commit->names_op.took_us = 0;
     directory->commit_wanted = false;
-    commit->durable.result = commit->names.result = 0;
+    commit->files_op.result = commit->names_op.result = 0;
     commit->failed_path = NULL;
     commit->waiting = 0;
     commit->file_count = 0;
@@ -300,19 +291,19 @@ static void commit_start(struct log_directory *directory)
     if (commit->file_count > 0) {
         commit->waiting++;
         logs->in_flight++;
-        commit->durable.done = commit_files_done;
+        commit->files_op.done = commit_files_done;
         commit->started_us = io_now_us(logs->io);
-        io_durable(logs->io, &commit->durable, commit->files, commit->file_count);
+        io_durable(logs->io, &commit->files_op, commit->files, commit->file_count);
     }
     if (names > 0) {
         commit->waiting++;
         logs->in_flight++;
-        commit->names.done = commit_names_done;
-        commit->names.disk = (uint8_t)directory->index;
+        commit->names_op.done = commit_names_done;
+        commit->names_op.disk = (uint8_t)directory->index;
         if (logs->options.has_peers)
-            io_compute(logs->io, &commit->names, IO_COMPUTE_COMMIT, commit_names_run, commit);
+            io_compute(logs->io, &commit->names_op, IO_COMPUTE_COMMIT, commit_names_run, commit);
         else
-            io_job(logs->io, &commit->names, commit_names_run, commit);
+            io_job(logs->io, &commit->names_op, commit_names_run, commit);
     }
     if (commit->waiting > 0) return;
     /* A postponed commit has synced every file, and the logs with new names are gone. */
@@ -321,21 +312,12 @@ static void commit_start(struct log_directory *directory)
     commit_done(commit);
 }
 
-void log_commit_eagerly(struct log *log)
-{
-    log->commit_eager = true;
-    log->directory->commit_wanted = true;
-}
-
-/* Names alone would make a commit of their own: what is being written to a new file goes with its
- * name. */
+/* Wait for the first write to a new file, so that one commit covers its name and its bytes. */
 static bool commit_too_early(const struct log_directory *directory)
 {
     if (!list_empty(&directory->dirty)) return false;
     list_foreach (node, &directory->names) {
-        const struct list *writes = &container_of(node, struct log, names)->writes;
-        if (!list_empty(writes) && container_of(writes->next, struct log_write, link)->in_flight)
-            return true;
+        if (log_write_in_flight(container_of(node, struct log, names))) return true;
     }
     return false;
 }
@@ -345,7 +327,7 @@ static bool commit_too_early(const struct log_directory *directory)
  * time of one sync. The event loop does not sleep meanwhile. */
 static bool commit_gathers(struct log_directory *directory)
 {
-    struct log_commit *commit = &directory->commit;
+    struct log_commit *commit = directory->commit;
     bool grew = directory->unsynced_bytes > commit->gathered_bytes;
     commit->gathered_bytes = directory->unsynced_bytes;
     return commit->gather_until_us != 0 && grew &&
@@ -353,24 +335,39 @@ static bool commit_gathers(struct log_directory *directory)
            io_now_us(directory->logs->io) < commit->gather_until_us;
 }
 
-int64_t log_directory_turn(struct log_directory *directory, int64_t now_ms)
+int64_t log_commit_turn(struct log_directory *directory, int64_t now_ms)
 {
     struct logs *logs = directory->logs;
-    if (directory->error != 0 || directory->commit.running) return INT64_MAX;
+    if (directory->error != 0 || directory->commit->running) return INT64_MAX;
     if (list_empty(&directory->dirty) && list_empty(&directory->names)) {
-        directory->commit.stalled = false;
+        directory->commit_postponed = false;
         return INT64_MAX;
     }
-    logs->retry |= directory->commit.stalled;
-    if (now_ms < directory->commit.retry_ms) return directory->commit.retry_ms;
+    logs->retry |= directory->commit_postponed;
+    if (now_ms < directory->commit->retry_ms) return directory->commit->retry_ms;
     bool lazy = logs->options.ack == LOG_ACK_REPLICATED && !logs->stopping &&
-                !directory->commit_wanted && list_empty(&logs->changing) &&
-                list_empty(&logs->write_queue) &&
+                !directory->commit_wanted && list_empty(&logs->truncations->waiting) &&
+                list_empty(&logs->queues->write_queue) &&
                 directory->unsynced_bytes < directory->unsynced_max / 2;
     if (lazy && now_ms - directory->dirty_since_ms < COMMIT_LAZY_MS)
         return directory->dirty_since_ms + COMMIT_LAZY_MS;
-    if (commit_too_early(directory)) return INT64_MAX; /* The write's end calls again. */
+    if (commit_too_early(directory)) return INT64_MAX; /* The write's completion follows. */
     if (commit_gathers(directory)) return now_ms;
     commit_start(directory);
     return INT64_MAX;
+}
+
+void log_commit_init(struct log_directory *directory)
+{
+    struct log_commit *commit = directory->commit;
+    commit->directory = directory;
+    list_init(&commit->segments);
+    list_init(&commit->logs);
+}
+
+void log_commit_free(struct log_directory *directory)
+{
+    struct log_commit *commit = directory->commit;
+    mem_put(directory->logs->mem, commit->files, commit->file_capacity * sizeof(commit->files[0]));
+    mem_put(directory->logs->mem, commit->dirs, commit->dirs_size);
 }

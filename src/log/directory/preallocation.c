@@ -1,14 +1,15 @@
 /* preallocation.c - see preallocation.h. */
 #include "log/directory/preallocation.h"
 
-#include "log/state.h"
+#include "log/directory/ballast.h"
+#include "log/partition/segment_list.h"
 
-#define PREALLOCATE_BYTES    (UINT64_C(1024) * 1024)
-#define PREALLOCATE_AGAIN_MS 1000
-#define BLOCK_BYTES          UINT64_C(4096)
+#define PREALLOCATE_BYTES       (UINT64_C(1024) * 1024)
+#define PREALLOCATE_INTERVAL_MS 1000
+#define BLOCK_BYTES             UINT64_C(4096)
 
-/* Returns the new end of the blocks, or -errno. On a nearly full disk it leaves most to others, and
- * on one that seems full it tries for one block more. */
+/* Returns the new end of the blocks, or -errno. On a nearly full disk it takes only a small share,
+ * and on one that seems full it tries for one more block. */
 static int64_t preallocate_run(struct io *io, void *argument)
 {
     const struct log_preallocation *blocks = argument;
@@ -41,7 +42,7 @@ void log_preallocate(struct log *log, struct log_preallocation *blocks)
     const struct segment *active = log_active(log);
     int64_t now_ms = io_now_ms(log->logs->io);
     bool anew = blocks->log == NULL || blocks->outdated || blocks->base != active->base;
-    if (blocks->op.in_flight || !active->made) return;
+    if (blocks->op.in_flight || !active->has_file) return;
     if (!anew && (now_ms < blocks->next_ms || active->size_bytes == blocks->from_bytes)) return;
     *blocks = (struct log_preallocation){
         .op.done = preallocate_done,
@@ -50,7 +51,7 @@ void log_preallocate(struct log *log, struct log_preallocation *blocks)
         .base = active->base,
         .from_bytes = active->size_bytes,
         .end_bytes = anew ? 0 : blocks->end_bytes,
-        .next_ms = now_ms + PREALLOCATE_AGAIN_MS,
+        .next_ms = now_ms + PREALLOCATE_INTERVAL_MS,
     };
     log_job(log, &blocks->op, preallocate_run, blocks);
 }

@@ -1,11 +1,9 @@
-/* preallocation.h - disk blocks behind the end of one log's active segment.
+/* preallocation.h - reserves disk blocks beyond the end of one log's active segment.
  *
- * The ballast is released to everybody, and whatever filled the disk may take it. These blocks
- * belong to the segment, so only its appends can use them. They are for the metadata log, which
- * must record the changes that end a shortage of space.
- *
- * Nothing depends on them for safety: a write that finds no block waits like any other.
- * Thread: the log's shard. */
+ * Any process can take the space that the ballast releases. These blocks belong to the segment, so
+ * only its appends can use them. They are for the metadata log, which must record the changes that
+ * end a shortage of space. Safety does not depend on them: a write that finds no block waits like
+ * any other. Thread: the log's shard. */
 #pragma once
 
 #include "log/format/disk.h"
@@ -20,11 +18,11 @@ struct log_preallocation {
     uint64_t from_bytes;   /* Its size when the last job began. */
     uint64_t end_bytes;    /* Blocks are allocated up to here. */
     int64_t next_ms;       /* No job starts earlier; monotonic. */
-    bool outdated;         /* `end_bytes` no longer holds. */
+    bool outdated;         /* `end_bytes` is no longer valid. */
 };
 
-/* Top the blocks up in the background, at most once a second. That also finds a full disk, which
- * appends no longer do. Call after appends; the log must be open. */
+/* Reserve more blocks in the background, at most once a second. That also detects a full disk,
+ * which these appends do not. Call after appends; the log must be open. */
 void log_preallocate(struct log *log, struct log_preallocation *blocks);
 
 /* May an append of this size set log_append.preallocated? */
@@ -35,6 +33,5 @@ bool log_preallocation_covers(const struct log *log,
 /* The log was truncated, which has freed the blocks. */
 void log_preallocation_forget(struct log_preallocation *blocks);
 
-/* The owner found no space for a file of its own beside the segments: the directory is full, and
- * releases ballast. */
+/* The caller got ENOSPC for a file of its own in the log's directory: release the ballast. */
 void log_out_of_space(struct log *log);

@@ -1,68 +1,17 @@
 /* removal.c - see removal.h. */
+#include "log/directory/removal.h"
+
 #include <errno.h>
 #include <string.h>
 
-#include "log/state.h"
+#include "log/directory/ballast.h"
+#include "log/format/names.h"
+#include "log/format/partition_metadata.h"
+#include "log/partition/failure.h"
 
 #define RETRY_MS     250
 #define FULL_POLL_MS 1000 /* Another shard may find the disk full. */
 #define DEPTH_MAX    16u
-
-struct removal {
-    struct list link;
-    struct io_op op;
-    struct log_directory *directory;
-    int64_t at_ms;
-    int64_t base; /* Of a segment in `path`; -1: the directory itself. */
-    uint64_t barrier;
-    bool emptied;
-    char path[];
-};
-
-static bool removal_add(struct log_directory *directory,
-                        const char *path,
-                        const struct removal *fields)
-{
-    size_t size = strlen(path) + 1;
-    struct removal *removal = mem_get(directory->logs->mem, sizeof(*removal) + size);
-    if (removal == NULL) return false;
-    *removal = *fields;
-    removal->directory = directory;
-    memcpy(removal->path, path, size);
-    struct list *head = &directory->removals.delayed, *place = head;
-    while (place->previous != head &&
-           container_of(place->previous, struct removal, link)->at_ms > removal->at_ms)
-        place = place->previous;
-    list_add_before(place, &removal->link);
-    return true;
-}
-
-static void removal_free(struct removal *removal)
-{
-    list_remove(&removal->link);
-    mem_put(removal->directory->logs->mem, removal, sizeof(*removal) + strlen(removal->path) + 1);
-}
-
-bool log_removal_add(struct log_directory *directory, const char *name, int64_t at_ms)
-{
-    struct removal fields = {
-        .at_ms = at_ms, .base = -1, .barrier = log_checkpoint_barrier(directory)};
-    return removal_add(directory, disk_join(directory->path, name).text, &fields);
-}
-
-bool log_removal_add_segment(struct log *log, int64_t base, int64_t at_ms)
-{
-    return removal_add(log->directory, log_folder(log).text,
-                       &(struct removal){.at_ms = at_ms, .base = base});
-}
-
-void log_removal_free(struct log_directory *directory)
-{
-    list_foreach (node, &directory->removals.delayed)
-        removal_free(container_of(node, struct removal, link));
-    list_foreach (node, &directory->removals.emptied)
-        removal_free(container_of(node, struct removal, link));
-}
 
 /* ---- the job --------------------------------------------------------------------------------- */
 
@@ -103,8 +52,8 @@ static bool remove_log_file(void *context, const char *name)
 {
     struct walk *walk = context;
     int64_t base;
-    bool ours = segment_name_read(name, &base) != NULL || strcmp(name, CHECKPOINT_EPOCHS) == 0 ||
-                strcmp(name, "partition.metadata") == 0;
+    bool ours = names_parse_segment_file(name, &base) != NULL ||
+                strcmp(name, CHECKPOINT_EPOCHS) == 0 || strcmp(name, PARTITION_METADATA_NAME) == 0;
     if (!ours || strlen(name) >= sizeof(struct segment_name)) return true;
     int error = io_disk_unlink(walk->io, disk_join(walk->path, name).text);
     if (!disk_is_bad_path(error)) walk->error = error;
@@ -116,7 +65,7 @@ static int remove_segment(struct io *io, const struct removal *removal)
     static const char *const suffixes[] = {".log.deleted", ".index.deleted", ".timeindex.deleted",
                                            ".txnindex.deleted", ".snapshot.deleted"};
     for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
-        struct segment_name name = segment_file_name(removal->base, suffixes[i]);
+        struct segment_name name = names_segment_file(removal->base, suffixes[i]);
         int error = disk_unlink_if_there(io, disk_join(removal->path, name.text).text);
         if (error < 0) return error;
     }
@@ -133,7 +82,7 @@ static int64_t removal_run(struct io *io, void *argument)
     return error < 0 && !disk_is_bad_path(error) ? error : walk.error;
 }
 
-/* ---- in the shard ---------------------------------------------------------------------------- */
+/* ---- on the shard ---------------------------------------------------------------------------- */
 
 static void removal_done(struct io_op *op)
 {
@@ -171,9 +120,11 @@ int64_t log_removal_turn(struct log_directory *directory, int64_t now_ms)
     if (next == NULL || !log_checkpoint_passed(directory, next->barrier)) {
         if (list_empty(&removals->delayed)) return INT64_MAX;
         next = container_of(removals->delayed.next, struct removal, link);
-        bool urgent = logs_counts_space(logs) || parts_shared(directory)->full_shards > 0;
+        bool urgent =
+            logs_counts_space(logs) || log_directory_shared(directory)->ballast->full_shards > 0;
         if (!urgent && next->at_ms > now_ms)
-            return parts_others(logs) == 0 ? next->at_ms : MIN(next->at_ms, now_ms + FULL_POLL_MS);
+            return logs_other_shards(logs) == 0 ? next->at_ms
+                                                : MIN(next->at_ms, now_ms + FULL_POLL_MS);
     }
     next->op.done = removal_done;
     removals->busy = true;

@@ -1,4 +1,4 @@
-/* checkpoint.c - reading and writing the text files that checkpoint.h describes. */
+/* checkpoint.c - see checkpoint.h. */
 #include "log/format/checkpoint.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@ static bool checkpoint_line(struct checkpoint_reader *reader, struct view *line)
     return true;
 }
 
-/* A decimal number at the front of `*text`, which moves behind it. */
+/* Parse a decimal number at the front of `*text`, and advance past it. */
 static bool checkpoint_number(struct view *text, int64_t max, int64_t *out)
 {
     uint32_t at = 0;

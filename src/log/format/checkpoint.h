@@ -1,12 +1,13 @@
-/* checkpoint.h - Kafka's small text files of numbers: offsets by partition, and leader epochs.
+/* checkpoint.h - Kafka's checkpoint files: offsets by partition, and leader epochs.
  *
- *   0\n                      version
- *   2\n                      number of entries
- *   orders 3 1234\n          topic partition offset          (offset checkpoints), or
- *   5 100\n                  epoch start-offset              (leader-epoch-checkpoint)
+ * | Line  | Offset checkpoints     | leader-epoch-checkpoint |
+ * | ----- | ---------------------- | ----------------------- |
+ * | 1     | 0 (the version)        | 0 (the version)         |
+ * | 2     | The number of entries  | The number of entries   |
+ * | 3 ... | TOPIC PARTITION OFFSET | EPOCH START_OFFSET      |
  *
- * Valid: nothing at all or only the version line (no entries); else version 0, the count equal to
- * the lines, each line exactly so, numbers decimal and in range. A last newline may be missing. */
+ * An empty file, or one with only the version, has no entries. Otherwise the count must match the
+ * lines, and numbers are decimal and in range. The last newline may be missing. */
 #pragma once
 
 #include "base/view.h"
@@ -18,7 +19,16 @@
 #define CHECKPOINT_CLEANER   "cleaner-offset-checkpoint"
 #define CHECKPOINT_EPOCHS    "leader-epoch-checkpoint"
 
-/* The largest file that is read: 32 MiB are some 300,000 partitions. */
+/* The four offset checkpoint files of a log directory. */
+enum checkpoint_kind {
+    CHECKPOINT_OF_RECOVERY,
+    CHECKPOINT_OF_STARTS,
+    CHECKPOINT_OF_WATERMARKS,
+    CHECKPOINT_OF_CLEANER,
+};
+#define CHECKPOINT_KINDS 4u
+
+/* The largest file that is read: 32 MiB hold about 300,000 partitions. */
 #define CHECKPOINT_BYTES_MAX (32u * 1024u * 1024u)
 
 struct checkpoint_entry {
@@ -30,20 +40,20 @@ struct checkpoint_entry {
 struct checkpoint_reader {
     struct view text;
     uint32_t at;
-    int64_t left;    /* Entries still to come by the count line. */
-    bool has_topics; /* Which of the two kinds. */
-    bool invalid;    /* The text does not hold; entries given out before are not to be believed. */
+    int64_t left;    /* Entries that remain according to the count. */
+    bool has_topics; /* An offset checkpoint rather than leader epochs. */
+    bool invalid;    /* The text is malformed; discard the entries returned so far. */
 };
 
 /* Start reading; the text must live as long as the entries. */
 struct checkpoint_reader checkpoint_read(struct view text, bool has_topics);
 
-/* The next entry. False: the end, or reader->invalid. */
+/* Read the next entry. False at the end, or if `invalid` is set. */
 MUST_USE bool checkpoint_next(struct checkpoint_reader *reader, struct checkpoint_entry *out);
 
-/* Is the text valid throughout? O(text). */
+/* Whether the whole text is valid. O(text). */
 MUST_USE bool checkpoint_valid(struct view text, bool has_topics);
 
-/* Write the two head lines, then each entry. */
+/* Write the two header lines, then each entry. */
 void checkpoint_begin(struct sink *out, uint32_t count);
 void checkpoint_add(struct sink *out, const struct checkpoint_entry *entry);

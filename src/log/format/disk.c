@@ -1,4 +1,4 @@
-/* disk.c - whole files over the seam's blocking calls. */
+/* disk.c - see disk.h. */
 #include "log/format/disk.h"
 
 #include <errno.h>
@@ -44,7 +44,7 @@ int disk_read_whole(struct io *io,
         out->data = mem_get(mem, (size_t)size);
         out->size_bytes = (uint32_t)size;
         int64_t got = out->data == NULL ? -ENOMEM : io_disk_read(io, file, out->data, size, 0);
-        if (got >= 0 && got != size) got = -EIO; /* It has shrunk under us: nobody may do that. */
+        if (got >= 0 && got != size) got = -EIO; /* The file has shrunk. */
         if (got < 0) {
             size = got;
             if (out->data == NULL) out->size_bytes = 0;
@@ -109,7 +109,7 @@ int disk_write_unsynced(struct io *io, const char *path, struct view bytes, stru
     return put < 0 ? (int)put : -EIO;
 }
 
-/* A new file, durable together with what `needed` names. */
+/* Write a new file, and sync it together with `needed`. */
 static int disk_write_with(struct io *io,
                            const char *path,
                            struct view bytes,
@@ -153,7 +153,7 @@ int disk_replace_after(struct io *io,
     int error = disk_write_with(io, temporary.text, bytes, needed);
     if (error == 0) error = disk_rename(io, temporary.text, path.text);
     if (error < 0) {
-        int ignored = disk_unlink_if_there(io, temporary.text); /* The first failure counts. */
+        int ignored = disk_unlink_if_there(io, temporary.text); /* Return the first error. */
         (void)ignored;
         return error;
     }

@@ -1,4 +1,4 @@
-/* index.c - sorted arrays of fixed-width entries; formats at the head of index.h. */
+/* index.c - see index.h. */
 #include "log/format/index.h"
 
 #include <errno.h>
@@ -258,7 +258,7 @@ int index_load(struct io *io,
     return 0;
 }
 
-/* Make the file `to` bytes long, those from `from` on being `bytes`. */
+/* Write `bytes` from position `from`, and make the file `to` bytes long. */
 static int index_put(struct io *io,
                      struct io_file *file,
                      const uint8_t *bytes,
@@ -318,7 +318,7 @@ int index_store_grouped(struct io *io,
     uint64_t to = (uint64_t)index->count * index->width;
     int64_t size = io_disk_size(io, file);
     if (size < 0) error = (int)size;
-    if (error == 0 && size < (int64_t)from) from = 0; /* It lost what it had: write all. */
+    if (error == 0 && size < (int64_t)from) from = 0; /* Entries are missing: write all. */
     if (error == 0) error = index_put(io, file, index->entries + from, from, to);
     if (error == 0) return sync_group_add_file(group, io, file);
     io_disk_close(io, file);

@@ -1,18 +1,19 @@
-/* index.h - a segment's sorted arrays of fixed-width entries, in memory as they are in the file.
+/* index.h - a segment's three indexes. Entries have the same layout in memory and on disk.
  *
- * Three kinds, one beside each %020d.log, all big-endian, without header, sorted strictly upwards:
+ * The files have no header. Fields are big-endian, keys rise strictly, and relative offsets count
+ * from the segment's base offset.
  *
- *   .index      8 bytes   i32 last offset of the batch - segment base; i32 position of its first
- *                         byte. The batches in between have no entry, nor has the first of a
- *                         segment.
- *   .timeindex  12 bytes  i64 timestamp; i32 last offset of the batch that has it - base. All
- *                         batches up to that one have no larger timestamp.
- *   .txnindex   34 bytes  i16 version 0; i64 producer id; i64 first offset; i64 last offset (the
- *                         abort marker's, the key); i64 last stable offset after it.
+ * | File       | Bytes | Entry                                                            |
+ * | ---------- | ----- | ---------------------------------------------------------------- |
+ * | .index     | 8     | i32 relative last offset of a batch (key), i32 its position      |
+ * | .timeindex | 12    | i64 largest timestamp so far (key), i32 relative last offset of  |
+ * |            |       | the batch that has it                                            |
+ * | .txnindex  | 34    | i16 version 0, i64 producer ID, i64 first offset, i64 offset of  |
+ * |            |       | the abort marker (key), i64 last stable offset after it          |
  *
- * The file is valid when its size is a multiple of the width (Kafka rounds down), the keys rise,
- * and no position lies behind the segment's end. A file that ends in zeros was not closed cleanly.
- * While a segment is active its index lives here only; index_store() appends what is new. */
+ * The offset and time index are sparse. A file is valid if its keys rise and no position lies
+ * beyond the segment; a partial last entry is ignored, as in Kafka. A file that ends in zeros was
+ * not closed cleanly. The active segment's new entries are only in memory until index_store(). */
 #pragma once
 
 #include "base/bytes.h"
@@ -25,12 +26,12 @@
 #define INDEX_TXN_BYTES    34u
 
 struct index {
-    uint8_t *entries; /* count * width bytes of capacity * width. */
+    uint8_t *entries; /* Room for `capacity` entries of `width` bytes. */
     uint32_t count;
     uint32_t capacity;
-    uint32_t stored; /* Entries at the front that the file has too. */
+    uint32_t stored; /* Leading entries that are also in the file. */
     uint8_t width;
-    bool loaded; /* The entries are here; else `count` is what the file has. */
+    bool loaded; /* If false, `entries` is NULL and `count` describes the file. */
 };
 
 struct index_offset {
@@ -56,18 +57,16 @@ static inline struct index index_new(uint8_t width)
     return (struct index){.width = width, .loaded = true};
 }
 
-/* Room for `more` entries. False: no memory, nothing changed. */
+/* Reserve room for `more` entries. False: no memory, and nothing has changed. */
 MUST_USE bool index_reserve(struct mem *mem, struct index *index, uint32_t more);
 
-/* Make the empty `to` hold what `from` holds. False: no memory. */
+/* Copy the entries into the empty index `to`. False: no memory. */
 MUST_USE bool index_copy(struct mem *mem, struct index *to, const struct index *from);
 
-/* Give the memory back; what the file has stays known by `count`, unless entries are not stored
- * (then they are lost). */
+/* Free the entries. Those that are not stored are lost. */
 void index_unload(struct mem *mem, struct index *index);
 
-/* Add an entry; room has been reserved, the key is above the last one (for times: the timestamp;
- * the offset does not fall). */
+/* Add an entry. Room must be reserved, and its key must be above the last one. */
 void index_add_offset(struct index *index, struct index_offset entry);
 void index_add_time(struct index *index, struct index_time entry);
 void index_add_txn(struct index *index, const struct index_txn *entry);
@@ -76,7 +75,7 @@ struct index_offset index_get_offset(const struct index *index, uint32_t i);
 struct index_time index_get_time(const struct index *index, uint32_t i);
 struct index_txn index_get_txn(const struct index *index, uint32_t i);
 
-/* Greatest entry with a key <= the asked one; false: none. O(log n). */
+/* The last entry whose key is at most the given one. False: there is none. O(log n). */
 MUST_USE bool index_floor_offset(const struct index *index,
                                  uint32_t relative,
                                  struct index_offset *out);
@@ -84,34 +83,33 @@ MUST_USE bool index_floor_time(const struct index *index,
                                int64_t timestamp_ms,
                                struct index_time *out);
 
-/* Greatest entry with a position <= `at_bytes`; false: none. */
+/* The last entry whose position is at most `at_bytes`. False: there is none. */
 MUST_USE bool index_floor_position(const struct index *index,
                                    uint32_t at_bytes,
                                    struct index_offset *out);
 
-/* Drop the entries whose last offset is at or above: `relative` to the base, `offset` absolute. */
+/* Drop the entries whose last offset is at or above the given relative or absolute offset. */
 void index_cut_offsets(struct index *index, uint32_t relative);
 void index_cut_times(struct index *index, uint32_t relative);
 void index_cut_txns(struct index *index, int64_t offset);
 
-/* Are the entries such as can be? `segment_bytes` bounds positions, `base` the txn offsets. O(n).
- */
+/* Whether the entries are ordered and within the segment's size and offsets. O(n). */
 MUST_USE bool index_valid(const struct index *index, int64_t base, uint32_t segment_bytes);
 
-/* Read a file. A size that is no multiple of the width is rounded down. 0, -ENOENT, -EFBIG above
- * `max_bytes`, -ENOMEM, -errno. Blocks. */
+/* Read a file, ignoring a partial last entry. 0, -EFBIG above `max_bytes`, or another -errno.
+ * Blocks. */
 MUST_USE int index_load(struct io *io,
                         struct mem *mem,
                         const char *path,
                         uint32_t max_bytes,
                         struct index *index);
 
-/* Make the file hold the `at` entries that it has and `more` behind them, and sync it. Creates it.
- * 0; -ENODATA: it has fewer, nothing has changed; -errno. Blocks. */
+/* Write `more` after the file's first `at` entries and sync it. Creates the file. 0; -ENODATA if it
+ * has fewer entries, and is unchanged; another -errno. Blocks. */
 MUST_USE int index_extend(struct io *io, const char *path, uint32_t at, const struct index *more);
 
-/* Make the file hold exactly the entries and sync it. Creates it. 0 or -errno. Blocks. Does not
- * change `index`: the caller sets `stored` when it knows. */
+/* Write the entries that are not stored yet, cut the file after them and sync it. Creates the file.
+ * The caller updates `stored`. 0 or -errno. Blocks. */
 MUST_USE int index_store(struct io *io, const char *path, const struct index *index);
 
 /* The same, but the file is durable only when `group` has been flushed (NULL: at once). */

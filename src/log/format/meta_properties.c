@@ -1,22 +1,20 @@
-/* log_dir.c - meta.properties, UUIDs as text, and the clean-shutdown mark.
+/* meta_properties.c - meta.properties, and UUIDs as text.
  *
- *   meta.properties          Java properties: `#` comments, key=value lines, order free
- *     cluster.id=MkU3OEVBNTcwNTJENDM2Qk
- *     directory.id=...       16 bytes as 22 characters of base64url; 0 to 99 are reserved
- *     node.id=1              version 0 has broker.id instead
- *     version=1
+ * The file has Java properties syntax, in any order:
  *
- *   .kafka_cleanshutdown     {"version":0,"brokerEpoch":N}; that it exists is what counts, and an
- *                            empty one is of old releases. It is deleted before the first log of
- *                            the directory is touched, and written as the last step of a stop. */
+ * | Key          | Value                                                                |
+ * | ------------ | -------------------------------------------------------------------- |
+ * | version      | 1, or 0 if the directory was first used with ZooKeeper               |
+ * | cluster.id   | For example MkU3OEVBNTcwNTJENDM2Qk                                   |
+ * | node.id      | An integer; version 0 has broker.id instead                          |
+ * | directory.id | 16 bytes as 22 characters of base64url; the IDs 0 to 99 are reserved |
+ */
 #include "log/format/meta_properties.h"
 
 #include <errno.h>
 #include <stdio.h>
 
-#include "log/format/clean_shutdown.h"
-#include "log/format/disk.h"
-#include "log/state.h"
+#include "log/format/names.h"
 #include "record/sink.h"
 #include "sys/properties.h"
 
@@ -95,7 +93,7 @@ static bool meta_set(struct log_meta *meta, struct view key, struct view value)
         memcpy(meta->cluster_id, value.data, value.size);
         meta->cluster_id[value.size] = '\0';
     }
-    return true; /* What else stands there is not ours to judge. */
+    return true; /* Ignore other keys. */
 }
 
 static int meta_parse(struct mem *mem, struct view text, struct log_meta *out)
@@ -157,60 +155,7 @@ int log_meta_write_after(struct io *io,
     return disk_replace_after(io, path, META_NAME, view_of(text, (uint32_t)length), needed);
 }
 
-/* ---- the clean mark -------------------------------------------------------------------------- */
-
-/* The number behind `"brokerEpoch":`, or -1. */
-static int64_t mark_epoch(struct view text)
-{
-    static const char key[] = "\"brokerEpoch\"";
-    uint32_t size = sizeof(key) - 1;
-    for (uint32_t at = 0; at + size < text.size; at++) {
-        if (memcmp(text.data + at, key, size) != 0) continue;
-        at += size;
-        while (at < text.size && (meta_is_space(text.data[at]) || text.data[at] == ':'))
-            at++;
-        int64_t value = 0;
-        uint32_t from = at;
-        for (; at < text.size && text.data[at] >= '0' && text.data[at] <= '9'; at++)
-            if (__builtin_mul_overflow(value, 10, &value) ||
-                __builtin_add_overflow(value, text.data[at] - '0', &value))
-                return -1;
-        return at == from ? -1 : value;
-    }
-    return -1;
-}
-
-int log_mark_take(struct io *io, const char *path, bool *there, int64_t *broker_epoch)
-{
-    struct mem *mem = io_mem(io);
-    struct disk_path mark = disk_join(path, LOG_MARK_NAME);
-    struct disk_bytes bytes;
-    *there = false;
-    *broker_epoch = -1;
-    int error = disk_read_whole(io, mem, mark.text, META_BYTES_MAX, &bytes);
-    if (error == -ENOENT || error == -EISDIR || error == -ENXIO || error == -ELOOP) return 0;
-    if (error == 0) {
-        *broker_epoch = mark_epoch(view_of(bytes.data, bytes.size_bytes));
-        disk_free(mem, &bytes);
-    } else if (error != -EFBIG) {
-        return error;
-    }
-    *there = true;
-    error = disk_unlink_if_there(io, mark.text);
-    return error < 0 ? error : io_disk_sync_dir(io, path);
-}
-
-int log_mark_write(struct io *io, const char *path, int64_t broker_epoch)
-{
-    char text[64];
-    int length = snprintf(text, sizeof(text), "{\"version\":0,\"brokerEpoch\":%lld}",
-                          (long long)broker_epoch);
-    assert(length > 0);
-    return disk_replace(io, path, LOG_MARK_NAME, view_of(text, (uint32_t)length));
-}
-
-/* ---- what lies there --------------------------------------------------------------------------
- */
+/* ---- the contents of a directory ------------------------------------------------------------- */
 
 struct stranger {
     struct io *io;
@@ -219,22 +164,22 @@ struct stranger {
     int result;
 };
 
-static bool stranger_look(void *context, const char *name)
+static bool check_entry(void *context, const char *name)
 {
-    struct stranger *look = context;
+    struct stranger *search = context;
     struct io_stat stat;
-    if (io_disk_stat(look->io, disk_join(look->path, name).text, &stat) < 0) return true;
+    if (io_disk_stat(search->io, disk_join(search->path, name).text, &stat) < 0) return true;
     if (!stat.is_directory || names_parse(name).kind != NAMES_BAD) return true;
-    (void)snprintf(look->name, 256, "%s", name);
-    look->result = LOG_DIR_STRANGER;
+    (void)snprintf(search->name, 256, "%s", name);
+    search->result = LOG_DIR_STRANGER;
     return false;
 }
 
 int log_dir_stranger(struct io *io, const char *path, char name[256])
 {
-    struct stranger look = {io, path, name, 0};
-    int error = io_disk_list(io, path, stranger_look, &look);
-    return error < 0 ? error : look.result;
+    struct stranger search = {io, path, name, 0};
+    int error = io_disk_list(io, path, check_entry, &search);
+    return error < 0 ? error : search.result;
 }
 
 static bool note_partition(void *context, const char *name)

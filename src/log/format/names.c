@@ -1,19 +1,11 @@
-/* names.c - the names of folders in a log directory.
- *
- *   TOPIC-PARTITION               a replica
- *   TOPIC-PARTITION.UUID-delete   being deleted; the topic is cut so that 255 bytes suffice
- *   TOPIC-PARTITION.UUID-stray    not this node's; kept for the operator; cut alike
- *   TOPIC-PARTITION.UUID-future   the copy that a move between directories makes; not cut
- *   __cluster_metadata-0          the metadata log, not one of ours
- *   remote-log-index-cache        of tiered storage
- *   lost+found, .snapshot, ...    created by the file system
- *
- * UUID is 32 hexadecimal digits. Only names that the node itself could have written count: a legal
- * topic name and no leading zeros. Any other directory is ignored with a warning. */
+/* names.c - see names.h. */
+#include "log/format/names.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#include "log/state.h"
+#include "base/limits.h"
+#include "log/log_manager.h"
 
 #define UUID_HEX_SIZE    32u
 #define TOPIC_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -38,7 +30,7 @@ static struct uuid names_uuid(const char *text)
 }
 
 /* Split "TOPIC-PARTITION" of `size` bytes at its last dash. */
-static bool names_split(const char *name, size_t size, struct names_folder *out)
+static bool names_split(const char *name, size_t size, struct dir_name *out)
 {
     size_t dash = size;
     while (dash > 0 && name[dash - 1] != '-')
@@ -57,17 +49,17 @@ static bool names_split(const char *name, size_t size, struct names_folder *out)
     return true;
 }
 
-struct names_folder names_parse(const char *name)
+struct dir_name names_parse(const char *name)
 {
     static const struct {
         const char *suffix;
-        int kind;
+        enum dir_name_kind kind;
     } asides[] = {
         {"-delete", NAMES_DELETE},
         {"-stray",  NAMES_STRAY },
         {"-future", NAMES_FUTURE}
     };
-    struct names_folder out = {.kind = NAMES_SKIP};
+    struct dir_name out = {.kind = NAMES_SKIP};
     static const char *const skipped[] = {"__cluster_metadata-0", "remote-log-index-cache",
                                           "lost+found",           ".snapshot",
                                           ".snapshots",           ".zfs"};
@@ -83,7 +75,7 @@ struct names_folder names_parse(const char *name)
         if (stem <= UUID_HEX_SIZE + 1 || name[stem - UUID_HEX_SIZE - 1] != '.') return out;
         if (!names_hex(name + stem - UUID_HEX_SIZE, UUID_HEX_SIZE)) return out;
         if (names_split(name, stem - UUID_HEX_SIZE - 1, &out)) out.kind = asides[i].kind;
-        out.aside_id = names_uuid(name + stem - UUID_HEX_SIZE);
+        out.suffix_id = names_uuid(name + stem - UUID_HEX_SIZE);
         return out;
     }
     if (names_split(name, size, &out)) out.kind = NAMES_PARTITION;
@@ -105,20 +97,41 @@ bool logs_move_name_fits(struct view topic, int32_t partition)
     return topic.size + (uint32_t)size <= 255;
 }
 
-struct disk_path log_aside(const struct log *log, const char *suffix)
+struct dir_name_text names_with_suffix(struct view topic,
+                                       int32_t partition,
+                                       struct uuid id,
+                                       const char *suffix)
 {
-    struct uuid id = log->aside_id;
     char hex[UUID_HEX_SIZE + 1];
     for (uint32_t i = 0; i < 16; i++)
         snprintf(hex + 2 * i, 3, "%02x", id.bytes[i]);
     char tail[80];
-    int tail_size = snprintf(tail, sizeof(tail), "-%d.%s-%s", log->partition, hex, suffix);
+    int tail_size = snprintf(tail, sizeof(tail), "-%d.%s-%s", partition, hex, suffix);
     assert(tail_size > 0);
-    uint32_t topic_size = MIN(log->topic.size, 255u - (uint32_t)tail_size);
-    char name[256];
-    int size = snprintf(name, sizeof(name), "%.*s%s", (int)topic_size,
-                        (const char *)log->topic.data, tail);
+    uint32_t topic_size = MIN(topic.size, 255u - (uint32_t)tail_size);
+    struct dir_name_text name;
+    int size = snprintf(name.text, sizeof(name.text), "%.*s%s", (int)topic_size,
+                        (const char *)topic.data, tail);
     assert(size > 0);
-    assert((size_t)size < sizeof(name));
-    return disk_join(log->directory->path, name);
+    assert((size_t)size < sizeof(name.text));
+    return name;
+}
+
+struct segment_name names_segment_file(int64_t base, const char *suffix)
+{
+    struct segment_name name;
+    int length = snprintf(name.text, sizeof(name.text), "%020lld%s", (long long)base, suffix);
+    assert(length > 20);
+    assert((size_t)length < sizeof(name.text));
+    return name;
+}
+
+const char *names_parse_segment_file(const char *name, int64_t *base)
+{
+    *base = 0;
+    for (uint32_t i = 0; i < 20; i++)
+        if (name[i] < '0' || name[i] > '9' || __builtin_mul_overflow(*base, 10, base) ||
+            __builtin_add_overflow(*base, name[i] - '0', base))
+            return NULL;
+    return name + 20;
 }

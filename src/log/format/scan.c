@@ -1,11 +1,11 @@
-/* scan.c - a window that moves over a segment's file. */
+/* scan.c - see scan.h. */
 #include "log/format/scan.h"
 
 #include <errno.h>
 
 #include "record/crc.h"
 
-/* An event loop reads no larger batch to verify its length, and reads it in such pieces. */
+/* The largest batch that the event loop reads to verify its length, and the size of each read. */
 #define SCAN_VERIFY_BYTES_MAX   (4u * 1024u * 1024u)
 #define SCAN_VERIFY_PIECE_BYTES (64u * 1024u)
 
@@ -30,9 +30,7 @@ static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
                       : io_disk_read(scan->io, scan->file, scan->window + keep, want, from);
     if (got > 0) scan->window_bytes += (uint32_t)got;
     if (scan->window_bytes >= size) return true;
-    scan->error = got < 0        ? got
-                  : scan->cached ? -EAGAIN
-                                 : -EIO; /* The file is shorter than told. */
+    scan->error = got < 0 ? got : scan->cached ? -EAGAIN : -EIO; /* The file ends before `end`. */
     return false;
 }
 
@@ -68,7 +66,7 @@ void scan_seek(struct scan *scan, struct io_file *file, uint64_t at, uint64_t en
     if (wanted > scan->capacity) scan_drop(scan); /* A larger one is made when it is needed. */
 }
 
-/* A window of at least `size` bytes; what it holds is forgotten if it grows. */
+/* Grow the window to at least `size` bytes, which discards its contents. */
 static bool scan_grow(struct scan *scan, uint32_t size)
 {
     if (size <= scan->capacity) return true;

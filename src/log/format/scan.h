@@ -1,11 +1,8 @@
-/* scan.h - walking over the batches of a segment's file, one header at a time.
+/* scan.h - iterates over the batches of a segment file.
  *
- * Reads through a window; a batch larger than it is passed over in pieces, so memory does not
- * depend on what a length field says (messages of magic 0 and 1, and batches that are asked for
- * whole, make it grow: to no more than what the file really has). Blocking (in jobs) or from the
- * page cache only (in the shard). Follows Kafka's rules for files: a batch that runs over the end
- * is no fault but the end.
- */
+ * A scan reads through a window and skips large batches in pieces, so a corrupt length cannot make
+ * it allocate much. The window grows only for magic 0 and 1 and for scan_batch(), and never beyond
+ * the file's size. A scan blocks (in jobs) or reads only from the page cache (on the shard). */
 #pragma once
 
 #include "base/mem.h"
@@ -20,36 +17,36 @@
 #define SCAN_UNVERIFIED_BYTES_MAX 16384u
 
 enum scan_result {
-    SCAN_BATCH,  /* `header` is set, the batch lies at `at` - its size. */
-    SCAN_END,    /* Nothing more: exactly at the end. */
-    SCAN_PART,   /* Bytes at `at` that are too few for what they announce. */
-    SCAN_BAD,    /* Bytes at `at` that are no batch: length, magic or CRC. */
+    SCAN_BATCH,  /* `header` is set, and the batch ends at `at`. */
+    SCAN_END,    /* The range ends exactly at `at`. */
+    SCAN_PART,   /* The batch at `at` is incomplete. */
+    SCAN_BAD,    /* The batch at `at` has an invalid length, magic or CRC. */
     SCAN_FAILED, /* `error`: -EAGAIN (cached only), -ENOMEM, -EIO, ... */
 };
 
 struct scan {
     struct io *io;
     struct io_file *file;
-    uint64_t end;    /* Where the bytes to look at end. */
-    uint64_t at;     /* Next batch; after SCAN_BATCH behind it. */
+    uint64_t end;    /* The end of the range to scan. */
+    uint64_t at;     /* The position of the next batch. */
     struct mem *mem; /* Of the window. */
     uint8_t *window; /* NULL until something is read. */
     uint32_t capacity;
-    uint32_t window_max; /* A window is made no larger, nor larger than what there is to look at. */
+    uint32_t window_max; /* The window's normal size limit. */
     uint64_t window_at;
     uint32_t window_bytes;
-    bool cached; /* Do not wait for the device. */
+    bool cached; /* Read only from the page cache. */
     bool crc;    /* Check each batch's CRC. */
     int64_t error;
     struct batch_header header;
 };
 
-/* Ready to look at files through a window of at most `window_bytes` (SCAN_WINDOW_...): a small file
- * costs a small one. Set `cached` and `crc` afterwards. scan_end() gives the window back. */
+/* Initialize a scan with a window of at most `window_bytes`. Set `cached` and `crc` afterwards.
+ * scan_end() frees the window. */
 void scan_begin(struct scan *scan, struct io *io, struct mem *mem, uint32_t window_bytes);
 void scan_end(struct scan *scan);
 
-/* Another file, or another place in it. */
+/* Continue with the bytes [at, end) of `file`. */
 void scan_seek(struct scan *scan, struct io_file *file, uint64_t at, uint64_t end);
 
 /* Read the next batch's header, and check its CRC if asked. */
@@ -72,9 +69,9 @@ MUST_USE enum scan_result scan_next_verified(struct scan *scan, struct scan_offs
  * accepts. Uses only the range's offsets. Any thread; no I/O, no allocation. */
 MUST_USE uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range);
 
-/* The bytes of the batch that scan_next() gave last; the window grows to hold them. The null view:
- * `error` says why (-ENOMEM, or reading failed). They last until the next call. */
+/* The bytes of the last batch returned, valid until the next call. After a failure, the null view,
+ * with the reason in `error`. */
 MUST_USE struct view scan_batch(struct scan *scan);
 
-/* After SCAN_FAILED, what to answer: LOG_LATER (cached only), LOG_E_MEMORY, -errno. */
+/* The result for SCAN_FAILED: LOG_LATER (only if `cached`), LOG_E_MEMORY or -errno. */
 int scan_failure(const struct scan *scan);

@@ -1,17 +1,23 @@
-/* close.c - the end: a clean stop, or none.
+/* shutdown.c - the clean shutdown.
  *
- * A clean stop leaves each directory as Apache Kafka would: indexes complete and cut to size, a
- * producer snapshot at each log's end, epochs, checkpoints, and last the clean mark: only where
- * every log had been recovered, nothing failed and nothing was left unsynced.
+ * It leaves each directory as Kafka would: complete indexes, a producer snapshot at each log's end,
+ * leader epochs, checkpoints, and last the clean shutdown file. That file is written only if every
+ * log was recovered, nothing has failed and nothing is unflushed.
  *
  * Logs are closed in batches. A batch goes through the steps of close_batch() together, with one
- * sync after each step, so the files of each log become durable in the order that recovery needs.
- */
+ * sync after each step, so the files of each log become durable in the order that recovery
+ * needs. */
 #include <errno.h>
 
-#include "log/format/checkpoint.h"
+#include "log/directory/ballast.h"
+#include "log/directory/checkpointer.h"
+#include "log/directory/shards.h"
 #include "log/format/clean_shutdown.h"
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/update.h"
+#include "log/recovery/recovery.h"
+#include "log/segment/file_cache.h"
 #include "record/sink.h"
 #include "sys/say.h"
 
@@ -24,7 +30,7 @@
 
 struct close_job {
     struct log *log;
-    struct disk_path folder;
+    struct disk_path dir;
     struct producers_snapshot snapshot;
     struct sink epochs;
     int error;
@@ -36,7 +42,7 @@ typedef int close_step(const struct close_job *job, struct io *io, struct sync_g
 struct closing {
     struct log_directory *directory;
     int error;
-    bool broken; /* A log could not be opened: no mark. */
+    bool broken; /* Some log will need recovery, so no clean shutdown file is written. */
     close_step *step;
     struct sync_group *syncs;
     struct close_job *jobs;
@@ -47,7 +53,7 @@ struct closing {
 
 static struct disk_path close_path(const struct close_job *job, int64_t offset, const char *suffix)
 {
-    return disk_join(job->folder.text, segment_file_name(offset, suffix).text);
+    return disk_join(job->dir.text, names_segment_file(offset, suffix).text);
 }
 
 static int close_segment(const struct close_job *job,
@@ -64,7 +70,7 @@ static int close_segment(const struct close_job *job,
         int error = index_store_grouped(io, path.text, indexes[i], syncs);
         if (error < 0) return error;
     }
-    if (segment->made) return 0;
+    if (segment->has_file) return 0;
     return sync_group_write(syncs, io, close_path(job, segment->base, ".log").text, VIEW_EMPTY);
 }
 
@@ -93,24 +99,24 @@ static int close_write_state(const struct close_job *job, struct io *io, struct 
         error = sync_group_write(syncs, io, close_path(job, log->end, ".snapshot").text,
                                  sink_view(&job->snapshot.bytes));
     if (error < 0 || !log->epochs.dirty) return error;
-    return sync_group_write(syncs, io, disk_join(job->folder.text, EPOCHS_TEMPORARY).text,
+    return sync_group_write(syncs, io, disk_join(job->dir.text, EPOCHS_TEMPORARY).text,
                             sink_view(&job->epochs));
 }
 
 static int close_replace_state(const struct close_job *job, struct io *io, struct sync_group *syncs)
 {
-    const char *folder = job->folder.text;
+    const char *dir = job->dir.text;
     int error = log_resume_drop(io, job->log, job->log->end, 0);
     if (error == 0 && job->log->epochs.dirty)
-        error = disk_rename(io, disk_join(folder, EPOCHS_TEMPORARY).text,
-                            disk_join(folder, CHECKPOINT_EPOCHS).text);
-    return error < 0 ? error : sync_group_add_directory(syncs, io, folder);
+        error = disk_rename(io, disk_join(dir, EPOCHS_TEMPORARY).text,
+                            disk_join(dir, CHECKPOINT_EPOCHS).text);
+    return error < 0 ? error : sync_group_add_directory(syncs, io, dir);
 }
 
-/* All that needs the shard's memory. False: there is none. */
+/* Do everything that needs the shard's memory. False: there is none. */
 static bool close_prepare(struct close_job *job, struct log *log)
 {
-    *job = (struct close_job){.log = log, .folder = log_folder(log)};
+    *job = (struct close_job){.log = log, .dir = log_dir_path(log)};
     sink_init(&job->epochs, log->logs->mem, UINT32_MAX);
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
@@ -146,11 +152,12 @@ static void close_run_step(struct closing *closing, close_step *step)
         closing->jobs[i].error = error;
 }
 
-/* Everything of the directory is on disk and known to be. */
-static bool close_earned(const struct log_directory *directory)
+/* Whether everything in the directory is known to be on disk. */
+static bool directory_is_flushed(const struct log_directory *directory)
 {
-    return directory->error == 0 && directory->unrecovered == 0 && !directory->unasked &&
-           list_empty(&directory->dirty) && list_empty(&directory->names);
+    return directory->error == 0 && directory->unrecovered == 0 &&
+           !directory->metadata_unrecovered && list_empty(&directory->dirty) &&
+           list_empty(&directory->names);
 }
 
 static void close_batch(struct closing *closing)
@@ -162,10 +169,10 @@ static void close_batch(struct closing *closing)
         struct close_job *job = &closing->jobs[i];
         producers_snapshot_free(&job->snapshot);
         sink_free(&job->epochs);
-        if (job->error == 0) job->log->epochs.dirty = false;
+        if (job->error == 0) log_epochs_stored(job->log, job->log->end);
         if (job->error == 0 || closing->error != 0) continue;
         log_report(job->log, "will be recovered at the next start: could not write to \"%s\": %s",
-                   log_folder(job->log).text, say_errno(job->error));
+                   log_dir_path(job->log).text, say_errno(job->error));
         if (!disk_is_bad_path(job->error)) closing->error = job->error;
     }
     closing->job_count = 0;
@@ -175,10 +182,10 @@ static void close_batch(struct closing *closing)
 static bool close_log(void *context, struct log *log)
 {
     struct closing *closing = context;
-    if (log->directory != closing->directory || !log->has_folder) return true;
-    if (log->state != LOG_READY && log->state != LOG_CLOSED) closing->broken = true;
-    if (log->state != LOG_READY || !log->touched) return true;
-    if (log->durable < log->end || !list_empty(&log->writes)) {
+    if (log->directory != closing->directory || !log->has_dir) return true;
+    if (!log_is_readable(log) && log->state != LOG_CLOSED) closing->broken = true;
+    if (!log_is_readable(log) || !log->modified) return true;
+    if (log->flushed < log->end || !list_empty(&log->writes)) {
         closing->broken = true;
         return true;
     }
@@ -193,7 +200,7 @@ static bool close_log(void *context, struct log *log)
 static void close_logs(struct closing *closing)
 {
     struct logs *logs = closing->directory->logs;
-    uint32_t capacity = MIN(CLOSE_BATCH_LOGS, logs->files_max / CLOSE_FILES_PER_LOG);
+    uint32_t capacity = MIN(CLOSE_BATCH_LOGS, logs->files->max / CLOSE_FILES_PER_LOG);
     capacity = MIN(capacity, closing->directory->partitions + 1); /* And the metadata log. */
     struct close_job single;
     struct close_job *jobs = mem_get(logs->mem, capacity * sizeof(jobs[0]));
@@ -213,24 +220,24 @@ static void close_logs(struct closing *closing)
 static void close_directory(struct log_directory *directory, int64_t broker_epoch)
 {
     struct logs *logs = directory->logs;
-    if (!close_earned(directory)) return;
+    if (!directory_is_flushed(directory)) return;
     log_ballast_free(directory); /* Its blocks may be needed for what follows. */
     log_files_shed(logs);
     struct closing closing = {.directory = directory, .broken = log_missing_unrecovered(directory)};
     close_logs(&closing);
     int error = closing.error;
-    if (!parts_first(logs)) {
-        if (error == 0 && !closing.broken) directory->closed = true;
+    if (!logs_is_first_shard(logs)) {
+        if (error == 0 && !closing.broken) directory->shards->closed = true;
         return;
     }
-    /* What a part has not told, or a part that could not be opened, stands in the files as before.
-     */
-    if (directory->others_told != parts_others(logs)) return;
-    for (int kind = 0; kind < 4 && error == 0; kind++)
+    /* Without the lines of every shard, the old checkpoint files must stay. */
+    if (directory->shards->reported != logs_other_shards(logs)) return;
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS && error == 0; kind++)
         error = log_checkpoint_write(directory, (enum checkpoint_kind)kind);
     if (error == 0) error = io_disk_sync_dir(logs->io, directory->path);
     if (error == 0 && !closing.broken && directory->error == 0 &&
-        directory->others_clean == parts_others(logs) && directory->index < logs_dir_count(logs))
+        directory->shards->closed_cleanly == logs_other_shards(logs) &&
+        directory->index < logs_dir_count(logs))
         error = log_mark_write(logs->io, directory->path, broker_epoch);
     if (error < 0)
         logs_say(
@@ -257,62 +264,16 @@ void logs_close_part(struct logs *logs)
 {
     if (logs == NULL) return;
     struct logs *first = logs->options.part->first;
-    assert(!parts_first(logs));
+    assert(!logs_is_first_shard(logs));
     if (logs_idle(logs))
         for (uint32_t i = 0; i < logs->directory_count; i++)
             close_directory(&logs->directories[i], -1);
-    bool given = parts_give(logs);
+    bool given = shards_hand_over_lines(logs);
     for (uint32_t i = 0; i < logs->directory_count; i++) {
         const struct log_directory *directory = &logs->directories[i];
-        first->directories[i].others_told += given && directory->error == 0;
-        first->directories[i].others_clean += given && directory->closed && directory->error == 0;
+        first->directories[i].shards->reported += given && directory->error == 0;
+        first->directories[i].shards->closed_cleanly +=
+            given && directory->shards->closed && directory->error == 0;
     }
     logs_abandon(logs);
-}
-
-/* ---- freeing --------------------------------------------------------------------------------- */
-
-static bool abandon_log(void *context, struct log *log)
-{
-    struct logs *logs = context;
-    map_remove(&logs->map, &log->node);
-    log_free(log);
-    return true;
-}
-
-static void abandon_directory(struct log_directory *directory)
-{
-    struct logs *logs = directory->logs;
-    log_removal_free(directory);
-    log_outdated_free(directory);
-    log_missing_free(directory);
-    log_checkpoint_free(directory);
-    struct log_commit *commit = &directory->commit;
-    mem_put(logs->mem, commit->files, commit->file_capacity * sizeof(commit->files[0]));
-    mem_put(logs->mem, commit->folders, commit->folders_size);
-    if (directory->lock != NULL) io_disk_close(logs->io, directory->lock);
-}
-
-void logs_abandon(struct logs *logs)
-{
-    if (logs == NULL) return;
-    assert(logs->in_flight == 0);
-    struct mem *mem = logs->mem;
-    struct list *node;
-    logs_clean_abandon(logs);
-    logs_moves_abandon(logs);
-    parts_free(logs);
-    while ((node = list_pop(&logs->gone)) != NULL)
-        log_free(container_of(node, struct log, gone));
-    logs_each(logs, abandon_log, logs);
-    while ((node = list_pop(&logs->spare_writes)) != NULL)
-        mem_put(mem, container_of(node, struct log_write, link), sizeof(struct log_write));
-    for (uint32_t i = 0; i < logs->directory_count; i++)
-        abandon_directory(&logs->directories[i]);
-    assert(logs->space_used == logs->space_ballast);
-    map_free(&logs->map);
-    map_free(&logs->leaving);
-    compress_work_free(&logs->compress);
-    mem_put(mem, logs->directories, logs->directory_count * sizeof(logs->directories[0]));
-    mem_put(mem, logs, sizeof(*logs));
 }

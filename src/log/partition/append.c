@@ -1,23 +1,27 @@
-/* append.c - batches get their offsets and go on their way to the file.
+/* append.c - assigns offsets to batches and queues their write.
  *
- * Three steps. *Check*: what came is validated (record/), its producer may write (producers.h).
- * *Reserve*: everything that could fail for want of memory is taken; a roll happens here if need
- * be. *Apply*: nothing fails any more: offsets and epoch are stamped into the buffer, the write is
- * queued, indexes, epochs and producers take the batches in, the assigned end rises. */
+ * 1. Check: validate the batches (record/) and their producer's sequence (producers.h).
+ * 2. Reserve: allocate everything that the append needs, and roll if necessary.
+ * 3. Apply, which cannot fail: stamp offsets and epoch into the buffer, queue the write, index the
+ *    batches, and apply them to the log (update.h). */
 #include <errno.h>
 
-#include "log/state.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/roll.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/partition/write.h"
 #include "record/batch_prepare.h"
 
-/* What an append has come to: whole checked batches in a buffer. */
+/* An append in progress: complete, validated batches in a buffer. */
 struct append {
     struct log *log;
     const struct log_append *in;
-    struct buf *buf; /* One reference, ours. */
+    struct buf *buf; /* Holds one reference. */
     uint32_t at_bytes;
     uint32_t size_bytes;
     uint32_t batch_count;
-    const struct batch_header *header; /* Of the only batch, unstamped; NULL: not at hand. */
+    const struct batch_header *header; /* Of the only batch, unstamped; or NULL. */
     int64_t offset_first;
     int64_t offset_last;      /* Of the last batch. */
     int64_t max_timestamp_ms; /* Over all of them. */
@@ -89,7 +93,7 @@ static int append_check_prepared(struct append *append,
 {
     struct log *log = append->log;
     const struct batch_verdict *verdict = &prepared->verdict;
-    if (prepared->empty) return LOG_OK; /* Nothing to append, as in 3.9. */
+    if (prepared->empty) return LOG_OK; /* Nothing to append, as in Kafka 3.9. */
     out->fault = verdict->fault;
     out->error_total = verdict->error_total;
     if (verdict->fault != RECORD_OK)
@@ -127,7 +131,8 @@ static int append_check_leader(struct append *append, struct log_appended *out)
     struct batch_rules rules;
     struct batch_prepared own;
     log_batch_rules(append->log, append->in, &rules);
-    batch_prepare(&logs->compress, &rules, view_of(append_bytes(append), append->size_bytes), &own);
+    batch_prepare(&logs->queues->compress, &rules,
+                  view_of(append_bytes(append), append->size_bytes), &own);
     int result = append_check_prepared(append, &own, out);
     batch_prepared_free(logs->mem, &own);
     return result;
@@ -179,7 +184,7 @@ static bool append_must_roll(const struct append *append, const struct segment *
     uint32_t times_max = config->segment_index_bytes / INDEX_TIME_BYTES;
     if (append->offset_last - active->base > INT32_MAX) return true;
     if (active->size_bytes == 0) return false;
-    uint32_t bytes_max = MIN(config->segment_bytes, append->log->logs->segment_max);
+    uint32_t bytes_max = MIN(config->segment_bytes, append->log->logs->space.segment_max);
     if ((uint64_t)active->size_bytes + append->size_bytes > bytes_max) return true;
     if (active->offsets.count >= offsets_max || active->times.count + 1 >= times_max) return true;
 
@@ -227,7 +232,7 @@ static bool append_reserve_in(struct append *append, struct segment *active)
     /* More than index.interval.bytes lie between two index entries. */
     uint64_t indexed = append->size_bytes / ((uint64_t)log->config.index_interval_bytes + 1) + 1;
     indexed = MIN(indexed, (uint64_t)append->batch_count);
-    return segment_note_reserve(mem, active, (uint32_t)indexed) &&
+    return segment_reserve_entries(mem, active, (uint32_t)indexed) &&
            epochs_reserve(mem, &log->epochs, entries.epochs) &&
            (entries.aborts == 0 || index_reserve(mem, &active->txns, entries.aborts));
 }
@@ -240,7 +245,7 @@ static bool append_reserve_and_roll(struct append *append)
     if (next != NULL && append_reserve_in(append, next) && log_write_reserve(log->logs) &&
         log_roll_into(log, next))
         return true;
-    segment_free(log->logs->mem, next);
+    log_segment_free(log->logs->mem, next);
     return false;
 }
 
@@ -251,7 +256,7 @@ static int append_reserve(struct append *append, struct log_write **write)
     bool roll = append->offset_first > active->base && append_must_roll(append, active);
     if (!(roll ? append_reserve_and_roll(append) : append_reserve_in(append, active)))
         return LOG_E_MEMORY;
-    *write = log_write_room(log, log_active(log)); /* Last: an empty write may not stay behind. */
+    *write = log_write_room(log, log_active(log)); /* Last, since it must not stay empty. */
     return *write == NULL ? LOG_E_MEMORY : LOG_OK;
 }
 
@@ -265,30 +270,11 @@ static void append_stamp(struct append *append)
     batch_set_timestamp(batch, append->size_bytes, append->append_time, append->max_timestamp_ms);
 }
 
-void log_take_batch(struct log *log, const struct batch_header *header, struct view batch)
-{
-    struct segment *active = log_active(log);
-    if (header->magic < 2)
-        epochs_clear(&log->epochs); /* As Kafka: old messages have no epochs. */
-    else if (header->leader_epoch >= 0)
-        epochs_assign(&log->epochs, header->leader_epoch, header->base_offset);
-
-    struct producer_marker marker;
-    struct producer_ended ended;
-    if (!producers_marker(header, batch, &marker)) marker = (struct producer_marker){0};
-    producers_apply(&log->producers, header, &marker, &ended);
-    if (!ended.ended || !ended.aborted) return;
-    struct index_txn entry = {header->producer_id, ended.offset_first, ended.offset_last,
-                              ended.last_stable};
-    index_add_txn(&active->txns, &entry);
-}
-
 static void append_apply(struct append *append, struct log_write *write)
 {
     struct log *log = append->log;
     struct segment *active = log_active(log);
     append_stamp(append);
-    log->producers.append_ms = io_now_ms(log->logs->io);
 
     struct view bytes = view_of(append_bytes(append), append->size_bytes);
     struct iovec piece = {append_bytes(append), append->size_bytes};
@@ -298,8 +284,8 @@ static void append_apply(struct append *append, struct log_write *write)
     struct view batch;
     while (scan.at < bytes.size && batch_next(&scan, &header, &batch)) {
         uint32_t at_bytes = active->size_bytes + (uint32_t)(batch.data - bytes.data);
-        segment_note(active, &header, at_bytes);
-        log_take_batch(log, &header, batch);
+        segment_add_batch(active, log->config.index_interval_bytes, &header, at_bytes);
+        log_apply_batch(log, &header, batch);
         struct log_hint hint = {active,     header.base_offset, at_bytes,
                                 batch.size, header.base_offset, batch_last_offset(&header)};
         log_hint_add(log, &hint);
@@ -307,31 +293,53 @@ static void append_apply(struct append *append, struct log_write *write)
     active->size_bytes += append->size_bytes;
     active->modified_wall_ms = io_wall_ms(log->logs->io);
     log->size_bytes += append->size_bytes;
-    log->logs->space_used += append->size_bytes;
+    log->logs->space.used += append->size_bytes;
     log->directory->unsynced_bytes += append->size_bytes;
-    log->end = append->offset_last + 1;
-    log->touched = true;
+    assert(log->end == append->offset_last + 1);
+    log->modified = true;
 }
 
-/* ---- the whole ------------------------------------------------------------------------------- */
+/* ---- admission and entry point --------------------------------------------------------------- */
+
+/* On a full disk, only internal logs may use what the ballast has released. */
+static int admit_on_full_disk(const struct log *log, const struct log_append *in)
+{
+    const struct log_directory *directory = log->directory;
+    if (!directory->full) return LOG_OK;
+    bool coordinator = in->origin == LOG_COORDINATOR && log->kind != LOG_KIND_METADATA;
+    if (!in->last_room && !coordinator) return LOG_E_FULL;
+    uint64_t needed =
+        directory->unsynced_bytes + in->size_bytes + (coordinator ? LOG_METADATA_RESERVE_BYTES : 0);
+    return needed <= directory->reserve_bytes ? LOG_OK : LOG_E_FULL;
+}
+
+/* Apply dohle.disk.max.bytes. */
+static int admit_below_limit(struct logs *logs, const struct log_append *in)
+{
+    if (logs->space.max == 0 || in->origin != LOG_CLIENT) return LOG_OK;
+    if (logs->space.used + in->size_bytes <= logs->space.max) return LOG_OK;
+    if (logs->space.full || in->size_bytes > logs->space.max / 2) return LOG_E_FULL;
+    logs->space.wanted_bytes = MAX(logs->space.wanted_bytes, in->size_bytes);
+    return LOG_E_BUSY;
+}
 
 static int append_admit(struct log *log, const struct log_append *in)
 {
-    int usable = log_usable(log);
-    if (usable == LOG_OK && log->frozen) usable = LOG_LATER;
-    /* A coordinator does not wait: its client asks again. */
-    if (usable == LOG_LATER && log->frozen && in->origin == LOG_COORDINATOR) usable = LOG_E_BUSY;
+    int usable = log_open_for_change(log);
+    /* A coordinator does not wait: its client retries. */
+    bool moving = log->state == LOG_FROZEN || log->state == LOG_SWAPPING;
+    if (usable == LOG_LATER && moving && in->origin == LOG_COORDINATOR) usable = LOG_E_BUSY;
     if (usable != LOG_OK) return usable;
     struct log_directory *directory = log->directory;
     if (log->logs->stopping) return LOG_E_BUSY;
-    int last = in->preallocated ? LOG_OK : log_ballast_admit(log, in);
+    int last = in->preallocated ? LOG_OK : admit_on_full_disk(log, in);
     if (last != LOG_OK) return last;
-    int room = logs_space_admit(log->logs, in);
+    int room = admit_below_limit(log->logs, in);
     if (room != LOG_OK) return room;
     /* Producers can keep the backlog full, which must not starve the metadata log. */
-    uint64_t limit = (uint64_t)directory->unsynced_max * (log->unlisted ? 2 : 1);
+    uint64_t limit = (uint64_t)directory->unsynced_max * (log->kind == LOG_KIND_METADATA ? 2 : 1);
     if (directory->unsynced_bytes > 0 && directory->unsynced_bytes + in->size_bytes > limit) {
-        directory->commit_wanted = true; /* Its end is what the append waits for. */
+        directory->commit_wanted = true; /* The append waits for that commit. */
         return LOG_E_BUSY;
     }
     return LOG_OK;
@@ -365,7 +373,7 @@ int log_append(struct log *log, const struct log_append *in, struct log_appended
         out->offset_first = append.offset_first;
         out->offset_end = append.offset_last + 1;
         if (append.append_time) out->append_time_ms = in->wall_ms;
-        if (append.batch_count > 0 && !log->has_folder) log_make_start(log);
+        if (append.batch_count > 0 && !log->has_dir) log_dir_create(log);
     }
     buf_release(append.buf);
     return result;

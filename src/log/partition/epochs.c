@@ -1,4 +1,4 @@
-/* epochs.c - an array sorted by epoch and start; rules at the head of epochs.h. */
+/* epochs.c - see epochs.h. */
 #include "log/partition/epochs.h"
 
 #include "log/format/checkpoint.h"
@@ -52,7 +52,7 @@ void epochs_cut_start(struct epochs *epochs, int64_t start)
     while (below < epochs->count && epochs->entries[below].start <= start)
         below++;
     if (below == 0) return;
-    uint32_t gone = below - 1; /* The last one below stays, and starts where the log does. */
+    uint32_t gone = below - 1; /* The last of them stays, from `start` on. */
     epochs->dirty |= gone > 0 || epochs->entries[gone].start != start;
     memmove(epochs->entries, epochs->entries + gone,
             (epochs->count - gone) * sizeof(epochs->entries[0]));
@@ -104,7 +104,7 @@ void epochs_end(const struct epochs *epochs,
     }
     uint32_t above = 0;
     while (epochs->entries[above].epoch <= asked)
-        above++; /* Ends: the newest is above `asked`. */
+        above++; /* Terminates: the latest is above `asked`. */
     int32_t floor = above == 0 ? asked : epochs->entries[above - 1].epoch;
     *out = (struct epoch_entry){epochs->entries[above].start, floor};
 }

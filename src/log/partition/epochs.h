@@ -1,9 +1,9 @@
-/* epochs.h - which leader epoch wrote which offsets of a log.
+/* epochs.h - the leader epoch cache: which epoch wrote which offsets.
  *
- * An entry says that from its start on records have its epoch, up to the next entry's start.
- * Entries rise strictly in both. The last one may begin at the log's end: a leader that has not
- * appended yet. Kept in leader-epoch-checkpoint (checkpoint.h); what the file lacks is found again
- * in the batches' headers, from the recovery point on. Thread: whoever owns the log. */
+ * An entry covers the offsets from its start to the next entry's start. Epochs and starts both rise
+ * strictly. The last entry may start at the log end offset, for a leader that has not appended yet.
+ * The cache is stored in leader-epoch-checkpoint. Recovery adds what the file lacks from the batch
+ * headers. A log's own cache is changed only through update.h. Thread: whoever owns the log. */
 #pragma once
 
 #include "base/mem.h"
@@ -20,20 +20,20 @@ struct epochs {
     struct epoch_entry *entries;
     uint32_t count;
     uint32_t capacity;
-    bool dirty; /* The file lacks something. */
+    bool dirty; /* The file is out of date. */
 };
 
-/* Room for `more` entries. False: no memory. */
+/* Reserve room for `more` entries. False: no memory. */
 MUST_USE bool epochs_reserve(struct mem *mem, struct epochs *epochs, uint32_t more);
 
-/* Records from `start` on have this epoch; both >= 0. Nothing changes if it is the last one already
- * and begins earlier; else what contradicts it goes from the end. Room has been reserved. */
+/* Records from `start` on have this epoch; both are >= 0. Does nothing if it is already the latest
+ * epoch and began earlier. Otherwise conflicting entries are dropped. Room must be reserved. */
 void epochs_assign(struct epochs *epochs, int32_t epoch, int64_t start);
 
-/* The log now ends at `end`: entries that start at or above it go. */
+/* Drop the entries that start at or above `end` (Kafka's truncateFromEnd). */
 void epochs_cut_end(struct epochs *epochs, int64_t end);
 
-/* The log now starts at `start`: entries below it go, the last of them stays, from `start` on. */
+/* Drop the entries below `start`, except the one that covers it (Kafka's truncateFromStart). */
 void epochs_cut_start(struct epochs *epochs, int64_t start);
 
 void epochs_clear(struct epochs *epochs);
@@ -49,12 +49,12 @@ void epochs_end(const struct epochs *epochs,
                 struct epoch_entry asked_and_log_end,
                 struct epoch_entry *out);
 
-/* The checkpoint's text of all entries that start below `end` (or all, with INT64_MAX). */
+/* Encode the entries that start below `end` as a checkpoint file. */
 void epochs_write(const struct epochs *epochs, int64_t end, struct sink *out);
 
-/* That text is going to the file. An entry that it leaves out keeps `dirty` set. */
+/* That text is being written. `dirty` stays set if it leaves an entry out. */
 void epochs_written(struct epochs *epochs, int64_t end);
 
-/* Read such a text. LOG_OK; LOG_E_DAMAGED: it is not valid; LOG_E_MEMORY. `epochs` is empty but
- * after LOG_OK. */
+/* Parse a checkpoint file. LOG_OK, LOG_E_DAMAGED or LOG_E_MEMORY; after a failure there are no
+ * entries. */
 MUST_USE int epochs_read(struct mem *mem, struct epochs *epochs, struct view text);

@@ -1,39 +1,17 @@
 /* failure.c - see failure.h. */
-#include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
+#include "log/partition/failure.h"
 
-#include "log/state.h"
-
-#define WARNING_INTERVAL_MS 10000
-
-void log_report(const struct log *log, const char *format, ...)
-{
-    char text[2 * DISK_PATH_MAX];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    logs_say(log->logs, "partition %.*s-%d %s", (int)log->topic.size, (const char *)log->topic.data,
-             log->partition, text);
-}
-
-void log_warn(struct logs *logs, int64_t error, const char *action, const char *path)
-{
-    int64_t now_ms = io_now_ms(logs->io);
-    if (now_ms < logs->next_warning_ms) return;
-    logs->next_warning_ms = now_ms + WARNING_INTERVAL_MS;
-    const char *advice = io_is_shortage(error) ? "; retrying" : "";
-    if (error == -EMFILE) advice = "; retrying (raise the open file limit if this repeats)";
-    logs_say(logs, "could not %s \"%s\": %s%s", action, path, say_errno((int)error), advice);
-}
+#include "log/partition/checkpoint_offsets.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/write.h"
+#include "log/segment/file_cache.h"
 
 static bool fail_log(void *context, struct log *log)
 {
     if (log->directory != context) return true;
     log_writes_drop(log);
     log_metadata_close(log);
-    log_tell(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
+    log_notify(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
     return true;
 }
 
@@ -49,10 +27,9 @@ void log_directory_fail(struct log_directory *directory,
     logs_say(logs, "log directory \"%s\" is offline: could not %s \"%s\": %s", directory->path,
              action, path, say_errno((int)error));
     logs_each(logs, fail_log, directory);
-    list_foreach (node, &logs->files) { /* No commit will free their write slots. */
+    list_foreach (node, &logs->files->lru) { /* No commit will free their write slots. */
         struct log_file *file = container_of(node, struct log_file, lru);
-        if (file->segment != NULL && file->segment->log->directory == directory)
-            log_file_set_dirty(file, false);
+        if (file->directory == directory) log_file_set_dirty(file, false);
     }
 }
 
@@ -62,7 +39,7 @@ void log_directory_error(struct log_directory *directory,
                          const char *path)
 {
     if (disk_is_full(error)) {
-        log_directory_full(directory);
+        directory->logs->disk_full(directory);
     } else if (io_is_shortage(error)) {
         log_files_shed(directory->logs);
         log_warn(directory->logs, error, action, path);
@@ -82,15 +59,33 @@ static bool directory_reachable(const struct log_directory *directory)
 
 void log_error(struct log *log, int64_t error, const char *action, const char *path)
 {
-    struct disk_path folder = log_folder(log);
-    if (path == NULL) path = folder.text;
-    if (!disk_is_bad_path(error) || log->unlisted || !directory_reachable(log->directory)) {
+    struct disk_path dir = log_dir_path(log);
+    if (path == NULL) path = dir.text;
+    if (!disk_is_bad_path(error) || log->kind == LOG_KIND_METADATA ||
+        !directory_reachable(log->directory)) {
         log_directory_error(log->directory, error, action, path);
-    } else if (log->state == LOG_GONE || log->state == LOG_BROKEN || log->state == LOG_OPENING) {
+    } else if (log->state == LOG_DELETED || log->state == LOG_OFFLINE ||
+               log->state == LOG_LOADING) {
         log_warn(log->logs, error, action, path);
     } else {
         log_report(log, "is offline: could not %s \"%s\": %s; fix the path and restart the node",
                    action, path, say_errno((int)error));
         log_fail(log, (int)error);
     }
+}
+
+void log_fail(struct log *log, int error)
+{
+    assert(error != LOG_OK);
+    log_checkpoint_remember(log);
+    list_foreach (node, &log->writes) {
+        const struct log_write *write = container_of(node, struct log_write, link);
+        if (write->in_flight) continue;
+        write->segment->size_bytes -= write->size_bytes;
+        log->directory->unsynced_bytes -= write->size_bytes;
+    }
+    log_set_state(log, LOG_OFFLINE);
+    log->error = error;
+    log_writes_drop(log);
+    log_notify(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
 }

@@ -1,19 +1,17 @@
 /* failure.h - what a storage error takes offline, and how it is reported.
  *
- *   no space                          nothing: the directory is full until space returns
- *   no descriptors or memory          nothing: the caller retries
- *   a bad path inside a partition     that partition, until the next start
- *   anything else                     the log directory, until the next start
+ * | Error                         | Goes offline until the node restarts            |
+ * | ----------------------------- | ----------------------------------------------- |
+ * | No space                      | Nothing: appends are rejected while it is full  |
+ * | No descriptors or memory      | Nothing: the caller retries                     |
+ * | A bad path inside a partition | That partition                                  |
+ * | Anything else                 | The log directory                               |
  *
  * `error` is -errno. `action` and `path` complete the message: could not ACTION "PATH". Both are
  * borrowed for the call. Thread: the shard's. */
 #pragma once
 
-#include "base/base.h"
-
-struct log;
-struct logs;
-struct log_directory;
+#include "log/partition/partition.h"
 
 /* Handle an error on a file of the log directory itself. */
 void log_directory_error(struct log_directory *directory,
@@ -30,8 +28,5 @@ void log_directory_fail(struct log_directory *directory,
                         const char *action,
                         const char *path);
 
-/* Report an error that takes nothing offline. Rate limited, because the operation is repeated. */
-void log_warn(struct logs *logs, int64_t error, const char *action, const char *path);
-
-/* Log "partition TOPIC-N " followed by the formatted text. */
-void log_report(const struct log *log, const char *format, ...) PRINTF(2, 3);
+/* Take the log offline. Its callers get `error`, which may also be an enum log_result. */
+void log_fail(struct log *log, int error);

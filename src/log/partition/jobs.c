@@ -1,31 +1,125 @@
-/* work.c - background work: one after the other per log. A job's memory is a share of the node's
- * (sys/memory.h), which must serve any thread. */
-#include <errno.h>
+/* jobs.c - see jobs.h. */
+#include "log/partition/jobs.h"
 
-#include "log/state.h"
+#include "log/partition/failure.h"
+#include "log/partition/write.h"
 
 #define WORK_RETRY_MS 100
 
 /* Deferred jobs that advance in one event-loop iteration. */
 #define WORK_STEPS_MAX 8u
 
+/* ---- which job may run beside which ---------------------------------------------------------- */
+
+#define JOB(name) (1u << LOG_JOB_##name)
+#define IN(name)  (1u << LOG_##name)
+
+#define READABLE  (IN(READY) | IN(FROZEN))
+#define ANY_STATE ((1u << LOG_STATES) - 1)
+#define USABLE    (ANY_STATE & ~(IN(OFFLINE) | IN(DELETED)))
+
+/* Jobs that use the log's files, and appends that are not flushed yet. */
+#define FILE_JOBS (JOB(QUEUED) | JOB(LOOKUP) | JOB(COMPACTION))
+#define APPENDS   (JOB(WRITE) | JOB(COMMIT))
+
+_Static_assert(LOG_JOB_KINDS <= 32, "a set of jobs has 32 bits");
+
+struct job_rule {
+    uint32_t states;    /* It starts only in one of these states. */
+    uint32_t waits_for; /* It does not start while one of these jobs runs. */
+};
+
+/* A job without a row has no condition of its own: it is part of a job that has one. Compaction
+ * gives way to a move because it could remove a tombstone or marker that has not been copied yet,
+ * although its records have. */
+/* clang-format off */
+static const struct job_rule rules[LOG_JOB_KINDS] = {
+    [LOG_JOB_LOAD]            = {IN(CLOSED),     0},
+    [LOG_JOB_CREATE_DIR]      = {USABLE,         JOB(CREATE_DIR)},
+    [LOG_JOB_RESEAL]          = {IN(READY),      0},
+    [LOG_JOB_STORE_EPOCHS]    = {IN(READY),      JOB(STORE_EPOCHS)},
+    [LOG_JOB_RESUME_POINT]    = {IN(READY),      JOB(RESUME_POINT)},
+    [LOG_JOB_READ_TIMES]      = {ANY_STATE,      JOB(READ_TIMES)},
+    [LOG_JOB_LOOKUP]          = {READABLE,       JOB(LOOKUP)},
+    [LOG_JOB_RETENTION]       = {IN(READY),      JOB(COMPACTION)},
+    [LOG_JOB_COMPACTION]      = {IN(READY),      JOB(COMPACTION) | JOB(READ_TIMES) |
+                                                 JOB(TRUNCATION) | JOB(MOVE_COPY)},
+    [LOG_JOB_COMPACTION_STEP] = {IN(READY),      JOB(TRUNCATION) | JOB(MOVE_COPY)},
+    [LOG_JOB_TRUNCATION]      = {IN(TRUNCATING), FILE_JOBS | APPENDS},
+    [LOG_JOB_MOVE_COPY]       = {READABLE,       JOB(COMPACTION)},
+    [LOG_JOB_MOVE_PREPARE]    = {READABLE,       FILE_JOBS | APPENDS},
+    [LOG_JOB_MOVE_SWAP]       = {ANY_STATE,      FILE_JOBS},
+    [LOG_JOB_DELETION]        = {IN(DELETED),    FILE_JOBS | JOB(WRITE) | JOB(MOVE) |
+                                                 JOB(TRUNCATION)},
+    [LOG_JOB_CLOSE]           = {IN(READY),      FILE_JOBS | JOB(WRITE) | JOB(MOVE) |
+                                                 JOB(TRUNCATION)},
+    [LOG_JOB_SHUTDOWN]        = {ANY_STATE,      JOB(QUEUED) | JOB(LOOKUP) | JOB(WRITE)},
+};
+/* clang-format on */
+
+static uint32_t running_jobs(const struct log *log)
+{
+    uint32_t jobs = log->jobs;
+    /* A deleted log does not repeat a failed write. */
+    if (log->state == LOG_DELETED ? log_write_in_flight(log) : !list_empty(&log->writes))
+        jobs |= JOB(WRITE);
+    if (log_is_loaded(log) && (log->flushed < log->end || !list_empty(&log->names)))
+        jobs |= JOB(COMMIT);
+    if (!list_empty(&log->works)) jobs |= JOB(QUEUED);
+    if (log->move != NULL) jobs |= JOB(MOVE);
+    if (log->truncation.task != NULL) jobs |= JOB(TRUNCATION);
+    return jobs;
+}
+
+bool log_job_may_start(const struct log *log, enum log_job_kind kind)
+{
+    const struct job_rule *rule = &rules[kind];
+    assert(rule->states != 0);
+    return (rule->states & (1u << log->state)) != 0 && (running_jobs(log) & rule->waits_for) == 0;
+}
+
+bool log_job_is_running(const struct log *log, enum log_job_kind kind)
+{
+    return (running_jobs(log) & (1u << kind)) != 0;
+}
+
+void log_job_begin(struct log *log, enum log_job_kind kind)
+{
+    log->jobs |= 1u << kind;
+}
+
+void log_job_end(struct log *log, enum log_job_kind kind)
+{
+    log->jobs &= ~(1u << kind);
+}
+
+/* ---- the queue ------------------------------------------------------------------------------- */
+
 static void work_start(struct log_work *work);
+
+static bool queue_has(const struct log *log, enum log_job_kind kind)
+{
+    list_foreach (node, &log->works)
+        if (container_of(node, struct log_work, link)->kind == kind) return true;
+    return false;
+}
 
 static void work_end(struct log_work *work, int64_t result)
 {
     struct log *log = work->log;
     list_remove(&work->link);
-    log->holds++; /* The finish may end the log. */
+    if (!queue_has(log, work->kind)) log_job_end(log, work->kind);
+    log->holds++; /* `finish` may delete the log. */
     work->finish(work, result);
     log->holds--;
-    log->working = false;
+    log->queue_running = false;
     if (!list_empty(&log->works)) work_start(container_of(log->works.next, struct log_work, link));
 }
 
 static bool work_may_retry(const struct log_work *work)
 {
     const struct log *log = work->log;
-    bool superseded = log->state == LOG_GONE && !log->gone_running;
+    bool superseded = log->state == LOG_DELETED && work->kind != LOG_JOB_RENAME_DIR;
     return !log->logs->stopping && log->directory->error == 0 && !superseded;
 }
 
@@ -33,7 +127,7 @@ static void work_defer(struct log_work *work)
 {
     struct logs *logs = work->log->logs;
     work->retry_ms = io_now_ms(logs->io) + WORK_RETRY_MS;
-    list_append(&logs->deferred, &work->deferred);
+    list_append(&logs->queues->deferred, &work->deferred);
 }
 
 static void work_done(struct io_op *op)
@@ -57,7 +151,7 @@ void log_job(struct log *log,
              void *argument)
 {
     op->disk = (uint8_t)log->directory->index;
-    if (log->unlisted && log->logs->options.has_peers)
+    if (log->kind == LOG_KIND_METADATA && log->logs->options.has_peers)
         io_compute(log->logs->io, op, IO_COMPUTE_METADATA, run, argument);
     else
         io_job(log->logs->io, op, run, argument);
@@ -67,16 +161,16 @@ static void work_submit(struct log_work *work)
 {
     struct logs *logs = work->log->logs;
     if (work->snapshot != NULL && producers_snapshot_step(work->snapshot))
-        list_prepend(&logs->deferred, &work->deferred);
+        list_prepend(&logs->queues->deferred, &work->deferred);
     else if (work->grouped)
-        list_append(&logs->recovery_queue, &work->deferred);
+        list_append(&logs->queues->grouped, &work->deferred);
     else
         log_job(work->log, &work->op, work->run, work);
 }
 
 static void work_start(struct log_work *work)
 {
-    work->log->working = true;
+    work->log->queue_running = true;
     memory_share(&work->memory, work->log->logs->mem, 0);
     if (work->begin != NULL) work->begin(work);
     work->op.done = work_done;
@@ -90,8 +184,9 @@ static void work_start(struct log_work *work)
 /* The list is in order of retry_ms. */
 int64_t log_works_turn(struct logs *logs, int64_t now_ms)
 {
-    for (uint32_t steps = 0; !list_empty(&logs->deferred); steps++) {
-        struct log_work *work = container_of(logs->deferred.next, struct log_work, deferred);
+    for (uint32_t steps = 0; !list_empty(&logs->queues->deferred); steps++) {
+        struct log_work *work =
+            container_of(logs->queues->deferred.next, struct log_work, deferred);
         if (work->retry_ms > now_ms) return work->retry_ms;
         if (steps == WORK_STEPS_MAX) return now_ms;
         list_remove(&work->deferred);
@@ -112,8 +207,10 @@ void log_work_add_retry(struct log *log, struct log_work *work, int error)
 
 void log_work_add(struct log *log, struct log_work *work)
 {
+    assert(work->kind >= LOG_JOB_LOAD && work->kind <= LOG_JOB_TRUNCATION);
+    log_job_begin(log, work->kind);
     work->log = log;
     list_init(&work->link);
     list_append(&log->works, &work->link);
-    if (!log->working) work_start(work);
+    if (!log->queue_running) work_start(work);
 }

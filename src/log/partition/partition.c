@@ -1,109 +1,128 @@
-/* log.c - a log's state, its ends, watches, and what the other files share.
- *
- *   CLOSED --first use--> OPENING --job done--> READY <--> CHANGING (truncate, restart)
- *      \--no folder: nothing to load-------------^  |
- *                     damage, read error -> BROKEN   any -> GONE (deleted)
- *
- * CLOSED   only names and checkpoints are known.     OPENING  a load job owns segments, epochs,
- * READY    all invariants of state.h hold.                    producers and the ends.
- * CHANGING as READY, but nothing may be appended or read: segments are about to go. */
+/* partition.c - see partition.h. */
+#include "log/partition/partition.h"
+
+#include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
-#include "log/state.h"
+#include "log/partition/failure.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/time_query.h"
+#include "log/partition/update.h"
+#include "log/partition/write.h"
 
-struct disk_path log_folder(const struct log *log)
+/* ---- state and lifetime ---------------------------------------------------------------------- */
+
+#define TO(state) (1u << (state))
+#define TO_END    (TO(LOG_OFFLINE) | TO(LOG_DELETED))
+
+/* The states that may follow each state. */
+static const uint32_t transitions[LOG_STATES] = {
+    [LOG_CLOSED] = TO(LOG_LOADING) | TO(LOG_READY) | TO_END,
+    [LOG_LOADING] = TO(LOG_READY) | TO(LOG_CLOSED) | TO_END,
+    [LOG_READY] = TO(LOG_FROZEN) | TO(LOG_TRUNCATING) | TO(LOG_CLOSED) | TO_END,
+    [LOG_FROZEN] = TO(LOG_READY) | TO(LOG_SWAPPING) | TO_END,
+    [LOG_SWAPPING] = TO(LOG_READY) | TO_END,
+    [LOG_TRUNCATING] = TO(LOG_READY) | TO(LOG_CLOSED) | TO_END,
+    [LOG_OFFLINE] = TO_END,
+    [LOG_DELETED] = 0,
+};
+
+void log_set_state(struct log *log, enum log_state state)
 {
-    if (log->future) return log_aside(log, "future");
-    char name[TOPIC_NAME_MAX + 16];
-    int length = snprintf(name, sizeof(name), "%.*s-%d", (int)log->topic.size,
-                          (const char *)log->topic.data, log->partition);
-    assert(length > 0);
-    assert((size_t)length < sizeof(name));
-    return disk_join(log->directory->path, name);
+    assert((transitions[log->state] & TO(state)) != 0);
+    log->state = state;
 }
 
-struct disk_path log_path(const struct log *log, const char *name)
+void log_init(struct log *log, struct log_directory *directory)
 {
-    return disk_join(log_folder(log).text, name);
+    log->logs = directory->logs;
+    log->directory = directory;
+    log->config = log->logs->options.config;
+    log->state = LOG_CLOSED;
+    log->checkpoint.start = log->checkpoint.cleaner = -1;
+    log->truncation.recovery_cap = INT64_MAX;
+    struct list *const lists[] = {
+        &log->writes,     &log->ready,           &log->names,          &log->read_queue,
+        &log->queries,    &log->watches,         &log->notifying,      &log->works,
+        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring};
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        list_init(lists[i]);
+    log_update_begin_load(log, 0);
+    log->suffix_id = io_random_uuid(log->logs->io);
 }
 
-/* ---- segments -------------------------------------------------------------------------------- */
-
-struct segment *log_active(const struct log *log)
+void log_close(struct log *log)
 {
-    assert(log->segment_count > 0);
-    return log->segments[log->segment_count - 1];
+    struct mem *mem = log->logs->mem;
+    for (uint32_t i = 0; i < log->segment_count; i++)
+        log_segment_free(mem, log->segments[i]);
+    log->segments = mem_put(mem, log->segments, log->segment_capacity * sizeof(log->segments[0]));
+    log->segment_count = log->segment_capacity = 0;
+    log_update_unload(log);
+    log_hints_drop(log, NULL);
+    if (log->state == LOG_LOADING || log_is_loaded(log)) log_set_state(log, LOG_CLOSED);
 }
 
-uint32_t log_segment_floor(const struct log *log, int64_t offset)
+void log_destroy(struct log *log)
 {
-    uint32_t low = 0;
-    uint32_t high = log->segment_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (log->segments[middle]->base <= offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low == 0 ? UINT32_MAX : low - 1;
-}
-
-/* ---- hints ----------------------------------------------------------------------------------- */
-
-void log_hint_add(struct log *log, const struct log_hint *hint)
-{
-    if (log->hints == NULL) log->hints = mem_get(log->logs->mem, LOG_HINTS * sizeof(log->hints[0]));
-    if (log->hints == NULL) return; /* No memory: the index finds it. */
-    log->hints[log->hint_next] = *hint;
-    log->hint_next = (log->hint_next + 1) % LOG_HINTS;
-}
-
-void log_hints_drop(struct log *log, const struct segment *segment)
-{
-    if (segment == NULL)
-        log->hints = mem_put(log->logs->mem, log->hints, LOG_HINTS * sizeof(log->hints[0]));
-    for (uint32_t i = 0; i < log_hint_count(log); i++)
-        if (log->hints[i].segment == segment) log->hints[i] = (struct log_hint){0};
-}
-
-/* ---- state ----------------------------------------------------------------------------------- */
-
-int log_usable(struct log *log)
-{
-    log->background = false; /* Somebody wants it. */
-    if (log->state == LOG_GONE) return LOG_E_DELETED;
-    if (log->directory->error != 0) return log->directory->error;
-    switch (log->state) {
-    case LOG_CLOSED: {
-        int error = log->open_error;
-        log->open_error = 0;
-        if (error != 0) return error;
-        return log_load_start(log);
-    }
-    case LOG_OPENING:
-    case LOG_CHANGING: return LOG_LATER;
-    case LOG_READY: return LOG_OK;
-    case LOG_BROKEN: return log->error;
-    case LOG_GONE: break;
-    }
-    return LOG_E_DELETED;
+    log_writes_drop(log);
+    assert(list_empty(&log->writes));
+    struct list *const links[] = {
+        &log->ready,      &log->names,           &log->read_queue,     &log->notifying,
+        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring};
+    for (size_t i = 0; i < ARRAY_SIZE(links); i++)
+        list_remove(links[i]);
+    while (list_pop(&log->watches) != NULL)
+        continue;
+    log_metadata_close(log);
+    if (log->state != LOG_DELETED) log_set_state(log, LOG_DELETED);
+    log_close(log);
+    log_set_size(log, 0);
 }
 
 int log_open(struct log *log)
 {
-    return log_usable(log);
+    log->background = false;
+    if (log->state == LOG_DELETED) return LOG_E_DELETED;
+    if (log->directory->error != 0) return log->directory->error;
+    if (log_is_readable(log)) return LOG_OK;
+    if (log->state == LOG_OFFLINE) return log->error;
+    if (log->state != LOG_CLOSED) return LOG_LATER;
+    int error = log->open_error;
+    log->open_error = 0;
+    return error != 0 ? error : log->logs->load(log);
+}
+
+int log_open_for_change(struct log *log)
+{
+    int result = log_open(log);
+    return result == LOG_OK && log->state == LOG_FROZEN ? LOG_LATER : result;
 }
 
 bool log_is_ready(const struct log *log)
 {
-    return log->state == LOG_READY && log->directory->error == 0;
+    return log_is_readable(log) && log->directory->error == 0;
 }
 
 int log_failure(const struct log *log)
 {
-    return log->state == LOG_BROKEN && log->directory->error == 0 ? log->error : LOG_OK;
+    return log->state == LOG_OFFLINE && log->directory->error == 0 ? log->error : LOG_OK;
+}
+
+void log_truncation_done(struct log *log, int result)
+{
+    struct log_task *task = log->truncation.task;
+    log->truncation.task = NULL;
+    if (task == NULL) return;
+    if (log->truncation.barrier != 0)
+        log->truncation.recovery_cap = INT64_MAX; /* It never started. */
+    log->truncation.barrier = 0;
+    log->logs->changed.start_offsets = true; /* It was lowered, even after a failure. */
+    log_notify(log, LOG_EVENT_READY);
+    task->result = result == LOG_OK ? log->truncation.error : result;
+    log->truncation.error = LOG_OK;
+    task->done(task);
 }
 
 int log_require_complete(struct log *log)
@@ -111,28 +130,13 @@ int log_require_complete(struct log *log)
     if (log->lost_end == 0) return LOG_OK;
     log_report(log, "is offline until it is fetched again from another replica");
     log_fail(log, LOG_E_DAMAGED);
-    log->checkpoint_recovery = MAX(log->lost_end, log->end + 1); /* Still short after a restart. */
+    log->checkpoint.recovery_point =
+        MAX(log->lost_end, log->end + 1); /* So that it is also detected after a restart. */
     (void)log_checkpoint_barrier(log->directory);
     return LOG_E_DAMAGED;
 }
 
-void log_fail(struct log *log, int error)
-{
-    assert(error != LOG_OK);
-    log_checkpoint_remember(log);
-    list_foreach (node, &log->writes) {
-        const struct log_write *write = container_of(node, struct log_write, link);
-        if (write->in_flight) continue;
-        write->segment->size_bytes -= write->size_bytes;
-        log->directory->unsynced_bytes -= write->size_bytes;
-    }
-    log->state = LOG_BROKEN;
-    log->error = error;
-    log_writes_drop(log);
-    log_tell(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
-}
-
-/* ---- ends ------------------------------------------------------------------------------------ */
+/* ---- offsets --------------------------------------------------------------------------------- */
 
 int64_t log_start(const struct log *log)
 {
@@ -167,23 +171,12 @@ int64_t log_last_stable(const struct log *log)
     return MIN(MAX(unstable, log->start), log->watermark);
 }
 
-void log_set_high_watermark(struct log *log, int64_t offset)
-{
-    if (log->state == LOG_BROKEN) return; /* A commit may complete after the failure. */
-    assert(log->state == LOG_READY || log->state == LOG_CHANGING);
-    int64_t watermark = MIN(MAX(offset, log->start), log->end);
-    if (watermark == log->watermark) return;
-    log->watermark = watermark;
-    log->logs->watermarks_moved = true;
-    producers_watermark(&log->producers, watermark);
-}
-
 const struct log_recovery *log_recovered(const struct log *log)
 {
     return &log->recovery;
 }
 
-/* ---- watches --------------------------------------------------------------------------------- */
+/* ---- events ---------------------------------------------------------------------------------- */
 
 void log_watch_add(struct log *log, struct log_watch *watch)
 {
@@ -196,19 +189,19 @@ void log_watch_remove(struct log_watch *watch)
     list_remove(&watch->link);
 }
 
-void log_tell(struct log *log, int events)
+void log_notify(struct log *log, int events)
 {
     log->events |= events;
-    if (list_empty(&log->telling)) list_append(&log->logs->telling, &log->telling);
+    if (list_empty(&log->notifying)) list_append(&log->logs->queues->notifying, &log->notifying);
 }
 
 void log_nudge(struct log *log)
 {
-    log_tell(log, 0);
+    log_notify(log, 0);
 }
 
 /* A callback may add and remove watches, also others than its own. */
-void log_deliver(struct log *log)
+static void deliver(struct log *log)
 {
     int events = log->events;
     log->events = 0;
@@ -225,7 +218,44 @@ void log_deliver(struct log *log)
     log_queries_turn(log);
 }
 
-/* ---- what it is ------------------------------------------------------------------------------ */
+void logs_deliver_events(struct logs *logs)
+{
+    struct list todo;
+    list_init(&todo);
+    struct list *node;
+    while ((node = list_pop(&logs->queues->notifying)) != NULL)
+        list_append(&todo, node);
+    while ((node = list_pop(&todo)) != NULL)
+        deliver(container_of(node, struct log, notifying));
+}
+
+void log_queues_init(struct log_queues *queues, struct mem *mem)
+{
+    struct list *const lists[] = {&queues->notifying,   &queues->ready,    &queues->write_queue,
+                                  &queues->read_queue,  &queues->deferred, &queues->grouped,
+                                  &queues->spare_writes};
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        list_init(lists[i]);
+    compress_work_init(&queues->compress, mem);
+}
+
+void log_queues_free(struct log_queues *queues, struct mem *mem)
+{
+    for (struct list *node; (node = list_pop(&queues->spare_writes)) != NULL;)
+        mem_put(mem, container_of(node, struct log_write, link), sizeof(struct log_write));
+    compress_work_free(&queues->compress);
+}
+
+void logs_each(struct logs *logs, bool (*each)(void *context, struct log *log), void *context)
+{
+    struct map_node *next;
+    for (struct map_node *node = map_next(&logs->map, NULL); node != NULL; node = next) {
+        next = map_next(&logs->map, node);
+        if (!each(context, container_of(node, struct log, node))) return;
+    }
+}
+
+/* ---- properties ------------------------------------------------------------------------------ */
 
 struct view log_topic(const struct log *log)
 {
@@ -244,22 +274,22 @@ uint32_t log_directory(const struct log *log)
 
 bool log_is_future(const struct log *log)
 {
-    return log->future;
+    return log->kind == LOG_KIND_FUTURE;
 }
 
 bool log_has_files(const struct log *log)
 {
-    return log->has_folder;
+    return log->has_dir;
 }
 
 uint64_t log_size_bytes(const struct log *log)
 {
-    return log->state == LOG_OPENING ? 0 : log->size_bytes;
+    return log->state == LOG_LOADING ? 0 : log->size_bytes;
 }
 
 uint32_t log_segments(const struct log *log)
 {
-    return log->state == LOG_OPENING ? 0 : log->segment_count;
+    return log->state == LOG_LOADING ? 0 : log->segment_count;
 }
 
 void log_configure(struct log *log, const struct log_config *config)
@@ -268,7 +298,7 @@ void log_configure(struct log *log, const struct log_config *config)
     log->configured = true;
 }
 
-/* ---- epochs and producers -------------------------------------------------------------------- */
+/* ---- leader epochs --------------------------------------------------------------------------- */
 
 struct log_epoch_end log_epoch_end(const struct log *log, int32_t epoch)
 {
@@ -287,59 +317,28 @@ int32_t log_epoch_latest(const struct log *log)
     return epochs_latest(&log->epochs);
 }
 
-int log_epoch_begin(struct log *log, int32_t epoch)
+/* ---- messages -------------------------------------------------------------------------------- */
+
+void log_report(const struct log *log, const char *format, ...)
 {
-    assert(epoch >= 0);
-    int usable = log_usable(log);
-    if (usable != LOG_OK) return usable;
-    if (log->frozen) return LOG_LATER;
-    if (!epochs_reserve(log->logs->mem, &log->epochs, 1)) return LOG_E_MEMORY;
-    epochs_assign(&log->epochs, epoch, log->end);
-    return LOG_OK;
+    char text[2 * DISK_PATH_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    logs_say(log->logs, "partition %.*s-%d %s", (int)log->topic.size, (const char *)log->topic.data,
+             log->partition, text);
 }
 
-int log_producers(struct log *log,
-                  bool (*each)(void *context, const struct log_producer *producer),
-                  void *context)
+void log_debug(const struct log *log, const char *format, ...)
 {
-    int usable = log_usable(log);
-    if (usable != LOG_OK) return usable;
-    map_foreach (node, &log->producers.map) {
-        const struct producer *producer = container_of(node, struct producer, node);
-        if (producer->epoch < 0) continue;
-        struct log_producer out = {
-            .producer_id = producer->id,
-            .last_timestamp_ms = producer->timestamp_ms,
-            .txn_offset_first = producer->txn_offset_first,
-            .last_sequence = producer->batch_count == 0
-                                 ? BATCH_NO_SEQUENCE
-                                 : producer->batches[producer->batch_count - 1].sequence_last,
-            .coordinator_epoch = producer->coordinator_epoch,
-            .epoch = producer->epoch,
-        };
-        if (!each(context, &out)) break;
-    }
-    return LOG_OK;
-}
-
-int log_delete_records(struct log *log, int64_t offset)
-{
-    int usable = log_usable(log);
-    if (usable != LOG_OK) return usable;
-    if (offset > log->watermark) return LOG_E_OUT_OF_RANGE;
-    if (log->frozen) return LOG_LATER;
-    log_raise_start(log, offset);
-    return LOG_OK;
-}
-
-void log_raise_start(struct log *log, int64_t offset)
-{
-    assert(offset <= log->end);
-    if (offset <= log->start) return;
-    log->start = offset;
-    epochs_cut_start(&log->epochs, offset);
-    producers_log_start(&log->producers, offset);
-    if (log->watermark < offset) log_set_high_watermark(log, offset);
-    log->logs->starts_moved = true;
-    log_tell(log, LOG_EVENT_START);
+    const struct say *to = log->logs->options.tell;
+    if (to == NULL || !say_on(to, SAY_DEBUG, SAY_IN_LOG)) return;
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    say(to, SAY_DEBUG, SAY_IN_LOG, "partition %.*s-%d: %s", (int)log->topic.size,
+        (const char *)log->topic.data, log->partition, text);
 }

@@ -1,4 +1,4 @@
-/* producers.c - producers by id; rules and the snapshot's format at the head of producers.h. */
+/* producers.c - see producers.h. */
 #include "log/partition/producers.h"
 
 #include "record/control.h"
@@ -138,7 +138,7 @@ int producers_check(const struct producers *producers,
     if (header->producer_id < 0 || origin == LOG_FOLLOWER) return LOG_OK;
     const struct producer *producer = producers_find(producers, header->producer_id);
     if (marker->is_marker) return marker_check(producer, header, marker);
-    if (producer == NULL) return LOG_OK; /* Without state any sequence may come. */
+    if (producer == NULL) return LOG_OK; /* Any sequence is accepted. */
 
     if (origin == LOG_CLIENT && producer_remembers(producer, header, first_time))
         return LOG_DUPLICATE;
@@ -269,6 +269,21 @@ void producers_apply(struct producers *producers,
         txn_begin(producers, producer, header->base_offset);
 }
 
+bool producers_apply_batch(struct producers *producers,
+                           const struct batch_header *header,
+                           struct view batch,
+                           struct index_txn *aborted)
+{
+    struct producer_marker marker;
+    struct producer_ended ended;
+    if (!producers_marker(header, batch, &marker)) marker = (struct producer_marker){0};
+    producers_apply(producers, header, &marker, &ended);
+    if (!ended.ended || !ended.aborted) return false;
+    *aborted = (struct index_txn){header->producer_id, ended.offset_first, ended.offset_last,
+                                  ended.last_stable};
+    return true;
+}
+
 /* ---- stability and expiry -------------------------------------------------------------------- */
 
 int64_t producers_first_unstable(const struct producers *producers)
@@ -344,11 +359,6 @@ void producers_adopt_transactions(struct producers *producers,
     }
     for (struct list *node; (node = list_pop(&moved)) != NULL;)
         insert_open(producers, container_of(node, struct producer_txn, link));
-}
-
-void producers_log_start(struct producers *producers, int64_t offset)
-{
-    producers_watermark(producers, offset);
 }
 
 struct expiry {
@@ -461,7 +471,7 @@ void producers_snapshot_free(struct producers_snapshot *snapshot)
     *snapshot = (struct producers_snapshot){0};
 }
 
-/* One entry into the map. False: no memory. */
+/* Add one entry of a snapshot. False: no memory. */
 static bool snapshot_take(struct producers *producers, struct reader *in)
 {
     int64_t id = (int64_t)reader_be64(in);
@@ -473,7 +483,7 @@ static bool snapshot_take(struct producers *producers, struct reader *in)
     batch.timestamp_ms = (int64_t)reader_be64(in);
     int32_t coordinator_epoch = (int32_t)reader_be32(in);
     int64_t txn_first = (int64_t)reader_be64(in);
-    if (id < 0 || epoch < 0) return true; /* No producer has such; Kafka writes none. */
+    if (id < 0 || epoch < 0) return true; /* Invalid; Kafka writes none. */
     if (!producers_reserve(producers, id)) return false;
 
     struct producer *producer = producer_get(producers, id);
@@ -487,7 +497,7 @@ static bool snapshot_take(struct producers *producers, struct reader *in)
     return true;
 }
 
-/* Keep the list of open transactions by first offset: a snapshot has them by producer. */
+/* Sort the open transactions by first offset; a snapshot has them in any order. */
 static void snapshot_sort(struct producers *producers)
 {
     struct list sorted;

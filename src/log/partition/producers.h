@@ -1,28 +1,32 @@
-/* producers.h - what a log knows of idempotent and transactional producers.
+/* producers.h - the state of idempotent and transactional producers (ProducerStateManager).
  *
- * Per producer id: its epoch, its last five batches, its open transaction. Decide, then apply:
- * producers_check() says whether a batch may be appended, producers_apply() takes it in once it has
- * its offsets, and cannot fail because producers_reserve() came before. Loading replays the log's
- * batches through the same apply. A producer of epoch -1 is unknown: a mere reservation.
+ * For each producer ID it keeps the epoch, the last five batches and the open transaction. An
+ * append calls producers_check(), then producers_reserve(), then producers_apply(), which cannot
+ * fail. A producer with epoch -1 is only such a reservation. A log's own state is changed only
+ * through update.h.
  *
- * The *first unstable offset* is the smallest first offset of an open transaction, or of one whose
- * marker is still at or above the high watermark.
+ * The *first unstable offset* is the lowest first offset of a transaction that is open, or whose
+ * marker is at or above the high watermark.
  *
- * Snapshot file, %020d.snapshot (the number is the offset after the last batch taken in):
+ * A .snapshot file is named for the offset after the last batch that it covers. It has a header and
+ * `count` entries, all big-endian:
  *
- *   header   i16 version 1; u32 CRC-32C of the bytes from offset 6; i32 count
- *   entry    i64 producer id; i16 epoch; i32 last sequence; i64 last offset; i32 offset delta;
- *            i64 timestamp; i32 coordinator epoch; i64 first offset of the open transaction or -1
+ * | Part   | Bytes | Fields                                                                |
+ * | ------ | ----- | --------------------------------------------------------------------- |
+ * | Header | 10    | i16 version 1, u32 CRC-32C of all that follows, i32 count             |
+ * | Entry  | 46    | i64 producer ID, i16 epoch, i32 last sequence, i64 last offset,       |
+ * |        |       | i32 offset delta, i64 timestamp, i32 coordinator epoch,               |
+ * |        |       | i64 first offset of the open transaction or -1                        |
  *
- * `count` entries of 46 bytes follow the header. An entry describes only the producer's newest
- * batch; without one, sequence and offset are -1 and the delta is 0. The file is valid if the
- * version is 1, the CRC matches and the size agrees with the count. */
+ * An entry describes only the producer's latest batch. Without one, the sequence and offset are -1
+ * and the delta is 0. The file is valid if its version, CRC and size are right. */
 #pragma once
 
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "base/reader.h"
+#include "log/format/index.h"
 #include "log/log.h"
 #include "log/sweep.h"
 #include "record/batch.h"
@@ -62,7 +66,7 @@ struct producers {
     struct list open;
     struct list ended;
     struct list spare;    /* Reserved transactions. */
-    int64_t offset_end;   /* All batches below have been taken in. */
+    int64_t offset_end;   /* All batches below this offset have been applied. */
     int64_t append_ms;    /* Monotonic time of the latest append, set by the owner; 0: none. */
     int64_t snapshot_end; /* Of the newest snapshot file; -1: none. */
     struct producers_snapshot *snapshot; /* In progress; or NULL. */
@@ -77,7 +81,7 @@ struct producers_snapshot {
     struct sink bytes; /* `fault` tells whether memory ran out. */
 };
 
-/* What a control batch says, if it ends a transaction. */
+/* The contents of a transaction marker. */
 struct producer_marker {
     bool is_marker;
     bool commit;
@@ -87,7 +91,7 @@ struct producer_marker {
 
 void producers_init(struct producers *producers, struct mem *mem, uint64_t seed);
 
-/* Forget all; `offset_end` becomes `offset`. */
+/* Forget all producers, and set `offset_end` to `offset`. */
 void producers_clear(struct producers *producers, int64_t offset);
 void producers_free(struct producers *producers);
 
@@ -109,10 +113,10 @@ MUST_USE int producers_check(const struct producers *producers,
                              enum log_origin origin,
                              struct producer_batch *first_time);
 
-/* Make sure that one apply of a batch of this producer needs no memory; once for each batch. */
+/* Reserve the memory for applying one batch of this producer. False: no memory. */
 MUST_USE bool producers_reserve(struct producers *producers, int64_t producer_id);
 
-/* Give back what was reserved and not used. */
+/* Free unused reservations. */
 void producers_trim(struct producers *producers);
 
 /* A transaction that a marker ended. */
@@ -121,23 +125,27 @@ struct producer_ended {
     bool aborted;
     int64_t offset_first;
     int64_t offset_last;
-    int64_t last_stable; /* As the txn index wants it. */
+    int64_t last_stable; /* For the transaction index. */
 };
 
-/* Take in a batch that has its place in the log. Reserved before. O(1). */
+/* Apply a batch that has its offsets, after producers_reserve(). O(1). */
 void producers_apply(struct producers *producers,
                      const struct batch_header *header,
                      const struct producer_marker *marker,
                      struct producer_ended *out);
+
+/* Parse a batch's marker, if it has one, and apply the batch. Returns whether it aborts a
+ * transaction; `*aborted` is then the entry for the transaction index. */
+bool producers_apply_batch(struct producers *producers,
+                           const struct batch_header *header,
+                           struct view batch,
+                           struct index_txn *aborted);
 
 /* -1: none. O(ended transactions). */
 int64_t producers_first_unstable(const struct producers *producers);
 
 /* The high watermark has risen: forget ended transactions below it. */
 void producers_watermark(struct producers *producers, int64_t offset);
-
-/* The log start has risen: forget ended transactions below it. */
-void producers_log_start(struct producers *producers, int64_t offset);
 
 /* Forget producers without an open transaction that were silent for `expiration_ms`. O(n). */
 void producers_expire(struct producers *producers, int64_t wall_ms, int64_t expiration_ms);
@@ -167,9 +175,8 @@ void producers_adopt_transactions(struct producers *producers,
                                   const struct producers *other,
                                   int64_t from);
 
-/* Take in a snapshot's producers (into an empty state); those expired and without an open
- * transaction are left out. LOG_OK; LOG_E_DAMAGED: the bytes are not valid; LOG_E_MEMORY: then some
- * are in. */
+/* Load a snapshot into an empty state, without expired producers that have no open transaction.
+ * LOG_OK, LOG_E_DAMAGED, or LOG_E_MEMORY after loading some of them. */
 MUST_USE int producers_read(struct producers *producers,
                             struct view bytes,
                             int64_t wall_ms,

@@ -1,13 +1,17 @@
-/* read.c - from an offset to a range of a segment's file.
+/* read.c - maps an offset to a range of a segment file.
  *
- * The place of an offset is found by the newest hint at or below it (appends and lookups leave
- * some, so reads at the tail and sequential reads need no I/O), else by the offset index, and from
- * there by walking over batch headers in the page cache. If an index or a page is not in memory a
- * job reads it (look.c), and the caller asks again. */
+ * The search starts at the nearest hint or offset index entry, and scans batch headers in the page
+ * cache from there. Appends and reads leave hints, so sequential reads and those at the tail need
+ * no I/O. If an index or a page is not in memory, a job reads it (lookup.h) and the caller
+ * retries. */
+#include "log/partition/read.h"
+
 #include <errno.h>
 
-#include "log/format/scan.h"
-#include "log/state.h"
+#include "log/partition/file_slots.h"
+#include "log/partition/lookup.h"
+#include "log/partition/segment_list.h"
+#include "log/segment/index_cache.h"
 
 /* A walk needs only batch headers, normally within one index interval. */
 #define READ_WINDOW_BYTES 2048u
@@ -23,14 +27,14 @@
 void log_range_release(struct log_range *range)
 {
     if (range->hold != NULL) {
-        if (--range->hold->ranges == 0) range->hold->logs->range_files--;
+        if (--range->hold->ranges == 0) range->hold->logs->files->in_ranges--;
         log_file_release(range->hold);
     }
     *range = (struct log_range){0};
 }
 
-/* Where to start walking to find `offset`: the best hint or index entry (then last_offset is the
- * entry's, else -1). */
+/* Where to start scanning for `offset`: the best hint or index entry. last_offset is -1 for a
+ * hint. */
 static struct log_hint read_floor(const struct log *log, struct segment *segment, int64_t offset)
 {
     struct log_hint best = {.segment = segment, .offset = segment->base, .last_offset = -1};
@@ -73,31 +77,10 @@ static struct log_hint read_floor_position(const struct log *log,
     return best;
 }
 
-int read_walk(struct scan *scan, struct read_find *find)
-{
-    struct scan_offsets offsets = {find->least, find->end > 0 ? find->end : INT64_MAX,
-                                   find->expect_last};
-    for (;;) {
-        enum scan_result result = scan_next_verified(scan, &offsets);
-        if (result == SCAN_FAILED) return scan_failure(scan);
-        if (result == SCAN_END) return LOG_NOT_FOUND;
-        if (result != SCAN_BATCH) return find->expect_last >= 0 ? READ_BAD_INDEX : LOG_E_DAMAGED;
-        uint32_t size = batch_size(&scan->header);
-        find->at_bytes = (uint32_t)(scan->at - size);
-        find->batch_bytes = size;
-        find->base_offset = scan->header.base_offset;
-        find->last_offset = batch_last_offset(&scan->header);
-        if (find->expect_last >= 0 && find->expect_last != find->last_offset) return READ_BAD_INDEX;
-        find->expect_last = -1;
-        if (find->by_position ? scan->at > find->position : find->last_offset >= find->offset)
-            return LOG_OK;
-    }
-}
-
-/* Walk in the page cache. What is not there is read by a job: LOG_LATER. */
+/* Scan in the page cache. If a page is missing, start a lookup and return LOG_LATER. */
 static int read_walk_from(struct segment *segment,
                           const struct log_hint *from,
-                          struct read_find *find)
+                          struct batch_search *find)
 {
     struct log *log = segment->log;
     struct scan scan;
@@ -107,7 +90,7 @@ static int read_walk_from(struct segment *segment,
     find->least = from->batch_bytes > 0 ? from->base_offset : segment->base;
     find->end = segment->written_end;
     find->expect_last = from->last_offset;
-    int result = read_walk(&scan, find);
+    int result = batch_search_run(&scan, find);
     scan_end(&scan);
     if (result < 0 || result == LOG_E_DAMAGED)
         log_warn(log->logs, result < 0 ? result : -EBADMSG, "read a record batch from",
@@ -115,38 +98,36 @@ static int read_walk_from(struct segment *segment,
     if (result != LOG_LATER) return result;
     find->at_bytes = from->at_bytes;
     find->expect_last = -1;
-    return look_start(log, segment, find);
+    return lookup_start(log, segment, find);
 }
 
 /* As read_walk_from(). If an index entry and its batch disagree, a walk from the previous entry
  * shows which is damaged. A rebuilt index ends at a damaged batch, so a good one must be kept. */
 static int read_walk_cached(struct segment *segment,
                             const struct log_hint *from,
-                            struct read_find *find)
+                            struct batch_search *find)
 {
     struct log *log = segment->log;
     int result = read_walk_from(segment, from, find);
-    if (result != READ_BAD_INDEX) return result;
+    if (result != BATCH_SEARCH_BAD_INDEX) return result;
     if (from->at_bytes > 0) {
         struct log_hint before = read_floor_position(log, segment, from->at_bytes - 1);
-        struct read_find entry = {.by_position = true, .position = from->at_bytes};
+        struct batch_search entry = {.by_position = true, .position = from->at_bytes};
         result = read_walk_from(segment, &before, &entry);
-        if (result != LOG_OK && result != READ_BAD_INDEX) return result;
+        if (result != LOG_OK && result != BATCH_SEARCH_BAD_INDEX) return result;
     }
     if (!segment->sealed) {
         log_warn(log->logs, -EBADMSG, "read a record batch from", segment_path(segment).text);
         return LOG_E_DAMAGED;
     }
-    look_forget(segment);
-    index_unload(log->logs->mem, &segment->offsets);
-    index_unload(log->logs->mem, &segment->times);
+    index_cache_evict(log->logs, segment);
     segment->index_bad = true;
     find->expect_last = -1;
-    return look_start(log, segment, find);
+    return lookup_start(log, segment, find);
 }
 
-/* A hint that says all about the batch of `offset`. */
-static bool read_hinted(const struct log *log, struct segment *segment, struct read_find *find)
+/* Answer the search from a hint, if one describes the batch of that offset. */
+static bool read_hinted(const struct log *log, struct segment *segment, struct batch_search *find)
 {
     for (uint32_t i = 0; i < log_hint_count(log); i++) {
         const struct log_hint *hint = &log->hints[i];
@@ -162,7 +143,7 @@ static bool read_hinted(const struct log *log, struct segment *segment, struct r
     return false;
 }
 
-static void read_remember(struct log *log, struct segment *segment, const struct read_find *find)
+static void read_remember(struct log *log, struct segment *segment, const struct batch_search *find)
 {
     int64_t offset = find->base_offset;
     if (!find->by_position) offset = MIN(offset, find->offset);
@@ -171,23 +152,23 @@ static void read_remember(struct log *log, struct segment *segment, const struct
     log_hint_add(log, &hint);
 }
 
-/* First batch of the segment's written bytes with a last offset >= `offset`: LOG_OK, LOG_NOT_FOUND
- * (the segment ends below), LOG_LATER, ... The file is open. */
-static int read_find_offset(struct log *log, struct segment *segment, struct read_find *find)
+/* Find the first written batch whose last offset is at least find->offset. LOG_NOT_FOUND if the
+ * segment ends below it. The file must be open. */
+static int read_find_offset(struct log *log, struct segment *segment, struct batch_search *find)
 {
     if (read_hinted(log, segment, find)) return LOG_OK;
     struct log_hint from = read_floor(log, segment, find->offset);
     find->at_bytes = from.at_bytes; /* For a lookup that needs no index. */
     find->expect_last = -1;
     if (!segment->offsets.loaded && from.offset != find->offset)
-        return look_start(log, segment, find);
+        return lookup_start(log, segment, find);
     int result = read_walk_cached(segment, &from, find);
     if (result == LOG_OK) read_remember(log, segment, find);
     return result;
 }
 
 /* The start of a walk at a batch that has been found. */
-static struct log_hint read_start_at(const struct read_find *found)
+static struct log_hint read_start_at(const struct batch_search *found)
 {
     return (struct log_hint){.at_bytes = found->at_bytes,
                              .batch_bytes = found->batch_bytes,
@@ -196,14 +177,14 @@ static struct log_hint read_start_at(const struct read_find *found)
 }
 
 /* The first batch of a read. The file may have been damaged since a hint was made. */
-static int read_find_first(struct log *log, struct segment *segment, struct read_find *find)
+static int read_find_first(struct log *log, struct segment *segment, struct batch_search *find)
 {
     if (!read_hinted(log, segment, find)) return read_find_offset(log, segment, find);
     if (segment == log_active(log) &&
         segment->written_bytes - find->at_bytes <= SCAN_UNVERIFIED_BYTES_MAX)
         return LOG_OK;
     struct log_hint hint = read_start_at(find);
-    struct read_find found = {.by_position = true, .position = find->at_bytes};
+    struct batch_search found = {.by_position = true, .position = find->at_bytes};
     int result = read_walk_from(segment, &hint, &found);
     if (result != LOG_OK) return result;
     return found.batch_bytes == find->batch_bytes && found.last_offset == find->last_offset
@@ -225,11 +206,11 @@ static int read_end(struct log *log,
     *limit = (struct read_limit){segment->written_bytes, segment->written_end};
     if (offset_end >= segment->written_end) return LOG_OK;
     limit->offset_next = offset_end;
-    if (offset_end == segment->durable_end) {
-        limit->at_bytes = segment->durable_bytes;
+    if (offset_end == segment->flushed_end) {
+        limit->at_bytes = segment->flushed_bytes;
         return LOG_OK;
     }
-    struct read_find find = {.offset = offset_end};
+    struct batch_search find = {.offset = offset_end};
     int result = read_find_offset(log, segment, &find);
     if (result == LOG_OK) limit->at_bytes = find.at_bytes;
     return result == LOG_NOT_FOUND ? LOG_OK : result;
@@ -251,21 +232,21 @@ static bool read_should_prefetch(const struct segment *segment,
 /* Lower the limit so that [first, limit) has at most max_bytes and ends between two batches. */
 static int read_cut(struct log *log,
                     struct segment *segment,
-                    const struct read_find *first,
+                    const struct batch_search *first,
                     uint32_t max_bytes,
                     struct read_limit *limit)
 {
     uint32_t from_bytes = first->at_bytes;
     uint64_t cut = (uint64_t)from_bytes + max_bytes;
     if (cut >= limit->at_bytes) return LOG_OK;
-    struct read_find find = {.by_position = true, .position = (uint32_t)cut, .expect_last = -1};
-    if (!segment->offsets.loaded) return look_start(log, segment, &find);
+    struct batch_search find = {.by_position = true, .position = (uint32_t)cut, .expect_last = -1};
+    if (!segment->offsets.loaded) return lookup_start(log, segment, &find);
     struct log_hint from = read_floor_position(log, segment, (uint32_t)cut);
     if (from.at_bytes <= from_bytes) from = read_start_at(first);
     if (read_should_prefetch(segment, from_bytes, from.at_bytes)) {
         segment->missed_bytes = find.at_bytes = from.at_bytes;
         find.prefetch_bytes = from.at_bytes - from_bytes;
-        return look_start(log, segment, &find);
+        return lookup_start(log, segment, &find);
     }
     int result = read_walk_cached(segment, &from, &find);
     if (result == LOG_LATER) segment->missed_bytes = from.at_bytes;
@@ -275,25 +256,26 @@ static int read_cut(struct log *log,
     return LOG_OK;
 }
 
-/* What of one segment answers the read. LOG_NOT_FOUND: nothing in it, look in the next. */
+/* Answer the read from one segment. LOG_NOT_FOUND: try the next segment. */
 static int read_segment(struct log *log,
                         struct segment *segment,
                         const struct log_read *in,
                         struct log_range *out)
 {
-    struct read_find first = {.offset = in->offset};
+    struct batch_search first = {.offset = in->offset};
     struct read_limit limit;
     bool held = segment->file != NULL && segment->file->ranges > 0;
     if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
     if (result == LOG_OK) result = read_find_first(log, segment, &first);
     if (result != LOG_OK) return result;
-    if (first.base_offset >= in->offset_end) return LOG_OK; /* Empty: all lies above the end. */
+    /* Empty: the batch is above the limit. */
+    if (first.base_offset >= in->offset_end) return LOG_OK;
     uint32_t max_bytes = in->min_one ? MAX(in->max_bytes, first.batch_bytes) : in->max_bytes;
     result = read_end(log, segment, in->offset_end, &limit);
     if (result == LOG_OK) result = read_cut(log, segment, &first, max_bytes, &limit);
     if (result == LOG_E_DAMAGED && first.last_offset < in->offset_end) {
-        /* The damage is further on. The reader gets there batch by batch. */
+        /* A later batch is corrupt. Return one batch at a time until the reader reaches it. */
         limit.at_bytes = first.at_bytes + (first.batch_bytes <= max_bytes ? first.batch_bytes : 0);
         limit.offset_next = first.last_offset + 1;
         result = LOG_OK;
@@ -306,7 +288,7 @@ static int read_segment(struct log *log,
         return LOG_OK;
     }
     log_file_hold(segment->file);
-    if (segment->file->ranges++ == 0) log->logs->range_files++;
+    if (segment->file->ranges++ == 0) log->logs->files->in_ranges++;
     out->hold = segment->file;
     out->file = segment->file->file;
     out->at_bytes = first.at_bytes;
@@ -318,9 +300,10 @@ static int read_segment(struct log *log,
 int log_read(struct log *log, const struct log_read *in, struct log_range *out)
 {
     *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
-    int usable = log_usable(log);
+    int usable = log_open(log);
     if (usable != LOG_OK) return usable;
     if (in->offset < log->start || in->offset > log->end) return LOG_E_OUT_OF_RANGE;
+    assert(in->offset >= log->local_start); /* There is no remote storage. */
     return log_read_segments(log, in, out);
 }
 
@@ -340,4 +323,12 @@ int log_read_segments(struct log *log, const struct log_read *in, struct log_ran
         if (result != LOG_NOT_FOUND) return result;
     }
     return LOG_OK;
+}
+
+bool log_segment_age(const struct log *log, uint32_t index, int64_t *base, int64_t *modified_ms)
+{
+    if (index >= log->segment_count) return false;
+    *base = log->segments[index]->base;
+    *modified_ms = log->segments[index]->modified_wall_ms;
+    return true;
 }

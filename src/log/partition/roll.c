@@ -1,14 +1,16 @@
-/* roll.c - a new active segment, the sealing of the old one, and a log's first files.
- *
- * Rolling makes no system call: the new file is created when its first bytes are written. *Sealing*
- * is the job that writes the old segment's indexes and the producers' snapshot at the new base, and
- * makes them durable; it ends when the segment's batches are durable too. Until then the recovery
- * point stays below the unsealed segment's end, so that after a crash it is scanned and its indexes
- * are made anew. */
-#include <errno.h>
-#include <stdio.h>
+/* roll.c - see roll.h. */
+#include "log/partition/roll.h"
 
-#include "log/state.h"
+#include <errno.h>
+
+#include "log/format/names.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/partition/write.h"
+#include "log/segment/index_cache.h"
 #include "record/sink.h"
 
 /* ---- sealing --------------------------------------------------------------------------------- */
@@ -29,8 +31,8 @@ struct seal {
 static void seal_begin(struct log_work *work)
 {
     struct seal *seal = container_of(work, struct seal, work);
-    seal->skip = !work->log->has_folder;
-    seal->create = seal->segment->size_bytes == 0 && !seal->segment->made;
+    seal->skip = !work->log->has_dir;
+    seal->create = seal->segment->size_bytes == 0 && !seal->segment->has_file;
 }
 
 static int64_t seal_run(struct io *io, void *argument)
@@ -43,8 +45,8 @@ static int64_t seal_run(struct io *io, void *argument)
     if (error == 0) error = index_store(io, seal->times.text, &segment->times);
     if (error == 0 && segment->txns.count > 0)
         error = index_store(io, seal->txns.text, &segment->txns);
-    if (error == 0 && segment->txns.count > 0) /* Nothing else tells that it was there. */
-        error = io_disk_sync_dir(io, log_folder(seal->work.log).text);
+    if (error == 0 && segment->txns.count > 0) /* Recovery could not detect a missing .txnindex. */
+        error = io_disk_sync_dir(io, log_dir_path(seal->work.log).text);
     if (error == 0)
         error = disk_write_synced(io, seal->producers.text,
                                   producers_snapshot_bytes(segment->snapshot));
@@ -57,16 +59,14 @@ void log_seal_if_synced(struct segment *segment)
 {
     struct log *log = segment->log;
     if (!segment->seal_awaits_sync) return;
-    if (segment->durable_bytes < segment->size_bytes) {
+    if (segment->flushed_bytes < segment->size_bytes) {
         log->directory->commit_wanted = true;
         return;
     }
     segment->seal_awaits_sync = segment->sealing = false;
     segment->sealed = true;
-    list_append(&log->logs->indexed, &segment->indexed);
-    log->logs->indexed_bytes += look_bytes(segment);
-    look_trim(log->logs);
-    log_tell(log, LOG_EVENT_READY);
+    index_cache_add(log->logs, segment);
+    log_notify(log, LOG_EVENT_READY);
 }
 
 static void seal_finish(struct log_work *work, int64_t result)
@@ -77,11 +77,11 @@ static void seal_finish(struct log_work *work, int64_t result)
     struct logs *logs = log->logs;
     segment->sealing = segment->seal_awaits_sync = result == 0;
     if (result == 0) {
-        segment->made |= seal->create;
+        segment->has_file |= seal->create;
         segment->offsets.stored = segment->offsets.count;
         segment->times.stored = segment->times.count;
         segment->txns.stored = segment->txns.count;
-        log->producers.snapshot_end = MAX(log->producers.snapshot_end, seal->next_base);
+        log_snapshot_stored(log, seal->next_base);
         segment_snapshot_free(logs->mem, segment);
         log_names_dirty(log);
         log_seal_if_synced(segment);
@@ -90,7 +90,7 @@ static void seal_finish(struct log_work *work, int64_t result)
         log_error(log, result, "write the indexes of", segment_path(segment).text);
     }
     mem_put(logs->mem, seal, sizeof(*seal));
-    log_tell(log, LOG_EVENT_READY);
+    log_notify(log, LOG_EVENT_READY);
 }
 
 static struct seal *seal_new(struct log *log, struct segment *segment, int64_t next_base)
@@ -100,10 +100,11 @@ static struct seal *seal_new(struct log *log, struct segment *segment, int64_t n
     if (seal == NULL) return NULL;
     seal->segment = segment;
     seal->next_base = next_base;
-    seal->offsets = log_path(log, segment_file_name(segment->base, ".index").text);
-    seal->times = log_path(log, segment_file_name(segment->base, ".timeindex").text);
-    seal->txns = log_path(log, segment_file_name(segment->base, ".txnindex").text);
-    seal->producers = log_path(log, segment_file_name(next_base, ".snapshot").text);
+    seal->offsets = log_path(log, names_segment_file(segment->base, ".index").text);
+    seal->times = log_path(log, names_segment_file(segment->base, ".timeindex").text);
+    seal->txns = log_path(log, names_segment_file(segment->base, ".txnindex").text);
+    seal->producers = log_path(log, names_segment_file(next_base, ".snapshot").text);
+    seal->work.kind = LOG_JOB_SEAL;
     seal->work.snapshot = segment->snapshot;
     seal->work.retry_shortage = true;
     seal->work.begin = seal_begin;
@@ -145,7 +146,7 @@ bool log_roll_into(struct log *log, struct segment *segment)
     segment->jitter_ms = segment_jitter(log);
     segment_finish_times(old);
     /* Without timestamps, retention counts from the last append. */
-    if (old->most.max_timestamp_ms >= 0) old->modified_wall_ms = segment->created_wall_ms;
+    if (old->max_time.max_timestamp_ms >= 0) old->modified_wall_ms = segment->created_wall_ms;
     old->sealing = true;
     log_work_add(log, &seal->work);
     log_debug(log, "rolled a new segment at offset %lld", (long long)base);
@@ -157,135 +158,15 @@ int log_roll_to(struct log *log, int64_t base)
     if (base <= log_active(log)->base) return LOG_OK; /* It is empty and begins there. */
     struct segment *segment = segment_new(log->logs->mem, log, base);
     if (segment != NULL && log_roll_into(log, segment)) return LOG_OK;
-    segment_free(log->logs->mem, segment);
+    log_segment_free(log->logs->mem, segment);
     return LOG_E_MEMORY;
 }
 
 int log_roll(struct log *log)
 {
-    int usable = log_usable(log);
+    int usable = log_open_for_change(log);
     if (usable != LOG_OK) return usable;
-    if (log->frozen) return LOG_LATER;
     if (log->directory->full) return LOG_E_FULL;
     if (log_active(log)->size_bytes == 0) return LOG_OK;
     return log_roll_to(log, log->end);
-}
-
-/* ---- a log's first files --------------------------------------------------------------------- */
-
-uint32_t log_metadata_print(struct uuid topic_id, char text[LOG_METADATA_BYTES])
-{
-    char id[23];
-    log_uuid_print(topic_id, id);
-    int length = snprintf(text, LOG_METADATA_BYTES, "version: 0\ntopic_id: %s", id);
-    assert(length == 44 - 1);
-    return (uint32_t)length;
-}
-
-struct make {
-    struct log_work work;
-    struct disk_path folder;
-    struct disk_path metadata;
-    char text[LOG_METADATA_BYTES];
-    uint32_t text_size; /* 0: no topic id is known, no partition.metadata. */
-    struct io_file *file;
-};
-
-static bool make_find_segment(void *context, const char *name)
-{
-    bool *found = context;
-    int64_t base;
-    const char *suffix = segment_name_read(name, &base);
-    *found = suffix != NULL && strcmp(suffix, ".log") == 0;
-    return !*found;
-}
-
-/* An existing directory without segments is used. Anything else of that name is not this log's. */
-static int make_directory(struct io *io, const char *path)
-{
-    int error = io_disk_mkdir(io, path);
-    if (error != -EEXIST) return error;
-    bool foreign = false;
-    error = io_disk_list(io, path, make_find_segment, &foreign);
-    if (!foreign && !disk_is_bad_path(error)) return error;
-    error = disk_set_aside(io, path);
-    return error < 0 ? error : io_disk_mkdir(io, path);
-}
-
-static int64_t make_metadata(struct io *io, struct make *make)
-{
-    int error = disk_create(io, make->metadata.text, IO_OPEN_TRUNCATE, &make->file);
-    if (error < 0) return error;
-    int64_t put = io_disk_write(io, make->file, make->text, make->text_size, 0);
-    if (put >= 0) return 0;
-    io_disk_close(io, make->file);
-    make->file = NULL;
-    return put;
-}
-
-static int64_t make_run(struct io *io, void *argument)
-{
-    struct make *make = argument;
-    int64_t error = make_directory(io, make->folder.text);
-    if (error < 0 || make->text_size == 0) return error;
-    error = make_metadata(io, make);
-    /* The replica may now be placed in another log directory, and must not exist in both. */
-    if (error < 0 && disk_unlink_if_there(io, make->metadata.text) == 0 &&
-        io_disk_rmdir(io, make->folder.text) == 0)
-        (void)!io_disk_sync_dir(io, make->work.log->directory->path);
-    return error;
-}
-
-static void make_finish(struct log_work *work, int64_t result)
-{
-    struct make *make = container_of(work, struct make, work);
-    struct log *log = work->log;
-    struct logs *logs = log->logs;
-    log->making = false;
-    if (make->file == NULL) logs->metadata_files--;
-    if (result == 0) {
-        log->has_folder = true;
-        log->metadata_checked = make->text_size > 0;
-        log->metadata_file = make->file; /* The next commit makes it durable. */
-        if (log->directory->error != 0) log_metadata_close(log);
-        log_names_dirty(log);
-        if (log->state == LOG_READY || log->state == LOG_CHANGING) log_seal_remaining(log);
-        log_writes_submit(log);
-    } else { /* On a full disk the ballast submits the write again. */
-        log_error(log, result, "create", NULL);
-        if (io_is_shortage(result)) log_writes_retry(log);
-    }
-    mem_put(logs->mem, make, sizeof(*make));
-}
-
-void log_make_start(struct log *log)
-{
-    struct logs *logs = log->logs;
-    if (log->making || log->has_folder || log->directory->error != 0) return;
-    if (log->state == LOG_GONE || log->state == LOG_BROKEN) return;
-    bool stale = log_missing_is_stale(log);
-    if (stale && logs->stopping) { /* No checkpoint comes before the final one. */
-        log_fail(log, LOG_E_BUSY);
-        return;
-    }
-    if (stale || log_name_taken(log)) {
-        log_writes_retry(log);
-        return;
-    }
-    if (!log_files_admit_write(log, NULL)) return;
-    struct make *make = mem_get(logs->mem, sizeof(*make));
-    if (make == NULL) {
-        log_writes_retry(log);
-        return;
-    }
-    logs->metadata_files++;
-    make->work.retry_shortage = true;
-    make->folder = log_folder(log);
-    make->metadata = log_path(log, "partition.metadata");
-    if (!uuid_is_zero(log->topic_id))
-        make->text_size = log_metadata_print(log->topic_id, make->text);
-    make->work.run = make_run;
-    make->work.finish = make_finish;
-    log->making = true;
-    log_work_add(log, &make->work);
 }

@@ -1,13 +1,15 @@
-/* query.c - offsets by time, in the background.
+/* time_query.c - see time_query.h.
  *
- *   wait for the log -> learn each closed segment's largest timestamp -> pick the segment ->
- *   load its indexes -> walk over its batches in a job -> done
- *
- * Kafka's rule: the first segment whose largest timestamp is not below the asked one decides; if it
- * has no such record, there is none. */
+ * A query opens the log, loads the segments' largest timestamps, picks a segment, loads its
+ * indexes, and scans it in a job. As in Kafka, only the first segment whose largest timestamp is at
+ * least the requested one is searched. */
+#include "log/partition/time_query.h"
+
 #include <errno.h>
 
-#include "log/segment/index_loader.h"
+#include "log/partition/jobs.h"
+#include "log/partition/lookup.h"
+#include "log/partition/segment_list.h"
 
 struct query_work {
     struct log_query *query;
@@ -15,16 +17,16 @@ struct query_work {
     struct memory_share memory;
     struct log_watch watch; /* While an index is being loaded. */
     uint32_t from_bytes;
-    int64_t from_offset; /* The last offset of the batch there, by the index; -1: no entry. */
+    int64_t from_offset; /* The last offset of that batch according to the index, or -1. */
     uint32_t end_bytes;
     struct scan_offsets offsets; /* Of the segment. */
-    int64_t expect_offset;       /* The batch that holds it (-1: none is to be checked) has this */
-    int64_t expect_ms;           /* largest timestamp, as the time index says. */
-    int64_t start;               /* The log's. */
+    int64_t expect_offset;       /* The offset of the time index entry to verify, or -1. */
+    int64_t expect_ms;           /* That entry's timestamp. */
+    int64_t start;               /* The log start offset. */
     int64_t max_timestamp_ms;    /* Of the segment, for LOG_MAX_TIMESTAMP. */
     bool watching;
     bool over_budget;
-    uint64_t budget; /* For decompression. The walk moves to a compute lane to get a larger one. */
+    uint64_t budget; /* For decompression. The job moves to a compute thread for more. */
 };
 
 static void query_done(struct log_query *query, int result)
@@ -46,10 +48,11 @@ static void query_done(struct log_query *query, int result)
     query->done(query);
 }
 
-/* ---- the walk, in a job -----------------------------------------------------------------------
- */
+/* ---- the scan, in a job ---------------------------------------------------------------------- */
 
-static int query_look_in(struct log_query *query, struct scan *scan, struct compress_work *compress)
+static int query_search_batch(struct log_query *query,
+                              struct scan *scan,
+                              struct compress_work *compress)
 {
     const struct query_work *work = query->work;
     bool latest = query->timestamp_ms == LOG_MAX_TIMESTAMP;
@@ -73,8 +76,8 @@ static int query_look_in(struct log_query *query, struct scan *scan, struct comp
     return LOG_OK;
 }
 
-/* Is the batch the one of the time entry that the walk began with, and not as the entry says? */
-static bool query_misled(struct query_work *work, const struct batch_header *header)
+/* Whether this is the batch of the time index entry that was used, with another timestamp. */
+static bool query_index_is_wrong(struct query_work *work, const struct batch_header *header)
 {
     if (work->expect_offset < 0 || batch_last_offset(header) < work->expect_offset) return false;
     work->expect_offset = -1;
@@ -102,11 +105,13 @@ static int64_t query_run(struct io *io, void *argument)
                                         batch_last_offset(&scan.header) != work->from_offset);
         if (next == SCAN_FAILED) {
             result = scan_failure(&scan);
-        } else if (wrong_entry || (next == SCAN_BATCH && query_misled(work, &scan.header))) {
+        } else if (wrong_entry ||
+                   (next == SCAN_BATCH && query_index_is_wrong(work, &scan.header))) {
             scan_seek(&scan, work->file->file, 0, work->end_bytes); /* Without the index. */
             offsets = work->offsets;
         } else {
-            result = next == SCAN_BATCH ? query_look_in(query, &scan, &compress) : LOG_E_DAMAGED;
+            result =
+                next == SCAN_BATCH ? query_search_batch(query, &scan, &compress) : LOG_E_DAMAGED;
         }
     }
     work->expect_offset = expect_offset;
@@ -131,8 +136,7 @@ static void query_ran(struct io_op *op)
     query_done(query, (int)op->result);
 }
 
-/* ---- which segment, and where in it -----------------------------------------------------------
- */
+/* ---- choosing a segment and a position ------------------------------------------------------- */
 
 static struct segment *query_segment(const struct log_query *query)
 {
@@ -142,7 +146,8 @@ static struct segment *query_segment(const struct log_query *query)
         struct segment *segment = log->segments[i];
         if (segment->written_bytes == 0) continue;
         if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
-            if (best == NULL || segment->most.max_timestamp_ms > best->most.max_timestamp_ms)
+            if (best == NULL ||
+                segment->max_time.max_timestamp_ms > best->max_time.max_timestamp_ms)
                 best = segment;
         } else if (segment_largest_ms(segment) >= query->timestamp_ms) {
             return segment;
@@ -151,7 +156,7 @@ static struct segment *query_segment(const struct log_query *query)
     return best;
 }
 
-/* Where no record before can match, by the segment's indexes. */
+/* The position before which no record can match, according to the indexes. */
 static uint32_t query_from(const struct log_query *query, const struct segment *segment)
 {
     struct query_work *work = query->work;
@@ -159,7 +164,7 @@ static uint32_t query_from(const struct log_query *query, const struct segment *
     struct index_time time;
     work->expect_offset = work->from_offset = -1;
     if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
-        offset = segment->most.max_offset;
+        offset = segment->max_time.max_offset;
     } else if (index_floor_time(&segment->times, query->timestamp_ms, &time) &&
                segment->base + time.relative >= offset) {
         offset = work->expect_offset = segment->base + time.relative;
@@ -195,7 +200,7 @@ static void query_step(struct log_query *query)
 {
     struct log *log = query->log;
     struct query_work *work = query->work;
-    int result = log_usable(log);
+    int result = log_open(log);
     if (result == LOG_OK) result = log_times_load(log);
     struct segment *segment = NULL;
     if (result == LOG_OK) {
@@ -203,8 +208,8 @@ static void query_step(struct log_query *query)
         if (segment == NULL) result = LOG_NOT_FOUND;
     }
     if (result == LOG_OK && !segment->offsets.loaded) {
-        struct read_find find = {.offset = log->start};
-        result = look_start(log, segment, &find);
+        struct batch_search find = {.offset = log->start};
+        result = lookup_start(log, segment, &find);
     }
     if (result == LOG_OK) result = segment_file(segment, false);
     if (result == LOG_LATER) {
@@ -221,7 +226,7 @@ static void query_step(struct log_query *query)
     work->end_bytes = segment->written_bytes;
     work->offsets = (struct scan_offsets){segment->base, segment->written_end, work->from_offset};
     work->start = log->start;
-    work->max_timestamp_ms = segment->most.max_timestamp_ms;
+    work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
     work->budget = COMPRESS_BUDGET_INLINE;
     query->op.done = query_ran;
@@ -242,8 +247,8 @@ void log_query_start(struct log_query *query)
         work->query = query;
         log->holds++;
     }
-    list_append(&log->queries, &query->link); /* Never from inside this call. */
-    log_tell(log, LOG_EVENT_READY);
+    list_append(&log->queries, &query->link); /* `done` is never called from here. */
+    log_notify(log, LOG_EVENT_READY);
 }
 
 void log_queries_turn(struct log *log)
@@ -262,24 +267,23 @@ void log_queries_turn(struct log *log)
     }
 }
 
-/* ---- largest timestamps of closed segments ----------------------------------------------------
- */
+/* ---- timestamps of inactive segments --------------------------------------------------------- */
 
 struct times_load {
     struct log_work work;
-    struct look_index *items;
+    struct index_loader *items;
     uint32_t count;
     uint32_t capacity;
 };
 
-/* Segments looked at in one job: each holds an open file meanwhile. */
+/* Segments read in one job. Each holds an open file meanwhile. */
 #define TIMES_PER_JOB 64u
 
-static int times_read_first(struct look_index *look, struct scan *scan)
+static int times_read_first(struct index_loader *loader, struct scan *scan)
 {
-    scan_seek(scan, look->file->file, 0, look->bytes);
+    scan_seek(scan, loader->file->file, 0, loader->bytes);
     enum scan_result result = scan_next(scan);
-    look->first_timestamp_ms = result == SCAN_BATCH ? scan->header.max_timestamp : -1;
+    loader->first_timestamp_ms = result == SCAN_BATCH ? scan->header.max_timestamp : -1;
     return result == SCAN_FAILED ? (int)scan->error : 0;
 }
 
@@ -288,7 +292,7 @@ static bool times_missing(const struct segment *segment)
     return !segment->times_known || !segment->first_known;
 }
 
-/* Job: what each segment's time index ends with, if its batches bear it out. */
+/* Job: verify each segment's indexes, and read its first and largest timestamp. */
 static int64_t times_run(struct io *io, void *argument)
 {
     struct times_load *load = argument;
@@ -296,9 +300,9 @@ static int64_t times_run(struct io *io, void *argument)
     scan_begin(&scan, io, &load->work.memory.mem, SCAN_WINDOW_LARGE);
     int error = 0;
     for (uint32_t i = 0; i < load->count && error == 0; i++) {
-        error = look_index_load(&load->items[i], &scan);
+        error = index_loader_run(&load->items[i], &scan);
         if (error == 0) error = times_read_first(&load->items[i], &scan);
-        look_index_free(&load->items[i], &load->work.memory.mem);
+        index_loader_free(&load->items[i], &load->work.memory.mem);
     }
     scan_end(&scan);
     return error;
@@ -323,7 +327,7 @@ static int times_take(struct times_load *load, struct segment *segment)
     if (load->count == load->capacity || segment->swapping) return LOG_OK;
     int result = segment_file(segment, false);
     if (result != LOG_OK) return result;
-    look_index_of(&load->items[load->count++], segment);
+    segment_loader_init(&load->items[load->count++], segment);
     log_file_hold(segment->file);
     return LOG_OK;
 }
@@ -332,19 +336,18 @@ static void times_finish(struct log_work *work, int64_t result)
 {
     struct times_load *load = container_of(work, struct times_load, work);
     struct log *log = work->log;
-    log->times_loading = false;
     log->times_error = (int)result;
-    for (uint32_t i = 0; i < load->count && result == 0 && log->state == LOG_READY; i++) {
+    for (uint32_t i = 0; i < load->count && result == 0 && log_is_readable(log); i++) {
         uint32_t at = log_segment_floor(log, load->items[i].base);
         if (at == UINT32_MAX || log->segments[at]->base != load->items[i].base) continue;
         struct segment *segment = log->segments[at];
-        if (!segment->times_known) segment->most = load->items[i].most;
+        if (!segment->times_known) segment->max_time = load->items[i].max_time;
         if (!segment->first_known) segment->first_timestamp_ms = load->items[i].first_timestamp_ms;
         segment->times_known = segment->first_known = true;
         log->recovery.index_errors += load->items[i].rebuilt;
     }
     times_free(log, load);
-    log_tell(log, LOG_EVENT_READY);
+    log_notify(log, LOG_EVENT_READY);
 }
 
 int log_times_load(struct log *log)
@@ -354,7 +357,7 @@ int log_times_load(struct log *log)
     for (uint32_t i = 0; i < log->segment_count; i++)
         unknown += times_missing(log->segments[i]);
     if (unknown == 0) return LOG_OK;
-    if (log->times_loading) return LOG_LATER;
+    if (!log_job_may_start(log, LOG_JOB_READ_TIMES)) return LOG_LATER;
     if (log->times_error != 0) {
         int error = log->times_error;
         log->times_error = 0;
@@ -379,103 +382,7 @@ int log_times_load(struct log *log)
     }
     load->work.run = times_run;
     load->work.finish = times_finish;
-    log->times_loading = true;
+    load->work.kind = LOG_JOB_READ_TIMES;
     log_work_add(log, &load->work);
     return LOG_LATER;
-}
-
-bool log_segment_age(const struct log *log, uint32_t index, int64_t *base, int64_t *modified_ms)
-{
-    if (index >= log->segment_count) return false;
-    *base = log->segments[index]->base;
-    *modified_ms = log->segments[index]->modified_wall_ms;
-    return true;
-}
-
-/* ---- aborted transactions ---------------------------------------------------------------------
- */
-
-/* The position of the first entry whose marker is at or after `offset`. */
-static uint32_t first_ending_from(const struct index *txns, int64_t offset)
-{
-    uint32_t low = 0, high = txns->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (index_get_txn(txns, middle).offset_last < offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-int log_aborted_in(struct log *log,
-                   const struct log_read *in,
-                   struct log_aborted *out,
-                   uint32_t capacity,
-                   uint32_t *count)
-{
-    *count = 0;
-    int usable = log_usable(log);
-    if (usable != LOG_OK) return usable;
-    uint32_t at = log_segment_floor(log, in->offset);
-    for (at = at == UINT32_MAX ? 0 : at; at < log->segment_count; at++) {
-        const struct index *txns = &log->segments[at]->txns;
-        if (log->segments[at]->txns_unproved > 0) {
-            int result = look_txns_start(log, log->segments[at]);
-            if (result != LOG_OK) return result;
-        }
-        for (uint32_t i = first_ending_from(txns, in->offset); i < txns->count; i++) {
-            struct index_txn txn = index_get_txn(txns, i);
-            if (txn.offset_first < in->offset_end) {
-                if (*count < capacity)
-                    out[*count] = (struct log_aborted){txn.producer_id, txn.offset_first};
-                (*count)++;
-            }
-            if (txn.last_stable >= in->offset_end) return LOG_OK;
-        }
-    }
-    return LOG_OK;
-}
-
-/* ---- producers ------------------------------------------------------------------------------- */
-
-/* Even, so that a step ends after both halves of a bucket that the map has not split yet. */
-#define PRODUCER_BUCKETS_PER_STEP 256u
-
-int log_producers_step(struct log *log,
-                       uint32_t *cursor,
-                       bool (*each)(void *context, const struct log_producer *producer),
-                       void *context)
-{
-    const struct map *map = &log->producers.map;
-    int usable = log_usable(log);
-    if (usable != LOG_OK) return usable;
-    uint32_t at = *cursor & (map->bucket_count - 1);
-    *cursor = 0;
-    for (uint32_t i = 0; i < PRODUCER_BUCKETS_PER_STEP && map->count > 0; i++) {
-        for (struct map_node *node = map->buckets[at]; node != NULL; node = node->next) {
-            const struct producer *producer = container_of(node, struct producer, node);
-            if (producer->epoch < 0) continue;
-            struct log_producer out = {
-                .producer_id = producer->id,
-                .last_timestamp_ms = producer->timestamp_ms,
-                .txn_offset_first = producer->txn_offset_first,
-                .last_sequence = producer->batch_count == 0
-                                     ? BATCH_NO_SEQUENCE
-                                     : producer->batches[producer->batch_count - 1].sequence_last,
-                .coordinator_epoch = producer->coordinator_epoch,
-                .epoch = producer->epoch,
-            };
-            if (!each(context, &out)) return LOG_OK;
-        }
-        /* Count from the top bit down: visited buckets stay visited when the map doubles. */
-        uint32_t bit = map->bucket_count / 2;
-        for (; at & bit; bit /= 2)
-            at ^= bit;
-        if (bit == 0) return LOG_OK;
-        at |= bit;
-    }
-    if (map->count > 0) *cursor = at;
-    return LOG_OK;
 }

@@ -1,40 +1,42 @@
-/* look_txns.c - a .txnindex file held against the batches, at its first use.
+/* txn_index_check.c - lists aborted transactions, after verifying each .txnindex file once.
  *
- * The file has no checksum, and a wrong entry would show aborted records to a reader of committed
- * ones. So the first read that needs it walks over the segment's headers in a job, from the
- * producers that the snapshot at the segment's base knows, and finds the aborted transactions anew.
- * Where the two differ the batches are right, if all their CRCs hold. Not proved: a segment without
- * such a snapshot, and a compacted log, whose cleaner has taken batches away that the entries tell
- * of. */
+ * The file has no checksum, and a wrong entry would show aborted records to a read_committed
+ * consumer. So its first use replays the segment in a job, from the producer snapshot at its base.
+ * If the results differ and all CRCs match, the replay wins. Segments without such a snapshot are
+ * not verified, nor are compacted logs, whose entries can describe removed batches. */
 #include <errno.h>
 
+#include "log/format/names.h"
+#include "log/partition/lookup.h"
+#include "log/partition/partition_dir.h"
 #include "log/partition/replay.h"
-#include "log/state.h"
+#include "log/partition/segment_list.h"
 
 #define SNAPSHOT_MAX (512u * 1024u * 1024u)
 
-struct look_txns {
-    struct look_job job;
+struct txn_check {
+    struct lookup_job job;
     struct log_file *file; /* Held. */
     struct disk_path snapshot_path;
     struct disk_path path;
-    uint32_t bytes;    /* Batches behind them were appended by this process, */
-    int64_t end;       /* from this offset on. */
-    bool sealed;       /* The job writes the file; else the closing of the segment does. */
-    bool different;    /* `found` is to be used. */
-    struct index was;  /* The entries when the job began, a copy; of them */
-    uint32_t unproved; /* so many are the file's. */
+    uint32_t bytes;      /* The size to replay. Later batches were appended by this process. */
+    int64_t end;         /* The offset at that position. */
+    bool sealed;         /* The job rewrites the file. Otherwise sealing does. */
+    bool different;      /* `found` replaces the index. */
+    struct index before; /* A copy of the entries when the job began. */
+    uint32_t unverified; /* How many of them came from the file. */
     struct index found;
 };
 
 /* ---- in the job ------------------------------------------------------------------------------ */
 
-/* What was known at the segment's base. LOG_NOT_FOUND: nobody says. */
-static int txns_begin(const struct look_txns *look, struct io *io, struct producers *producers)
+/* Load the producer snapshot at the segment's base. LOG_NOT_FOUND: there is no valid one. */
+static int txns_begin(const struct txn_check *check, struct io *io, struct producers *producers)
 {
-    if (look->job.base == 0) return LOG_OK;
+    if (check->job.base == 0) return LOG_OK;
     struct disk_bytes bytes;
-    int error = disk_read_whole(io, producers->mem, look->snapshot_path.text, SNAPSHOT_MAX, &bytes);
+    int error =
+        disk_read_whole(io, producers->mem, check->snapshot_path.text, SNAPSHOT_MAX, &bytes);
     if (disk_is_bad_path(error) || error == -EFBIG) return LOG_NOT_FOUND;
     if (error < 0) return error;
     int result = producers_read(producers, view_of(bytes.data, bytes.size_bytes), 0, INT64_MAX);
@@ -43,22 +45,22 @@ static int txns_begin(const struct look_txns *look, struct io *io, struct produc
     return result == LOG_OK ? LOG_OK : LOG_NOT_FOUND;
 }
 
-/* Find them anew. LOG_NOT_FOUND: the batches do not say. */
-static int txns_find(struct look_txns *look, struct scan *scan, bool crc)
+/* Replay the segment into `found`. LOG_NOT_FOUND: it cannot be replayed. */
+static int txns_find(struct txn_check *check, struct scan *scan, bool crc)
 {
     struct producers producers;
-    producers_init(&producers, scan->mem, 0); /* Ids of producers are the server's own. */
-    index_unload(scan->mem, &look->found);
-    look->found = index_new(INDEX_TXN_BYTES);
-    int result = txns_begin(look, scan->io, &producers);
-    scan_seek(scan, look->file->file, 0, look->bytes);
+    producers_init(&producers, scan->mem, 0); /* No seed: the server assigns producer IDs. */
+    index_unload(scan->mem, &check->found);
+    check->found = index_new(INDEX_TXN_BYTES);
+    int result = txns_begin(check, scan->io, &producers);
+    scan_seek(scan, check->file->file, 0, check->bytes);
     scan->crc = crc;
     enum scan_result next = SCAN_END;
-    int64_t end = look->job.base;
+    int64_t end = check->job.base;
     while (result == LOG_OK && (next = scan_next(scan)) == SCAN_BATCH) {
         if (batch_last_offset(&scan->header) < end || scan->header.base_offset < end) break;
         end = batch_last_offset(&scan->header) + 1;
-        result = replay_batch(scan, &producers, &look->found);
+        result = replay_batch(scan, &producers, &check->found);
     }
     if (result == LOG_OK && next == SCAN_FAILED) result = (int)scan->error;
     if (result == LOG_OK && next != SCAN_END) result = LOG_NOT_FOUND;
@@ -73,105 +75,152 @@ static bool txns_begin_same(const struct index *a, const struct index *b, uint32
     return memcmp(a->entries, b->entries, (size_t)count * a->width) == 0;
 }
 
-static bool txns_same(const struct look_txns *look)
+static bool txns_same(const struct txn_check *check)
 {
-    return look->was.count == look->found.count &&
-           txns_begin_same(&look->was, &look->found, look->was.count);
+    return check->before.count == check->found.count &&
+           txns_begin_same(&check->before, &check->found, check->before.count);
 }
 
 static int64_t txns_run(struct io *io, void *argument)
 {
-    struct look_txns *look = container_of(argument, struct look_txns, job);
+    struct txn_check *check = container_of(argument, struct txn_check, job);
     struct scan scan;
-    scan_begin(&scan, io, &look->job.memory.mem, SCAN_WINDOW_LARGE);
-    int result = txns_find(look, &scan, false);
-    if (result == LOG_OK && !txns_same(look)) {
-        result = txns_find(look, &scan, true);
-        look->different = result == LOG_OK && !txns_same(look);
+    scan_begin(&scan, io, &check->job.memory.mem, SCAN_WINDOW_LARGE);
+    int result = txns_find(check, &scan, false);
+    if (result == LOG_OK && !txns_same(check)) {
+        result = txns_find(check, &scan, true);
+        check->different = result == LOG_OK && !txns_same(check);
     }
-    if (look->different && look->sealed) result = index_store(io, look->path.text, &look->found);
+    if (check->different && check->sealed)
+        result = index_store(io, check->path.text, &check->found);
     scan_end(&scan);
     return result == LOG_NOT_FOUND || disk_is_full(result) ? 0 : result;
 }
 
-/* ---- in the shard ---------------------------------------------------------------------------- */
+/* ---- on the shard ---------------------------------------------------------------------------- */
 
-/* Use what was found, and behind it what this process has appended since. False: not now. */
-static bool txns_adopt(struct look_txns *look, struct segment *segment)
+/* Replace the index by `found` plus the entries appended since. False: not possible now. */
+static bool txns_adopt(struct txn_check *check, struct segment *segment)
 {
-    struct mem *mem = look->job.log->logs->mem;
-    if (segment->sealing || !index_reserve(mem, &look->found, segment->txns.count)) return false;
-    for (uint32_t i = look->unproved; i < segment->txns.count; i++) {
+    struct mem *mem = check->job.log->logs->mem;
+    if (segment->sealing || !index_reserve(mem, &check->found, segment->txns.count)) return false;
+    for (uint32_t i = check->unverified; i < segment->txns.count; i++) {
         struct index_txn entry = index_get_txn(&segment->txns, i);
-        if (entry.offset_last >= look->end) index_add_txn(&look->found, &entry);
+        if (entry.offset_last >= check->end) index_add_txn(&check->found, &entry);
     }
     index_unload(mem, &segment->txns);
-    segment->txns = look->found;
-    segment->txns.stored = look->sealed ? segment->txns.count : 0;
-    look->found = (struct index){0};
-    look->job.log->recovery.index_errors++;
+    segment->txns = check->found;
+    segment->txns.stored = check->sealed ? segment->txns.count : 0;
+    check->found = (struct index){0};
+    check->job.log->recovery.index_errors++;
     return true;
 }
 
-/* Is the segment still the one that the job worked on, but for what was appended? */
-static bool txns_unchanged(const struct look_txns *look, const struct segment *segment)
+/* Whether the index has only grown since the job began. */
+static bool txns_unchanged(const struct txn_check *check, const struct segment *segment)
 {
-    return segment->sealed == look->sealed && segment->txns.count >= look->was.count &&
-           txns_begin_same(&segment->txns, &look->was, look->was.count);
+    return segment->sealed == check->sealed && segment->txns.count >= check->before.count &&
+           txns_begin_same(&segment->txns, &check->before, check->before.count);
 }
 
 static void txns_done(struct io_op *op)
 {
-    struct look_txns *look = container_of(op, struct look_txns, job.op);
-    struct log *log = look->job.log;
+    struct txn_check *check = container_of(op, struct txn_check, job.op);
+    struct log *log = check->job.log;
     struct mem *mem = log->logs->mem;
-    struct segment *segment = look_ended(&look->job);
-    if (op->result == 0 && segment != NULL && txns_unchanged(look, segment) &&
-        (!look->different || txns_adopt(look, segment)))
-        segment->txns_unproved = 0;
-    index_unload(mem, &look->was);
-    index_unload(mem, &look->found);
-    log_file_release(look->file);
-    mem_put(mem, look, sizeof(*look));
-    log_tell(log, LOG_EVENT_READY);
+    struct segment *segment = lookup_end(&check->job);
+    if (op->result == 0 && segment != NULL && txns_unchanged(check, segment) &&
+        (!check->different || txns_adopt(check, segment)))
+        segment->txns_unverified = 0;
+    index_unload(mem, &check->before);
+    index_unload(mem, &check->found);
+    log_file_release(check->file);
+    mem_put(mem, check, sizeof(*check));
+    log_notify(log, LOG_EVENT_READY);
 }
 
-static int txns_start(struct log *log, struct segment *segment, struct look_txns *look)
+static int txns_start(struct log *log, struct segment *segment, struct txn_check *check)
 {
     int result = segment_file(segment, false);
     if (result != LOG_OK) return result;
-    look->bytes = segment->written_bytes;
-    look->end = segment->written_end;
-    look->sealed = segment->sealed;
-    look->was = look->found = index_new(INDEX_TXN_BYTES);
-    if (!index_copy(log->logs->mem, &look->was, &segment->txns)) return LOG_E_MEMORY;
-    look->unproved = MIN(segment->txns_unproved, segment->txns.count);
-    while (look->was.count > look->unproved &&
-           index_get_txn(&look->was, look->was.count - 1).offset_last >= look->end)
-        look->was.count--; /* Assigned, and not in the file yet. */
-    look->snapshot_path = log_path(log, segment_file_name(segment->base, ".snapshot").text);
-    look->path = log_path(log, segment_file_name(segment->base, ".txnindex").text);
-    look->file = segment->file;
-    log_file_hold(look->file);
+    check->bytes = segment->written_bytes;
+    check->end = segment->written_end;
+    check->sealed = segment->sealed;
+    check->before = check->found = index_new(INDEX_TXN_BYTES);
+    if (!index_copy(log->logs->mem, &check->before, &segment->txns)) return LOG_E_MEMORY;
+    check->unverified = MIN(segment->txns_unverified, segment->txns.count);
+    while (check->before.count > check->unverified &&
+           index_get_txn(&check->before, check->before.count - 1).offset_last >= check->end)
+        check->before.count--; /* Its marker is not written yet. */
+    check->snapshot_path = log_path(log, names_segment_file(segment->base, ".snapshot").text);
+    check->path = log_path(log, names_segment_file(segment->base, ".txnindex").text);
+    check->file = segment->file;
+    log_file_hold(check->file);
     return LOG_OK;
 }
 
-int look_txns_start(struct log *log, struct segment *segment)
+/* LOG_OK if the index is verified; LOG_LATER; LOG_E_MEMORY; -errno. */
+static int txn_index_check_start(struct log *log, struct segment *segment)
 {
     struct logs *logs = log->logs;
-    if (log->config.cleanup_compact) segment->txns_unproved = 0;
-    if (segment->txns_unproved == 0) return LOG_OK;
+    if (log->config.cleanup_compact) segment->txns_unverified = 0;
+    if (segment->txns_unverified == 0) return LOG_OK;
     if (segment->sealing) return LOG_LATER;
-    int result = look_may(log, segment);
+    int result = lookup_admit(log, segment);
     if (result != LOG_OK) return result;
-    struct look_txns *look = mem_get(logs->mem, sizeof(*look));
-    if (look == NULL) return LOG_E_MEMORY;
-    result = txns_start(log, segment, look);
+    struct txn_check *check = mem_get(logs->mem, sizeof(*check));
+    if (check == NULL) return LOG_E_MEMORY;
+    result = txns_start(log, segment, check);
     if (result != LOG_OK) {
-        index_unload(logs->mem, &look->was);
-        mem_put(logs->mem, look, sizeof(*look));
+        index_unload(logs->mem, &check->before);
+        mem_put(logs->mem, check, sizeof(*check));
         return result;
     }
-    look_begin(&look->job, log, segment, txns_run, txns_done);
+    lookup_begin(&check->job, log, segment, txns_run, txns_done);
     return LOG_LATER;
+}
+
+/* ---- the query ------------------------------------------------------------------------------- */
+
+/* The position of the first entry whose marker is at or after `offset`. */
+static uint32_t first_ending_from(const struct index *txns, int64_t offset)
+{
+    uint32_t low = 0, high = txns->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (index_get_txn(txns, middle).offset_last < offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+int log_aborted_in(struct log *log,
+                   const struct log_read *in,
+                   struct log_aborted *out,
+                   uint32_t capacity,
+                   uint32_t *count)
+{
+    *count = 0;
+    int usable = log_open(log);
+    if (usable != LOG_OK) return usable;
+    uint32_t at = log_segment_floor(log, in->offset);
+    for (at = at == UINT32_MAX ? 0 : at; at < log->segment_count; at++) {
+        const struct index *txns = &log->segments[at]->txns;
+        if (log->segments[at]->txns_unverified > 0) {
+            int result = txn_index_check_start(log, log->segments[at]);
+            if (result != LOG_OK) return result;
+        }
+        for (uint32_t i = first_ending_from(txns, in->offset); i < txns->count; i++) {
+            struct index_txn txn = index_get_txn(txns, i);
+            if (txn.offset_first < in->offset_end) {
+                if (*count < capacity)
+                    out[*count] = (struct log_aborted){txn.producer_id, txn.offset_first};
+                (*count)++;
+            }
+            if (txn.last_stable >= in->offset_end) return LOG_OK;
+        }
+    }
+    return LOG_OK;
 }

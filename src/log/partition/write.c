@@ -1,11 +1,14 @@
-/* write.c - the bytes of appends on their way to the active segment's file.
- *
- * Appends gather in a write while one is in flight or the turn is not over; it goes out as one
- * vectored write. One at a time per log, so that a full disk can be answered by giving the ballast
- * up and writing the same bytes again, before anything behind them. */
+/* write.c - see write.h. */
+#include "log/partition/write.h"
+
 #include <errno.h>
 
-#include "log/state.h"
+#include "log/partition/failure.h"
+#include "log/partition/file_slots.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/roll.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
 
 /* Writes kept for reuse: one turn's worth of busy logs. */
 #define SPARE_WRITES_MAX 64u
@@ -16,9 +19,9 @@
 
 static struct log_write *write_get(struct logs *logs)
 {
-    struct list *node = list_pop(&logs->spare_writes);
+    struct list *node = list_pop(&logs->queues->spare_writes);
     if (node != NULL) {
-        logs->spare_write_count--;
+        logs->queues->spare_write_count--;
         return container_of(node, struct log_write, link);
     }
     struct log_write *write = mem_get(logs->mem, sizeof(*write));
@@ -26,7 +29,7 @@ static struct log_write *write_get(struct logs *logs)
     return write;
 }
 
-static void write_put_back(struct logs *logs, struct log_write *write)
+static void write_release(struct logs *logs, struct log_write *write)
 {
     for (uint32_t i = 0; i < write->piece_count; i++)
         buf_release(write->bufs[i]);
@@ -35,9 +38,9 @@ static void write_put_back(struct logs *logs, struct log_write *write)
     write->piece_count = 0;
     write->in_flight = false;
     list_remove(&write->link);
-    if (logs->spare_write_count < SPARE_WRITES_MAX) {
-        list_append(&logs->spare_writes, &write->link);
-        logs->spare_write_count++;
+    if (logs->queues->spare_write_count < SPARE_WRITES_MAX) {
+        list_append(&logs->queues->spare_writes, &write->link);
+        logs->queues->spare_write_count++;
     } else {
         mem_put(logs->mem, write, sizeof(*write));
     }
@@ -46,7 +49,7 @@ static void write_put_back(struct logs *logs, struct log_write *write)
 bool log_write_reserve(struct logs *logs)
 {
     struct log_write *write = write_get(logs);
-    if (write != NULL) write_put_back(logs, write);
+    if (write != NULL) write_release(logs, write);
     return write != NULL;
 }
 
@@ -80,7 +83,7 @@ void log_write_put(struct log_write *write, struct buf *buf, struct iovec piece,
     write->piece_count++;
     write->size_bytes += (uint32_t)piece.iov_len;
     write->offset_end = offset_end;
-    if (list_empty(&log->ready)) list_append(&log->logs->ready, &log->ready);
+    if (list_empty(&log->ready)) list_append(&log->logs->queues->ready, &log->ready);
 }
 
 static void write_submit(struct log_write *write);
@@ -90,23 +93,22 @@ static void write_finished(struct log_write *write)
     struct log *log = write->log;
     struct segment *segment = write->segment;
     struct log_directory *directory = log->directory;
-    if (log->state == LOG_GONE) {
-        write_put_back(log->logs, write);
+    if (log->state == LOG_DELETED) {
+        write_release(log->logs, write);
         return;
     }
     assert(write->at_bytes == segment->written_bytes);
     segment->written_bytes += write->size_bytes;
     segment->written_end = write->offset_end;
     assert(segment->written_bytes <= segment->size_bytes);
-    log->written = write->offset_end;
+    log_mark_written(log, write->offset_end);
     if (list_empty(&segment->dirty)) {
         if (list_empty(&directory->dirty)) directory->dirty_since_ms = io_now_ms(log->logs->io);
         list_append(&directory->dirty, &segment->dirty);
     }
-    if (log->commit_eager || segment->written_bytes - segment->durable_bytes >= WRITE_BEHIND_BYTES)
+    if (log->commit_eager || segment->written_bytes - segment->flushed_bytes >= WRITE_BEHIND_BYTES)
         directory->commit_wanted = true;
-    write_put_back(log->logs, write);
-    log_tell(log, LOG_EVENT_WRITTEN);
+    write_release(log->logs, write);
 }
 
 static void write_done(struct io_op *op)
@@ -136,7 +138,7 @@ static void write_submit(struct log_write *write)
     struct log *log = write->log;
     struct segment *segment = write->segment;
     if (!log_files_admit_write(log, segment->file)) return;
-    int error = segment_file_now(segment, !segment->made);
+    int error = segment_file_now(segment, !segment->has_file);
     if (error == LOG_E_MEMORY) error = -ENOMEM;
     if (error < 0) {
         log_error(log, error, "open", segment_path(segment).text);
@@ -144,8 +146,8 @@ static void write_submit(struct log_write *write)
         return;
     }
     log_file_set_dirty(segment->file, true);
-    if (!segment->made) log_names_dirty(log); /* Its name is made durable with its first bytes. */
-    segment->made = true;
+    if (!segment->has_file) log_names_dirty(log); /* One commit covers its name and first bytes. */
+    segment->has_file = true;
     write->file = segment->file;
     log_file_hold(write->file);
     write->in_flight = true;
@@ -155,17 +157,17 @@ static void write_submit(struct log_write *write)
              write->at_bytes);
 }
 
-/* A segment gets its first byte when all of the one before it is durable, so a power cut can leave
- * no hole between two segments. */
+/* A segment is first written after its predecessor is flushed, so a power failure cannot leave a
+ * gap between them. */
 static bool write_must_wait(const struct log_write *write)
 {
     const struct log *log = write->log;
-    if (write->segment->made) return false;
+    if (write->segment->has_file) return false;
     uint32_t at = log_segment_floor(log, write->segment->base);
     assert(log->segments[at] == write->segment);
     while (at > 0 && log->segments[at - 1]->size_bytes == 0)
         at--;
-    return at > 0 && log->segments[at - 1]->durable_bytes < log->segments[at - 1]->size_bytes;
+    return at > 0 && log->segments[at - 1]->flushed_bytes < log->segments[at - 1]->size_bytes;
 }
 
 /* After an offset jump the empty segment before the write must get its file first. Otherwise a
@@ -173,18 +175,18 @@ static bool write_must_wait(const struct log_write *write)
 static bool write_awaits_empty_segment(const struct log_write *write)
 {
     struct log *log = write->log;
-    if (write->segment->made) return false;
+    if (write->segment->has_file) return false;
     uint32_t at = log_segment_floor(log, write->segment->base);
     const struct segment *previous = at == 0 ? NULL : log->segments[at - 1];
-    if (previous == NULL || previous->made || previous->sealed) return false;
-    log_seal_remaining(log); /* The seal's end submits. */
+    if (previous == NULL || previous->has_file || previous->sealed) return false;
+    log_seal_remaining(log); /* Its completion submits the write. */
     if (!previous->sealing) log_writes_retry(log);
     return true;
 }
 
 void log_writes_retry(struct log *log)
 {
-    if (list_empty(&log->ready)) list_append(&log->logs->ready, &log->ready);
+    if (list_empty(&log->ready)) list_append(&log->logs->queues->ready, &log->ready);
     log->logs->retry = true;
 }
 
@@ -192,16 +194,16 @@ void log_writes_submit(struct log *log)
 {
     if (log->write_queued) return;
     list_remove(&log->ready);
-    if (list_empty(&log->writes) || log->directory->error != 0 || log->state == LOG_GONE) return;
-    if (log->making || log->directory->ballast_busy) return; /* Who ends that submits. */
-    if (!log->has_folder) {
-        log_make_start(log);
+    if (list_empty(&log->writes) || log->directory->error != 0 || log->state == LOG_DELETED) return;
+    if (log->directory->ballast_busy) return; /* The end of that job submits. */
+    if (!log->has_dir) {
+        log_dir_create(log);
         return;
     }
     struct log_write *write = container_of(log->writes.next, struct log_write, link);
     if (write->in_flight) return;
     if (write_must_wait(write)) {
-        log->directory->commit_wanted = true; /* The commit's end submits. */
+        log->directory->commit_wanted = true; /* Its completion submits the write. */
         return;
     }
     if (!write_awaits_empty_segment(write)) write_submit(write);
@@ -211,6 +213,39 @@ void log_writes_drop(struct log *log)
 {
     list_foreach (node, &log->writes) {
         struct log_write *write = container_of(node, struct log_write, link);
-        if (!write->in_flight) write_put_back(log->logs, write);
+        if (!write->in_flight) write_release(log->logs, write);
     }
+}
+
+void logs_submit_writes(struct logs *logs)
+{
+    struct list todo;
+    list_init(&todo);
+    struct list *node;
+    while ((node = list_pop(&logs->queues->ready)) != NULL)
+        list_append(&todo, node);
+    while ((node = list_pop(&todo)) != NULL)
+        log_writes_submit(container_of(node, struct log, ready));
+}
+
+void log_names_dirty(struct log *log)
+{
+    log->names_dirty = true;
+    if (list_empty(&log->names)) list_append(&log->directory->names, &log->names);
+}
+
+void log_unsynced_drop(struct segment *segment)
+{
+    struct log_directory *directory = segment->log->directory;
+    uint32_t unsynced = segment->size_bytes - segment->flushed_bytes;
+    assert(directory->unsynced_bytes >= unsynced);
+    directory->unsynced_bytes -= unsynced;
+    if (segment->file != NULL) log_file_set_dirty(segment->file, false);
+    list_remove(&segment->dirty);
+}
+
+void log_commit_eagerly(struct log *log)
+{
+    log->commit_eager = true;
+    log->directory->commit_wanted = true;
 }

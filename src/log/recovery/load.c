@@ -1,14 +1,22 @@
-/* load.c - opening a log: from a folder's files to a log that may be read and appended to.
+/* load.c - loads a log from its directory, in the order of Kafka's LogLoader.
  *
- * In the order of Kafka's loader: settle what was interrupted, list, open each segment; after an
- * unclean stop read the segments from the recovery point on, batch by batch; then epochs, start,
- * producers. Everything that was read back and not known to be durable is synced before the log
- * counts it as durable. */
+ * 1. Check the topic ID, and complete or undo what a crash interrupted.
+ * 2. List and open the segments.
+ * 3. After an unclean shutdown, scan the batches from the recovery point on.
+ * 4. Restore the offsets, leader epochs and producer state.
+ *
+ * Everything above the recovery point is synced before it counts as flushed. */
 #include "log/recovery/load.h"
 
 #include <errno.h>
 
-#include "log/format/checkpoint.h"
+#include "log/format/names.h"
+#include "log/partition/failure.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/recovery/recovery.h"
+#include "log/retention/retention.h"
 #include "sys/say.h"
 
 #define LOAD_RETRY_MS 100
@@ -25,14 +33,14 @@ static int load_epochs(struct load *load)
     if (error < 0 && !disk_is_bad_path(error) && error != -EFBIG) return error;
     int result = LOG_E_DAMAGED; /* A file that ends before its second line is torn. */
     if (error == 0 && bytes.size_bytes >= strlen("0\n0\n"))
-        result = epochs_read(load->mem, &log->epochs, view_of(bytes.data, bytes.size_bytes));
+        result = log_load_epochs(log, load->mem, view_of(bytes.data, bytes.size_bytes));
     if (error == 0) disk_free(load->mem, &bytes);
     load->epochs_rebuild = result == LOG_E_DAMAGED;
     return result == LOG_E_MEMORY ? -ENOMEM : 0;
 }
 
-/* A segment that could not be opened as it is (its index is missing, say) is recovered, and for the
- * producers' sake all behind it. */
+/* A segment that cannot be opened as it is, for example without its index, is recovered. So are all
+ * later ones, to rebuild the producer state. */
 static int load_open_all(struct load *load)
 {
     struct log *log = load->log;
@@ -42,7 +50,7 @@ static int load_open_all(struct load *load)
         struct segment *segment = segment_new(load->mem, log, at->base);
         if (segment == NULL) return -ENOMEM;
         if (!segment_push(load->mem, log, segment)) {
-            segment_free(load->mem, segment);
+            log_segment_free(load->mem, segment);
             return -ENOMEM;
         }
         int result = load_segment_open(load, segment, at);
@@ -61,14 +69,14 @@ static int load_open_all(struct load *load)
 static void load_note_missing(struct load *load, const struct load_base *at)
 {
     if ((at->kinds & LOAD_LOG) != 0 || at->kinds == LOAD_SNAPSHOT) return;
-    bool interrupted = load->unclean || at->base < load->log->checkpoint_start;
+    bool interrupted = load->unclean || at->base < load->log->checkpoint.start;
     if (interrupted && at->base <= load->deleted_max) return;
     if (load->unclean && at->base >= load->recovery_point) return;
     if (load->missing_count++ == 0) load->missing_first = at->base;
     load->missing_last = at->base;
 }
 
-/* Drop the bases without a .log: indexes whose segment is gone. Snapshots stay. */
+/* Remove the indexes whose segment is missing. Snapshots stay. */
 static int load_drop_orphans(struct load *load)
 {
     uint32_t kept = 0;
@@ -85,7 +93,7 @@ static int load_drop_orphans(struct load *load)
         };
         for (size_t k = 0; k < ARRAY_SIZE(files) && (at->kinds & LOAD_LOG) == 0; k++) {
             if ((at->kinds & files[k].kind) == 0) continue;
-            struct segment_name name = segment_file_name(at->base, files[k].suffix);
+            struct segment_name name = names_segment_file(at->base, files[k].suffix);
             int error = disk_unlink_if_there(load->io, load_path(load, name.text));
             if (error < 0) return error;
             at->kinds &= ~files[k].kind;
@@ -104,7 +112,7 @@ static int load_drop_segments(struct load *load, uint32_t from)
         struct segment *segment = log->segments[--log->segment_count];
         log->recovery.cut_bytes += segment->size_bytes;
         int error = load_delete_segment(load, segment->base);
-        segment_free(load->mem, segment);
+        log_segment_free(load->mem, segment);
         if (error < 0) return error;
     }
     return 0;
@@ -119,7 +127,7 @@ static int load_store_indexes(struct load *load, struct segment *segment)
     static const char *const suffixes[] = {".index", ".timeindex", ".txnindex"};
     segment_finish_times(segment);
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
-        struct disk_path path = log_path(log, segment_file_name(segment->base, suffixes[i]).text);
+        struct disk_path path = log_path(log, names_segment_file(segment->base, suffixes[i]).text);
         load->path = path;
         struct io_stat stat;
         bool optional =
@@ -146,7 +154,7 @@ static int load_store_snapshot(struct load *load, int64_t base)
     if (producers->offset_end != base && !list_empty(&producers->open)) return 0;
     if (load->gap_in_transaction || producers->offset_end > base || producers->snapshot_end == base)
         return 0;
-    const char *path = load_path(load, segment_file_name(base, ".snapshot").text);
+    const char *path = load_path(load, names_segment_file(base, ".snapshot").text);
     struct io_stat stat;
     if (base <= load->recovery_point && io_disk_stat(load->io, path, &stat) == 0) return 0;
     producers_snapshot_begin(producers, &snapshot);
@@ -188,7 +196,7 @@ static int load_recover_all(struct load *load)
         bool last = at + 1 == log->segment_count;
         if (cut && !last) {
             if (log->segments[at + 1]->base < load->recovery_point) {
-                load->damaged = true; /* What follows was durable: not a torn tail. */
+                load->damaged = true; /* Later records were flushed, so this is no torn write. */
                 break;
             }
             error = load_drop_segments(load, at + 1);
@@ -205,7 +213,8 @@ static int load_recover_all(struct load *load)
     return error;
 }
 
-/* Those at a segment's base stay, as Kafka has it, and of the others the newest (resume.c). */
+/* Remove unneeded snapshots. Those at a segment's base stay, as in Kafka, and the newest of the
+ * others (resume.c). */
 static int load_drop_snapshots(struct load *load)
 {
     const struct log *log = load->log;
@@ -219,7 +228,7 @@ static int load_drop_snapshots(struct load *load)
         if (keep && !of_segment) others++;
         if (keep && at->base > log_active(log)->base) log_active(log)->resume_count++;
         if (keep) continue;
-        struct segment_name name = segment_file_name(at->base, ".snapshot");
+        struct segment_name name = names_segment_file(at->base, ".snapshot");
         int error = disk_unlink_if_there(load->io, load_path(load, name.text));
         if (error < 0) return error;
     }
@@ -227,47 +236,44 @@ static int load_drop_snapshots(struct load *load)
     return 0;
 }
 
-/* One empty segment that begins at `base`. */
+/* Give the log one empty segment at `base`. */
 static int load_begin_at(struct load *load, int64_t base)
 {
     struct log *log = load->log;
     struct segment *segment = segment_new(load->mem, log, base);
     if (segment == NULL) return -ENOMEM;
     if (!segment_push(load->mem, log, segment)) {
-        segment_free(load->mem, segment);
+        log_segment_free(load->mem, segment);
         return -ENOMEM;
     }
     segment->created_wall_ms = segment->modified_wall_ms = load->wall_ms;
     load->end = base;
-    if (!load->folder || base == 0) return 0;
-    segment->made = true; /* The checkpoint has no log start offset that equals a base offset. */
+    if (!load->has_dir || base == 0) return 0;
+    segment->has_file =
+        true; /* The checkpoint has no log start offset that equals a base offset. */
     return segment_create_empty(load->io, log, base);
 }
 
 static int load_ends(struct load *load)
 {
     struct log *log = load->log;
-    int64_t start = load->stray ? 0 : MAX(log->checkpoint_start, 0);
+    int64_t start = load->stray ? 0 : MAX(log->checkpoint.start, 0);
     int error = 0;
     if (log->segment_count > 0 && load->end < start) {
         error = load_drop_segments(load, 0);
-        epochs_clear(&log->epochs);
-        producers_clear(&log->producers, start);
-        log->producers.snapshot_end = -1;
+        log_clear_epochs(log);
+        log_clear_producers(log, start);
     }
     if (error == 0 && log->segment_count == 0) error = load_begin_at(load, start);
     if (error < 0) return error;
     if (load->end < load->recovery_point)
         log->recovery.durable_lost = load->recovery_point - load->end;
-    log->start = MAX(start, log->segments[0]->base);
-    log->end = log->written = log->durable = load->end;
+    log_load_offsets(log, start, load->end);
     log->size_bytes = 0;
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
         int64_t end = i + 1 < log->segment_count ? log->segments[i + 1]->base : log->end;
-        segment->written_bytes = segment->durable_bytes = segment->commit_bytes =
-            segment->size_bytes;
-        segment->written_end = segment->durable_end = segment->commit_end = end;
+        segment_set_flushed(segment, end);
         log->size_bytes += segment->size_bytes;
     }
     return 0;
@@ -296,18 +302,17 @@ static int load_state(struct load *load)
     if (load->epochs_rebuild && log->segment_count > 0) error = load_epochs_rebuild(load);
     if (error == 0) error = load_ends(load);
     if (error < 0) return error;
-    epochs_cut_end(&log->epochs, log->end);
-    if (load->unclean || log->unlisted) error = load_epochs_extend(load);
+    log_truncate_epochs_from_end(log);
+    if (load->unclean || log->kind == LOG_KIND_METADATA) error = load_epochs_extend(load);
     if (error < 0) return error;
-    epochs_cut_start(&log->epochs, log->start);
+    log_truncate_epochs_from_start(log);
     if (load->recover_from == INT64_MAX || log->size_bytes == 0) {
-        producers_clear(&log->producers, 0);
+        log_clear_producers(log, 0);
         error = load_producers_snapshot(load, log->end);
         if (error == 0) error = load_producers_replay(load, log->producers.offset_end, log->end);
     }
     if (error == 0) error = load_end_compacted_transactions(load);
     if (error == 0) error = load_unstable_transactions(load);
-    log->producers.offset_end = log->end;
     if (load->recover_from == INT64_MAX)
         log_active(log)->resume_bytes = log_active(log)->size_bytes;
     if (error == 0) error = load_drop_snapshots(load);
@@ -315,24 +320,25 @@ static int load_state(struct load *load)
     return load_sync_names(load);
 }
 
-/* The copy of a move that was decided: its folder gets its name now. */
+/* Complete a move that was recorded before the restart: rename the -future directory. */
 static int load_promote(struct load *load)
 {
     const struct log *log = load->log;
-    int error = io_disk_rename(load->io, log_aside(log, "future").text, log_folder(log).text);
+    int error =
+        io_disk_rename(load->io, log_suffixed_path(log, "future").text, log_dir_path(log).text);
     if (error == -ENOENT) error = 0; /* An earlier attempt has renamed it. */
     return error < 0 ? error : io_disk_sync_dir(load->io, log->directory->path);
 }
 
-static int load_folder(struct load *load)
+static int load_directory(struct load *load)
 {
-    int error = load->log->promoted ? load_promote(load) : 0;
+    int error = load->log->kind == LOG_KIND_PROMOTED ? load_promote(load) : 0;
     if (error < 0) return error;
-    load->log->promoted = false;
+    load->renamed = true;
     error = load_metadata(load, &load->stray);
     if (error < 0) return error;
     if (load->stray) {
-        load->folder = false;
+        load->has_dir = false;
         load->topic_id = (struct uuid){{0}};
         load->recovery_point = 0;
         return load_ends(load);
@@ -350,9 +356,9 @@ static int64_t load_run(struct io *io, void *argument)
     struct log *log = load->log;
     load->io = io;
     load->mem = &load->work.memory.mem;
-    log->producers.mem = log->producers.map.mem = load->mem;
+    log_update_use_memory(log, load->mem);
     scan_begin(&load->scan, io, load->mem, SCAN_WINDOW_LARGE);
-    int error = load->folder ? load_folder(load) : load_ends(load);
+    int error = load->has_dir ? load_directory(load) : load_ends(load);
     scan_end(&load->scan);
     mem_put(load->mem, load->bases, load->base_capacity * sizeof(load->bases[0]));
     load->bases = NULL;
@@ -360,71 +366,55 @@ static int64_t load_run(struct io *io, void *argument)
     return error;
 }
 
-/* ---- in the shard ---------------------------------------------------------------------------- */
-
-void log_unload(struct log *log)
-{
-    struct mem *mem = log->logs->mem;
-    for (uint32_t i = 0; i < log->segment_count; i++)
-        segment_free(mem, log->segments[i]);
-    log->segments = mem_put(mem, log->segments, log->segment_capacity * sizeof(log->segments[0]));
-    log->segment_count = log->segment_capacity = 0;
-    epochs_free(mem, &log->epochs);
-    producers_free(&log->producers);
-    log_hints_drop(log, NULL);
-}
+/* ---- on the shard ---------------------------------------------------------------------------- */
 
 static void load_ready(struct load *load)
 {
     struct log *log = load->log;
-    log->has_folder = load->folder;
-    log->metadata_checked = !uuid_is_zero(load->topic_id);
-    log->epochs_flushed_end = log->epochs.dirty ? log->start : log->end;
-    log->watermark = MIN(MAX(log->checkpoint_watermark, log->start), log->end);
-    producers_watermark(&log->producers, log->watermark);
-    log->unstable_end = load->unstable_end;
+    log->has_dir = load->has_dir;
+    log_update_end_load(log, load->unstable_end);
     log_active(log)->jitter_ms = segment_jitter(log);
-    if (log->checkpoint_cleaner > log_active(log)->base) { /* The log has lost its tail. */
-        log->checkpoint_cleaner = log_active(log)->base;
-        log->logs->cleaner_moved = true;
+    if (log->checkpoint.cleaner > log_active(log)->base) { /* The log has lost its tail. */
+        log->checkpoint.cleaner = log_active(log)->base;
+        log->logs->changed.cleaner_offsets = true;
     }
-    log->touched |= log->recover || log->recovery.index_errors > 0;
-    log->retain_failed = false;
+    log->modified |= log_needs_recovery(log) || log->recovery.index_errors > 0;
+    log->retention.failed = false;
     if (log->recovery.durable_lost > 0 || load->missing_count > 0)
         log->lost_end = log->end + log->recovery.durable_lost;
-    if (log->recover) {
-        log_recover_over(log);
-        log_retain_if_missed(log);
+    if (log_needs_recovery(log)) {
+        log_recovery_done(log);
+        log_retention_catch_up(log);
     }
-    log->state = LOG_READY;
+    log_set_state(log, LOG_READY);
 }
 
-/* The folder is a stray's now. The log's next one gets another name if it must go. */
-static void load_strayed(struct log *log)
+/* The directory has been renamed to -stray. The next such rename needs another UUID. */
+static void load_report_stray(struct log *log)
 {
-    struct log_put_aside aside;
-    log_put_aside_fill(&aside, log, true);
-    if (!log_put_aside_doom(log, &aside)) log->logs->retry = true; /* The next start finds it. */
+    struct log_dir_rename rename;
+    log_dir_rename_init(&rename, log, true);
+    if (!log_dir_rename_finish(log, &rename))
+        log->logs->retry = true; /* The next start finds it. */
     log_report_stray(log);
-    log->aside_id = io_random_uuid(log->logs->io);
-    log->has_folder = false;
-    log->checkpoint_recovery = log->checkpoint_watermark = 0;
-    log->checkpoint_start = log->checkpoint_cleaner = -1;
+    log->suffix_id = io_random_uuid(log->logs->io);
+    log->has_dir = false;
+    log->checkpoint.recovery_point = log->checkpoint.watermark = 0;
+    log->checkpoint.start = log->checkpoint.cleaner = -1;
 }
 
-/* The topic's id was told while the folder was being read for any: does it hold for this one? What
- * was read is given up, and the next opening has the folder out of the way if it is another's. */
-static bool load_again(struct log *log, const struct load *load, int64_t result)
+/* Load the log again if its topic ID became known meanwhile and differs from the one on disk. The
+ * next attempt sets the directory aside. Returns whether this attempt was discarded. */
+static bool load_must_repeat(struct log *log, const struct load *load, int64_t result)
 {
     bool same = uuid_equal(log->topic_id, load->asked) || uuid_equal(log->topic_id, load->topic_id);
     if (disk_is_full(result)) { /* Also repeated if releasing the ballast makes room. */
-        log_directory_full(log->directory);
+        log->logs->disk_full(log->directory);
         if (!log->directory->ballast_busy) return false;
     } else if (result < 0 || same) {
         return false;
     }
-    log_unload(log);
-    log->state = LOG_CLOSED;
+    log_close(log);
     log->open_error = log_load_start(log);
     if (log->open_error == LOG_LATER) log->open_error = 0;
     return true;
@@ -433,8 +423,7 @@ static bool load_again(struct log *log, const struct load *load, int64_t result)
 static void load_failed(const struct load *load, int error)
 {
     struct log *log = load->log;
-    log_unload(log);
-    log->state = LOG_CLOSED;
+    log_close(log);
     if (load->damaged) {
         log_report(log, "is offline: \"%s\" is corrupt at offset %lld, below the recovery point",
                    load->path.text, (long long)load->end);
@@ -443,7 +432,7 @@ static void load_failed(const struct load *load, int error)
         log->load_error = error;
         log->open_error = error == -ENOMEM ? LOG_E_MEMORY : error;
         if (disk_is_full(error)) log->open_error = LOG_E_FULL;
-        log->logs->next_recovery_ms = io_now_ms(log->logs->io) + LOAD_RETRY_MS;
+        log->logs->recoveries->next_ms = io_now_ms(log->logs->io) + LOAD_RETRY_MS;
         log_error(log, error, "load", load->path.text);
     } else {
         log_report(log, "is offline: could not load \"%s\": %s", load->path.text, say_errno(error));
@@ -456,11 +445,28 @@ static void load_report_missing(const struct load *load)
     if (load->missing_count == 0) return;
     const struct log *log = load->log;
     log_report(log, "is missing segment \"%s\" (base offset %lld): its records are lost",
-               log_path(log, segment_file_name(load->missing_first, ".log").text).text,
+               log_path(log, names_segment_file(load->missing_first, ".log").text).text,
                (long long)load->missing_first);
     if (load->missing_count > 1)
         log_report(log, "is missing %u segments in total, the last with base offset %lld",
                    load->missing_count, (long long)load->missing_last);
+}
+
+/* Report truncated and lost records to the operator. */
+static void load_report(const struct log *log)
+{
+    const struct log_recovery *found = &log->recovery;
+    if (found->cut_bytes > 0)
+        log_report(log, "was recovered to offset %lld: truncated %llu invalid bytes in \"%s\"",
+                   (long long)log->end, (unsigned long long)found->cut_bytes,
+                   log_dir_path(log).text);
+    if (found->durable_lost > 0)
+        log_report(
+            log,
+            "has lost offsets %lld to %lld: the log in \"%s\" ends below its recovery point; "
+            "new records will reuse these offsets",
+            (long long)log->end, (long long)(log->end + found->durable_lost - 1),
+            log_dir_path(log).text);
 }
 
 static void load_finish(struct log_work *work, int64_t result)
@@ -468,62 +474,46 @@ static void load_finish(struct log_work *work, int64_t result)
     struct load *load = container_of(work, struct load, work);
     struct log *log = work->log;
     struct logs *logs = log->logs;
-    log->producers.mem = log->producers.map.mem = logs->mem;
-    logs->loading--;
-    logs->space_used += log->size_bytes;
-    if (load->stray && !load->folder) load_strayed(log);
-    if (log->state == LOG_GONE) { /* Deleted while it was being opened. */
-        log_unload(log);
+    log_update_use_memory(log, logs->mem);
+    logs->recoveries->loading--;
+    if (load->renamed && log->kind == LOG_KIND_PROMOTED) log->kind = LOG_KIND_REPLICA;
+    logs->space.used += log->size_bytes;
+    if (load->stray && !load->has_dir) load_report_stray(log);
+    if (log->state == LOG_DELETED) { /* Deleted while it was being opened. */
+        log_close(log);
         mem_put(logs->mem, load, sizeof(*load));
-        log_change_done(log, LOG_E_DELETED);
+        log_truncation_done(log, LOG_E_DELETED);
         return;
     }
     if (result == -ECANCELED && log->background) { /* Its group ended before it was read. */
-        log_unload(log);
-        log->state = LOG_CLOSED;
+        log_close(log);
         mem_put(logs->mem, load, sizeof(*load));
         return;
     }
     load_report_missing(load); /* Even if loading failed: the indexes are already removed. */
-    if (load_again(log, load, result)) {
+    if (load_must_repeat(log, load, result)) {
         mem_put(logs->mem, load, sizeof(*load));
-        if (log->state == LOG_OPENING) return;
-        log_tell(log, LOG_EVENT_READY);
-        log_change_done(log, log->open_error);
+        if (log->state == LOG_LOADING) return;
+        log_notify(log, LOG_EVENT_READY);
+        log_truncation_done(log, log->open_error);
         return;
     }
     if (uuid_is_zero(log->topic_id)) log->topic_id = load->topic_id;
     if (result == 0 && !load->damaged) {
         load_ready(load);
-        log_load_report(log);
+        load_report(log);
     } else {
         load_failed(load, (int)result);
     }
     mem_put(logs->mem, load, sizeof(*load));
-    log_tell(log, LOG_EVENT_READY);
-    if (log->state == LOG_READY)
-        log_change_done(log, LOG_OK);
+    log_notify(log, LOG_EVENT_READY);
+    if (log_is_readable(log))
+        log_truncation_done(log, LOG_OK);
     else
-        log_change_done(log, log->state == LOG_BROKEN ? log->error : log->open_error);
+        log_truncation_done(log, log->state == LOG_OFFLINE ? log->error : log->open_error);
 }
 
-/* What an operator must know of what was found. */
-void log_load_report(struct log *log)
-{
-    const struct log_recovery *found = &log->recovery;
-    if (found->cut_bytes > 0)
-        log_report(log, "was recovered to offset %lld: truncated %llu invalid bytes in \"%s\"",
-                   (long long)log->end, (unsigned long long)found->cut_bytes, log_folder(log).text);
-    if (found->durable_lost > 0)
-        log_report(
-            log,
-            "has lost offsets %lld to %lld: the log in \"%s\" ends below its recovery point; "
-            "new records will reuse these offsets",
-            (long long)log->end, (long long)(log->end + found->durable_lost - 1),
-            log_folder(log).text);
-}
-
-/* Nothing on disk: an empty log is ready at once. */
+/* A log without a directory is empty, and ready at once. */
 static int load_empty(struct log *log)
 {
     struct logs *logs = log->logs;
@@ -531,7 +521,7 @@ static int load_empty(struct log *log)
     int error = load_ends(&load);
     assert(error == 0 || error == -ENOMEM);
     if (error < 0) {
-        log_unload(log);
+        log_close(log);
         return LOG_E_MEMORY;
     }
     load_ready(&load);
@@ -540,42 +530,43 @@ static int load_empty(struct log *log)
 
 static bool load_found_at_start(const struct log *log)
 {
-    return log->recover && !log->touched && !log->future;
+    return log_needs_recovery(log) && !log->modified && log->kind != LOG_KIND_FUTURE;
 }
 
 /* A retry runs alone, which needs the fewest descriptors. */
 bool log_load_is_grouped(const struct log *log)
 {
-    return load_found_at_start(log) && !log->unlisted && log->load_error == 0 &&
-           log->change_task == NULL;
+    return load_found_at_start(log) && log->kind != LOG_KIND_METADATA && log->load_error == 0 &&
+           log->truncation.task == NULL;
 }
 
 int log_load_start(struct log *log)
 {
     struct logs *logs = log->logs;
-    assert(log->state == LOG_CLOSED);
+    assert(log_job_may_start(log, LOG_JOB_LOAD));
     log_set_size(log, 0); /* The job determines it again. */
     log->recovery = (struct log_recovery){0};
-    producers_init(&log->producers, logs->mem, io_random(logs->io, IO_RANDOM_HASH));
-    if (!log->has_folder) return load_empty(log);
+    log_update_begin_load(log, io_random(logs->io, IO_RANDOM_HASH));
+    if (!log->has_dir) return load_empty(log);
     struct load *load = mem_get(logs->mem, sizeof(*load));
     if (load == NULL) return LOG_E_MEMORY;
     load->log = log;
-    load->folder = true;
+    load->has_dir = true;
     load->deleted_max = -1;
-    load->path = log_folder(log);
+    load->path = log_dir_path(log);
     load->config = log->config;
-    load->unclean = log->recover;
+    load->unclean = log_needs_recovery(log);
     load->found_at_start = load_found_at_start(log);
     load->work.grouped = log_load_is_grouped(log);
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
-    load->recovery_point = log->checkpoint_recovery;
-    load->recover_from = log->recover ? log->checkpoint_recovery : INT64_MAX;
+    load->recovery_point = log->checkpoint.recovery_point;
+    load->recover_from = log_needs_recovery(log) ? log->checkpoint.recovery_point : INT64_MAX;
+    load->work.kind = LOG_JOB_LOAD;
     load->work.run = load_run;
     load->work.finish = load_finish;
-    log->state = LOG_OPENING;
-    logs->loading++;
+    log_set_state(log, LOG_LOADING);
+    logs->recoveries->loading++;
     /* Waiting requests ask again as soon as an attempt fails. */
     log_work_add_retry(log, &load->work, log->load_error);
     log->load_error = 0;

@@ -1,9 +1,10 @@
-/* load.h - opening a log: shared by load*.c only.
+/* load.h - the state of the load job, shared by load*.c.
  *
- * The whole runs as one job that owns the log's segments, epochs, producers and ends meanwhile. */
+ * The job owns the log's segments, offsets, epochs and producers while it runs. */
 #pragma once
 
-#include "log/state.h"
+#include "log/format/scan.h"
+#include "log/partition/jobs.h"
 
 enum load_file_kind {
     LOAD_LOG = 1,
@@ -13,7 +14,7 @@ enum load_file_kind {
     LOAD_SNAPSHOT = 16,
 };
 
-/* What the folder has for one base offset. */
+/* The files that exist for one base offset. */
 struct load_base {
     int64_t base;
     int kinds; /* Set of load_file_kind. */
@@ -22,7 +23,7 @@ struct load_base {
 struct load {
     struct log_work work;
     struct log *log;
-    struct io *io;            /* The job's view of the world. */
+    struct io *io;            /* The job's own. */
     struct mem *mem;          /* The job's memory. */
     struct sync_group *syncs; /* Flushed before the log is served; NULL: sync at once. */
     struct scan scan;
@@ -38,14 +39,15 @@ struct load {
     int64_t end;            /* One past the last offset found so far. */
     uint32_t
         resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
-    bool folder;         /* It is there. */
-    bool epochs_rebuild; /* The epochs' file is missing or does not hold. */
+    bool has_dir;        /* The partition directory exists. */
+    bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
     bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
-    bool damaged;
+    bool damaged;        /* A batch below the recovery point is corrupt. */
+    bool renamed;        /* The directory has its final name; see LOG_KIND_PROMOTED. */
     bool gap_in_transaction;  /* The replay has passed removed batches with a transaction open. */
-    bool stray;               /* The folder was another topic's and is out of the way. */
-    struct uuid asked;        /* The topic's id that the folder is held against; zero: any. */
+    bool stray;               /* The directory was another topic's and has been renamed. */
+    struct uuid asked;        /* The expected topic ID; zero: any. */
     struct uuid topic_id;     /* As found; zero: none. */
     struct disk_path path;    /* The file or directory last used, for error messages. */
     struct log_config config; /* A copy: the shard may reconfigure the log meanwhile. */
@@ -60,24 +62,22 @@ struct load {
  * call, and named in the message if loading fails. */
 const char *load_path(struct load *load, const char *name);
 
-/* load_files.c: names. 0 or -errno. */
+/* load_files.c. Each returns 0 or -errno. */
 MUST_USE int load_list(struct load *load);
 MUST_USE int load_settle_swaps(struct load *load);
 MUST_USE int load_metadata(struct load *load, bool *stray);
-/* Do the ids differ in one character only? Then no other topic is meant: the file is damaged. */
-MUST_USE bool load_ids_near(struct uuid a, struct uuid b);
 MUST_USE int load_delete_segment(struct load *load, int64_t base);
 
-/* load_scan.c: segments. 0 or -errno. */
+/* load_scan.c. Each returns 0 or -errno. */
 MUST_USE int load_segment_open(struct load *load,
                                struct segment *segment,
                                const struct load_base *at);
-/* LOG_NOT_FOUND: the file is missing or too large; what it holds is not checked. */
+/* Does not validate the entries. LOG_NOT_FOUND: the file is missing or too large. */
 MUST_USE int load_index(struct load *load, struct segment *segment, struct index *index);
 MUST_USE int load_first(struct load *load, struct segment *segment, struct io_file *file);
 
-/* The largest timestamp up to `end`. LOG_NOT_FOUND: the batches do not bear the time index out; or
- * -errno. */
+/* Find the largest timestamp up to position `end`. LOG_NOT_FOUND: the time index contradicts the
+ * batches. */
 MUST_USE int load_times(struct load *load,
                         struct segment *segment,
                         struct io_file *file,
@@ -94,8 +94,8 @@ MUST_USE int load_producers_replay(struct load *load, int64_t from, int64_t to);
 MUST_USE int load_end_compacted_transactions(struct load *load);
 MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);
 
-/* load_resume.c: make ready to recover `segment`, the first one: `resume_bytes`, `end`, its
- * indexes below that place, and the producers as a snapshot has them. 0 or -errno. */
+/* load_resume.c: prepare to recover `segment`, the first one. Sets `resume_bytes` and `end`, and
+ * loads its indexes below that position and the producer snapshot. 0 or -errno. */
 MUST_USE int load_resume(struct load *load, struct segment *segment);
 
 /* load_unstable.c: after the producers are loaded, add the transactions that ended between the high

@@ -1,28 +1,30 @@
-/* load_files.c - what lies in a partition's folder, and what an interrupted change left there.
+/* load_files.c - lists a partition directory, and cleans up after an interrupted operation.
  *
- *   NAME.deleted   was being deleted: unlinked
- *   NAME.cleaned   a compaction's output that never counted: unlinked
- *   NAME.swap      a compaction's output that counts: it replaces every file whose base lies in the
- *                  range it covers, then loses its suffix. If a .cleaned with a base at or below
- *                  is there too, it was a split that did not finish: unlinked as well
- *   NAME.tmp       a small file that was never put in place: unlinked
+ * | Suffix   | What it is                         | What happens                              |
+ * | -------- | ---------------------------------- | ----------------------------------------- |
+ * | .deleted | A deleted segment                  | Removed                                   |
+ * | .cleaned | Uncommitted output of a compaction | Removed                                   |
+ * | .swap    | Committed output of a compaction   | Replaces the segments in its offset range |
+ * | .tmp     | An unfinished small file           | Removed                                   |
  *
- * Other names are left alone, as are directories and special files named like a segment. */
-#include "log/recovery/load.h"
-
+ * A .swap file at or above the base of a .cleaned file is from an unfinished split, and is removed
+ * too. Other names are left alone, as are directories and special files named like a segment. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#define METADATA_NAME "partition.metadata"
+#include "log/format/names.h"
+#include "log/format/partition_metadata.h"
+#include "log/partition/partition_dir.h"
+#include "log/recovery/load.h"
 
 const char *load_path(struct load *load, const char *name)
 {
-    load->path = name == NULL ? log_folder(load->log) : log_path(load->log, name);
+    load->path = name == NULL ? log_dir_path(load->log) : log_path(load->log, name);
     return load->path.text;
 }
 
-/* A file name of the folder: "%020d.KIND" with perhaps a suffix. */
+/* A parsed file name: "%020d.KIND", with an optional suffix. */
 struct load_name {
     int64_t base;
     int kind;
@@ -57,12 +59,12 @@ static int name_kind(const char *rest, size_t size)
 static struct load_name name_parse(const char *name)
 {
     struct load_name out = {.state = NAME_OTHER};
-    static const char *const temporary[] = {METADATA_NAME ".tmp", CHECKPOINT_EPOCHS ".tmp",
-                                            "quorum-state.tmp"};
+    static const char *const temporary[] = {PARTITION_METADATA_NAME ".tmp",
+                                            CHECKPOINT_EPOCHS ".tmp", "quorum-state.tmp"};
     for (size_t i = 0; i < ARRAY_SIZE(temporary); i++)
         if (strcmp(name, temporary[i]) == 0) out.state = NAME_TMP;
     int64_t base;
-    const char *rest = segment_name_read(name, &base);
+    const char *rest = names_parse_segment_file(name, &base);
     if (rest == NULL || strlen(name) >= sizeof(struct segment_name)) return out;
     if (name_ends(rest, ".tmp")) out.state = NAME_TMP;
     size_t size = strlen(rest);
@@ -95,13 +97,11 @@ static struct load_name name_examine(struct load *load, const char *name)
     return parsed;
 }
 
-/* ---- the folder as it is ----------------------------------------------------------------------
- */
+/* ---- listing --------------------------------------------------------------------------------- */
 
 static struct load_base *base_get(struct load *load, int64_t base)
 {
-    /* Names come sorted, so a base that is there is among the last; kinds of one base are
-     * neighbours. */
+    /* Names arrive sorted, so search from the end. */
     for (uint32_t i = load->base_count; i > 0; i--)
         if (load->bases[i - 1].base == base) return &load->bases[i - 1];
     if (load->base_count == load->base_capacity) {
@@ -143,8 +143,8 @@ int load_list(struct load *load)
 {
     struct load_listing listing = {.load = load};
     load->base_count = 0;
-    struct disk_path folder = disk_path_of(load_path(load, NULL));
-    int error = io_disk_list(load->io, folder.text, list_name, &listing);
+    struct disk_path dir = disk_path_of(load_path(load, NULL));
+    int error = io_disk_list(load->io, dir.text, list_name, &listing);
     return error < 0 ? error : listing.error;
 }
 
@@ -154,11 +154,11 @@ struct settle {
     struct load *load;
     int error;
     int64_t cleaned_min; /* Smallest base of a .cleaned file. */
-    int64_t swap_min;    /* Smallest base of a .swap log, */
-    int64_t swap_end;    /* and where the last of them ends. */
+    int64_t swap_min;    /* Smallest base of a .log.swap file. */
+    int64_t swap_end;    /* The end offset of the last such file. */
 };
 
-static bool settle_look(void *context, const char *name)
+static bool settle_survey(void *context, const char *name)
 {
     struct settle *settle = context;
     struct load_name parsed = name_parse(name);
@@ -171,7 +171,7 @@ static bool settle_look(void *context, const char *name)
     return true;
 }
 
-/* Pass one: unlink what does not count. */
+/* Remove the leftovers. */
 static bool settle_unlink(void *context, const char *name)
 {
     struct settle *settle = context;
@@ -184,7 +184,7 @@ static bool settle_unlink(void *context, const char *name)
     return settle->error == 0;
 }
 
-/* Pass two: how far do the swapped logs reach? */
+/* Find the offset range of the .swap files. */
 static bool settle_measure(void *context, const char *name)
 {
     struct settle *settle = context;
@@ -207,7 +207,7 @@ static bool settle_measure(void *context, const char *name)
     return settle->error == 0;
 }
 
-/* Pass three: what they replace goes. */
+/* Remove the files that they replace. */
 static bool settle_replace(void *context, const char *name)
 {
     struct settle *settle = context;
@@ -218,7 +218,7 @@ static bool settle_replace(void *context, const char *name)
     return settle->error == 0;
 }
 
-/* Pass four: they get their names. */
+/* Remove the .swap suffix. */
 static bool settle_rename(void *context, const char *name)
 {
     struct settle *settle = context;
@@ -235,16 +235,16 @@ int load_settle_swaps(struct load *load)
 {
     struct settle settle = {
         .load = load, .cleaned_min = INT64_MAX, .swap_min = INT64_MAX, .swap_end = -1};
-    struct disk_path folder = disk_path_of(load_path(load, NULL));
-    bool (*const passes[])(void *, const char *) = {settle_look, settle_unlink, settle_measure,
+    struct disk_path dir = disk_path_of(load_path(load, NULL));
+    bool (*const passes[])(void *, const char *) = {settle_survey, settle_unlink, settle_measure,
                                                     settle_replace, settle_rename};
     for (size_t i = 0; i < ARRAY_SIZE(passes); i++) {
         if (i == 2 && settle.swap_min == INT64_MAX) return 0;
-        int error = io_disk_list(load->io, folder.text, passes[i], &settle);
+        int error = io_disk_list(load->io, dir.text, passes[i], &settle);
         if (error == 0) error = settle.error;
         if (error < 0) return error;
     }
-    return io_disk_sync_dir(load->io, folder.text);
+    return io_disk_sync_dir(load->io, dir.text);
 }
 
 int load_delete_segment(struct load *load, int64_t base)
@@ -252,47 +252,25 @@ int load_delete_segment(struct load *load, int64_t base)
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
                                            ".snapshot"};
     for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
-        struct segment_name name = segment_file_name(base, suffixes[i]);
+        struct segment_name name = names_segment_file(base, suffixes[i]);
         int error = disk_unlink_if_there(load->io, load_path(load, name.text));
         if (error < 0) return error;
     }
     return 0;
 }
 
-/* ---- partition.metadata -----------------------------------------------------------------------
- */
+/* ---- partition.metadata ---------------------------------------------------------------------- */
 
-/* The id in "version: 0\ntopic_id: XXXXXXXXXXXXXXXXXXXXXX", or false. */
-static bool metadata_parse(struct view text, struct uuid *out)
-{
-    static const char head[] = "version: 0\ntopic_id: ";
-    uint32_t size = sizeof(head) - 1;
-    if (text.size < size + 22 || memcmp(text.data, head, size) != 0) return false;
-    for (uint32_t i = size + 22; i < text.size; i++)
-        if (text.data[i] != '\n' && text.data[i] != '\r') return false;
-    return log_uuid_parse(view_of(text.data + size, 22), out) && !uuid_is_zero(*out);
-}
-
-bool load_ids_near(struct uuid a, struct uuid b)
-{
-    char texts[2][LOG_METADATA_BYTES];
-    uint32_t size = log_metadata_print(a, texts[0]);
-    uint32_t differing = 0;
-    if (log_metadata_print(b, texts[1]) != size) return false;
-    for (uint32_t i = 0; i < size; i++)
-        differing += texts[0][i] != texts[1][i];
-    return differing <= 1;
-}
-
-/* It is missing, or was torn before anything was acknowledged: write it, if the id is known. */
-static int metadata_again(struct load *load)
+/* The file is missing or torn: write it if the topic ID is known. */
+static int metadata_rewrite(struct load *load)
 {
     struct log *log = load->log;
     load->topic_id = load->asked;
-    if (uuid_is_zero(load->asked) || log->unlisted) return 0;
-    char text[LOG_METADATA_BYTES];
-    uint32_t size = log_metadata_print(load->asked, text);
-    return disk_replace(load->io, log_folder(log).text, METADATA_NAME, view_of(text, size));
+    if (uuid_is_zero(load->asked) || log->kind == LOG_KIND_METADATA) return 0;
+    char text[PARTITION_METADATA_BYTES];
+    uint32_t size = partition_metadata_print(load->asked, text);
+    return disk_replace(load->io, log_dir_path(log).text, PARTITION_METADATA_NAME,
+                        view_of(text, size));
 }
 
 int load_metadata(struct load *load, bool *stray)
@@ -300,21 +278,22 @@ int load_metadata(struct load *load, bool *stray)
     struct log *log = load->log;
     struct disk_bytes bytes;
     *stray = false;
-    int error = disk_read_whole(load->io, load->mem, load_path(load, METADATA_NAME), 4096, &bytes);
+    int error = disk_read_whole(load->io, load->mem, load_path(load, PARTITION_METADATA_NAME), 4096,
+                                &bytes);
     if (error == -ENOENT || error == -EFBIG || error == -EISDIR || error == -ENXIO)
-        return metadata_again(load);
+        return metadata_rewrite(load);
     if (error < 0) return error;
-    bool valid = metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);
+    bool valid = partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);
     disk_free(load->mem, &bytes);
-    if (!valid) return metadata_again(load);
+    if (!valid) return metadata_rewrite(load);
     if (uuid_is_zero(load->asked) || uuid_equal(load->asked, load->topic_id)) return 0;
-    if (load_ids_near(load->asked, load->topic_id)) return metadata_again(load);
-    *stray = true; /* Another topic's of the same name: out of the way, for the operator. */
-    struct log_put_aside aside;
-    log_put_aside_fill(&aside, log, true);
-    error = log_put_aside_run(load->io, &aside);
+    if (partition_metadata_ids_similar(load->asked, load->topic_id)) return metadata_rewrite(load);
+    *stray = true; /* It belongs to another topic of the same name. */
+    struct log_dir_rename rename;
+    log_dir_rename_init(&rename, log, true);
+    error = log_dir_rename_run(load->io, &rename);
     struct io_stat stat;
     /* If only the sync is missing, the checkpoint that precedes the new directory makes up for it.
      */
-    return io_is_shortage(error) && io_disk_stat(load->io, aside.to.text, &stat) == 0 ? 0 : error;
+    return io_is_shortage(error) && io_disk_stat(load->io, rename.to.text, &stat) == 0 ? 0 : error;
 }

@@ -5,9 +5,11 @@
  *
  * Other jobs wait behind a group, so it ends early when it has taken long or read much. The logs
  * that it has not reached stay queued if a request needs them, and are closed again otherwise. */
-#include "log/recovery/load.h"
-
 #include <errno.h>
+
+#include "log/recovery/load.h"
+#include "log/recovery/recovery.h"
+#include "log/segment/file_cache.h"
 
 #define GROUP_TIME_MAX_US 50000
 #define SYNCS_PER_LOG     4u /* The active segment, two indexes and the directory. */
@@ -42,8 +44,8 @@ static void group_done(struct io_op *op)
 {
     struct load_group *group = container_of(op, struct load_group, op);
     struct logs *logs = group->logs;
-    logs->recovery_running = false;
-    logs->recovery_files = 0;
+    logs->recoveries->group_running = false;
+    logs->files->recovery = 0;
     for (uint32_t i = 0; i < group->count; i++) {
         struct log_work *work = &group->loads[i]->work;
         if (i >= group->loaded && !work->log->background) continue;
@@ -58,17 +60,17 @@ static void group_done(struct io_op *op)
     mem_put(logs->mem, group, sizeof(*group));
 }
 
-void logs_recovery_turn(struct logs *logs)
+void logs_recovery_group_turn(struct logs *logs)
 {
-    if (logs->recovery_running) return;
-    struct log_work *first = container_of(logs->recovery_queue.next, struct log_work, deferred);
+    if (logs->recoveries->group_running) return;
+    struct log_work *first = container_of(logs->queues->grouped.next, struct log_work, deferred);
     struct load_group *group = mem_get(logs->mem, sizeof(*group));
     if (group == NULL) {
         list_remove(&first->deferred);
         log_job(first->log, &first->op, first->run, first);
         return;
     }
-    list_foreach (node, &logs->recovery_queue) {
+    list_foreach (node, &logs->queues->grouped) {
         struct load *load = container_of(node, struct load, work.deferred);
         /* A failed sync must not affect the logs of another disk. */
         if (load->log->directory == first->log->directory) group->loads[group->count++] = load;
@@ -79,6 +81,6 @@ void logs_recovery_turn(struct logs *logs)
     group->op.done = group_done;
     sync_group_init(&group->syncs, logs->mem,
                     log_files_reserve_recovery(logs, group->count * SYNCS_PER_LOG));
-    logs->recovery_running = true;
+    logs->recoveries->group_running = true;
     log_directory_job(first->log->directory, &group->op, group_run, group);
 }

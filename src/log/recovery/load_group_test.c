@@ -1,7 +1,8 @@
 /* load_group_test.c - recovery and shutdown of many logs that share their syncs. */
+#include "log/directory/commit.h"
+#include "log/partition/partition_dir.h"
+#include "log/recovery/recovery.h"
 #include "test/storage/rig/script.h"
-
-#include "log/state.h"
 
 #define LOGS 6
 
@@ -36,7 +37,7 @@ static int set_up(void **state)
     rig = rig_on(node);
     format(rig);
     rig_start(rig);
-    rig->logs->directories[0].commit.retry_ms = INT64_MAX;
+    rig->logs->directories[0].commit->retry_ms = INT64_MAX;
     for (int32_t i = 0; i < LOGS; i++) {
         rig_append(rig, log_of(i), &(struct rig_batch){.count = 1, .producer_id = 7});
         while (log_end_written(log_of(i)) == 0)
@@ -58,7 +59,7 @@ static void open_all(void)
 {
     for (int32_t i = 0; i < LOGS; i++)
         assert_int_equal(log_open(log_of(i)), LOG_LATER);
-    while (rig->logs->loading > 0)
+    while (rig->logs->recoveries->loading > 0)
         rig_turn(rig);
 }
 
@@ -83,7 +84,7 @@ static void recovered_logs_are_durable(void **state)
 
 static void failed_sync_fails_the_group(void **state)
 {
-    struct disk_path path = log_folder(log_of(3));
+    struct disk_path path = log_dir_path(log_of(3));
     sim_node_fault(node, &(struct sim_fault){.calls = SIM_CALL_SYNC, .under = path.text});
     /* The same log also meets an error that is normally retried, after it has joined the sync. */
     sim_node_fault(
@@ -95,7 +96,7 @@ static void failed_sync_fails_the_group(void **state)
 
 static void failed_read_fails_one_log(void **state)
 {
-    struct disk_path path = log_folder(log_of(3));
+    struct disk_path path = log_dir_path(log_of(3));
     sim_node_fault(node, &(struct sim_fault){.calls = SIM_CALL_READ, .under = path.text});
     open_all();
     for (int32_t i = 0; i < LOGS; i++)
@@ -107,7 +108,7 @@ static void request_overtakes_background_recovery(void **state)
     rig->logs->options.resume_bytes = 1; /* Each group ends after one log. */
     struct log *last = log_of(LOGS - 1);
     (void)logs_turn(rig->logs);
-    assert_int_equal(rig->logs->loading, LOGS);
+    assert_int_equal(rig->logs->recoveries->loading, LOGS);
     while (log_open(last) == LOG_LATER)
         rig_turn(rig);
     assert_int_equal(rig->logs->directories[0].unrecovered, LOGS - 2);

@@ -1,19 +1,16 @@
-/* load_resume.c - where a recovery may begin inside the segment that holds the recovery point.
+/* load_resume.c - finds a resume point in the segment that holds the recovery point.
  *
- * resume.c has left index entries and a producer snapshot there. They are believed as far as the
- * batches bear them out: the last entry's batch has its CRC and ends where the entry says, the time
- * entries are in order and hold against the batches behind the last of them, the snapshot has a
- * CRC. Anything else, and what is missing, means to read the segment from its base. What lies below
- * the place is not read: it was durable, and readers check it as they check closed segments. */
-#include "log/recovery/load.h"
-
+ * resume.c has left index entries and a producer snapshot there. They are used if the last entry's
+ * batch has a valid CRC and the expected offset, the time index agrees with the batches after its
+ * last entry, and the snapshot is valid. Otherwise the segment is scanned from its base. Batches
+ * below the resume point were flushed, and readers check them as they check sealed segments. */
 #include <errno.h>
 
-#include "log/segment/index_loader.h"
+#include "log/partition/update.h"
+#include "log/recovery/load.h"
 
-/* Which snapshot to take, at most; -1: none above the segment's base. The newest one of all is
- * passed over (resume.c says why), but not a clean stop's, which lies alone at the recovery point.
- */
+/* The offset of the snapshot to use, or -1 if none is above the segment's base. The newest one is
+ * skipped (see resume.c), unless a clean shutdown left it alone at the recovery point. */
 static int64_t resume_at_most(const struct load *load, const struct segment *segment)
 {
     int64_t newest = -1, best = -1;
@@ -38,7 +35,7 @@ static void resume_forget(struct load *load, struct segment *segment)
     }
 }
 
-/* The index files' entries below the snapshot, into the segment. LOG_NOT_FOUND: they do not do. */
+/* Load the index entries below the snapshot. LOG_NOT_FOUND: they are unusable. */
 static int resume_indexes(struct load *load, struct segment *segment, int64_t snapshot)
 {
     int result = load_index(load, segment, &segment->offsets);
@@ -55,7 +52,7 @@ static int resume_indexes(struct load *load, struct segment *segment, int64_t sn
     return valid ? LOG_OK : LOG_NOT_FOUND;
 }
 
-/* The last entry's batch: is it there, whole? `*end` is where it ends in the file. */
+/* Verify the batch of the last index entry, and set `*end` to the position after it. */
 static int resume_batch(struct load *load,
                         struct segment *segment,
                         struct io_file *file,
@@ -78,7 +75,7 @@ static int resume_batch(struct load *load,
     return LOG_OK;
 }
 
-/* The largest timestamp up to `end`, if the batches bear it out; and the first batch's. */
+/* Verify and load the largest timestamp up to `end`, and read the first batch's. */
 static int resume_times(struct load *load,
                         struct segment *segment,
                         struct io_file *file,
@@ -104,7 +101,7 @@ static int resume_segment(struct load *load, struct segment *segment, int64_t sn
     if (result != LOG_OK) return result;
 
     index_cut_txns(&segment->txns, snapshot);
-    segment->txns_unproved = MIN(segment->txns_unproved, segment->txns.count);
+    segment->txns_unverified = MIN(segment->txns_unverified, segment->txns.count);
     struct index_offset last = index_get_offset(&segment->offsets, segment->offsets.count - 1);
     segment->sealed = false;
     load->resume_bytes = end;
@@ -114,7 +111,7 @@ static int resume_segment(struct load *load, struct segment *segment, int64_t sn
 
 int load_resume(struct load *load, struct segment *segment)
 {
-    struct producers *producers = &load->log->producers;
+    const struct producers *producers = &load->log->producers;
     int64_t at_most = -1;
     if (load->recover_from == load->recovery_point) at_most = resume_at_most(load, segment);
     if (at_most >= 0) {
@@ -125,8 +122,7 @@ int load_resume(struct load *load, struct segment *segment)
         if (error < 0 || result < 0) return error < 0 ? error : result;
         if (result == LOG_OK) return 0;
         resume_forget(load, segment);
-        producers_clear(producers, 0);
-        producers->snapshot_end = -1;
+        log_clear_producers(load->log, 0);
     }
     load->end = segment->base;
     return load_producers_snapshot(load, segment->base);

@@ -1,22 +1,23 @@
-/* load_scan.c - opening and recovering segments, epochs from headers, producers from batches.
+/* load_scan.c - opens and recovers segments, and replays their batches.
  *
- * *Opening* trusts the files of a closed segment (their indexes come at first use) and walks over
- * the active one's batches behind its last index entry to find the end. *Recovering* reads every
- * batch with its CRC, makes all indexes anew, feeds epochs and producers, and cuts what does not
- * hold off the end. A batch whose base offset does not lie behind the batch before is no batch:
- * neither is under the CRC. */
-#include "log/recovery/load.h"
-
+ * Opening trusts an inactive segment's files, whose indexes are loaded at first use, and scans the
+ * active segment from its last index entry to find the end. Recovering checks every batch's CRC,
+ * rebuilds the indexes, replays epochs and producers, and truncates an invalid tail. No CRC covers
+ * a base offset, so a batch that does not follow its predecessor is invalid too. */
 #include <errno.h>
 
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
 #include "log/partition/replay.h"
-#include "log/segment/index_loader.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/recovery/load.h"
 
 #define LOAD_INDEX_MAX (512u * 1024u * 1024u)
 
 int load_open_file(struct load *load, int64_t base, int flags, struct io_file **file)
 {
-    struct segment_name name = segment_file_name(base, ".log");
+    struct segment_name name = names_segment_file(base, ".log");
     return io_disk_open(load->io, load_path(load, name.text), flags, file);
 }
 
@@ -27,9 +28,9 @@ void load_close_file(struct load *load, struct io_file *file)
     io_disk_close(load->io, file);
 }
 
-/* A hole lies before the batch at hand: compaction leaves some. But if the batch after it does not
- * lie behind it, its base offset, which is under no checksum, is wrong. SCAN_BATCH: it may be. */
-static enum scan_result load_behind_hole(struct load *load)
+/* There is an offset gap before the current batch, as compaction leaves. But if the next batch
+ * overlaps it, its base offset is corrupt. SCAN_BATCH: it is plausible. */
+static enum scan_result load_check_after_gap(struct load *load)
 {
     struct scan *scan = &load->scan;
     bool crc = scan->crc;
@@ -44,7 +45,7 @@ static enum scan_result load_behind_hole(struct load *load)
     return wrong ? SCAN_BAD : scan_next(scan);
 }
 
-/* The next batch, if it lies in order behind `load->end`. */
+/* Scan the next batch. It is invalid if it begins below `load->end`. */
 static enum scan_result load_next(struct load *load, const struct segment *segment)
 {
     struct scan *scan = &load->scan;
@@ -52,7 +53,7 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
     if (result != SCAN_BATCH) return result;
     const struct batch_header *header = &scan->header;
     if (header->magic >= 2 && header->base_offset > load->end) {
-        result = load_behind_hole(load);
+        result = load_check_after_gap(load);
         if (result != SCAN_BATCH) return result;
     }
     int64_t last = batch_last_offset(header);
@@ -64,22 +65,11 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
     return SCAN_BAD;
 }
 
-/* ---- feeding --------------------------------------------------------------------------------- */
+/* ---- replay ---------------------------------------------------------------------------------- */
 
 static int load_feed_epoch(struct load *load)
 {
-    struct epochs *epochs = &load->log->epochs;
-    const struct batch_header *header = &load->scan.header;
-    if (header->magic < 2 || header->leader_epoch < 0) return 0;
-    if (header->leader_epoch <= epochs_latest(epochs)) {
-        /* The file may still have the epochs of records that an earlier crash has lost. */
-        int32_t known = epochs_at(epochs, header->base_offset);
-        if (known < 0 || known == header->leader_epoch) return 0;
-        if (header->base_offset < load->recovery_point) return 0;
-    }
-    if (!epochs_reserve(load->mem, epochs, 1)) return -ENOMEM;
-    epochs_assign(epochs, header->leader_epoch, header->base_offset);
-    return 0;
+    return log_replay_epoch(load->log, &load->scan, load->recovery_point);
 }
 
 /* The replay skips to `offset`. */
@@ -94,13 +84,13 @@ static int load_feed_producers(struct load *load, struct index *txns)
     const struct batch_header *header = &load->scan.header;
     bool emptied = header->magic >= 2 && header->record_count == 0;
     load_note_gap(load, emptied ? INT64_MAX : header->base_offset);
-    return replay_batch(&load->scan, &load->log->producers, txns);
+    return log_replay_producer(load->log, &load->scan, txns);
 }
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-/* Take in every batch that holds; `*why` says what ended it, `*durable` how many bytes at the front
- * were known to be durable. */
+/* Index and replay every valid batch. `*why` is what ended the scan, and `*durable` is the number
+ * of bytes below the recovery point. */
 static int recover_scan(struct load *load,
                         struct segment *segment,
                         enum scan_result *why,
@@ -113,9 +103,9 @@ static int recover_scan(struct load *load,
         if (*why != SCAN_BATCH) return 0;
         const struct batch_header *header = &load->scan.header;
         uint32_t at_bytes = (uint32_t)(load->scan.at - batch_size(header));
-        if (!segment_note_reserve(load->mem, segment, 1)) return -ENOMEM;
+        if (!segment_reserve_entries(load->mem, segment, 1)) return -ENOMEM;
         if (batch_last_offset(header) < load->recovery_point) *durable = (uint32_t)load->scan.at;
-        segment_note_every(segment, load->config.index_interval_bytes, header, at_bytes);
+        segment_add_batch(segment, load->config.index_interval_bytes, header, at_bytes);
         segment->size_bytes = (uint32_t)load->scan.at;
         load->end = batch_last_offset(header) + 1;
         int error = load_feed_epoch(load);
@@ -133,18 +123,17 @@ static void recover_reset(struct load *load, struct segment *segment)
         index_unload(load->mem, indexes[i]);
         *indexes[i] = index_new(width);
     }
-    segment->most = (struct segment_times){-1, -1};
+    segment->max_time = (struct segment_times){-1, -1};
     segment->times_known = segment->first_known = true;
     segment->first_timestamp_ms = -1;
     segment->since_index_bytes = 0;
     segment->size_bytes = 0;
     segment->sealed = false;
-    segment->txns_unproved = 0;
+    segment->txns_unverified = 0;
 }
 
-/* Write the bytes from `at` on once more, as they are. What was read may be in the page cache only:
- * after a sync that failed the kernel takes such pages for clean, and the next sync, by whatever
- * process, would say yes without writing them. */
+/* Rewrite the bytes from `at` on. They may be only in the page cache: after a failed sync the
+ * kernel treats such pages as clean, and a later sync, even by another process, would skip them. */
 static int recover_rewrite(struct load *load, struct io_file *file, uint64_t at, uint64_t end)
 {
     struct scan *scan = &load->scan;
@@ -167,7 +156,7 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
     struct io_file *file;
     int error = load_open_file(load, segment->base, IO_OPEN_WRITE, &file);
     if (error < 0) return error;
-    uint32_t from = load->resume_bytes; /* Of the first segment; the next ones from their base. */
+    uint32_t from = load->resume_bytes; /* Only for the first segment. */
     load->resume_bytes = 0;
     if (from == 0) recover_reset(load, segment);
     segment->size_bytes = segment->resume_bytes = from;
@@ -175,7 +164,7 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
     int64_t size = io_disk_size(load->io, file);
     enum scan_result why = SCAN_END;
     uint32_t durable = 0;
-    if (size > INT32_MAX) size = INT32_MAX; /* Positions are 31 bits; nothing valid lies behind. */
+    if (size > INT32_MAX) size = INT32_MAX; /* Positions have 31 bits. */
     if (size < 0) error = (int)size;
     if (error == 0) {
         scan_seek(&load->scan, file, from, (uint64_t)size);
@@ -200,7 +189,7 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
         file = NULL;
     }
     load_close_file(load, file);
-    if (error == 0 && !segment_note_reserve(load->mem, segment, 0)) error = -ENOMEM;
+    if (error == 0 && !segment_reserve_entries(load->mem, segment, 0)) error = -ENOMEM;
     return error;
 }
 
@@ -211,7 +200,7 @@ int load_index(struct load *load, struct segment *segment, struct index *index)
     const char *suffix = index->width == INDEX_OFFSET_BYTES ? ".index"
                          : index->width == INDEX_TIME_BYTES ? ".timeindex"
                                                             : ".txnindex";
-    struct segment_name name = segment_file_name(segment->base, suffix);
+    struct segment_name name = names_segment_file(segment->base, suffix);
     int error = index_load(load->io, load->mem, load_path(load, name.text), LOAD_INDEX_MAX, index);
     if (error == -EFBIG || disk_is_bad_path(error)) return LOG_NOT_FOUND;
     return error < 0 ? error : LOG_OK;
@@ -224,7 +213,7 @@ static int open_index(struct load *load, struct segment *segment, struct index *
     return index_valid(index, segment->base, segment->size_bytes) ? LOG_OK : LOG_NOT_FOUND;
 }
 
-/* Walk from the active segment's last index entry to its end. LOG_NOT_FOUND: it does not hold. */
+/* Scan from the active segment's last index entry to its end. LOG_NOT_FOUND: it needs recovery. */
 static int open_tail(struct load *load, struct segment *segment, struct io_file *file)
 {
     uint32_t from = 0;
@@ -264,18 +253,18 @@ int load_first(struct load *load, struct segment *segment, struct io_file *file)
 
 int load_times(struct load *load, struct segment *segment, struct io_file *file, uint32_t end)
 {
-    struct look_index look = {
+    struct index_loader loader = {
         .base = segment->base,
         .bytes = end,
         .offsets = segment->offsets,
         .times = segment->times,
-        .most = {-1, -1},
+        .max_time = {-1, -1},
     };
-    bool hold;
-    int error = look_times_hold(&look, file, &load->scan, &hold);
+    bool valid;
+    int error = index_loader_verify_times(&loader, file, &load->scan, &valid);
     if (error < 0) return error;
-    if (!hold) return LOG_NOT_FOUND;
-    segment->most = look.most;
+    if (!valid) return LOG_NOT_FOUND;
+    segment->max_time = loader.max_time;
     return LOG_OK;
 }
 
@@ -297,19 +286,19 @@ static int open_active(struct load *load, struct segment *segment)
 
 int load_segment_open(struct load *load, struct segment *segment, const struct load_base *at)
 {
-    struct segment_name name = segment_file_name(segment->base, ".log");
+    struct segment_name name = names_segment_file(segment->base, ".log");
     struct io_stat stat;
     int error = io_disk_stat(load->io, load_path(load, name.text), &stat);
     if (error < 0) return error;
     segment->modified_wall_ms = segment->created_wall_ms = stat.modified_wall_ms;
-    segment->made = true;
+    segment->has_file = true;
     if (stat.size_bytes > INT32_MAX) return LOG_NOT_FOUND;
     segment->size_bytes = (uint32_t)stat.size_bytes;
     if ((at->kinds & LOAD_OFFSETS) == 0) return LOG_NOT_FOUND;
     if (at->kinds & LOAD_TXNS) {
         int result = open_index(load, segment, &segment->txns);
         if (result != LOG_OK) return result;
-        segment->txns_unproved = segment->txns.count;
+        segment->txns_unverified = segment->txns.count;
     }
     bool active = true;
     for (const struct load_base *next = at + 1; next < load->bases + load->base_count; next++)
@@ -322,8 +311,7 @@ int load_segment_open(struct load *load, struct segment *segment, const struct l
     return (at->kinds & LOAD_TIMES) != 0 ? LOG_OK : LOG_NOT_FOUND;
 }
 
-/* ---- epochs and producers from the batches ----------------------------------------------------
- */
+/* ---- epochs and producers from the batches --------------------------------------------------- */
 
 /* Walk over the headers of all segments from offset `from` to below `to`. */
 static int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load))
@@ -357,7 +345,7 @@ static int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(st
 int load_epochs_rebuild(struct load *load)
 {
     load->log->recovery.index_errors++;
-    epochs_clear(&load->log->epochs); /* A recovery found the late ones; the others come before. */
+    log_clear_epochs(load->log); /* Recovery has added only the latest ones. */
     return load_each(load, 0, INT64_MAX, load_feed_epoch);
 }
 
@@ -372,16 +360,12 @@ static int early_epoch_feed(struct load *load)
 int load_epochs_extend(struct load *load)
 {
     struct log *log = load->log;
-    struct epochs later = log->epochs;
-    int64_t to = later.count == 0 ? log->end : later.entries[0].start;
-    if (to <= log->start) return 0;
-    log->epochs = (struct epochs){.dirty = later.dirty};
+    int64_t to = log->epochs.count == 0 ? log->end : log->epochs.entries[0].start;
+    if (to <= log->local_start) return 0;
+    struct epochs later = log_detach_epochs(log);
     load->epochs_from = to; /* After DeleteRecords it may lie inside a batch. */
-    int error = load_each(load, log->start, log->end, early_epoch_feed);
-    if (error == LOG_NOT_FOUND) error = 0;
-    if (error == 0 && !epochs_reserve(load->mem, &log->epochs, later.count)) error = -ENOMEM;
-    for (uint32_t i = 0; i < later.count && error == 0; i++)
-        epochs_assign(&log->epochs, later.entries[i].epoch, later.entries[i].start);
+    int error = load_each(load, log->local_start, log->end, early_epoch_feed);
+    if (error == 0 || error == LOG_NOT_FOUND) return log_attach_epochs(log, load->mem, &later);
     epochs_free(load->mem, &later);
     return error;
 }
@@ -395,7 +379,7 @@ int load_producers_replay(struct load *load, int64_t from, int64_t to)
 {
     int error = from < to ? load_each(load, from, to, replay_feed) : 0;
     load_note_gap(load, to);
-    load->log->producers.offset_end = MAX(load->log->producers.offset_end, to);
+    log_replayed_to(load->log, to);
     return error;
 }
 
@@ -409,12 +393,12 @@ static int fresh_feed(struct load *load)
  */
 int load_end_compacted_transactions(struct load *load)
 {
-    struct producers *producers = &load->log->producers;
+    const struct producers *producers = &load->log->producers;
     load_note_gap(load, load->log->end);
     bool in_cleaned_part =
         !list_empty(&producers->open) &&
         container_of(producers->open.next, struct producer_txn, link)->offset_first <
-            load->log->checkpoint_cleaner;
+            load->log->checkpoint.cleaner;
     if (!load->gap_in_transaction && !in_cleaned_part) return 0;
     struct producers fresh;
     producers_init(&fresh, load->mem, producers->map.seed);
@@ -423,7 +407,7 @@ int load_end_compacted_transactions(struct load *load)
     load->fresh = NULL;
     /* Without a gap, a transaction that begins below the first segment has only lost its start. */
     int64_t from = load->gap_in_transaction ? 0 : load->log->segments[0]->base;
-    if (error == 0) producers_adopt_transactions(producers, &fresh, from);
+    if (error == 0) log_adopt_open_transactions(load->log, &fresh, from);
     producers_free(&fresh);
     return error;
 }
@@ -435,7 +419,7 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         struct load_base *at = &load->bases[i - 1];
         if (at->base > at_most || (at->kinds & LOAD_SNAPSHOT) == 0) continue;
         if (at->base < log->segments[0]->base) break; /* The batches that follow it are deleted. */
-        struct segment_name name = segment_file_name(at->base, ".snapshot");
+        struct segment_name name = names_segment_file(at->base, ".snapshot");
         struct disk_path path = log_path(log, name.text);
         load->path = path;
         struct disk_bytes bytes;
@@ -443,15 +427,11 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         if (error < 0 && error != -EFBIG && !disk_is_bad_path(error)) return error;
         int result = LOG_E_DAMAGED;
         if (error == 0)
-            result = producers_read(&log->producers, view_of(bytes.data, bytes.size_bytes),
-                                    load->wall_ms, load->config.producer_id_expiration_ms);
+            result = log_load_producers(log, view_of(bytes.data, bytes.size_bytes), at->base,
+                                        load->wall_ms, load->config.producer_id_expiration_ms);
         disk_free(load->mem, &bytes);
         if (result == LOG_E_MEMORY) return -ENOMEM;
-        if (result == LOG_OK) {
-            log->producers.offset_end = at->base;
-            log->producers.snapshot_end = at->base;
-            return 0;
-        }
+        if (result == LOG_OK) return 0;
         log->recovery.index_errors++;
         error = disk_unlink_if_there(load->io, path.text);
         if (error < 0) return error;

@@ -1,6 +1,8 @@
 /* load_test.c - what a start finds of one log on real files: after a stop, after a crash, damaged,
  * with what others left there. Numbers are those of test/cases/broker.md. */
-#include "log/state.h"
+#include "log/directory/flush.h"
+#include "log/partition/checkpoint_offsets.h"
+#include "log/partition/jobs.h"
 #include "test/storage/rig/rig.h"
 
 static void clean_stop_and_start(void **state)
@@ -248,7 +250,7 @@ static void recovery_point_waits_for_the_epochs_file(void **state)
     rig_fill(rig, log, 10, 100);
     assert_int_equal(log_recovery_point(log), 10);
     log_epochs_flush(log);
-    for (int i = 0; i < 10000 && log->epochs_flushing; i++) {
+    for (int i = 0; i < 10000 && log_job_is_running(log, LOG_JOB_STORE_EPOCHS); i++) {
         assert_int_equal(log_recovery_point(log), 10);
         rig_turn(rig);
     }

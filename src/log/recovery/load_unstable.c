@@ -4,11 +4,11 @@
  * snapshot does not list them, so the end of the log is replayed, in growing windows, until the
  * first batch of each is found. If the largest window is too small, the last stable offset stays at
  * the log start offset until the high watermark reaches the snapshot. */
-#include "log/recovery/load.h"
-
 #include <errno.h>
 
 #include "log/partition/replay.h"
+#include "log/partition/update.h"
+#include "log/recovery/load.h"
 
 #define WINDOW_BYTES_MIN (128U * 1024U)
 #define WINDOW_BYTES_MAX (32U * 1024U * 1024U)
@@ -106,8 +106,8 @@ static int window_replay(struct load *load,
 int load_unstable_transactions(struct load *load)
 {
     struct log *log = load->log;
-    struct producers *producers = &log->producers;
-    int64_t watermark = MAX(log->checkpoint_watermark, log->start);
+    const struct producers *producers = &log->producers;
+    int64_t watermark = MAX(log->checkpoint.watermark, log->start);
     if (watermark >= producers->snapshot_end || !has_markers(producers)) return 0;
     for (uint32_t bytes = WINDOW_BYTES_MIN; bytes <= WINDOW_BYTES_MAX; bytes *= WINDOW_GROWTH) {
         struct window window;
@@ -117,8 +117,7 @@ int load_unstable_transactions(struct load *load)
         struct producers found;
         producers_init(&found, load->mem, producers->map.seed);
         result = window_replay(load, &window, watermark, &found);
-        while (result == LOG_OK && !list_empty(&found.ended))
-            list_append(&producers->ended, list_pop(&found.ended));
+        if (result == LOG_OK) log_adopt_ended_transactions(log, &found);
         producers_free(&found);
         if (result != LOG_NOT_FOUND) return result;
     }

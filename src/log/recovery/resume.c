@@ -1,38 +1,43 @@
-/* resume.c - a place from which a recovery may begin inside a segment, made beside the recovery
- * points.
+/* resume.c - writes resume points, from which recovery can start inside the active segment.
  *
- * What is in memory of the last segment goes to Kafka's own files while it is still appended to:
- * its index entries so far, and the producers at the log's end. After a crash load_resume.c begins
- * at the last entry below the newest snapshot but one that the recovery point has passed; without
- * these files, or with damaged ones, at the segment's base. So what a recovery reads is bounded by
- * LOG_RESUME_BYTES, not by the segment.
+ * A resume point is the segment's index entries so far and a producer snapshot at the log end
+ * offset, in Kafka's own files. After a crash, load_resume.c starts at the second newest snapshot
+ * below the recovery point. So recovery reads about LOG_RESUME_BYTES instead of a whole segment.
  *
- * One job per log, each step durable before the next: .timeindex and .txnindex; the snapshot;
- * .index. So an entry of .index says that the times up to it are there, a snapshot that the aborted
- * transactions below it are. The newest snapshot is passed over because it knows only the last
- * batch of a producer: the one before lies far enough back that what may be sent again is replayed.
- * For the same reason the first one in a segment comes without .index: until there is a second,
- * the segment is read from its base. A clean stop's own, alone at the end, is not passed over.
- * LOG_RESUME_SNAPSHOTS such snapshots stay, as Kafka's segments' own do; the others go. */
+ * The job has three steps, each durable before the next: .timeindex and .txnindex, the snapshot,
+ * and .index. So an offset index entry implies the time entries up to it, and a snapshot implies
+ * the aborted transactions below it.
+ *
+ * Recovery skips the newest snapshot because it has only each producer's last batch. The one before
+ * is old enough that every batch a producer may resend is replayed. For the same reason a segment's
+ * first resume point has no .index. A clean shutdown's lone snapshot is not skipped. The newest
+ * LOG_RESUME_SNAPSHOTS snapshots are kept. */
 #include <errno.h>
 
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/partition/write.h"
+#include "log/recovery/recovery.h"
 #include "record/sink.h"
 
-/* The snapshot is written for that many times its own bytes at the least. */
+/* The log must have grown by this many times the snapshot's size. */
 #define SNAPSHOT_SHARE     8u
 #define PRODUCER_BYTES     46u
-#define RESUME_TIMED_SHARE 16u /* With the checkpoints that come by the clock, less is enough. */
+#define RESUME_TIMED_SHARE 16u /* At the periodic checkpoint, 1/16 of the growth is enough. */
 
 struct resume {
     struct log_work work;
-    int64_t base;                           /* The segment's. */
-    bool begun;                             /* The following is set. */
-    bool first;                             /* No snapshot lies above the base yet. */
-    int64_t end;                            /* The log's, which is the snapshot's. */
-    uint32_t size;                          /* The segment's. */
-    struct index offsets, times, txns;      /* What the files lack, */
-    uint32_t offsets_at, times_at, txns_at; /* and how many entries they have. */
+    int64_t base;                      /* The segment's. */
+    bool begun;                        /* The fields below are set. */
+    bool first;                        /* No snapshot lies above the base yet. */
+    int64_t end;                       /* The log end offset, at which the snapshot is taken. */
+    uint32_t size;                     /* The segment's. */
+    struct index offsets, times, txns; /* The entries that the files lack. */
+    uint32_t offsets_at, times_at, txns_at; /* How many entries the files have. */
     struct producers_snapshot snapshot;
 };
 
@@ -43,15 +48,15 @@ struct resume_listing {
     const struct log *log;
     int64_t below;                      /* Snapshots from here on stay. */
     int64_t segment;                    /* Base of the .log that was listed last. */
-    int64_t kept[LOG_RESUME_SNAPSHOTS]; /* Those that stay, as yet, */
+    int64_t kept[LOG_RESUME_SNAPSHOTS]; /* The newest snapshots so far. */
     uint32_t count;
-    uint32_t most; /* and at most so many. */
+    uint32_t most; /* How many to keep. */
     int error;
 };
 
 static void listing_unlink(struct resume_listing *listing, int64_t base)
 {
-    struct disk_path path = log_path(listing->log, segment_file_name(base, ".snapshot").text);
+    struct disk_path path = log_path(listing->log, names_segment_file(base, ".snapshot").text);
     listing->error = disk_unlink_if_there(listing->io, path.text);
 }
 
@@ -60,7 +65,7 @@ static bool listing_name(void *context, const char *name)
 {
     struct resume_listing *listing = context;
     int64_t base;
-    const char *suffix = segment_name_read(name, &base);
+    const char *suffix = names_parse_segment_file(name, &base);
     if (suffix == NULL) return true;
     if (strcmp(suffix, ".log") == 0) listing->segment = base;
     bool of_segment = base == listing->segment;
@@ -81,13 +86,13 @@ int log_resume_drop(struct io *io, const struct log *log, int64_t below, uint32_
     assert(keep <= LOG_RESUME_SNAPSHOTS);
     struct resume_listing listing = {
         .io = io, .log = log, .below = below, .segment = -1, .most = keep};
-    int error = io_disk_list(io, log_folder(log).text, listing_name, &listing);
+    int error = io_disk_list(io, log_dir_path(log).text, listing_name, &listing);
     return error == 0 ? listing.error : error;
 }
 
 static struct disk_path resume_path(const struct resume *resume, int64_t base, const char *suffix)
 {
-    return log_path(resume->work.log, segment_file_name(base, suffix).text);
+    return log_path(resume->work.log, names_segment_file(base, suffix).text);
 }
 
 static int64_t resume_run(struct io *io, void *argument)
@@ -100,8 +105,8 @@ static int64_t resume_run(struct io *io, void *argument)
     if (error == 0 && resume->txns.count > 0)
         error = index_extend(io, resume_path(resume, base, ".txnindex").text, resume->txns_at,
                              &resume->txns);
-    if (error == 0 && resume->txns.count > 0 && resume->txns_at == 0) /* Its name, too. */
-        error = io_disk_sync_dir(io, log_folder(resume->work.log).text);
+    if (error == 0 && resume->txns.count > 0 && resume->txns_at == 0) /* It is a new file. */
+        error = io_disk_sync_dir(io, log_dir_path(resume->work.log).text);
     if (error == 0)
         error = disk_write_synced(io, resume_path(resume, resume->end, ".snapshot").text,
                                   producers_snapshot_bytes(&resume->snapshot));
@@ -113,7 +118,7 @@ static int64_t resume_run(struct io *io, void *argument)
     return error;
 }
 
-/* ---- in the shard ---------------------------------------------------------------------------- */
+/* ---- on the shard ---------------------------------------------------------------------------- */
 
 static bool resume_copy(struct mem *mem, const struct index *from, struct index *to, uint32_t *at)
 {
@@ -132,9 +137,9 @@ static void resume_begin(struct log_work *work)
     struct resume *resume = container_of(work, struct resume, work);
     struct log *log = work->log;
     struct mem *mem = log->logs->mem;
-    if (log->state != LOG_READY || log->directory->error != 0) return;
+    if (!log_is_readable(log) || log->directory->error != 0) return;
     const struct segment *segment = log_active(log);
-    if (!segment->made || segment->size_bytes == 0) return;
+    if (!segment->has_file || segment->size_bytes == 0) return;
     resume->base = segment->base;
     resume->end = log->end;
     resume->size = segment->size_bytes;
@@ -146,12 +151,11 @@ static void resume_begin(struct log_work *work)
                     resume_copy(mem, &segment->txns, &resume->txns, &resume->txns_at);
 }
 
-/* The segment that it was, if it is the last one still: only then the files are just what the job
- * has made them. */
+/* The job's segment, unless sealing has rewritten its index files since. */
 static struct segment *resume_segment(const struct resume *resume)
 {
     struct log *log = resume->work.log;
-    if (log->state != LOG_READY && log->state != LOG_CHANGING) return NULL;
+    if (!log_is_loaded(log)) return NULL;
     uint32_t at = log_segment_floor(log, resume->base);
     if (at == UINT32_MAX || log->segments[at]->base != resume->base) return NULL;
     struct segment *segment = log->segments[at];
@@ -162,7 +166,7 @@ static void resume_stored(const struct resume *resume, int64_t result)
 {
     struct segment *segment = resume_segment(resume);
     if (segment == NULL) return;
-    if (result == -ENODATA) { /* A file lost what it had: all of it the next time. */
+    if (result == -ENODATA) { /* A file lacks entries: write all of them next time. */
         segment->offsets.stored = segment->times.stored = segment->txns.stored = 0;
         return;
     }
@@ -179,10 +183,9 @@ static void resume_finish(struct log_work *work, int64_t result)
     struct resume *resume = container_of(work, struct resume, work);
     struct log *log = work->log;
     struct mem *mem = log->logs->mem;
-    log->resuming = false;
     if (result == 0) {
         log_names_dirty(log);
-        log->producers.snapshot_end = MAX(log->producers.snapshot_end, resume->end);
+        log_snapshot_stored(log, resume->end);
     }
     if (result == 0 || result == -ENODATA)
         resume_stored(resume, result);
@@ -198,14 +201,16 @@ static void resume_finish(struct log_work *work, int64_t result)
 static bool resume_is_due(const struct log *log, bool timed)
 {
     const struct segment *segment = log_active(log);
-    if (log->resuming || log->unlisted || !segment->made) return false;
+    if (!log_job_may_start(log, LOG_JOB_RESUME_POINT) || log->kind == LOG_KIND_METADATA ||
+        !segment->has_file)
+        return false;
     uint64_t least = log->logs->options.resume_bytes;
     uint64_t snapshot = (uint64_t)log->producers.map.count * PRODUCER_BYTES;
     if (timed) least = MAX(least / RESUME_TIMED_SHARE, 1u);
     least = MAX(least, snapshot * SNAPSHOT_SHARE);
-    uint64_t grown = segment->durable_bytes - MIN(segment->resume_bytes, segment->durable_bytes);
+    uint64_t grown = segment->flushed_bytes - MIN(segment->resume_bytes, segment->flushed_bytes);
     if (grown >= least) return true;
-    /* A lone one is passed over as soon as the recovery point rises. */
+    /* Recovery skips a lone snapshot once the recovery point has passed it. */
     return timed && grown > 0 && segment->resume_lone && segment->size_bytes >= least;
 }
 
@@ -213,12 +218,12 @@ bool log_resume_write(struct log *log, bool timed)
 {
     if (!resume_is_due(log, timed)) return false;
     struct resume *resume = mem_get(log->logs->mem, sizeof(*resume));
-    if (resume == NULL) return false; /* The next time. */
+    if (resume == NULL) return false; /* The next sweep tries again. */
     resume->work.snapshot = &resume->snapshot;
     resume->work.begin = resume_begin;
     resume->work.run = resume_run;
     resume->work.finish = resume_finish;
-    log->resuming = true;
+    resume->work.kind = LOG_JOB_RESUME_POINT;
     log_work_add(log, &resume->work);
     return true;
 }

@@ -1,39 +1,31 @@
-/* move.c - a replica goes to another log directory while it is used.
- *
- *   OPENING -> COPYING -> FROZEN -> TELLING -> GOING -> done
- *
- * OPENING  the copy, a log of its own in the target (FOLDER.UUID-future), is made or recovered.
- * COPYING  what is durable in the log is read a slice at a time and appended to the copy as a
- *          follower would; the copy's start follows the log's. Appends, reads and retention of
- *          the log go on; compaction waits.
- * FROZEN   the copy has all that was durable: no more appends or retention. What is on
- *          its way becomes durable and is copied; then the copy is made whole (move_swap.c).
- * TELLING  the owner has the new directory recorded in the metadata.
- * GOING    no reads either: the folders are renamed, the log's segments are the copy's now.
- *
- * Only durable bytes are copied: whatever a power cut takes from the log, the copy has no other
- * bytes at the same offsets. So a copy that is found at a start is gone on with. The log is the
- * truth until the rename: the copy alone counts only where the metadata names its directory, and
- * that is written while the log is frozen and both are the same. A log that may have been
- * truncated or compacted since has its copy made anew. */
+/* move.c - see move.h. */
+#include "log/replica/move.h"
+
 #include <errno.h>
 
-#include "log/format/scan.h"
-#include "log/state.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/read.h"
+#include "log/partition/roll.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/recovery/recovery.h"
+#include "log/replica/replica.h"
+#include "log/retention/retention.h"
 #include "sys/say.h"
 
 #define MOVE_SLICE_BYTES   (1024u * 1024u)
 #define MOVE_SLICE_MIN     (16u * 1024u)
-#define MOVE_AGAIN_MS      10   /* After what a turn or two will change. */
+#define MOVE_RETRY_MS      10   /* Backoff when the other log is busy. */
 #define MOVE_RATE_CHECK_MS 100  /* A changed throttle takes effect within this time. */
-#define MOVE_PAUSE_MS      1000 /* After what may get better: a full disk, no memory. */
+#define MOVE_PAUSE_MS      1000 /* Backoff for a full disk or a lack of memory. */
 
-/* ---- the struct ------------------------------------------------------------------------------ */
+/* ---- starting and ending --------------------------------------------------------------------- */
 
-static void move_tell(struct log *log, enum log_move_event event, uint32_t directory)
+static void move_notify(struct log *log, enum log_move_event event, uint32_t directory)
 {
-    const struct logs_moves *mover = log->logs->mover;
-    if (mover != NULL) mover->told(mover->context, log, event, directory);
+    const struct logs_moves *listener = log->logs->replicas->listener;
+    if (listener != NULL) listener->told(listener->context, log, event, directory);
 }
 
 void log_move_free(struct log_move *move)
@@ -49,26 +41,26 @@ void log_move_free(struct log_move *move)
     mem_put(mem, move, sizeof(*move));
 }
 
-void log_thaw(struct log *log)
+void log_unfreeze(struct log *log)
 {
-    if (!log->frozen) return;
-    log->frozen = false;
-    if (log->state == LOG_CHANGING) log->state = LOG_READY;
-    log_tell(log, LOG_EVENT_READY);
+    if (log->state != LOG_FROZEN && log->state != LOG_SWAPPING) return;
+    log_set_state(log, LOG_READY);
+    log_notify(log, LOG_EVENT_READY);
 }
 
-/* Off the list; the log goes on where it is, and perhaps to the directory asked for since. */
-static void move_over(struct log_move *move, enum log_move_event event, uint32_t target)
+/* Dequeue the move, let the log serve again, and start the move that was requested meanwhile. */
+static void move_finish(struct log_move *move, enum log_move_event event, uint32_t target)
 {
     struct log *log = move->log;
     uint32_t next = move->next_directory;
     list_remove(&move->link);
     log->move = NULL;
-    log_thaw(log);
+    log_job_end(log, LOG_JOB_MOVE_COPY);
+    log_unfreeze(log);
     move->dropped = true;
     if (!move->busy) log_move_free(move);
-    if (log->state == LOG_GONE) return;
-    move_tell(log, event, target);
+    if (log->state == LOG_DELETED) return;
+    move_notify(log, event, target);
     if (next == LOG_DIRECTORY_ANY || next == log->directory->index) return;
     int result = logs_move(log->logs, log, next);
     if (result != LOG_OK)
@@ -78,18 +70,17 @@ static void move_over(struct log_move *move, enum log_move_event event, uint32_t
 
 void log_move_done(struct log_move *move)
 {
-    move_over(move, LOG_MOVE_DONE, move->log->directory->index);
+    move_finish(move, LOG_MOVE_DONE, move->log->directory->index);
 }
 
-/* Cancelled: the copy goes. Failed: it stays on the disk for the next start. */
 void log_move_end(struct log_move *move, enum log_move_event event)
 {
     struct log *future = move->future;
     uint32_t target = future->directory->index;
-    future->move_target = false;
-    if (event == LOG_MOVE_ENDED && future->state != LOG_GONE)
+    log_job_end(future, LOG_JOB_MOVE_TARGET);
+    if (event == LOG_MOVE_ENDED && future->state != LOG_DELETED)
         logs_delete(future->logs, future, NULL);
-    move_over(move, event, target);
+    move_finish(move, event, target);
 }
 
 static void move_fail(struct log_move *move, const char *why)
@@ -110,27 +101,27 @@ static struct log_move *move_new(struct log *log, struct log *future)
     move->next_directory = LOG_DIRECTORY_ANY;
     sink_init(&move->epochs, logs->mem, UINT32_MAX);
     list_init(&move->link);
-    list_append(&logs->moves, &move->link);
+    list_append(&logs->replicas->moves, &move->link);
     log->move = move;
-    future->move_target = true;
+    log_job_begin(future, LOG_JOB_MOVE_TARGET);
     future->topic_id = log->topic_id;
     future->config = log->config;
     return move;
 }
 
-/* A copy in the directory, whose folder says from now on what was asked for. */
-static struct log *move_make(struct log *log, struct log_directory *directory)
+/* Create a future replica. Its directory makes the request survive a restart. */
+static struct log *move_create_future(struct log *log, struct log_directory *directory)
 {
     struct log *future = log_new_future(directory, log->topic, log->partition);
     if (future == NULL) return NULL;
     future->topic_id = log->topic_id;
-    log_make_start(future);
+    log_dir_create(future);
     return future;
 }
 
 static struct log_move *move_begin(struct log *log, struct log_directory *directory)
 {
-    struct log *future = move_make(log, directory);
+    struct log *future = move_create_future(log, directory);
     struct log_move *move = future == NULL ? NULL : move_new(log, future);
     if (move == NULL) {
         if (future != NULL) logs_delete(log->logs, future, NULL);
@@ -139,16 +130,16 @@ static struct log_move *move_begin(struct log *log, struct log_directory *direct
     return move;
 }
 
-/* ---- asking ---------------------------------------------------------------------------------- */
+/* ---- requests -------------------------------------------------------------------------------- */
 
 void logs_moves_follow(struct logs *logs, const struct logs_moves *moves)
 {
-    logs->mover = moves;
+    logs->replicas->listener = moves;
 }
 
 static bool move_decided(const struct log_move *move)
 {
-    return move->state >= MOVE_TELLING;
+    return move->state >= MOVE_RECORDING;
 }
 
 int logs_move(struct logs *logs, struct log *log, uint32_t index)
@@ -156,11 +147,11 @@ int logs_move(struct logs *logs, struct log *log, uint32_t index)
     assert(index < logs->directory_count);
     struct log_directory *directory = &logs->directories[index];
     struct log_move *move = log->move;
-    if (log->state == LOG_GONE) return LOG_E_DELETED;
+    if (log->state == LOG_DELETED) return LOG_E_DELETED;
     if (!logs_move_name_fits(log->topic, log->partition)) return LOG_E_INVALID;
     if (directory->error != 0) return directory->error;
     if (move != NULL && move_decided(move)) {
-        move->next_directory = index; /* When this one is over. */
+        move->next_directory = index; /* Starts after this one. */
         return LOG_OK;
     }
     if (move != NULL && move->future->directory == directory) return LOG_OK;
@@ -168,10 +159,10 @@ int logs_move(struct logs *logs, struct log *log, uint32_t index)
     if (log->directory == directory) return LOG_OK;
     if (log->directory->error != 0) return log->directory->error;
     struct log *left = logs_find_future(logs, log->topic, log->partition);
-    if (left != NULL && left->move_target) return LOG_E_BUSY;
-    if (left != NULL) logs_delete(logs, left, NULL); /* Of a move that failed. */
+    if (left != NULL && log_job_is_running(left, LOG_JOB_MOVE_TARGET)) return LOG_E_BUSY;
+    if (left != NULL) logs_delete(logs, left, NULL); /* Left by a failed move. */
     if (move_begin(log, directory) == NULL) return LOG_E_MEMORY;
-    move_tell(log, LOG_MOVE_BEGUN, index);
+    move_notify(log, LOG_MOVE_BEGUN, index);
     return LOG_OK;
 }
 
@@ -184,34 +175,40 @@ void log_move_resume(struct log *log, struct log *future)
     if (future->state != LOG_CLOSED || future->directory->error != 0) return;
     if (move_new(log, future) == NULL) return;
     log->move->resumed = true;
-    log_recover_later(future);
-    move_tell(log, LOG_MOVE_BEGUN, future->directory->index);
+    log_recovery_require(future);
+    move_notify(log, LOG_MOVE_BEGUN, future->directory->index);
 }
 
 void logs_move_go(struct log *log, bool recorded)
 {
     struct log_move *move = log->move;
-    if (move == NULL || move->state != MOVE_TELLING || move->busy) return;
+    if (move == NULL || move->state != MOVE_RECORDING || move->busy) return;
     if (move->next_directory != LOG_DIRECTORY_ANY &&
         move->next_directory != move->future->directory->index) {
         log_move_end(move, LOG_MOVE_ENDED);
     } else if (recorded) {
-        move->state = MOVE_GOING;
-        if (log->state == LOG_READY) log->state = LOG_CHANGING;
+        move->state = MOVE_SWAPPING;
+        if (log_is_readable(log)) log_set_state(log, LOG_SWAPPING);
     } else {
-        move->state = MOVE_COPYING; /* What comes meanwhile is copied, and it is told again. */
+        move->state = MOVE_COPYING; /* Catch up, and then ask again. */
         move->pause_until_ms = io_now_ms(log->logs->io) + MOVE_PAUSE_MS;
-        log_thaw(log);
+        log_unfreeze(log);
     }
 }
 
-bool log_move_abort(struct log *log)
+void log_move_cancel(struct log *log, uint32_t next_directory)
 {
     struct log_move *move = log->move;
-    if (move == NULL) return false;
-    if (move->state == MOVE_GOING && move->busy) return true;
-    log_move_end(move, LOG_MOVE_ENDED);
-    return false;
+    if (move == NULL) return;
+    move->next_directory = next_directory;
+    if (move->state != MOVE_SWAPPING || !move->busy) log_move_end(move, LOG_MOVE_ENDED);
+}
+
+bool log_move_is_filling(const struct log *future)
+{
+    const struct log *log = logs_find(future->logs, future->topic, future->partition);
+    const struct log_move *move = log == NULL ? NULL : log->move;
+    return move != NULL && move->future == future && move->state < MOVE_FROZEN;
 }
 
 uint32_t log_move_target(const struct log *log)
@@ -222,10 +219,10 @@ uint32_t log_move_target(const struct log *log)
 int64_t log_future_lag(const struct log *future)
 {
     const struct log *log = logs_find(future->logs, future->topic, future->partition);
-    assert(future->future);
+    assert(future->kind == LOG_KIND_FUTURE);
     if (log == NULL) return -1;
-    if (log->state == LOG_OPENING) return MAX(log->checkpoint_recovery, 0);
-    bool known = log->state == LOG_READY && future->state == LOG_READY;
+    if (log->state == LOG_LOADING) return MAX(log->checkpoint.recovery_point, 0);
+    bool known = log_is_readable(log) && log_is_readable(future);
     return known ? log->end - future->end : MAX(log->end, 0);
 }
 
@@ -242,27 +239,27 @@ static void move_back_off(struct log_move *move)
     move_pause(move, MOVE_PAUSE_MS);
     if (move->state != MOVE_FROZEN) return;
     move->state = MOVE_COPYING;
-    log_thaw(move->log);
+    log_unfreeze(move->log);
 }
 
-/* One that will not come right by waiting ends the move. */
+/* Back off after a temporary error, and fail the move after any other. */
 static void move_refused(struct log_move *move, int result)
 {
     if (result == LOG_E_BUSY)
-        move_pause(move, MOVE_AGAIN_MS);
+        move_pause(move, MOVE_RETRY_MS);
     else if (result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result))
         move_back_off(move);
     else if (result != LOG_LATER)
         move_fail(move, result < 0 ? say_errno(result) : "corrupt record batch");
 }
 
-/* The copy begins anew. */
-static void move_anew(struct log_move *move)
+/* Delete the future replica and start again. */
+static void move_restart(struct log_move *move)
 {
     struct log_directory *directory = move->future->directory;
     struct log *old = move->future;
     logs_delete(old->logs, old, NULL);
-    struct log *future = move_make(move->log, directory);
+    struct log *future = move_create_future(move->log, directory);
     if (future == NULL) {
         move->future = old;
         move_fail(move, "out of memory");
@@ -270,8 +267,9 @@ static void move_anew(struct log_move *move)
     }
     future->config = move->log->config;
     move->future = future;
-    future->move_target = true;
+    log_job_begin(future, LOG_JOB_MOVE_TARGET);
     move->state = MOVE_OPENING;
+    log_job_end(move->log, LOG_JOB_MOVE_COPY);
     move->resumed = false;
     move->checkpoint_start = 0;
     move->barrier = 0;
@@ -283,7 +281,8 @@ static bool move_can_resume(const struct log *log, const struct log *future)
 {
     int64_t last = future->end - 1;
     if (future->size_bytes == 0 || future->start > log->start) return false;
-    if (last < log->start || last >= log->durable || move_is_compacted(log, last)) return false;
+    if (last < log->local_start || last >= log->flushed || move_is_compacted(log, last))
+        return false;
     return log_epoch_at(future, last) == log_epoch_at(log, last);
 }
 
@@ -295,28 +294,30 @@ static void move_open(struct log_move *move)
         move_refused(move, result);
         return;
     }
-    if (!future->has_folder) {
-        log_make_start(future); /* The second time, after a full disk. */
-        if (future->making) return;
-        move_pause(move, MOVE_AGAIN_MS);
+    if (!future->has_dir) {
+        log_dir_create(future); /* Again, after a full disk. */
+        if (log_job_is_running(future, LOG_JOB_CREATE_DIR)) return;
+        move_pause(move, MOVE_RETRY_MS);
         return;
     }
-    if (!move->resumed && future->checkpoint_start < 0) result = move_seed(log, future);
+    if (!move->resumed && future->checkpoint.start < 0) result = move_seed(log, future);
     if (result == LOG_OK) result = log_open(future);
     bool stale = result == LOG_OK && move->resumed && !move_can_resume(log, future);
     if (result == LOG_E_DAMAGED || stale) {
-        move_anew(move);
+        move_restart(move);
         return;
     }
-    if (result == LOG_OK)
-        move->state = MOVE_COPYING;
-    else
+    if (result != LOG_OK) {
         move_refused(move, result);
+        return;
+    }
+    move->state = MOVE_COPYING;
+    log_job_begin(log, LOG_JOB_MOVE_COPY);
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
 
-/* The copy's start and high watermark follow the log's. */
+/* Give the future replica the log's start offset and high watermark. */
 static void move_follow(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
@@ -324,12 +325,12 @@ static void move_follow(struct log_move *move)
     int64_t start = MIN(log->start, future->end);
     if (start <= future->start) return;
     log_raise_start(future, start);
-    int result = log_retain(future); /* Segments below it; what is LOG_LATER goes with the next. */
+    int result = log_retention_run(future); /* Delete the segments below it. */
     (void)result;
 }
 
-/* Roll the copy where the log has rolled: retention and compaction work on whole, closed segments.
- */
+/* Roll the future replica where the log has rolled, because retention and compaction work on whole
+ * segments. */
 static int move_roll(struct log_move *move)
 {
     const struct log *log = move->log;
@@ -351,7 +352,7 @@ static void move_append(struct log_move *move)
     };
     struct log_appended out;
     future->config = move->log->config;
-    /* A batch was taken when segment.bytes was larger. */
+    /* segment.bytes may have been lowered since the batch was appended. */
     future->config.segment_bytes = MAX(future->config.segment_bytes, in.size_bytes);
     int result = move_roll(move);
     if (result == LOG_OK) result = log_append(future, &in, &out);
@@ -390,12 +391,12 @@ static void move_read_done(struct io_op *op)
 
 static int64_t move_rate(const struct log_move *move)
 {
-    const struct logs_moves *mover = move->logs->mover;
-    if (mover == NULL || mover->bytes_per_second == NULL) return INT64_MAX;
-    return MAX(mover->bytes_per_second(mover->context), 1);
+    const struct logs_moves *listener = move->logs->replicas->listener;
+    if (listener == NULL || listener->bytes_per_second == NULL) return INT64_MAX;
+    return MAX(listener->bytes_per_second(listener->context), 1);
 }
 
-/* When the last slice is paid for at the current rate. */
+/* When the throttle allows the next slice. */
 static int64_t move_throttled_until_ms(const struct log_move *move)
 {
     return move->read_ms + (int64_t)move->read_bytes * 1000 / move_rate(move);
@@ -407,20 +408,20 @@ static uint32_t move_slice(const struct log_move *move)
     return (uint32_t)MIN((int64_t)bytes, MAX(move_rate(move) / 10, (int64_t)MOVE_SLICE_MIN));
 }
 
-/* dohle.disk.max.bytes counts the copy, too: it waits until there is room. */
+/* The future replica counts against dohle.disk.max.bytes, so the move waits for room. */
 static bool move_has_room(const struct log_move *move, uint32_t bytes)
 {
     const struct logs *logs = move->log->logs;
-    return !logs_counts_space(logs) || logs->space_used + bytes <= logs->space_max;
+    return !logs_counts_space(logs) || logs->space.used + bytes <= logs->space.max;
 }
 
-/* Read the next slice of what is durable. LOG_NOT_FOUND: there is nothing, though offsets are. */
+/* Read the next slice of flushed batches. LOG_NOT_FOUND: the remaining offsets have none. */
 static int move_read(struct log_move *move)
 {
     struct log *log = move->log;
     uint32_t slice = move_slice(move);
     if (!move_has_room(move, slice)) return LOG_E_FULL;
-    struct log_read read = {move->future->end, log->durable, slice, true};
+    struct log_read read = {move->future->end, log->flushed, slice, true};
     int result = log_read_segments(log, &read, &move->range);
     if (result != LOG_OK) return result;
     if (move->range.size_bytes == 0) {
@@ -438,29 +439,17 @@ static int move_read(struct log_move *move)
     log->logs->in_flight++;
     io_read(log->logs->io, &move->op, move->range.file, &move->iov, 1, move->range.at_bytes);
     move->read_ms = io_now_ms(log->logs->io);
-    move->read_bytes = log->frozen ? 0 : move->range.size_bytes;
+    move->read_bytes = log->state == LOG_FROZEN ? 0 : move->range.size_bytes;
     return LOG_OK;
 }
 
-/* Nothing works on the log, */
-static bool move_rests(const struct log *log)
-{
-    return log->cleaning == NULL && list_empty(&log->works) && !log->working && !log->looking;
-}
-
-/* and nothing is on its way to its files. */
-static bool move_quiet(const struct log *log)
-{
-    return move_rests(log) && list_empty(&log->writes) && log->durable == log->end &&
-           list_empty(&log->names);
-}
-
-/* The log ends behind its last batch: compaction took what was there. */
+/* The log's last offsets have no batches, because compaction removed them. */
 static bool move_skip(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
-    if (!move_quiet(future) || log_roll_to(future, log->end) != LOG_OK) return false;
-    future->end = future->written = future->durable = future->producers.offset_end = log->end;
+    if (!log_job_may_start(future, LOG_JOB_MOVE_PREPARE) || log_roll_to(future, log->end) != LOG_OK)
+        return false;
+    log_skip_to_active_segment(future);
     move->skips = false;
     move_follow(move);
     return true;
@@ -469,8 +458,7 @@ static bool move_skip(struct log_move *move)
 static void move_freeze(struct log_move *move)
 {
     struct log *log = move->log;
-    assert(log->state == LOG_READY);
-    log->frozen = true;
+    log_set_state(log, LOG_FROZEN);
     move->state = MOVE_FROZEN;
     log->directory->commit_wanted = true;
     move->future->directory->commit_wanted = true;
@@ -482,7 +470,8 @@ static bool move_start_is_durable(struct log_move *move)
 {
     struct log *future = move->future;
     int64_t now_ms = io_now_ms(move->logs->io);
-    if (future->start > move->checkpoint_start && (move->barrier == 0 || move->log->frozen)) {
+    if (future->start > move->checkpoint_start &&
+        (move->barrier == 0 || move->log->state == LOG_FROZEN)) {
         move->checkpoint_start = future->start;
         move->barrier = log_checkpoint_barrier(future->directory);
         move->barrier_ms = now_ms;
@@ -492,27 +481,29 @@ static bool move_start_is_durable(struct log_move *move)
     return false;
 }
 
-/* All that is durable has been copied. */
+/* Everything that is flushed has been copied. */
 static void move_caught_up(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
-    if (log->state != LOG_READY || log->change_task != NULL) return;
+    if (!log_is_readable(log)) return;
     if (future->directory->full) {
         move_back_off(move);
         return;
     }
     if (move->state == MOVE_COPYING) {
         /* A deleted topic of this name may still have a directory or offsets in the target. */
-        if (log_name_taken(log) || log_missing_is_stale(future)) return;
+        if (log_name_taken(log) ||
+            log_missing_is_stale(future->directory, future->topic, future->partition))
+            return;
         if (!move_start_is_durable(move)) return;
         move_freeze(move);
     }
-    if (!move_quiet(log)) return;
+    if (!log_job_may_start(log, LOG_JOB_MOVE_PREPARE)) return;
     if (move->skips && !move_skip(move)) return;
-    if (future->end < log->end) return; /* A turn later: it has just become durable. */
+    if (future->end < log->end) return; /* The next turn copies the rest. */
     move_follow(move);
     future->directory->commit_wanted = true;
-    if (!move_quiet(future)) return;
+    if (!log_job_may_start(future, LOG_JOB_MOVE_PREPARE)) return;
     if (move_start_is_durable(move)) move_prepare(move);
 }
 
@@ -523,38 +514,37 @@ static void move_copy(struct log_move *move)
         move_prepare(move);
         return;
     }
-    if (log->state == LOG_CHANGING) return; /* Being cut: log_move_abort() has been called. */
-    if (log->cleaning != NULL) return;      /* It stops after its current step. */
+    if (!log_job_may_start(log, LOG_JOB_MOVE_COPY)) return;
     if (move->buf != NULL) {
         move_append(move);
         return;
     }
     if (future->end < log->segments[0]->base) { /* Retention has overtaken the copy. */
-        log_thaw(log);
-        move_anew(move);
+        log_unfreeze(log);
+        move_restart(move);
         return;
     }
     move_follow(move);
     int result = LOG_NOT_FOUND;
-    if (future->end < log->durable) result = move_read(move);
+    if (future->end < log->flushed) result = move_read(move);
     if (result == LOG_OK) return;
     if (result != LOG_NOT_FOUND) {
         move_refused(move, result);
         return;
     }
-    move->skips = future->end < log->durable;
+    move->skips = future->end < log->flushed;
     move_caught_up(move);
 }
 
 /* ---- the turn -------------------------------------------------------------------------------- */
 
-/* A directory has failed: what then? True: the move is over. */
-static bool move_broken(struct log_move *move)
+/* Fail the move if a log or a directory is offline. Returns whether it did. */
+static bool move_check_offline(struct log_move *move)
 {
     const struct log *log = move->log, *future = move->future;
     int error = future->directory->error;
     if (error == 0) error = log->directory->error;
-    if (error == 0 && (log->state == LOG_BROKEN || future->state == LOG_BROKEN)) error = -EIO;
+    if (error == 0 && (log->state == LOG_OFFLINE || future->state == LOG_OFFLINE)) error = -EIO;
     if (error == 0) return false;
     move_fail(move, say_errno(error));
     return true;
@@ -562,25 +552,27 @@ static bool move_broken(struct log_move *move)
 
 static void move_step(struct log_move *move)
 {
-    if (move->busy || move_broken(move)) return;
+    if (move->busy || move_check_offline(move)) return;
     switch (move->state) {
     case MOVE_OPENING: move_open(move); break;
     case MOVE_COPYING:
     case MOVE_FROZEN: move_copy(move); break;
-    case MOVE_TELLING: break;
-    case MOVE_GOING:
-        if (move_rests(move->log) && move_rests(move->future)) move_swap(move);
+    case MOVE_RECORDING: break;
+    case MOVE_SWAPPING:
+        if (log_job_may_start(move->log, LOG_JOB_MOVE_SWAP) &&
+            log_job_may_start(move->future, LOG_JOB_MOVE_SWAP))
+            move_swap(move);
         break;
     }
 }
 
 int64_t logs_moves_turn(struct logs *logs, int64_t now_ms)
 {
-    if (list_empty(&logs->moves)) return INT64_MAX;
-    struct log_move *move = container_of(logs->moves.next, struct log_move, link);
-    if (logs->stopping) { /* The next start goes on. */
-        if (move->busy || !move->log->frozen || move->state == MOVE_GOING) return INT64_MAX;
-        log_thaw(move->log);
+    if (list_empty(&logs->replicas->moves)) return INT64_MAX;
+    struct log_move *move = container_of(logs->replicas->moves.next, struct log_move, link);
+    if (logs->stopping) { /* The next start continues the move. */
+        if (move->busy || move->log->state != LOG_FROZEN) return INT64_MAX;
+        log_unfreeze(move->log);
         move->state = MOVE_COPYING;
         return INT64_MAX;
     }
@@ -589,18 +581,18 @@ int64_t logs_moves_turn(struct logs *logs, int64_t now_ms)
     if (until_ms > now_ms) return MIN(until_ms, now_ms + MOVE_RATE_CHECK_MS);
     move->read_bytes = 0;
     move_step(move);
-    if (list_empty(&logs->moves)) return INT64_MAX;
-    const struct log_move *next = container_of(logs->moves.next, struct log_move, link);
+    if (list_empty(&logs->replicas->moves)) return INT64_MAX;
+    const struct log_move *next = container_of(logs->replicas->moves.next, struct log_move, link);
     if (next != move || next->snapshot.of != NULL) return now_ms;
-    /* Its own read, an opening or a commit calls back; a slice to append is there at once. */
+    /* I/O completions wake the shard. A slice that has been read is appended at once. */
     if (next->buf != NULL && !next->busy) return MAX(now_ms, next->pause_until_ms);
-    return next->pause_until_ms > now_ms ? next->pause_until_ms : now_ms + MOVE_AGAIN_MS;
+    return next->pause_until_ms > now_ms ? next->pause_until_ms : now_ms + MOVE_RETRY_MS;
 }
 
 void logs_moves_abandon(struct logs *logs)
 {
     struct list *node;
-    while ((node = list_pop(&logs->moves)) != NULL) {
+    while ((node = list_pop(&logs->replicas->moves)) != NULL) {
         struct log_move *move = container_of(node, struct log_move, link);
         move->log->move = NULL;
         log_move_free(move);

@@ -9,7 +9,12 @@
  * batches is discarded. */
 #include <errno.h>
 
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/replica/move.h"
 
 #define SNAPSHOT_BYTES_MAX (512U * 1024U * 1024U)
 
@@ -20,7 +25,7 @@ struct seed {
 
 bool move_is_compacted(const struct log *log, int64_t offset)
 {
-    return log->config.cleanup_compact || log->checkpoint_cleaner > offset;
+    return log->config.cleanup_compact || log->checkpoint.cleaner > offset;
 }
 
 /* A snapshot that cannot be read counts as missing: an error here is one of the target directory.
@@ -46,7 +51,7 @@ static void seed_finish(struct log_work *work, int64_t result)
 
 int move_seed(const struct log *log, struct log *future)
 {
-    uint32_t at = log_segment_floor(log, log->start);
+    uint32_t at = log_segment_floor(log, log->local_start);
     if (at > 0 && log->segments[at - 1]->sealing) return LOG_E_BUSY; /* That writes the snapshot. */
     while (at > 0 && !log->segments[at - 1]->sealed)
         at--;
@@ -54,13 +59,14 @@ int move_seed(const struct log *log, struct log *future)
     if (base > 0 && !move_is_compacted(log, base)) {
         struct seed *seed = mem_get(log->logs->mem, sizeof(*seed));
         if (seed == NULL) return LOG_E_MEMORY;
-        seed->from = log_path(log, segment_file_name(base, ".snapshot").text);
-        seed->to = log_path(future, segment_file_name(base, ".snapshot").text);
+        seed->from = log_path(log, names_segment_file(base, ".snapshot").text);
+        seed->to = log_path(future, names_segment_file(base, ".snapshot").text);
         seed->work.retry_shortage = seed->work.retry_full = true;
+        seed->work.kind = LOG_JOB_MOVE_SEED;
         seed->work.run = seed_run;
         seed->work.finish = seed_finish;
         log_work_add(future, &seed->work); /* Loading queues behind it. */
     }
-    future->checkpoint_start = base;
+    future->checkpoint.start = base;
     return LOG_OK;
 }

@@ -1,30 +1,35 @@
-/* move_swap.c - the end of a move: the copy is made whole, and takes the log's place.
+/* move_swap.c - the end of a move: the future replica is completed and replaces the log.
  *
- * Two jobs, both with the log frozen. The first makes the copy whole: the file of a segment without
- * bytes, the producers at the end (as the log has them: also those whose records are gone), the
- * epochs, all names. Then the owner records the new directory. The second, in this order:
- *   the log's folder gets its name for deletion; its directory is synced;
- *   the copy's folder gets the log's name; its directory is synced.
- * A crash before leaves the log and a copy of it: the next start copies on, or finds nothing to
- * copy. A crash between the two leaves the copy alone, and the metadata names its directory: the
- * next start gives it its name. Two folders with the log's name are never there. */
+ * The first job writes what the future replica lacks: the file of an empty active segment, the
+ * log's producer snapshot and its leader epochs. The listener then records the new directory. The
+ * second job renames the log's directory to -delete and then the -future directory to the plain
+ * name, and syncs after each rename.
+ *
+ * After a crash before the renames, the next start continues the move. After one between them, only
+ * the future replica exists and the metadata names its directory, so the next start renames it. Two
+ * directories never have the plain name. */
 #include <errno.h>
 
-#include "log/format/checkpoint.h"
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/failure.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/replica/move.h"
+#include "log/replica/replica.h"
 
 struct move_paths {
     struct io_op op;
     struct log_move *move;
-    struct disk_path from, aside; /* The log's folder, and its name for deletion. */
-    struct disk_path copy, to;    /* The copy's, and its name from now on. */
+    struct disk_path from, aside; /* The log's directory, and its -delete name. */
+    struct disk_path copy, to;    /* The -future directory, and its final name. */
     struct disk_path from_directory, to_directory;
-    struct disk_path segment;  /* One that has no file yet; empty: there is none. */
+    struct disk_path segment;  /* An active segment without a file; otherwise empty. */
     struct disk_path snapshot; /* Of the producers. */
     struct disk_path aborted;  /* The active segment's transaction index. */
-    bool bare;                 /* Nothing was ever written: the log has no folder. */
-    int from_error;            /* Of the log's directory, */
-    int to_error;              /* and of the other one. */
+    bool bare;                 /* The log is empty and has no directory. */
+    int from_error;            /* Of the source log directory. */
+    int to_error;              /* Of the target log directory. */
 };
 
 void move_paths_free(struct log_move *move)
@@ -36,32 +41,32 @@ static void paths_fill(struct move_paths *paths, struct log_move *move)
 {
     const struct log *log = move->log, *future = move->future;
     *paths = (struct move_paths){.move = move};
-    paths->from = log_folder(log);
-    paths->bare = !log->has_folder;
-    paths->aside = log_aside(log, "delete");
-    paths->copy = log_folder(future);
+    paths->from = log_dir_path(log);
+    paths->bare = !log->has_dir;
+    paths->aside = log_suffixed_path(log, "delete");
+    paths->copy = log_dir_path(future);
     paths->from_directory = disk_path_of(log->directory->path);
     paths->to_directory = disk_path_of(future->directory->path);
     const char *name = strrchr(paths->from.text, '/') + 1;
     paths->to = disk_join(future->directory->path, name);
-    paths->snapshot = log_path(future, segment_file_name(log->end, ".snapshot").text);
+    paths->snapshot = log_path(future, names_segment_file(log->end, ".snapshot").text);
     const struct segment *active = log_active(future);
-    paths->aborted = log_path(future, segment_file_name(active->base, ".txnindex").text);
-    if (!active->made)
-        paths->segment = log_path(future, segment_file_name(active->base, ".log").text);
+    paths->aborted = log_path(future, names_segment_file(active->base, ".txnindex").text);
+    if (!active->has_file)
+        paths->segment = log_path(future, names_segment_file(active->base, ".log").text);
 }
 
-static void swap_again(struct log_move *move, enum log_move_state state)
+static void swap_retry(struct log_move *move, enum log_move_state state)
 {
     move->pause_until_ms = io_now_ms(move->log->logs->io) + 1000;
     move->state = state;
 }
 
-/* ---- the copy is made whole ------------------------------------------------------------------ */
+/* ---- completing the future replica ----------------------------------------------------------- */
 
 struct purge {
     struct io *io;
-    const char *folder;
+    const char *dir;
     int error;
 };
 
@@ -70,10 +75,10 @@ static bool purge_deleted(void *context, const char *name)
 {
     struct purge *purge = context;
     int64_t base;
-    const char *suffix = segment_name_read(name, &base);
+    const char *suffix = names_parse_segment_file(name, &base);
     if (suffix == NULL || strlen(name) >= sizeof(struct segment_name)) return true;
     if (strstr(suffix, ".deleted") != NULL)
-        purge->error = disk_unlink_if_there(purge->io, disk_join(purge->folder, name).text);
+        purge->error = disk_unlink_if_there(purge->io, disk_join(purge->dir, name).text);
     return purge->error == 0;
 }
 
@@ -82,7 +87,7 @@ static int64_t prepare_run(struct io *io, void *argument)
     const struct move_paths *paths = argument;
     struct log_move *move = paths->move;
     struct purge purge = {io, paths->copy.text, 0};
-    int error = io_disk_list(io, purge.folder, purge_deleted, &purge);
+    int error = io_disk_list(io, purge.dir, purge_deleted, &purge);
     if (error == 0) error = purge.error;
     if (error == 0 && paths->segment.text[0] != '\0')
         error = disk_write_synced(io, paths->segment.text, VIEW_EMPTY);
@@ -93,12 +98,12 @@ static int64_t prepare_run(struct io *io, void *argument)
     if (error == 0)
         error =
             disk_write_synced(io, paths->snapshot.text, producers_snapshot_bytes(&move->snapshot));
-    if (error == 0) /* Syncs the folder. */
+    if (error == 0) /* This also syncs the directory. */
         error = disk_replace(io, paths->copy.text, CHECKPOINT_EPOCHS, sink_view(&move->epochs));
     return error == 0 ? io_disk_sync_dir(io, paths->to_directory.text) : error;
 }
 
-/* The job of a move that ended meanwhile. */
+/* End a job. Returns true, after freeing the move, if the move has ended meanwhile. */
 static bool job_dropped(struct log_move *move)
 {
     move->logs->in_flight--;
@@ -117,17 +122,17 @@ static void prepare_done(struct io_op *op)
     struct log *log = move->log, *future = move->future;
     if (result < 0) { /* Unless the error is temporary, the next step ends the move. */
         log_error(future, result, "write to", NULL);
-        log_thaw(log);
-        if (disk_is_temporary(result)) swap_again(move, MOVE_COPYING);
+        log_unfreeze(log);
+        if (disk_is_temporary(result)) swap_retry(move, MOVE_COPYING);
         return;
     }
-    log_active(future)->made = true;
-    move->state = MOVE_TELLING;
-    const struct logs_moves *mover = log->logs->mover;
-    if (mover == NULL)
+    log_active(future)->has_file = true;
+    move->state = MOVE_RECORDING;
+    const struct logs_moves *listener = log->logs->replicas->listener;
+    if (listener == NULL)
         logs_move_go(log, true);
     else
-        mover->told(mover->context, log, LOG_MOVE_READY, future->directory->index);
+        listener->told(listener->context, log, LOG_MOVE_READY, future->directory->index);
 }
 
 void move_prepare(struct log_move *move)
@@ -148,8 +153,8 @@ void move_prepare(struct log_move *move)
                   move->paths != NULL && move->snapshot.bytes.fault == SINK_OK &&
                   move->epochs.fault == SINK_OK;
     if (!enough) {
-        log_thaw(log);
-        swap_again(move, MOVE_COPYING);
+        log_unfreeze(log);
+        swap_retry(move, MOVE_COPYING);
         return;
     }
     paths_fill(move->paths, move);
@@ -159,7 +164,7 @@ void move_prepare(struct log_move *move)
     log_directory_job(move->future->directory, &move->paths->op, prepare_run, move->paths);
 }
 
-/* ---- the folders change their names ---------------------------------------------------------- */
+/* ---- swapping the directories ---------------------------------------------------------------- */
 
 static int rename_synced(struct io *io,
                          const struct disk_path *from,
@@ -170,7 +175,7 @@ static int rename_synced(struct io *io,
     return error < 0 ? error : io_disk_sync_dir(io, directory->text);
 }
 
-/* Where it has been done before there is nothing to do. */
+/* Rename, unless an earlier attempt has done so. */
 static int rename_once(struct io *io,
                        const struct disk_path *from,
                        const struct disk_path *to,
@@ -183,8 +188,8 @@ static int rename_once(struct io *io,
     return error < 0 ? error : io_disk_sync_dir(io, directory->text);
 }
 
-/* After a temporary error all of it is done again. If the log's directory fails, the copy keeps its
- * name: the log's may come back with that disk. If the copy's fails, both get their names back. */
+/* Repeated after a temporary error. If the source fails, the future replica keeps its name, because
+ * the log may return with that disk. If the target fails, both renames are undone. */
 static int64_t swap_run(struct io *io, void *argument)
 {
     struct move_paths *paths = argument;
@@ -204,7 +209,7 @@ static int64_t swap_run(struct io *io, void *argument)
     return error;
 }
 
-/* The log's segments are the copy's, and the copy has those that go. */
+/* Exchange the segments of the two logs. */
 static void swap_segments(struct log *log, struct log *future)
 {
     struct segment **segments = log->segments;
@@ -232,20 +237,21 @@ static void swap_take(struct log_move *move)
     struct log_directory *old = log->directory;
     log->directory = future->directory;
     future->directory = old;
-    if (log->state == LOG_GONE) /* It counts no more. */
+    if (log->state == LOG_DELETED) /* Deletion has already counted it out of `old`. */
         log->directory->partitions--;
     else
         old->partitions--;
-    log->has_folder = log->touched = log->metadata_checked = true;
-    log->retain_failed = future->retain_failed;
-    epochs_written(&log->epochs, log->end);
-    log->epochs_flushed_end = log->end;
-    log->producers.snapshot_end = log->end;
-    log->aside_id = io_random_uuid(logs->io); /* It may come back while the old folder is there. */
-    logs->starts_moved = logs->watermarks_moved = logs->cleaner_moved = true;
-    logs->recovery_moved = true;
+    log->has_dir = log->modified = true;
+    log->retention.failed = future->retention.failed;
+    log_epochs_storing(log);
+    log_epochs_stored(log, log->end);
+    log_snapshot_stored(log, log->end);
+    /* It may move back while the -delete directory exists. */
+    log->suffix_id = io_random_uuid(logs->io);
+    logs->changed.start_offsets = logs->changed.high_watermarks = logs->changed.cleaner_offsets =
+        true;
+    logs->changed.recovery_points = true;
     map_remove(&logs->map, &future->node);
-    future->state = LOG_GONE;
     log_free(future);
     log_checkpoint_restart(log->directory);
     (void)log_missing_removed(old, log->topic, log->partition);
@@ -266,20 +272,20 @@ static void swap_done(struct io_op *op)
         bool source = paths->from_error < 0;
         log_directory_error(source ? old : target, result, "rename",
                             source ? paths->from.text : paths->copy.text);
-        swap_again(move, MOVE_GOING);
+        swap_retry(move, MOVE_SWAPPING);
         return;
     }
     if (paths->from_error < 0 && paths->to_error < 0) /* The log did not get its name back. */
         log_directory_fail(old, paths->from_error, "rename", paths->aside.text);
     else if (paths->from_error == -EBUSY ||
-             paths->from_error == -EPERM) /* A mount point, say: the log stays usable. */
+             paths->from_error == -EPERM) /* For example a mount point: the log stays usable. */
         log_warn(logs, paths->from_error, "rename", paths->from.text);
     else if (paths->from_error < 0)
         log_directory_fail(old, paths->from_error, "rename", paths->from.text);
     if (paths->to_error < 0)
         log_directory_fail(target, paths->to_error, "rename", paths->copy.text);
     if (result < 0) {
-        log_move_end(move, log->state == LOG_GONE ? LOG_MOVE_ENDED : LOG_MOVE_FAILED);
+        log_move_end(move, log->state == LOG_DELETED ? LOG_MOVE_ENDED : LOG_MOVE_FAILED);
         return;
     }
     const char *name = strrchr(paths->aside.text, '/') + 1;

@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/partition.h"
 
 #define MARK              "oldlog"
 #define HIGH_WATERMARK_AT 8U
@@ -29,17 +30,17 @@ static void outdated_free(struct logs *logs, struct outdated *outdated)
 bool log_outdated_add(struct log_directory *directory, const char *name)
 {
     struct logs *logs = directory->logs;
-    struct names_folder folder = names_parse(name);
-    if (!is_marked(folder.aside_id) || !parts_owns(logs, folder.topic, folder.partition))
+    struct dir_name parsed = names_parse(name);
+    if (!is_marked(parsed.suffix_id) || !logs_owns(logs, parsed.topic, parsed.partition))
         return true;
     size_t size = strlen(name) + 1;
     struct outdated *outdated = mem_get(logs->mem, sizeof(*outdated) + size);
     if (outdated == NULL) return false;
     memcpy(outdated->name, name, size);
     outdated->copy = (struct log_outdated){
-        .topic = view_of(outdated->name, folder.topic.size),
-        .partition = folder.partition,
-        .high_watermark = (int64_t)load_be64(folder.aside_id.bytes + HIGH_WATERMARK_AT),
+        .topic = view_of(outdated->name, parsed.topic.size),
+        .partition = parsed.partition,
+        .high_watermark = (int64_t)load_be64(parsed.suffix_id.bytes + HIGH_WATERMARK_AT),
     };
     list_append(&directory->outdated, &outdated->link);
     return true;
@@ -70,15 +71,15 @@ void logs_outdate(struct logs *logs, struct log *log)
         logs_delete(logs, log, NULL);
         return;
     }
-    memcpy(log->aside_id.bytes, MARK, strlen(MARK));
-    store_be64(log->aside_id.bytes + HIGH_WATERMARK_AT, (uint64_t)log->watermark);
+    memcpy(log->suffix_id.bytes, MARK, strlen(MARK));
+    store_be64(log->suffix_id.bytes + HIGH_WATERMARK_AT, (uint64_t)log->watermark);
     logs_stray(logs, log, NULL);
 }
 
 bool log_outdated_lacks_room(struct io *io, const struct log *log)
 {
     struct io_space space;
-    return is_marked(log->aside_id) && io_disk_space(io, log->directory->path, &space) == 0 &&
+    return is_marked(log->suffix_id) && io_disk_space(io, log->directory->path, &space) == 0 &&
            space.free_bytes / 2 < log->size_bytes;
 }
 

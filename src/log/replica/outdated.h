@@ -27,7 +27,7 @@ bool logs_outdated_review(struct logs *logs,
                                          bool disk_full),
                           void *context);
 
-/* ---- within log/ ----------------------------------------------------------------------------- */
+/* ---- private to src/log ---------------------------------------------------------------------- */
 
 /* Register the -stray directory `name` if it is such a copy. False: no memory. */
 MUST_USE bool log_outdated_add(struct log_directory *directory, const char *name);

@@ -1,157 +1,166 @@
-/* retain.c - old segments go: below the log start, by size, by time.
+/* retention.c - see retention.h.
  *
- * Kafka's order and conditions: each rule goes from the oldest segment on and stops
- * at the first that does not qualify; nothing above the high watermark goes; when all have expired
- * a new one is rolled first, so a wholly expired log is one empty segment at its end. The log start
- * rises before files are touched; files are renamed to .deleted, the oldest first, and unlinked
- * after file.delete.delay.ms. A reader that has the file open goes on reading it. */
+ * The rules are Kafka's. Each starts at the oldest segment and stops at the first that does not
+ * qualify. Nothing above the high watermark is deleted. If every segment has expired, a new one is
+ * rolled first. The log start offset rises before any file changes. Files are renamed to .deleted,
+ * oldest first, and unlinked after file.delete.delay.ms. Open files stay readable. */
+#include "log/retention/retention.h"
+
 #include <errno.h>
 #include <stdio.h>
 
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/checkpoint_offsets.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/roll.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/time_query.h"
+#include "log/partition/update.h"
+#include "log/partition/write.h"
 
-struct retain {
+struct retention_job {
     struct log_work work;
-    struct disk_path folder;
+    struct disk_path dir;
     int64_t *bases;
     uint32_t count;
-    bool at_once; /* The files are not kept for readers by name. */
+    bool at_once; /* Ignore file.delete.delay.ms. */
     bool skip;
-    int64_t make_base; /* >= 0: what stays is a segment without a file, and gets one first. */
+    int64_t create_base; /* The base of the remaining segment if it has no file yet, or -1. */
 };
 
-static const char *const retain_suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
-                                              ".snapshot"};
+static const char *const retention_suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
+                                                 ".snapshot"};
 
-/* A folder without a segment would say that the log begins at 0. The file may have got its first
- * bytes by now. */
-static int retain_make(struct io *io, const struct retain *retain)
+/* Create the remaining segment's file, because a directory without one would mean offset 0. It may
+ * exist by now, so it is not truncated. */
+static int retention_create_segment(struct io *io, const struct retention_job *job)
 {
-    struct segment_name name = segment_file_name(retain->make_base, ".log");
+    struct segment_name name = names_segment_file(job->create_base, ".log");
     struct io_file *file;
     int flags = IO_OPEN_WRITE | IO_OPEN_CREATE;
-    int error = io_disk_open(io, disk_join(retain->folder.text, name.text).text, flags, &file);
+    int error = io_disk_open(io, disk_join(job->dir.text, name.text).text, flags, &file);
     if (error < 0) return error;
     error = io_disk_sync(io, file);
     io_disk_close(io, file);
-    return error < 0 ? error : io_disk_sync_dir(io, retain->folder.text);
+    return error < 0 ? error : io_disk_sync_dir(io, job->dir.text);
 }
 
-/* After one that failed none may go on: older files would stay and newer ones go. */
-static void retain_begin(struct log_work *work)
+/* After one job has failed, later ones must not run: that would leave a gap. */
+static void retention_begin(struct log_work *work)
 {
-    struct retain *retain = container_of(work, struct retain, work);
-    retain->skip = work->log->retain_failed || work->log->directory->error != 0;
+    struct retention_job *job = container_of(work, struct retention_job, work);
+    job->skip = work->log->retention.failed || work->log->directory->error != 0;
 }
 
-static int64_t retain_run(struct io *io, void *argument)
+static int64_t retention_run(struct io *io, void *argument)
 {
-    struct retain *retain = argument;
-    if (retain->skip) return 0;
-    int made = retain->make_base < 0 ? 0 : retain_make(io, retain);
-    if (made < 0) return made;
-    for (uint32_t i = 0; i < retain->count; i++) {
-        for (size_t k = 0; k < ARRAY_SIZE(retain_suffixes); k++) {
-            struct segment_name name = segment_file_name(retain->bases[i], retain_suffixes[k]);
-            struct disk_path from = disk_join(retain->folder.text, name.text);
+    struct retention_job *job = argument;
+    if (job->skip) return 0;
+    int created = job->create_base < 0 ? 0 : retention_create_segment(io, job);
+    if (created < 0) return created;
+    for (uint32_t i = 0; i < job->count; i++) {
+        for (size_t k = 0; k < ARRAY_SIZE(retention_suffixes); k++) {
+            struct segment_name name = names_segment_file(job->bases[i], retention_suffixes[k]);
+            struct disk_path from = disk_join(job->dir.text, name.text);
             struct disk_path to = from;
             size_t size = strlen(to.text);
             (void)snprintf(to.text + size, sizeof(to.text) - size, ".deleted");
             int error = disk_rename(io, from.text, to.text);
             if (error < 0 && error != -ENOENT) return error;
         }
-        /* Each for itself: a power cut must not keep an older one and take the next. */
-        int error = io_disk_sync_dir(io, retain->folder.text);
+        /* Sync after each segment, so that a power failure cannot leave a gap. */
+        int error = io_disk_sync_dir(io, job->dir.text);
         if (error < 0) return error;
     }
     return 0;
 }
 
-static void retain_finish(struct log_work *work, int64_t result)
+static void retention_finish(struct log_work *work, int64_t result)
 {
-    struct retain *retain = container_of(work, struct retain, work);
+    struct retention_job *job = container_of(work, struct retention_job, work);
     struct log *log = work->log;
     struct logs *logs = log->logs;
-    int64_t delay_ms = retain->at_once ? 0 : log->config.file_delete_delay_ms;
+    int64_t delay_ms = job->at_once ? 0 : log->config.file_delete_delay_ms;
     int64_t at_ms = log_after_ms(io_now_ms(logs->io), delay_ms);
-    if (result == -ENOENT && log->state == LOG_GONE) result = 0;
-    log->retentions--;
+    if (result == -ENOENT && log->state == LOG_DELETED) result = 0;
     if (result < 0) { /* The next start finds them, below the log start. */
-        log->retain_failed = logs->starts_moved = true;
+        log->retention.failed = logs->changed.start_offsets = true;
         log_error(log, result, "delete segments in", NULL);
     }
-    for (uint32_t i = 0; i < retain->count && result == 0 && !retain->skip; i++)
-        if (!log_removal_add_segment(log, retain->bases[i], at_ms))
-            break; /* The next start unlinks. */
-    mem_put(logs->mem, retain->bases, retain->count * sizeof(retain->bases[0]));
-    mem_put(logs->mem, retain, sizeof(*retain));
+    for (uint32_t i = 0; i < job->count && result == 0 && !job->skip; i++)
+        if (!log_removal_add_segment(log->directory, log_dir_path(log).text, job->bases[i], at_ms))
+            break; /* The next start removes the files. */
+    mem_put(logs->mem, job->bases, job->count * sizeof(job->bases[0]));
+    mem_put(logs->mem, job, sizeof(*job));
 }
 
-/* The first `count` segments go. False: no memory, the next round. */
-static bool retain_delete(struct log *log, uint32_t count, bool at_once)
+/* Delete the first `count` segments. False: no memory. */
+static bool retention_delete(struct log *log, uint32_t count, bool at_once)
 {
     struct mem *mem = log->logs->mem;
     assert(count < log->segment_count);
-    struct retain *retain = mem_get(mem, sizeof(*retain));
+    struct retention_job *job = mem_get(mem, sizeof(*job));
     int64_t *bases = mem_get(mem, count * sizeof(bases[0]));
-    if (retain == NULL || bases == NULL) {
-        mem_put(mem, retain, sizeof(*retain));
+    if (job == NULL || bases == NULL) {
+        mem_put(mem, job, sizeof(*job));
         mem_put(mem, bases, count * sizeof(bases[0]));
         return false;
     }
     const struct segment *left = log->segments[count];
-    retain->make_base = left->made ? -1 : left->base;
-    log_raise_start(log, left->base);
+    job->create_base = left->has_file ? -1 : left->base;
+    log_raise_local_start(log, left->base);
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments[i];
         bases[i] = segment->base;
         log_set_size(log, log->size_bytes - segment->size_bytes);
         log_hints_drop(log, segment);
         log_unsynced_drop(segment);
-        segment_free(mem, segment);
+        log_segment_free(mem, segment);
     }
     log_debug(log, "deleted %u segments; the first segment now starts at offset %lld", count,
               (long long)left->base);
     log->segment_count -= count;
     memmove(log->segments, log->segments + count, log->segment_count * sizeof(log->segments[0]));
-    log->touched = true;
-    retain->folder = log_folder(log);
-    retain->bases = bases;
-    retain->count = count;
-    retain->at_once = at_once;
-    retain->work.retry_shortage = retain->work.retry_full = true;
-    log->retentions++;
-    retain->work.begin = retain_begin;
-    retain->work.run = retain_run;
-    retain->work.finish = retain_finish;
-    log_work_add(log, &retain->work);
+    log->modified = true;
+    job->dir = log_dir_path(log);
+    job->bases = bases;
+    job->count = count;
+    job->at_once = at_once;
+    job->work.retry_shortage = job->work.retry_full = true;
+    job->work.kind = LOG_JOB_RETENTION;
+    job->work.begin = retention_begin;
+    job->work.run = retention_run;
+    job->work.finish = retention_finish;
+    log_work_add(log, &job->work);
     return true;
 }
 
-/* ---- which ----------------------------------------------------------------------------------- */
+/* ---- choosing segments ----------------------------------------------------------------------- */
 
-/* May segment `i` go at all? Not before all of it is below the high watermark. */
-static bool retain_may(const struct log *log, uint32_t i)
+/* Whether segment `i` may be deleted. All of it must be below the high watermark. */
+static bool retention_allows(const struct log *log, uint32_t i)
 {
     const struct segment *segment = log->segments[i];
     bool last = i + 1 == log->segment_count;
     int64_t next = last ? log->end : log->segments[i + 1]->base;
     if (log->watermark < next) return false;
     /* Queued writes point to their segment, and wait for the sync of the one before it. */
-    if (log->written < log->end && log->durable < next) return false;
+    if (log->written < log->end && log->flushed < next) return false;
     return !last || segment->size_bytes > 0;
 }
 
-static uint32_t retain_by_start(const struct log *log)
+static uint32_t retention_by_start(const struct log *log)
 {
     uint32_t count = 0;
-    while (count + 1 < log->segment_count && retain_may(log, count) &&
-           log->segments[count + 1]->base <= log->start)
+    while (count + 1 < log->segment_count && retention_allows(log, count) &&
+           log->segments[count + 1]->base <= log->local_start)
         count++;
     return count;
 }
 
-static uint32_t retain_by_size(const struct log *log, uint32_t from)
+static uint32_t retention_by_size(const struct log *log, uint32_t from)
 {
     int64_t limit = log->config.retention_bytes;
     uint64_t size = 0;
@@ -159,38 +168,40 @@ static uint32_t retain_by_size(const struct log *log, uint32_t from)
         size += log->segments[i]->size_bytes;
     if (limit < 0 || size < (uint64_t)limit) return from;
     uint64_t surplus = size - (uint64_t)limit;
-    while (from < log->segment_count && retain_may(log, from) &&
+    while (from < log->segment_count && retention_allows(log, from) &&
            log->segments[from]->size_bytes <= surplus)
         surplus -= log->segments[from++]->size_bytes;
     return from;
 }
 
-static uint32_t retain_by_time(const struct log *log, uint32_t from, int64_t wall_ms)
+static uint32_t retention_by_time(const struct log *log, uint32_t from, int64_t wall_ms)
 {
     int64_t limit_ms = log->config.retention_ms;
     if (limit_ms < 0) return from;
-    while (from < log->segment_count && retain_may(log, from)) {
+    while (from < log->segment_count && retention_allows(log, from)) {
         if (wall_ms - segment_largest_ms(log->segments[from]) <= limit_ms) break;
         from++;
     }
     return from;
 }
 
-int log_retain(struct log *log)
+int log_retention_run(struct log *log)
 {
-    int usable = log_usable(log);
+    int usable = log_open(log);
     if (usable != LOG_OK) return usable;
-    if (log->retain_failed) return LOG_OK;
-    if (log->cleaning != NULL || log->frozen) return LOG_OK; /* The next round. */
-    bool ages = log->config.cleanup_delete && !log->future;  /* A copy follows what it copies. */
-    if (ages || (log->config.cleanup_compact && !log->future)) { /* The cleaner needs them too. */
+    if (log->retention.failed) return LOG_OK;
+    if (!log_job_may_start(log, LOG_JOB_RETENTION)) return LOG_OK; /* The next check tries again. */
+    /* A future replica only follows its log's start offset. */
+    bool has_policy = log->kind != LOG_KIND_FUTURE;
+    bool ages = has_policy && log->config.cleanup_delete;
+    if (ages || (has_policy && log->config.cleanup_compact)) { /* The cleaner needs them too. */
         int known = log_times_load(log);
         if (known != LOG_OK) return known;
     }
-    uint32_t count = retain_by_start(log);
+    uint32_t count = retention_by_start(log);
     if (ages) {
-        count = retain_by_size(log, count);
-        count = retain_by_time(log, count, io_wall_ms(log->logs->io));
+        count = retention_by_size(log, count);
+        count = retention_by_time(log, count, io_wall_ms(log->logs->io));
     }
     if (count == 0) return LOG_OK;
     int result = LOG_OK;
@@ -201,44 +212,127 @@ int log_retain(struct log *log)
     for (uint32_t i = 0; i < count; i++) {
         const struct segment *segment = log->segments[i];
         if (segment->sealed && !segment->sealing) continue;
-        if (segment->sealing) result = LOG_LATER; /* The sealing's end tells. */
+        if (segment->sealing) result = LOG_LATER; /* Its completion sends an event. */
         count = i;
     }
-    if (count > 0 && !retain_delete(log, count, log->future)) return LOG_OK; /* The next round. */
+    if (count > 0 && !retention_delete(log, count, log->kind == LOG_KIND_FUTURE))
+        return LOG_OK; /* The next check tries again. */
     return result;
 }
 
-void log_retain_prepare(struct log *log)
+void log_retention_reseal(struct log *log)
 {
-    if (log->state == LOG_READY && log->has_folder && !log->frozen) log_seal_remaining(log);
+    if (log->has_dir && log_job_may_start(log, LOG_JOB_RESEAL)) log_seal_remaining(log);
 }
 
-void log_retain_soon(struct log *log)
+void log_retention_schedule(struct log *log)
 {
-    if (list_empty(&log->retaining)) list_append(&log->logs->retaining, &log->retaining);
+    if (list_empty(&log->retention.link))
+        list_append(&log->logs->retention->due, &log->retention.link);
 }
 
-void log_retain_if_missed(struct log *log)
+void log_retention_catch_up(struct log *log)
 {
     const struct logs *logs = log->logs;
     int64_t first_ms = MIN(logs->options.initial_delay_ms, logs->options.retention_interval_ms);
-    if (!log->configured || !log->has_folder || log->recover || log->future) return;
-    if (io_now_ms(logs->io) - logs->started_ms >= first_ms) log_retain_soon(log);
+    if (!log->configured || !log->has_dir || log_needs_recovery(log) ||
+        log->kind == LOG_KIND_FUTURE)
+        return;
+    if (io_now_ms(logs->io) - logs->started_ms >= first_ms) log_retention_schedule(log);
 }
 
-/* ---- for want of space ----------------------------------------------------------------------- */
+/* ---- for the disk limit ---------------------------------------------------------------------- */
 
-bool log_first_may_go(const struct log *log)
+bool log_oldest_segment_deletable(const struct log *log)
 {
-    if (log->state != LOG_READY || log->cleaning != NULL || log->unlisted) return false;
-    if (!log->configured || log->retain_failed || log->future || log->frozen) return false;
+    if (!log_job_may_start(log, LOG_JOB_RETENTION) || !log->configured || log->retention.failed)
+        return false;
+    if (log->kind == LOG_KIND_METADATA || log->kind == LOG_KIND_FUTURE) return false;
     if (!log->config.cleanup_delete || log->segment_count < 2) return false;
     const struct segment *first = log->segments[0];
-    return retain_may(log, 0) && first->sealed && !first->sealing;
+    return retention_allows(log, 0) && first->sealed && !first->sealing;
 }
 
-bool log_first_goes(struct log *log)
+bool log_delete_oldest_segment(struct log *log)
 {
-    assert(log_first_may_go(log));
-    return retain_delete(log, 1, true);
+    assert(log_oldest_segment_deletable(log));
+    return retention_delete(log, 1, true);
+}
+
+/* ---- the periodic check ---------------------------------------------------------------------- */
+
+#define RETENTION_LOGS_MAX 128u /* Checked in one event-loop iteration. */
+
+/* How long retention waits for one log before it moves that log to the end of the queue. */
+#define RETENTION_WAIT_MS 1000
+
+/* Close a log that only a periodic task has used. */
+static void close_if_unused(struct log *log)
+{
+    bool used = !log->background || log->modified || log->holds > 0 || !list_empty(&log->watches) ||
+                !list_empty(&log->queries);
+    if (logs_counts_space(log->logs) || !log->has_dir || !log_job_may_start(log, LOG_JOB_CLOSE))
+        return;
+    if (used || log->config.cleanup_compact) return; /* The cleaner would open it again. */
+    log_checkpoint_remember(log);
+    log->checkpoint.recovery_point = log->flushed;
+    log_close(log);
+}
+
+static void retention_visit(void *context, struct map_node *node)
+{
+    (void)context;
+    struct log *log = container_of(node, struct log, node);
+    bool idle = (log->state == LOG_CLOSED && !log->has_dir) || log->kind == LOG_KIND_FUTURE ||
+                !log->configured;
+    /* Recovery opens logs in groups, which is much faster. */
+    if (idle || log_needs_recovery(log)) return;
+    log_retention_reseal(log);
+    log_retention_schedule(log);
+}
+
+/* Check the logs that are due, one after the other. Returns whether more can be done now. */
+static bool retention_step(struct logs *logs, int64_t now_ms)
+{
+    bool more = log_sweep_step(&logs->retention->sweep, &logs->map, retention_visit, logs);
+    for (uint32_t count = 0; !list_empty(&logs->retention->due); count++) {
+        if (count == RETENTION_LOGS_MAX) return true;
+        struct log *log = container_of(logs->retention->due.next, struct log, retention.link);
+        bool background = log->state == LOG_CLOSED || log->background;
+        int result = log_retention_run(log);
+        log->background = background;
+        if (result == LOG_LATER) {
+            if (logs->retention->wait_ms == 0)
+                logs->retention->wait_ms = now_ms + RETENTION_WAIT_MS;
+            if (now_ms < logs->retention->wait_ms) break; /* Its event starts a turn. */
+        }
+        logs->retention->wait_ms = 0;
+        list_remove(&log->retention.link);
+        if (result == LOG_LATER)
+            log_retention_schedule(log);
+        else
+            close_if_unused(log);
+    }
+    return more;
+}
+
+void log_retention_init(struct logs *logs)
+{
+    const struct logs_options *options = &logs->options;
+    list_init(&logs->retention->due);
+    logs->retention->next_ms =
+        logs->started_ms + MIN(options->retention_interval_ms, options->initial_delay_ms);
+}
+
+int64_t logs_retention_turn(struct logs *logs, int64_t now_ms)
+{
+    struct log_retention *retention = logs->retention;
+    if (now_ms >= retention->next_ms && !retention->sweep.active) {
+        retention->next_ms = log_after_ms(now_ms, logs->options.retention_interval_ms);
+        retention->sweep = LOG_SWEEP_START;
+    }
+
+    int64_t next_ms =
+        retention_step(logs, now_ms) ? MIN(now_ms, retention->next_ms) : retention->next_ms;
+    return list_empty(&retention->due) ? next_ms : MIN(next_ms, retention->wait_ms);
 }

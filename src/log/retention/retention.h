@@ -1,25 +1,40 @@
-/* cleanup.h - what the log's other files call of retention and compaction. Thread: the shard's. */
+/* retention.h - deletes old segments: below the log start offset, by size and by time.
+ *
+ * Thread: the shard's. */
 #pragma once
 
-#include "log/log_manager.h"
+#include "log/partition/partition.h"
 
-/* A setting's `delay_ms` (>= 0) after `at_ms`; INT64_MAX, for never, if that is out of range. */
-static inline int64_t log_after_ms(int64_t at_ms, int64_t delay_ms)
+struct log_retention {
+    struct list due;        /* Logs to check, in order. */
+    struct log_sweep sweep; /* Adds every log to `due`. */
+    int64_t next_ms;        /* Monotonic: when the next sweep starts. */
+    int64_t wait_ms;        /* Monotonic: until when the first of `due` is waited for, or 0. */
+};
+
+void log_retention_init(struct logs *logs);
+
+/* Whether logs_retention_turn() has work. If not, `next_ms` is its deadline. */
+static inline bool log_retention_is_due(const struct log_retention *retention, int64_t now_ms)
 {
-    return at_ms > INT64_MAX - delay_ms ? INT64_MAX : at_ms + delay_ms;
+    return now_ms >= retention->next_ms || retention->sweep.active || !list_empty(&retention->due);
 }
 
-/* retain.c: LOG_OK: done for now; LOG_LATER: ask again after LOG_EVENT_READY. */
-MUST_USE int log_retain(struct log *log);
-/* Once per sweep: retry failed seals, because only sealed segments are cleaned up. */
-void log_retain_prepare(struct log *log);
-/* Retention checks skip a log until it is configured and recovered. Make up for the last one. */
-void log_retain_if_missed(struct log *log);
-void log_retain_soon(struct log *log); /* Queue it for log_retain(), which opens it if need be. */
-/* May the log's first segment be deleted for want of space? / Delete it; false: no memory. */
-bool log_first_may_go(const struct log *log);
-MUST_USE bool log_first_goes(struct log *log);
+/* Check the logs that are due. Returns the next deadline, in monotonic milliseconds. */
+int64_t logs_retention_turn(struct logs *logs, int64_t now_ms);
 
-/* clean.c */
-int64_t logs_clean_turn(struct logs *logs, int64_t now_ms);
-void logs_clean_abandon(struct logs *logs);
+/* Check one log now. LOG_OK; LOG_LATER: call again after LOG_EVENT_READY; or a failure. */
+MUST_USE int log_retention_run(struct log *log);
+
+/* Queue the log for a check, which opens it if necessary. */
+void log_retention_schedule(struct log *log);
+
+/* Checks skip a log until it is configured and recovered. Make up for the last one. */
+void log_retention_catch_up(struct log *log);
+
+/* Once per sweep: retry failed seals, because only sealed segments are deleted or compacted. */
+void log_retention_reseal(struct log *log);
+
+/* For the disk limit: whether the oldest segment may be deleted; delete it (false: no memory). */
+bool log_oldest_segment_deletable(const struct log *log);
+MUST_USE bool log_delete_oldest_segment(struct log *log);

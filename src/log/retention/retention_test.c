@@ -1,6 +1,6 @@
 /* retention_test.c - deletion from the start of a log, on real files: by size, by time, by a
  * client's will. Numbers are those of the format's test list (test/cases/broker.md). */
-#include "log/state.h"
+#include "log/retention/retention.h"
 #include "test/storage/rig/rig.h"
 
 /* Let the retention task run now. */
@@ -113,11 +113,12 @@ static void segments_with_queued_writes_stay(void **state)
     assert_int_equal(log_roll(log), LOG_OK);
     rig_settle(rig);
     log_set_high_watermark(log, 1);
-    log->written = log->durable = 0; /* As on a disk that has sealed the indexes first. */
-    bool may_go = log_first_may_go(log);
-    log->written = log->durable = 1;
+    log->written = log->durable = log->flushed =
+        0; /* As on a disk that has sealed the indexes first. */
+    bool may_go = log_oldest_segment_deletable(log);
+    log->written = log->durable = log->flushed = 1;
     assert_false(may_go);
-    assert_true(log_first_may_go(log));
+    assert_true(log_oldest_segment_deletable(log));
 }
 
 int main(void)

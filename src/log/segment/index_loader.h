@@ -1,38 +1,37 @@
-/* look_index.h - a closed segment's offset and time index, believed only as far as the batches bear
- * them out; made anew from the batches otherwise. For jobs: every call may block. */
+/* index_loader.h - loads and verifies the offset and time index of an inactive segment, and
+ * rebuilds them from the batches if necessary. For jobs: every call may block. */
 #pragma once
 
-#include "log/state.h"
+#include "log/format/scan.h"
+#include "log/segment/file_cache.h"
 
-struct look_index {
-    /* In. */
-    struct log_file *file; /* Of the batches. */
+struct index_loader {
+    /* Input. */
+    struct log_file *file;
     int64_t base;
-    uint32_t bytes; /* Of the batches. */
-    uint32_t interval_bytes;
-    bool rebuild; /* The files are known to be wrong. */
+    uint32_t bytes;          /* Of the batches. */
+    uint32_t interval_bytes; /* index.interval.bytes */
+    bool rebuild;            /* The index files are known to be wrong. */
     struct disk_path offsets_path;
     struct disk_path times_path;
-    /* Out. */
+
+    /* Output. */
     struct index offsets;
     struct index times;
-    struct segment_times most;
+    struct segment_times max_time;
     int64_t first_timestamp_ms; /* Set by log_times_load() only. */
-    bool rebuilt;               /* They were made anew (and the files replaced). */
+    bool rebuilt;               /* The index files were replaced. */
 };
 
-/* Fill in what is asked for `segment`. */
-void look_index_of(struct look_index *look, struct segment *segment);
+/* 0 or -errno. The indexes take the scan's memory. */
+MUST_USE int index_loader_run(struct index_loader *loader, struct scan *scan);
 
-/* Load, check, or make anew. 0 or -errno. Memory is the scan's. */
-MUST_USE int look_index_load(struct look_index *look, struct scan *scan);
+/* `*valid`: the batch of the last time entry has that timestamp, and no later batch has a larger
+ * one. Also sets `max_time`. 0 or -errno. */
+MUST_USE int index_loader_verify_times(struct index_loader *loader,
+                                       struct io_file *file,
+                                       struct scan *scan,
+                                       bool *valid);
 
-/* Does the batch of the last time entry have that timestamp, and no batch behind it a larger one?
- * Sets `*hold` and `most`. 0, or -errno if reading failed. */
-MUST_USE int look_times_hold(struct look_index *look,
-                             struct io_file *file,
-                             struct scan *scan,
-                             bool *hold);
-
-/* Give the indexes back. */
-void look_index_free(struct look_index *look, struct mem *mem);
+/* Free the indexes. */
+void index_loader_free(struct index_loader *loader, struct mem *mem);

@@ -1,5 +1,9 @@
 /* missing.c - see missing.h. */
-#include "log/state.h"
+#include "log/shard/missing.h"
+
+#include "log/format/names.h"
+#include "log/shard/shard.h"
+#include "log/sweep.h"
 
 struct entry {
     struct map_node node;
@@ -75,7 +79,7 @@ bool log_missing_removed(struct log_directory *directory, struct view topic, int
 {
     struct log_missing *missing = &directory->missing;
     uint64_t barrier = log_checkpoint_barrier(directory);
-    directory->checkpointer.files[CHECKPOINT_OF_CLEANER].due = true;
+    directory->checkpoints.due[CHECKPOINT_OF_CLEANER] = true;
     struct entry *entry =
         entry_get(&missing->removed, names_deleted_topic(topic, partition), partition);
     if (entry == NULL) {
@@ -88,10 +92,11 @@ bool log_missing_removed(struct log_directory *directory, struct view topic, int
     return true;
 }
 
-bool log_missing_is_stale(const struct log *log)
+bool log_missing_is_stale(const struct log_directory *directory,
+                          struct view topic,
+                          int32_t partition)
 {
-    const struct log_directory *directory = log->directory;
-    const struct entry *entry = removed_find(directory, log->topic, log->partition);
+    const struct entry *entry = removed_find(directory, topic, partition);
     return !log_checkpoint_passed(directory, directory->missing.unnamed_barrier) ||
            (entry != NULL && !log_checkpoint_passed(directory, entry->barrier));
 }
@@ -109,16 +114,16 @@ void log_missing_turn(struct log_directory *directory)
 
 bool log_missing_take(struct log_directory *directory,
                       enum checkpoint_kind kind,
-                      const struct checkpoint_entry *line)
+                      const struct checkpoint_entry *line,
+                      enum log_elsewhere elsewhere)
 {
     struct map *lost = &directory->missing.lost;
     struct entry *entry = entry_find(lost, line->topic, line->number);
     if (entry == NULL) {
-        const struct log *elsewhere = logs_find(directory->logs, line->topic, line->number);
         bool keep = kind == CHECKPOINT_OF_RECOVERY && line->offset > 0 &&
                     removed_find(directory, line->topic, line->number) == NULL;
-        if (elsewhere != NULL) keep = elsewhere->duplicate;
-        if (!keep) { /* Not by name: a cut name could match a partition that is lost. */
+        if (elsewhere != LOG_ELSEWHERE_NO) keep = elsewhere == LOG_ELSEWHERE_DUPLICATE;
+        if (!keep) { /* Not by name: a shortened name could match a lost partition. */
             directory->missing.unnamed_barrier = log_checkpoint_barrier(directory);
             return true;
         }

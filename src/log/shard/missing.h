@@ -12,14 +12,19 @@
  * Thread: the shard's. Topic names are copied. */
 #pragma once
 
-#include "log/directory/checkpointer.h"
+#include "base/list.h"
+#include "base/map.h"
 #include "log/format/checkpoint.h"
 
 struct logs;
+struct log_directory;
+
+/* Whether another log directory has the partition. */
+enum log_elsewhere { LOG_ELSEWHERE_NO, LOG_ELSEWHERE_YES, LOG_ELSEWHERE_DUPLICATE };
 
 struct log_missing {
     struct map lost;
-    struct map removed;        /* By the topic name as cut for a -delete directory. */
+    struct map removed;        /* By the topic name as shortened for a -delete directory. */
     struct list removed_order; /* Oldest barrier first. */
     bool offline;              /* A partition here is offline as lost or duplicate. */
     uint64_t unnamed_barrier;  /* Of a removal that could not be recorded: applies to all names. */
@@ -32,7 +37,9 @@ void log_missing_free(struct log_directory *directory);
 bool log_missing_removed(struct log_directory *directory, struct view topic, int32_t partition);
 
 /* May the checkpoints on disk still hold offsets of an earlier log of this name? */
-bool log_missing_is_stale(const struct log *log);
+bool log_missing_is_stale(const struct log_directory *directory,
+                          struct view topic,
+                          int32_t partition);
 
 /* Forget removals whose barrier has passed. */
 void log_missing_turn(struct log_directory *directory);
@@ -41,7 +48,8 @@ void log_missing_turn(struct log_directory *directory);
  * log in this directory matches. False: no memory. */
 MUST_USE bool log_missing_take(struct log_directory *directory,
                                enum checkpoint_kind kind,
-                               const struct checkpoint_entry *line);
+                               const struct checkpoint_entry *line,
+                               enum log_elsewhere elsewhere);
 
 /* Is the partition lost? Reports it the first time. */
 bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition);

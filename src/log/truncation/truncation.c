@@ -1,29 +1,41 @@
-/* change.c - truncating a log, and beginning it anew.
+/* truncation.c - truncates a log to an offset, or empties it and restarts it at one.
  *
- * Rare (a follower finds that it has diverged), so simple: no more appends; all that is on its way
- * becomes durable; one job changes the files; then the log is loaded again from them. The job's
- * order is such that a crash anywhere leaves a log that is one of its states on the way: first the
- * recovery point is lowered, then segments go from the highest down, then the new last one is cut,
- * with its indexes and epochs. */
+ * Truncation is rare, so it is simple. It waits until the log is flushed and idle, changes the
+ * files in one job, and loads the log again. That load cuts the leader epochs and rebuilds the
+ * producer state (partition/update.h).
+ *
+ * A crash at any point leaves a prefix of the log. First the checkpointed recovery point is
+ * lowered. Then segments are deleted from the newest down. Then the last remaining one is cut, with
+ * its indexes and leader-epoch-checkpoint. */
+#include "log/truncation/truncation.h"
+
 #include <errno.h>
 
-#include "log/format/checkpoint.h"
-#include "log/segment/index_loader.h"
+#include "log/format/names.h"
+#include "log/partition/checkpoint_offsets.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/recovery/recovery.h"
+#include "log/replica/move.h"
+#include "log/segment/batch_search.h"
 
-struct change {
+struct truncation {
     struct log_work work;
     int64_t offset;
-    int64_t recovery_point; /* Told before anything is cut. */
+    int64_t recovery_point; /* Checkpointed before any file changes. */
     bool restart;
     bool unsealed;     /* A segment that stays has incomplete index files. */
     bool begun;        /* Files have been changed, perhaps not all. */
-    struct index txns; /* Of the same segment, a copy. */
+    struct index txns; /* A copy, of the segment that is cut. */
     uint32_t cut_bytes;
     int64_t cut_end;
-    bool gap;                /* The last batch that stays ends below `cut_end`. */
-    struct look_index index; /* Of the segment that will be the last. */
-    bool has_index;          /* It is in memory: copied before the job. */
-    int64_t *bases;          /* Of all segments. */
+    bool gap;                  /* The last batch that stays ends below `cut_end`. */
+    struct index_loader index; /* Of the segment that is cut. */
+    bool has_index;            /* `index` was copied from memory. */
+    int64_t *bases;            /* Of all segments. */
     uint32_t base_count;
     uint32_t base_capacity;
     uint32_t keep; /* Segments that stay; the last of them is cut. */
@@ -32,390 +44,371 @@ struct change {
 
 /* ---- the job --------------------------------------------------------------------------------- */
 
-static struct disk_path change_path(const struct change *change, int64_t base, const char *suffix)
+static struct disk_path truncation_path(const struct truncation *job,
+                                        int64_t base,
+                                        const char *suffix)
 {
-    return log_path(change->work.log, segment_file_name(base, suffix).text);
+    return log_path(job->work.log, names_segment_file(base, suffix).text);
 }
 
-static int change_unlink(struct io *io, const struct change *change, int64_t base)
+static int truncation_unlink(struct io *io, const struct truncation *job, int64_t base)
 {
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex"};
     for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
-        int error = disk_unlink_if_there(io, change_path(change, base, suffixes[i]).text);
+        int error = disk_unlink_if_there(io, truncation_path(job, base, suffixes[i]).text);
         if (error < 0) return error;
     }
     return 0;
 }
 
-struct change_snapshots {
+struct truncation_snapshots {
     struct io *io;
-    const struct change *change;
+    const struct truncation *job;
     int error;
 };
 
-/* Producer snapshots above the new end, or of before a restart, are of a log that is no more. */
-static bool change_snapshot(void *context, const char *name)
+/* Remove the producer snapshots above the new end, or all for a restart. */
+static bool truncation_snapshot(void *context, const char *name)
 {
-    struct change_snapshots *snapshots = context;
+    struct truncation_snapshots *snapshots = context;
     int64_t base;
-    const char *suffix = segment_name_read(name, &base);
+    const char *suffix = names_parse_segment_file(name, &base);
     if (suffix == NULL) return true;
     if (strcmp(suffix, ".snapshot") != 0) return true;
-    if (!snapshots->change->restart && base <= snapshots->change->offset) return true;
-    struct disk_path path = log_path(snapshots->change->work.log, name);
+    if (!snapshots->job->restart && base <= snapshots->job->offset) return true;
+    struct disk_path path = log_path(snapshots->job->work.log, name);
     snapshots->error = disk_unlink_if_there(snapshots->io, path.text);
     return snapshots->error == 0;
 }
 
 /* Cut the indexes in memory, and read the batches after the last entry that stays: the time index
  * must end with the segment's max timestamp. */
-static int change_cut_indexes(struct change *change, struct scan *scan)
+static int truncation_cut_indexes(struct truncation *job, struct scan *scan)
 {
-    struct look_index *look = &change->index;
-    uint32_t relative = (uint32_t)MIN(change->cut_end - look->base, (int64_t)INT32_MAX);
-    index_cut_offsets(&look->offsets, relative);
-    index_cut_times(&look->times, relative);
-    index_cut_txns(&change->txns, change->cut_end);
-    if (!change->has_index && !index_reserve(scan->mem, &look->times, 1)) return -ENOMEM;
+    struct index_loader *loader = &job->index;
+    uint32_t relative = (uint32_t)MIN(job->cut_end - loader->base, (int64_t)INT32_MAX);
+    index_cut_offsets(&loader->offsets, relative);
+    index_cut_times(&loader->times, relative);
+    index_cut_txns(&job->txns, job->cut_end);
+    if (!job->has_index && !index_reserve(scan->mem, &loader->times, 1)) return -ENOMEM;
     struct index_offset from = {0, 0};
-    if (look->offsets.count > 0) from = index_get_offset(&look->offsets, look->offsets.count - 1);
-    struct segment_times most = {-1, -1};
-    struct segment_indexes indexes = {look->base, &look->offsets, &look->times, &most};
+    if (loader->offsets.count > 0)
+        from = index_get_offset(&loader->offsets, loader->offsets.count - 1);
+    struct segment_times max_time = {-1, -1};
+    struct segment_indexes indexes = {loader->base, &loader->offsets, &loader->times, &max_time};
     enum scan_result result;
-    int64_t end = look->base;
-    scan_seek(scan, look->file->file, from.at_bytes, change->cut_bytes);
+    int64_t end = loader->base;
+    scan_seek(scan, loader->file->file, from.at_bytes, job->cut_bytes);
     while ((result = scan_next(scan)) == SCAN_BATCH) {
         int64_t last = batch_last_offset(&scan->header);
-        if (last < end || last - look->base > INT32_MAX) return -EIO;
+        if (last < end || last - loader->base > INT32_MAX) return -EIO;
         segment_index_batch(&indexes, &scan->header, 0, false);
         end = last + 1;
     }
     if (result != SCAN_END) return result == SCAN_FAILED ? (int)scan->error : -EIO;
     segment_index_last_time(&indexes);
-    change->gap = end < change->cut_end;
+    job->gap = end < job->cut_end;
     return 0;
 }
 
-/* Find the batch that holds the offset; no file is changed yet, and all memory is taken here. */
-static int change_find(struct change *change, struct scan *scan)
+/* Find the batch that holds the offset. This allocates all memory, and changes no segment. */
+static int truncation_find(struct truncation *job, struct scan *scan)
 {
-    struct look_index *look = &change->index;
-    int error = change->has_index ? 0 : look_index_load(look, scan);
+    struct index_loader *loader = &job->index;
+    int error = job->has_index ? 0 : index_loader_run(loader, scan);
     if (error < 0) return error;
     struct index_offset from = {0, 0};
-    int64_t relative = MIN(change->offset - look->base, (int64_t)INT32_MAX);
-    bool found = index_floor_offset(&look->offsets, (uint32_t)relative, &from);
-    struct read_find find = {.offset = change->offset, .expect_last = -1};
-    scan_seek(scan, look->file->file, found ? from.at_bytes : 0, look->bytes);
-    int result = read_walk(scan, &find);
+    int64_t relative = MIN(job->offset - loader->base, (int64_t)INT32_MAX);
+    bool found = index_floor_offset(&loader->offsets, (uint32_t)relative, &from);
+    struct batch_search find = {.offset = job->offset, .expect_last = -1};
+    scan_seek(scan, loader->file->file, found ? from.at_bytes : 0, loader->bytes);
+    int result = batch_search_run(scan, &find);
     if (result < 0 || result == LOG_E_MEMORY) return result < 0 ? result : -ENOMEM;
     if (result != LOG_OK && result != LOG_NOT_FOUND) return -EIO;
     bool whole = result == LOG_NOT_FOUND; /* It ends below the offset already. */
-    change->cut_bytes = whole ? look->bytes : find.at_bytes;
-    change->cut_end =
-        whole ? change->offset : MIN(change->offset, MAX(find.base_offset, look->base));
-    return change_cut_indexes(change, scan);
+    job->cut_bytes = whole ? loader->bytes : find.at_bytes;
+    job->cut_end = whole ? job->offset : MIN(job->offset, MAX(find.base_offset, loader->base));
+    return truncation_cut_indexes(job, scan);
 }
 
 /* Cut the last kept segment and its indexes. */
-static int change_cut(struct change *change, struct io *io)
+static int truncation_cut(struct truncation *job, struct io *io)
 {
-    struct look_index *look = &change->index;
-    int error = io_disk_truncate(io, look->file->file, change->cut_bytes);
-    if (error == 0) error = io_disk_sync(io, look->file->file);
+    struct index_loader *loader = &job->index;
+    int error = io_disk_truncate(io, loader->file->file, job->cut_bytes);
+    if (error == 0) error = io_disk_sync(io, loader->file->file);
     if (error < 0) return error;
-    look->offsets.stored = look->times.stored = change->txns.stored = 0;
-    error = index_store(io, change_path(change, look->base, ".index").text, &look->offsets);
+    loader->offsets.stored = loader->times.stored = job->txns.stored = 0;
+    error = index_store(io, truncation_path(job, loader->base, ".index").text, &loader->offsets);
     if (error == 0)
-        error = index_store(io, change_path(change, look->base, ".timeindex").text, &look->times);
-    struct disk_path txns = change_path(change, look->base, ".txnindex");
+        error =
+            index_store(io, truncation_path(job, loader->base, ".timeindex").text, &loader->times);
+    struct disk_path txns = truncation_path(job, loader->base, ".txnindex");
     if (error < 0) return error;
-    return change->txns.count == 0 ? disk_unlink_if_there(io, txns.text)
-                                   : index_store(io, txns.text, &change->txns);
+    return job->txns.count == 0 ? disk_unlink_if_there(io, txns.text)
+                                : index_store(io, txns.text, &job->txns);
 }
 
-static int change_run_files(struct change *change, struct io *io)
+static int truncation_run_files(struct truncation *job, struct io *io)
 {
-    struct log *log = change->work.log;
+    struct log *log = job->work.log;
     int error = 0;
-    struct disk_path folder = log_folder(log);
-    for (uint32_t i = change->base_count; i > change->keep && error == 0; i--) {
-        error = change_unlink(io, change, change->bases[i - 1]);
-        /* Each for itself: a power cut must not keep a higher one and take a lower one. */
-        if (error == 0) error = io_disk_sync_dir(io, folder.text);
+    struct disk_path dir = log_dir_path(log);
+    for (uint32_t i = job->base_count; i > job->keep && error == 0; i--) {
+        error = truncation_unlink(io, job, job->bases[i - 1]);
+        /* Sync after each segment, so that a power failure cannot leave a gap. */
+        if (error == 0) error = io_disk_sync_dir(io, dir.text);
     }
-    struct change_snapshots snapshots = {.io = io, .change = change};
-    if (error == 0) error = io_disk_list(io, folder.text, change_snapshot, &snapshots);
+    struct truncation_snapshots snapshots = {.io = io, .job = job};
+    if (error == 0) error = io_disk_list(io, dir.text, truncation_snapshot, &snapshots);
     if (error == 0) error = snapshots.error;
     if (error < 0) return error;
-    if (!change->restart) error = change_cut(change, io);
-    if (error == 0)
-        error = disk_replace(io, folder.text, CHECKPOINT_EPOCHS, sink_view(&change->epochs));
-    if (error < 0 || !(change->restart || change->gap)) return error;
+    if (!job->restart) error = truncation_cut(job, io);
+    if (error == 0) error = disk_replace(io, dir.text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
+    if (error < 0 || !(job->restart || job->gap)) return error;
     /* Only the name of an empty segment can say where the log ends. */
-    return segment_create_empty(io, log, change->restart ? change->offset : change->cut_end);
+    return segment_create_empty(io, log, job->restart ? job->offset : job->cut_end);
 }
 
-static int64_t change_run(struct io *io, void *argument)
+static int64_t truncation_run(struct io *io, void *argument)
 {
-    struct change *change = argument;
-    struct mem *mem = &change->work.memory.mem;
+    struct truncation *job = argument;
+    struct mem *mem = &job->work.memory.mem;
     struct scan scan;
     int error = 0;
-    if (!change->restart) {
+    if (!job->restart) {
         scan_begin(&scan, io, mem, SCAN_WINDOW_LARGE);
-        error = change_find(change, &scan);
+        error = truncation_find(job, &scan);
         scan_end(&scan);
     }
-    change->begun = error == 0;
-    if (error == 0) error = change_run_files(change, io);
-    if (!change->has_index) look_index_free(&change->index, mem);
+    job->begun = error == 0;
+    if (error == 0) error = truncation_run_files(job, io);
+    if (!job->has_index) index_loader_free(&job->index, mem);
     return error;
 }
 
-/* ---- in the shard ---------------------------------------------------------------------------- */
+/* ---- on the shard ---------------------------------------------------------------------------- */
 
-static void change_free(struct change *change)
+static void truncation_free(struct truncation *job)
 {
-    struct logs *logs = change->work.log->logs;
-    if (change->has_index) look_index_free(&change->index, logs->mem);
-    index_unload(logs->mem, &change->txns);
-    if (change->index.file != NULL) log_file_release(change->index.file);
-    sink_free(&change->epochs);
-    mem_put(logs->mem, change->bases, change->base_capacity * sizeof(change->bases[0]));
-    mem_put(logs->mem, change, sizeof(*change));
+    struct logs *logs = job->work.log->logs;
+    if (job->has_index) index_loader_free(&job->index, logs->mem);
+    index_unload(logs->mem, &job->txns);
+    if (job->index.file != NULL) log_file_release(job->index.file);
+    sink_free(&job->epochs);
+    mem_put(logs->mem, job->bases, job->base_capacity * sizeof(job->bases[0]));
+    mem_put(logs->mem, job, sizeof(*job));
 }
 
-void log_change_done(struct log *log, int result)
+static void truncation_finish(struct log_work *work, int64_t result)
 {
-    struct log_task *task = log->change_task;
-    log->change_task = NULL;
-    if (task == NULL) return;
-    if (log->change_barrier != 0) log->recovery_cap = INT64_MAX; /* It never started. */
-    log->change_barrier = 0;
-    log->logs->starts_moved = true; /* The checkpoint was lowered, also if the change has failed. */
-    log_tell(log, LOG_EVENT_READY);
-    task->result = result == LOG_OK ? log->change_error : result;
-    log->change_error = LOG_OK;
-    task->done(task);
-}
-
-static void change_finish(struct log_work *work, int64_t result)
-{
-    struct change *change = container_of(work, struct change, work);
+    struct truncation *job = container_of(work, struct truncation, work);
     struct log *log = work->log;
-    log->recovery_cap = INT64_MAX;
-    int64_t offset = change->offset;
-    bool restart = change->restart;
-    bool recover = change->unsealed || result < 0;
+    log->truncation.recovery_cap = INT64_MAX;
+    int64_t offset = job->offset;
+    bool restart = job->restart;
+    bool recover = job->unsealed || result < 0;
     int error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
     if (disk_is_full(result)) error = LOG_E_FULL;
-    if (result < 0 && !(disk_is_temporary(result) && change->begun)) {
+    if (result < 0 && !(disk_is_temporary(result) && job->begun)) {
         /* Nothing has changed, or the log goes offline. */
-        if (change->begun) log->recovery_cap = change->recovery_point;
-        change_free(change);
-        log->state = log->state == LOG_GONE ? LOG_GONE : LOG_READY;
+        if (job->begun) log->truncation.recovery_cap = job->recovery_point;
+        truncation_free(job);
+        if (log->state == LOG_TRUNCATING) log_set_state(log, LOG_READY);
         log_error(log, result, "truncate", NULL);
-        log_change_done(log, error);
+        log_truncation_done(log, error);
         return;
     }
-    log->checkpoint_start = restart && result == 0 ? offset : MIN(log->start, offset);
-    log->checkpoint_recovery = MIN(log->durable, change->recovery_point);
-    log->checkpoint_watermark = MIN(log->watermark, offset);
-    int64_t end = restart ? -1 : change->cut_end;
-    if (log->checkpoint_cleaner > end) {
-        log->checkpoint_cleaner = end;
-        log->logs->cleaner_moved = true;
+    log->checkpoint.start = restart && result == 0 ? offset : MIN(log->start, offset);
+    log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
+    log->checkpoint.watermark = MIN(log->watermark, offset);
+    int64_t end = restart ? -1 : job->cut_end;
+    if (log->checkpoint.cleaner > end) {
+        log->checkpoint.cleaner = end;
+        log->logs->changed.cleaner_offsets = true;
     }
-    change_free(change);
-    if (log->state == LOG_GONE) {
-        log_change_done(log, LOG_E_DELETED);
+    truncation_free(job);
+    if (log->state != LOG_TRUNCATING) {
+        log_truncation_done(log, log->state == LOG_OFFLINE ? log->error : LOG_E_DELETED);
         return;
     }
-    log_unload(log);
-    log->state = LOG_CLOSED;
-    log->touched = true;
-    if (recover) log_recover_later(log);
-    if (result < 0) { /* Some files have changed. The caller asks again. */
+    log_close(log);
+    log->modified = true;
+    if (recover) log_recovery_require(log);
+    if (result < 0) { /* Some files have changed. The caller repeats it. */
         log_error(log, result, "truncate", NULL);
-        log->change_error = error;
+        log->truncation.error = error;
     }
-    log->logs->watermarks_moved = true;
-    int loading = log_load_start(log); /* It ends the task. */
-    if (loading != LOG_LATER) log_change_done(log, loading);
+    log->logs->changed.high_watermarks = true;
+    int loading = log_load_start(log); /* That completes the task. */
+    if (loading != LOG_LATER) log_truncation_done(log, loading);
 }
 
-static int change_index(struct change *change, struct segment *segment)
+static int truncation_index(struct truncation *job, struct segment *segment)
 {
     struct mem *mem = segment->log->logs->mem;
-    struct look_index *look = &change->index;
-    int result = segment_file_now(segment, !segment->made);
+    struct index_loader *loader = &job->index;
+    int result = segment_file_now(segment, !segment->has_file);
     if (result != LOG_OK) return result;
-    segment->made = true;
-    look_index_of(look, segment);
-    log_file_hold(look->file);
-    change->txns = index_new(INDEX_TXN_BYTES);
-    if (!index_copy(mem, &change->txns, &segment->txns)) return LOG_E_MEMORY;
+    segment->has_file = true;
+    segment_loader_init(loader, segment);
+    log_file_hold(loader->file);
+    job->txns = index_new(INDEX_TXN_BYTES);
+    if (!index_copy(mem, &job->txns, &segment->txns)) return LOG_E_MEMORY;
     if (!segment->offsets.loaded) return LOG_OK;
-    change->has_index = true;
-    if (!index_copy(mem, &look->offsets, &segment->offsets)) return LOG_E_MEMORY;
-    if (!index_copy(mem, &look->times, &segment->times)) return LOG_E_MEMORY;
-    return index_reserve(mem, &look->times, 1) ? LOG_OK : LOG_E_MEMORY;
+    job->has_index = true;
+    if (!index_copy(mem, &loader->offsets, &segment->offsets)) return LOG_E_MEMORY;
+    if (!index_copy(mem, &loader->times, &segment->times)) return LOG_E_MEMORY;
+    return index_reserve(mem, &loader->times, 1) ? LOG_OK : LOG_E_MEMORY;
 }
 
-/* Gather what the job needs. LOG_OK, or why not. */
-static int change_prepare(struct log *log, struct change *change)
+/* Collect the job's input. LOG_OK, LOG_E_MEMORY or -errno. */
+static int truncation_prepare(struct log *log, struct truncation *job)
 {
     struct mem *mem = log->logs->mem;
-    sink_init(&change->epochs, mem, UINT32_MAX);
-    change->base_capacity = log->segment_count;
-    change->bases = mem_get(mem, change->base_capacity * sizeof(change->bases[0]));
-    if (change->bases == NULL) {
-        change->base_capacity = 0;
+    sink_init(&job->epochs, mem, UINT32_MAX);
+    job->base_capacity = log->segment_count;
+    job->bases = mem_get(mem, job->base_capacity * sizeof(job->bases[0]));
+    if (job->bases == NULL) {
+        job->base_capacity = 0;
         return LOG_E_MEMORY;
     }
     for (uint32_t i = 0; i < log->segment_count; i++)
-        change->bases[change->base_count++] = log->segments[i]->base;
-    uint32_t floor = change->restart ? UINT32_MAX : log_segment_floor(log, change->offset);
+        job->bases[job->base_count++] = log->segments[i]->base;
+    uint32_t floor = job->restart ? UINT32_MAX : log_segment_floor(log, job->offset);
     if (floor == UINT32_MAX) {
-        change->restart = true;
+        job->restart = true;
     } else {
-        change->keep = floor + 1;
+        job->keep = floor + 1;
         for (uint32_t i = 0; i < floor; i++)
-            change->unsealed |= !log->segments[i]->sealed;
-        int result = change_index(change, log->segments[floor]);
+            job->unsealed |= !log->segments[i]->sealed;
+        int result = truncation_index(job, log->segments[floor]);
         if (result != LOG_OK) return result;
-        epochs_write(&log->epochs, change->offset, &change->epochs);
+        epochs_write(&log->epochs, job->offset, &job->epochs);
     }
-    if (change->restart) checkpoint_begin(&change->epochs, 0);
-    change->recovery_point = log_recovery_point(log);
-    return change->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;
-}
-
-/* Everything on its way has arrived, nothing else works on the log. */
-static bool change_may_start(const struct log *log)
-{
-    return log->cleaning == NULL && list_empty(&log->writes) && log->durable == log->end &&
-           list_empty(&log->works) && !log->looking && list_empty(&log->names);
+    if (job->restart) checkpoint_begin(&job->epochs, 0);
+    job->recovery_point = log_recovery_point(log);
+    return job->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;
 }
 
 /* Lower the recovery point to the base of the segment that will be cut: only the job finds the
  * batch boundary. True once the checkpoint on disk has it. */
-static bool change_checkpointed(struct log *log)
+static bool truncation_checkpointed(struct log *log)
 {
-    const struct log_task *task = log->change_task;
-    bool restart = task->kind == CHANGE_RESTART;
+    const struct log_task *task = log->truncation.task;
+    bool restart = task->kind == LOG_TRUNCATE_FULLY;
     if (!restart && task->offset >= log->end) return true;
-    if (log->change_barrier == 0) {
+    if (log->truncation.barrier == 0) {
         uint32_t floor = restart ? UINT32_MAX : log_segment_floor(log, task->offset);
-        log->recovery_cap = floor == UINT32_MAX ? 0 : log->segments[floor]->base;
-        log->change_barrier = log_checkpoint_barrier(log->directory);
+        log->truncation.recovery_cap = floor == UINT32_MAX ? 0 : log->segments[floor]->base;
+        log->truncation.barrier = log_checkpoint_barrier(log->directory);
     }
-    return log->unlisted || log_checkpoint_passed(log->directory, log->change_barrier);
+    return log->kind == LOG_KIND_METADATA ||
+           log_checkpoint_passed(log->directory, log->truncation.barrier);
 }
 
-static void change_start(struct log *log)
+static void truncation_start(struct log *log)
 {
-    struct log_task *task = log->change_task;
-    bool restart = task->kind == CHANGE_RESTART;
-    list_remove(&log->changing);
+    struct log_task *task = log->truncation.task;
+    bool restart = task->kind == LOG_TRUNCATE_FULLY;
+    list_remove(&log->truncation.link);
     if (!restart && task->offset >= log->end) {
-        epochs_cut_end(&log->epochs, log->end);
-        log->state = LOG_READY;
-        log_change_done(log, LOG_OK);
+        log_truncate_epochs_from_end(log);
+        log_set_state(log, LOG_READY);
+        log_truncation_done(log, LOG_OK);
         return;
     }
-    struct change *change = mem_get(log->logs->mem, sizeof(*change));
+    struct truncation *job = mem_get(log->logs->mem, sizeof(*job));
     int result = LOG_E_MEMORY;
-    if (change != NULL) {
-        change->work.log = log;
-        change->offset = task->offset;
-        change->restart = restart;
-        result = change_prepare(log, change);
-        if (result != LOG_OK) change_free(change);
+    if (job != NULL) {
+        job->work.log = log;
+        job->offset = task->offset;
+        job->restart = restart;
+        result = truncation_prepare(log, job);
+        if (result != LOG_OK) truncation_free(job);
     }
     if (result != LOG_OK) {
-        log->state = LOG_READY;
-        log_change_done(log, result);
+        log_set_state(log, LOG_READY);
+        log_truncation_done(log, result);
         return;
     }
-    log->change_barrier = 0;
-    change->work.run = change_run;
-    change->work.finish = change_finish;
-    log_work_add(log, &change->work);
+    log->truncation.barrier = 0;
+    job->work.kind = LOG_JOB_TRUNCATION;
+    job->work.run = truncation_run;
+    job->work.finish = truncation_finish;
+    log_work_add(log, &job->work);
 }
 
 /* The log has no directory, so it is empty and starts at 0. Another offset must be in a file. */
-static void change_without_directory(struct log *log)
+static void truncation_without_directory(struct log *log)
 {
     int result = LOG_OK;
-    if (log->change_task->kind == CHANGE_TRUNCATE || log->change_task->offset == 0) {
-        epochs_clear(&log->epochs);
-    } else if (log->making) {
+    if (log->truncation.task->kind == LOG_TRUNCATE_TO || log->truncation.task->offset == 0) {
+        log_clear_epochs(log);
+    } else if (log_job_is_running(log, LOG_JOB_CREATE_DIR)) {
         return;
     } else if (log->logs->stopping || log->directory->full) {
         result = log->logs->stopping ? LOG_E_BUSY : LOG_E_FULL;
     } else {
-        log_make_start(log);
+        log_dir_create(log);
         return;
     }
-    list_remove(&log->changing);
-    log->state = LOG_READY;
-    log_change_done(log, result);
+    list_remove(&log->truncation.link);
+    log_set_state(log, LOG_READY);
+    log_truncation_done(log, result);
 }
 
-void logs_changes_turn(struct logs *logs)
+void logs_truncation_turn(struct logs *logs)
 {
-    list_foreach (node, &logs->changing) {
-        struct log *log = container_of(node, struct log, changing);
-        if (log->directory->error != 0 || log->state != LOG_CHANGING) {
+    list_foreach (node, &logs->truncations->waiting) {
+        struct log *log = container_of(node, struct log, truncation.link);
+        if (log->directory->error != 0 || log->state != LOG_TRUNCATING) {
             list_remove(node);
-            int error = log->state == LOG_BROKEN ? log->error : log->directory->error;
-            if (log->state == LOG_CHANGING) log->state = LOG_READY;
-            log_change_done(log, error != 0 ? error : LOG_E_DELETED);
-        } else if (!log->has_folder && log->end == log->segments[0]->base) {
-            change_without_directory(log);
-        } else if (change_may_start(log) && change_checkpointed(log)) {
-            change_start(log);
+            int error = log->state == LOG_OFFLINE ? log->error : log->directory->error;
+            if (log->state == LOG_TRUNCATING) log_set_state(log, LOG_READY);
+            log_truncation_done(log, error != 0 ? error : LOG_E_DELETED);
+        } else if (!log->has_dir && log->end == log->segments[0]->base) {
+            truncation_without_directory(log);
+        } else if (log_job_may_start(log, LOG_JOB_TRUNCATION) && truncation_checkpointed(log)) {
+            truncation_start(log);
         } else if (logs->stopping) { /* No more checkpoints are written. */
             list_remove(node);
-            log->state = LOG_READY;
-            log_change_done(log, LOG_E_BUSY);
+            log_set_state(log, LOG_READY);
+            log_truncation_done(log, LOG_E_BUSY);
         }
     }
 }
 
-static void change_ask(struct log *log, struct log_task *task)
+static void truncation_request(struct log *log, struct log_task *task)
 {
     list_init(&task->link);
     task->result = LOG_LATER;
-    int usable = log_usable(log);
-    if (usable == LOG_OK && log->frozen) usable = LOG_E_BUSY;
-    if (usable != LOG_OK) { /* It must be open: the caller has asked for its ends before. */
+    int usable = log_open(log);
+    if (usable == LOG_OK && log->state == LOG_FROZEN) usable = LOG_E_BUSY;
+    if (usable != LOG_OK) { /* The caller has opened it to read its offsets. */
         task->result = usable;
         task->done(task);
         return;
     }
-    assert(log->change_task == NULL);
-    if (log->move != NULL) log->move->next_directory = log_move_target(log); /* Anew, afterwards. */
-    (void)log_move_abort(log);
-    log->change_task = task;
-    log->state = LOG_CHANGING;
-    list_append(&log->logs->changing, &log->changing);
+    assert(log->truncation.task == NULL);
+    log_move_cancel(log, log_move_target(log)); /* The copy starts again afterwards. */
+    log->truncation.task = task;
+    log_set_state(log, LOG_TRUNCATING);
+    list_append(&log->logs->truncations->waiting, &log->truncation.link);
 }
 
 void log_truncate(struct log *log, int64_t offset, struct log_task *task)
 {
     assert(offset >= 0);
     task->offset = offset;
-    task->kind = CHANGE_TRUNCATE;
-    change_ask(log, task);
+    task->kind = LOG_TRUNCATE_TO;
+    truncation_request(log, task);
 }
 
 void log_restart(struct log *log, int64_t offset, struct log_task *task)
 {
     assert(offset >= 0);
     task->offset = offset;
-    task->kind = CHANGE_RESTART;
-    change_ask(log, task);
+    task->kind = LOG_TRUNCATE_FULLY;
+    truncation_request(log, task);
 }

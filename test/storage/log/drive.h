@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "io/posix/posix.h"
+#include "log/format/meta_properties.h"
 #include "log/log_manager.h"
 #include "record/batch_build.h"
 #include "record/control.h"

@@ -2,7 +2,8 @@
  * compaction and retention. Results are read from the files, so that looking opens no log. */
 #pragma once
 
-#include "log/state.h"
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
 #include "test/storage/rig/script.h"
 
 #define BACKOFF_MS 1000
@@ -207,7 +208,7 @@ static inline bool bench_count_file(void *context, const char *name)
 {
     struct bench_files *files = context;
     int64_t base;
-    const char *suffix = segment_name_read(name, &base);
+    const char *suffix = names_parse_segment_file(name, &base);
     if (suffix == NULL) return true;
     struct view bytes = sim_node_peek(files->node, disk_join(files->folder.text, name).text);
     files->deleted += strcmp(suffix, ".log.deleted") == 0;
@@ -229,7 +230,7 @@ static inline bool bench_count_file(void *context, const char *name)
 
 static inline struct bench_files bench_files(struct bench *bench, const struct log *log)
 {
-    struct bench_files files = {.node = bench->node, .folder = log_folder(log)};
+    struct bench_files files = {.node = bench->node, .folder = log_dir_path(log)};
     assert_int_equal(io_disk_list(bench->rig->io, files.folder.text, bench_count_file, &files), 0);
     return files;
 }

@@ -2,7 +2,7 @@
  * it, and a model of its batches. Shared by the reload test and the test of job pairs. */
 #pragma once
 
-#include "log/state.h"
+#include "log/partition/segment_list.h"
 #include "test/storage/rig/script.h"
 
 #define JOBS_BATCHES_MAX 1024
@@ -61,7 +61,8 @@ static inline void jobs_turns(struct jobs *jobs, int count)
 
 static inline bool jobs_writable(struct jobs *jobs)
 {
-    return log_open(jobs->log) == LOG_OK && !jobs->log->frozen && !jobs->log->directory->full;
+    return log_open(jobs->log) == LOG_OK && jobs->log->state != LOG_FROZEN &&
+           !jobs->log->directory->full;
 }
 
 /* ---- life cycle ------------------------------------------------------------------------------ */
@@ -276,7 +277,7 @@ static inline void jobs_changed(struct log_task *task)
 {
     struct jobs *jobs = container_of(task, struct jobs, task);
     if (task->result != LOG_OK) return;
-    if (task->kind == CHANGE_RESTART) jobs->count = 0;
+    if (task->kind == LOG_TRUNCATE_FULLY) jobs->count = 0;
     jobs_cut_model(jobs);
     jobs->epoch++;
 }

@@ -14,6 +14,7 @@
 #include "io/posix/posix.h"
 #include "log/check/reload_check.h"
 #include "log/format/disk.h"
+#include "log/format/meta_properties.h"
 #include "log/log_manager.h"
 #include "record/batch_build.h"
 #include "record/control.h"

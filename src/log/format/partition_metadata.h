@@ -1,0 +1,20 @@
+/* partition_metadata.h - the partition.metadata file, which holds the topic ID. Any thread.
+ *
+ * It is "version: 0", a newline, "topic_id: " and 22 characters of base64url, with no final
+ * newline. */
+#pragma once
+
+#include "base/view.h"
+
+#define PARTITION_METADATA_NAME  "partition.metadata"
+#define PARTITION_METADATA_BYTES 64u
+
+/* Write the file's text and return its length. */
+uint32_t partition_metadata_print(struct uuid topic_id, char text[PARTITION_METADATA_BYTES]);
+
+/* False: the text is malformed or the ID is zero. */
+MUST_USE bool partition_metadata_parse(struct view text, struct uuid *out);
+
+/* Whether the IDs differ in at most one character, which means a corrupt file and not another
+ * topic. */
+MUST_USE bool partition_metadata_ids_similar(struct uuid a, struct uuid b);

@@ -1,0 +1,46 @@
+/* checkpoint_offsets.c - see checkpoint_offsets.h. */
+#include "log/partition/checkpoint_offsets.h"
+
+#include "log/partition/jobs.h"
+
+int64_t log_recovery_point(const struct log *log)
+{
+    if (!log_is_loaded(log)) return log->checkpoint.recovery_point;
+    int64_t point = log->flushed;
+    for (uint32_t i = 0; i + 1 < log->segment_count; i++) {
+        if (log->segments[i]->sealed) continue;
+        point = MIN(point, log->segments[i]->base);
+        break;
+    }
+    point = MIN(point, log->truncation.recovery_cap);
+    bool behind = log->epochs.dirty || log_job_is_running(log, LOG_JOB_STORE_EPOCHS);
+    return behind ? MIN(point, log->epochs_flushed_end) : point;
+}
+
+int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
+{
+    if (!log->has_dir || log->kind == LOG_KIND_METADATA) return -1;
+    switch (kind) {
+    case CHECKPOINT_OF_RECOVERY: return log_recovery_point(log);
+    case CHECKPOINT_OF_WATERMARKS:
+        if (!log_is_loaded(log)) return log->checkpoint.watermark;
+        return log->truncation.task == NULL ? log->watermark
+                                            : MIN(log->watermark, log->truncation.task->offset);
+    case CHECKPOINT_OF_CLEANER: return log->checkpoint.cleaner;
+    case CHECKPOINT_OF_STARTS: break;
+    }
+    if (!log_is_loaded(log)) return log->checkpoint.start;
+    /* A truncation below the log start lowers it. */
+    if (log->truncation.task != NULL && log->truncation.task->offset < log->start)
+        return log->truncation.task->offset;
+    bool files_below = log_job_is_running(log, LOG_JOB_RETENTION) || log->retention.failed;
+    return log->start > log->segments[0]->base || files_below ? log->start : -1;
+}
+
+void log_checkpoint_remember(struct log *log)
+{
+    if (!log_is_loaded(log)) return;
+    log->checkpoint.recovery_point = log_recovery_point(log);
+    log->checkpoint.start = log_checkpoint_value(log, CHECKPOINT_OF_STARTS);
+    log->checkpoint.watermark = log->watermark;
+}

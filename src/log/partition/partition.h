@@ -1,0 +1,212 @@
+/* partition.h - one partition's log: its state, its offsets and its watchers.
+ *
+ * While it is loaded:
+ * - start <= local_start <= end, start <= watermark <= end, and
+ *   flushed <= durable <= written <= end;
+ * - it has at least one segment, their base offsets rise, and only the last is appended to;
+ * - every byte that is not written yet is in `writes`, in order.
+ *
+ * Only update.c changes the offsets, `epochs` and `producers`. Thread: the shard's, except that the
+ * load job owns the segments, offsets, epochs and producers of a LOG_LOADING log. */
+#pragma once
+
+#include "log/partition/epochs.h"
+#include "log/partition/producers.h"
+#include "log/segment/segment.h"
+#include "log/shard/shard.h"
+
+/* partition.c has the table of transitions. */
+enum log_state {
+    LOG_CLOSED,     /* Only its name and its checkpointed offsets are known. */
+    LOG_LOADING,    /* A job reads its files; callers wait. */
+    LOG_READY,      /* Serves reads and appends. */
+    LOG_FROZEN,     /* A move copies its last records: it serves reads, and changes wait. */
+    LOG_SWAPPING,   /* A move renames its directory; callers wait. */
+    LOG_TRUNCATING, /* Callers wait, and then it is loaded again. */
+    LOG_OFFLINE,    /* Failed with `error`, until the node restarts. */
+    LOG_DELETED,    /* Freed as soon as nothing uses it. */
+};
+#define LOG_STATES (LOG_DELETED + 1)
+
+enum log_kind {
+    LOG_KIND_REPLICA,
+    LOG_KIND_METADATA, /* The metadata log. It is not in the checkpoint files. */
+    LOG_KIND_FUTURE,   /* The copy that a move makes, in a -future directory. */
+    LOG_KIND_PROMOTED, /* A former future replica: loading renames its directory. */
+};
+
+/* The position of a batch, remembered from an append or a read. */
+struct log_hint {
+    struct segment *segment; /* NULL: unused. */
+    int64_t offset;          /* All batches before `at_bytes` end below this offset. */
+    uint32_t at_bytes;       /* The batch here contains `offset` or begins above it. */
+    uint32_t batch_bytes;    /* 0: its size and its offsets are not known. */
+    int64_t base_offset;
+    int64_t last_offset;
+};
+#define LOG_HINTS 8u
+
+/* Values of log_task.kind. */
+enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY };
+
+/* A node has one for each partition, and most are idle: keep it small. */
+struct log {
+    struct map_node node; /* In logs->map; a future replica's key has one more byte. */
+    struct logs *logs;
+    struct log_directory *directory;
+    struct log_config config;
+    struct view topic; /* A view of the key. */
+    int32_t partition;
+    struct uuid topic_id;
+    struct uuid suffix_id; /* The UUID in its -future, -delete or -stray name. */
+    enum log_kind kind;
+    enum log_state state;
+    int error;       /* If offline: an enum log_result or -errno. */
+    uint32_t jobs;   /* Private to jobs.c. */
+    uint32_t holds;  /* Jobs and queries that point to it. It is not freed before they end. */
+    bool has_dir;    /* Its directory exists. */
+    bool configured; /* It has its topic's config. No record is deleted before that. */
+    bool modified;   /* A clean shutdown has files to write for it. */
+    bool background; /* Only a periodic task has used it, so it may be closed again. */
+
+    /* Offsets, leader epochs and producers (update.c). */
+    int64_t start;        /* Log start offset: the lowest that clients may read. */
+    int64_t local_start;  /* Local log start offset: the lowest of those in a local segment. */
+    int64_t watermark;    /* High watermark. */
+    int64_t flushed;      /* All below is synced in segment files. Bounds the recovery point. */
+    int64_t durable;      /* All below survives a power failure and may be acknowledged. */
+    int64_t written;      /* All below is in the page cache and may be read. */
+    int64_t end;          /* Log end offset. */
+    int64_t unstable_end; /* Below this high watermark, the last stable offset is unknown. */
+    struct epochs epochs;
+    int64_t epochs_flushed_end; /* leader-epoch-checkpoint has all epochs below this offset. */
+    struct producers producers;
+
+    /* Its entries in the checkpoint files while it is not loaded (checkpoint_offsets.c). */
+    struct {
+        int64_t recovery_point;
+        int64_t start; /* -1: none. */
+        int64_t watermark;
+        int64_t cleaner; /* The first dirty offset, also while it is loaded; -1: none. */
+    } checkpoint;
+
+    /* Segments (segment_list.c). */
+    struct segment **segments;
+    uint32_t segment_count;
+    uint32_t segment_capacity;
+    uint64_t size_bytes;
+    struct log_hint *hints; /* LOG_HINTS entries, or NULL. */
+    uint32_t hint_next;
+
+    /* Writes (write.c, file_slots.c). */
+    bool write_queued;             /* `ready` is on the write queue. */
+    bool commit_eager;             /* See log_commit_eagerly(). */
+    bool names_dirty;              /* It has directory entries that no commit covers yet. */
+    bool unsyncable;               /* Its directory could not be synced: `flushed` stays. */
+    struct list writes;            /* struct log_write, in order. */
+    struct list ready;             /* On log_queues.ready or on the write queue. */
+    struct list names;             /* On directory->names, or in a commit. */
+    struct io_file *metadata_file; /* partition.metadata, until it is synced. */
+
+    /* Reads and events. */
+    struct list read_queue; /* On log_queues.read_queue. */
+    struct list queries;    /* struct log_query that have not started. */
+    struct list watches;    /* struct log_watch. */
+    struct list notifying;  /* On log_queues.notifying. */
+    int events;             /* Not delivered yet. */
+    int lookup_error;       /* Of the last lookup; reported once. */
+    int times_error;        /* Of the last log_times_load(); reported once. */
+
+    /* The job queue (jobs.c). */
+    bool queue_running; /* The first of `works` runs or is finishing. */
+    struct list works;  /* struct log_work. */
+
+    /* The progress of jobs in higher layers: recovery, truncation, retention, compaction, moves. */
+    struct log_recovery recovery;
+    struct list recovering; /* Linked while it needs recovery. */
+    int64_t lost_end;       /* The end of flushed records that loading found missing, or 0. */
+    int open_error;         /* The result of a failed load that may be repeated; reported once. */
+    int load_error;         /* The same as -errno, until the next attempt starts. */
+    struct {
+        struct list link;
+        struct log_task *task; /* NULL: there is no truncation. */
+        uint64_t barrier;      /* The checkpoint barrier that it waits for, or 0. */
+        int64_t recovery_cap;  /* Upper bound of the recovery point. */
+        int error;             /* Why it stopped halfway. The caller repeats it. */
+    } truncation;
+    struct {
+        struct list link;
+        struct list expiring; /* Linked while its producer IDs are being expired. */
+        bool failed;          /* Files of deleted segments remain, so no more are deleted. */
+    } retention;
+    struct {
+        int64_t keep_deletions_ms; /* See log_keep_deletions(). */
+        int64_t retry_ms;          /* Monotonic: no compaction starts earlier. */
+        uint32_t waits;            /* Sweeps that found it cleanable since its last compaction. */
+        uint32_t failures;         /* Consecutive failed compactions. */
+        bool uncleanable;          /* Corrupt: not compacted until the node restarts. */
+    } cleaner;
+    struct log_move *move; /* Its move to another log directory, or NULL. */
+};
+
+/* The logs of a shard that wait for something in this layer. */
+struct log_queues {
+    struct list notifying;           /* Logs with events to deliver. */
+    struct list ready;               /* Logs with writes to submit in this turn. */
+    struct list write_queue;         /* Logs waiting for a write slot, by `ready`. */
+    const struct log *write_granted; /* The log just taken from write_queue, or NULL. */
+    struct list read_queue;          /* Logs waiting to open a segment for reading. */
+    struct list deferred;            /* struct log_work that cannot start yet, by `retry_ms`. */
+    struct list grouped;             /* struct log_work in or waiting for a recovery group. */
+    struct list spare_writes;        /* struct log_write, for reuse. */
+    uint32_t spare_write_count;
+    struct compress_work compress; /* For batches that log_append() validates itself. */
+};
+
+/* Whether its segments, offsets, epochs and producers are valid. */
+static inline bool log_is_loaded(const struct log *log)
+{
+    return log->state >= LOG_READY && log->state <= LOG_TRUNCATING;
+}
+
+static inline bool log_is_readable(const struct log *log)
+{
+    return log->state == LOG_READY || log->state == LOG_FROZEN;
+}
+
+static inline bool log_needs_recovery(const struct log *log)
+{
+    return !list_empty(&log->recovering);
+}
+
+void log_queues_init(struct log_queues *queues, struct mem *mem);
+void log_queues_free(struct log_queues *queues, struct mem *mem);
+
+/* Initialize a zeroed log as closed. The caller sets its key, name and kind. */
+void log_init(struct log *log, struct log_directory *directory);
+
+/* Take it off every list and free what it owns. No job may be running. */
+void log_destroy(struct log *log);
+
+/* The only way to change `state`. Asserts that the transition is allowed. */
+void log_set_state(struct log *log, enum log_state state);
+
+/* As log_open(), but a frozen log gives LOG_LATER too. */
+MUST_USE int log_open_for_change(struct log *log);
+
+/* Free its segments, epochs and producers, and make it LOG_CLOSED unless it is offline or deleted.
+ */
+void log_close(struct log *log);
+
+/* Complete the task of a truncation, if there is one. */
+void log_truncation_done(struct log *log, int result);
+
+/* Queue a set of enum log_event for its watchers. logs_deliver_events() calls them. */
+void log_notify(struct log *log, int events);
+void logs_deliver_events(struct logs *logs);
+
+/* Log "partition TOPIC-N " followed by the formatted text. */
+void log_report(const struct log *log, const char *format, ...) PRINTF(2, 3);
+
+/* The same at debug level. Not for the append path. */
+void log_debug(const struct log *log, const char *format, ...) PRINTF(2, 3);

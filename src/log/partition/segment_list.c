@@ -1,0 +1,130 @@
+/* segment_list.c - see segment_list.h. */
+#include "log/partition/segment_list.h"
+
+#include "log/format/names.h"
+#include "log/partition/file_slots.h"
+#include "log/partition/partition_dir.h"
+#include "log/segment/index_cache.h"
+
+uint32_t log_segment_floor(const struct log *log, int64_t offset)
+{
+    uint32_t low = 0;
+    uint32_t high = log->segment_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (log->segments[middle]->base <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low == 0 ? UINT32_MAX : low - 1;
+}
+
+bool segment_push(struct mem *mem, struct log *log, struct segment *segment)
+{
+    if (log->segment_count == log->segment_capacity) {
+        uint32_t capacity = log->segment_capacity == 0 ? 2 : log->segment_capacity * 2;
+        struct segment **segments = mem_get(mem, capacity * sizeof(segments[0]));
+        if (segments == NULL) return false;
+        if (log->segment_count > 0)
+            memcpy(segments, log->segments, log->segment_count * sizeof(segments[0]));
+        mem_put(mem, log->segments, log->segment_capacity * sizeof(segments[0]));
+        log->segments = segments;
+        log->segment_capacity = capacity;
+    }
+    assert(log->segment_count == 0 || log->segments[log->segment_count - 1]->base < segment->base);
+    log->segments[log->segment_count++] = segment;
+    return true;
+}
+
+void segment_snapshot_free(struct mem *mem, struct segment *segment)
+{
+    if (segment->snapshot == NULL) return;
+    producers_snapshot_free(segment->snapshot);
+    segment->snapshot = mem_put(mem, segment->snapshot, sizeof(*segment->snapshot));
+}
+
+void log_segment_free(struct mem *mem, struct segment *segment)
+{
+    if (segment == NULL) return;
+    segment_snapshot_free(mem, segment);
+    index_cache_remove(segment->log->logs, segment);
+    segment_free(mem, segment);
+}
+
+void log_set_size(struct log *log, uint64_t size_bytes)
+{
+    assert(log->logs->space.used >= log->size_bytes);
+    log->logs->space.used = log->logs->space.used - log->size_bytes + size_bytes;
+    log->size_bytes = size_bytes;
+}
+
+int64_t segment_jitter(struct log *log)
+{
+    int64_t most = MIN(log->config.segment_jitter_ms, log->config.segment_ms);
+    if (most <= 0) return 0;
+    return (int64_t)(io_random(log->logs->io, IO_RANDOM_JITTER) % (uint64_t)most);
+}
+
+struct disk_path segment_path(const struct segment *segment)
+{
+    return log_path(segment->log, names_segment_file(segment->base, ".log").text);
+}
+
+int segment_file(struct segment *segment, bool create)
+{
+    struct log *log = segment->log;
+    if (segment->file == NULL && !log_files_admit_read(log)) return LOG_LATER;
+    int result = segment_file_now(segment, create);
+    if (result < 0) log_warn(log->logs, result, "open", segment_path(segment).text);
+    return result;
+}
+
+int segment_file_now(struct segment *segment, bool create)
+{
+    if (segment->file != NULL) {
+        log_file_used(segment->file);
+        return LOG_OK;
+    }
+    return log_file_open(segment->log->directory, segment, segment_path(segment).text, create);
+}
+
+int segment_create_empty(struct io *io, const struct log *log, int64_t base)
+{
+    struct disk_path path = log_path(log, names_segment_file(base, ".log").text);
+    int error = disk_write_synced(io, path.text, VIEW_EMPTY);
+    return error < 0 ? error : io_disk_sync_dir(io, log_dir_path(log).text);
+}
+
+void segment_loader_init(struct index_loader *loader, struct segment *segment)
+{
+    const struct log *log = segment->log;
+    *loader = (struct index_loader){
+        .file = segment->file,
+        .base = segment->base,
+        .bytes = segment->written_bytes,
+        .interval_bytes = log->config.index_interval_bytes,
+        .rebuild = segment->index_bad,
+        .offsets_path = log_path(log, names_segment_file(segment->base, ".index").text),
+        .times_path = log_path(log, names_segment_file(segment->base, ".timeindex").text),
+        .offsets = index_new(INDEX_OFFSET_BYTES),
+        .times = index_new(INDEX_TIME_BYTES),
+        .max_time = {-1, -1},
+    };
+}
+
+void log_hint_add(struct log *log, const struct log_hint *hint)
+{
+    if (log->hints == NULL) log->hints = mem_get(log->logs->mem, LOG_HINTS * sizeof(log->hints[0]));
+    if (log->hints == NULL) return; /* Reads then use the index. */
+    log->hints[log->hint_next] = *hint;
+    log->hint_next = (log->hint_next + 1) % LOG_HINTS;
+}
+
+void log_hints_drop(struct log *log, const struct segment *segment)
+{
+    if (segment == NULL)
+        log->hints = mem_put(log->logs->mem, log->hints, LOG_HINTS * sizeof(log->hints[0]));
+    for (uint32_t i = 0; i < log_hint_count(log); i++)
+        if (log->hints[i].segment == segment) log->hints[i] = (struct log_hint){0};
+}

@@ -1,0 +1,56 @@
+/* segment_list.h - a log's segments, their files, and hints to batch positions in them.
+ *
+ * Thread: whoever owns the log. */
+#pragma once
+
+#include "log/partition/partition.h"
+#include "log/segment/index_loader.h"
+
+static inline struct segment *log_active(const struct log *log)
+{
+    assert(log->segment_count > 0);
+    return log->segments[log->segment_count - 1];
+}
+
+static inline uint32_t log_hint_count(const struct log *log)
+{
+    return log->hints == NULL ? 0 : LOG_HINTS;
+}
+
+/* The index of the last segment whose base is at most `offset`; UINT32_MAX: none. O(log n). */
+uint32_t log_segment_floor(const struct log *log, int64_t offset);
+
+/* Add a segment at the end; the log then owns it. False: no memory. */
+MUST_USE bool segment_push(struct mem *mem, struct log *log, struct segment *segment);
+
+/* Free a segment of a log, or NULL. The caller takes it out of the list. */
+void log_segment_free(struct mem *mem, struct segment *segment);
+void segment_snapshot_free(struct mem *mem, struct segment *segment);
+
+/* Set `size_bytes`, and keep the shard's total in step. */
+void log_set_size(struct log *log, uint64_t size_bytes);
+
+/* A random value below segment.jitter.ms. */
+int64_t segment_jitter(struct log *log);
+
+/* The path of its .log file. */
+struct disk_path segment_path(const struct segment *segment);
+
+/* Open its file. LOG_OK, LOG_E_MEMORY, -errno, or LOG_LATER: jobs hold the whole file cache, and
+ * LOG_EVENT_READY follows. */
+MUST_USE int segment_file(struct segment *segment, bool create);
+
+/* The same for callers that limit their own files: never LOG_LATER. */
+MUST_USE int segment_file_now(struct segment *segment, bool create);
+
+/* Create an empty .log file and sync its directory. 0 or -errno. Blocks. */
+MUST_USE int segment_create_empty(struct io *io, const struct log *log, int64_t base);
+
+/* Prepare to load the indexes of a segment whose file is open. The caller holds that file. */
+void segment_loader_init(struct index_loader *loader, struct segment *segment);
+
+/* Remember a position, in place of the oldest hint. */
+void log_hint_add(struct log *log, const struct log_hint *hint);
+
+/* Forget the hints into one segment, or all hints for NULL. */
+void log_hints_drop(struct log *log, const struct segment *segment);

@@ -1,0 +1,188 @@
+/* deletion.c - deletes a log: waits for its jobs, renames its directory, and frees it.
+ *
+ * The name can be used again at once. A new log creates its directory only after the rename. */
+#include <string.h>
+
+#include "log/compaction/cleaner.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/write.h"
+#include "log/recovery/recovery.h"
+#include "log/replica/move.h"
+#include "log/replica/outdated.h"
+#include "log/replica/replica.h"
+#include "log/retention/disk_limit.h"
+#include "log/retention/producer_expiry.h"
+
+/* Deleted logs that one event-loop iteration looks at. Also bounds their jobs in flight. */
+#define DELETIONS_PER_TURN 64u
+
+struct rename_job {
+    struct log_work work;
+    struct log_dir_rename paths;
+    bool rename;
+    bool started; /* A repeated job keeps the name that it chose. */
+};
+
+static int64_t deletion_run(struct io *io, void *argument)
+{
+    struct rename_job *job = argument;
+    if (job->rename && !job->started && log_outdated_lacks_room(io, job->work.log))
+        log_dir_rename_init(&job->paths, job->work.log, false);
+    job->started = true;
+    return job->rename ? log_dir_rename_run(io, &job->paths) : 0;
+}
+
+/* logs_deletion_turn() frees the log later, because a job may still be finishing. */
+static void deletion_end(struct log_replica *replica, int result)
+{
+    struct log *log = &replica->log;
+    struct log_task *task = replica->deletion.task;
+    replica->deletion.stage = DELETION_DONE;
+    log_job_end(log, LOG_JOB_DELETION);
+    if (replica->deletion.mapped)
+        map_remove(&log->logs->deleted, &log->node);
+    else
+        log->logs->deleted_unmapped--;
+    if (log->producers.map.bucket_count > LOG_SWEEP_BUCKETS) producer_expiry_schedule(log);
+    if (task == NULL) return;
+    task->result = result;
+    task->done(task);
+}
+
+/* Without memory, the next start finds the directory. */
+static void deletion_renamed(struct log *log, const struct log_dir_rename *paths)
+{
+    bool stray = paths->placeholder.text[0] != '\0';
+    if (stray) (void)!log_outdated_add(log->directory, strrchr(paths->to.text, '/') + 1);
+    if (!log_dir_rename_finish(log, paths)) log->logs->retry = true;
+}
+
+static void deletion_finish(struct log_work *work, int64_t result)
+{
+    struct rename_job *job = container_of(work, struct rename_job, work);
+    struct log *log = work->log;
+    struct log_replica *replica = log_replica_of(log);
+    struct log_directory *directory = log->directory;
+    if (disk_is_full(result)) { /* The new name can need a block. */
+        log->logs->disk_full(directory);
+        replica->deletion.stage = DELETION_NEEDS_SPACE;
+        replica->deletion.ballast_round = directory->ballast_round;
+        mem_put(log->logs->mem, job, sizeof(*job));
+        return;
+    }
+    if (result < 0) {
+        log_error(log, result, "rename", NULL);
+        (void)log_missing_removed(directory, log->topic, log->partition);
+    }
+    if (result == 0 && job->rename) deletion_renamed(log, &job->paths);
+    mem_put(log->logs->mem, job, sizeof(*job));
+    deletion_end(replica, result < 0 ? (int)result : LOG_OK);
+}
+
+static bool deletion_start(struct log_replica *replica)
+{
+    struct log *log = &replica->log;
+    struct rename_job *job = mem_get(log->logs->mem, sizeof(*job));
+    if (job == NULL) return false;
+    log_dir_rename_init(&job->paths, log, replica->deletion.stray);
+    job->rename = log->has_dir && log->directory->error == 0;
+    job->work.kind = LOG_JOB_RENAME_DIR;
+    job->work.retry_shortage = true;
+    job->work.run = deletion_run;
+    job->work.finish = deletion_finish;
+    replica->deletion.stage = DELETION_RENAMING;
+    log_work_add(log, &job->work);
+    return true;
+}
+
+static void deletion_try(struct log_replica *replica)
+{
+    struct log *log = &replica->log;
+    const struct log_directory *directory = log->directory;
+    if (directory->error != 0 && log->logs->stopping) { /* This needs no memory for a job. */
+        deletion_end(replica, directory->error);
+        return;
+    }
+    if (!log->has_dir && replica->deletion.task == NULL) {
+        deletion_end(replica, LOG_OK);
+        return;
+    }
+    if (replica->deletion.stage == DELETION_NEEDS_SPACE && directory->error == 0 &&
+        replica->deletion.ballast_round == directory->ballast_round)
+        return;
+    replica->deletion.stage = DELETION_PENDING;
+    if (directory->ballast_busy || !deletion_start(replica)) log->logs->retry = true;
+}
+
+static bool may_free(const struct log *log)
+{
+    bool expiring = !list_empty(&log->retention.expiring) && !log->logs->stopping;
+    return log_job_may_start(log, LOG_JOB_DELETION) && log->holds == 0 && !expiring &&
+           list_empty(&log->notifying);
+}
+
+bool logs_deletion_turn(struct logs *logs)
+{
+    uint32_t seen = 0;
+    bool freed = false;
+    list_foreach (node, &logs->replicas->deleted) {
+        struct log_replica *replica = container_of(node, struct log_replica, deletion.link);
+        if (seen++ == DELETIONS_PER_TURN) return freed;
+        if (!log_job_may_start(&replica->log, LOG_JOB_DELETION)) continue;
+        if (replica->deletion.stage < DELETION_RENAMING) deletion_try(replica);
+        if (replica->deletion.stage != DELETION_DONE || !may_free(&replica->log)) continue;
+        log_free(&replica->log);
+        freed = true;
+    }
+    return false;
+}
+
+bool log_directory_has_deletions(const struct log_directory *directory)
+{
+    list_foreach (node, &directory->logs->replicas->deleted)
+        if (container_of(node, struct log_replica, deletion.link)->log.directory == directory)
+            return true;
+    return false;
+}
+
+static void delete_log(struct log *log, struct log_task *task, bool stray)
+{
+    struct logs *logs = log->logs;
+    struct log_replica *replica = log_replica_of(log);
+    log_move_cancel(log, LOG_DIRECTORY_ANY);
+    logs_clean_forget(log);
+    disk_limit_forget(log);
+    if (log_needs_recovery(log)) log_recovery_done(log);
+    if (log->state != LOG_LOADING)
+        for (uint32_t i = 0; i < log->segment_count; i++)
+            log_unsynced_drop(log->segments[i]);
+    log_metadata_close(log);
+    log_set_state(log, LOG_DELETED);
+    log_job_begin(log, LOG_JOB_DELETION);
+    log_writes_drop(log);
+    list_remove(&log->names);
+    list_remove(&log->retention.link);
+    map_remove(&logs->map, &log->node);
+    log->directory->partitions--;
+    replica->deletion.task = task;
+    replica->deletion.stray = stray;
+    replica->deletion.mapped =
+        map_find(&logs->deleted, log->node.key) == NULL && map_insert(&logs->deleted, &log->node);
+    logs->deleted_unmapped += !replica->deletion.mapped;
+    list_append(&logs->replicas->deleted, &replica->deletion.link);
+    log_notify(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
+}
+
+void logs_delete(struct logs *logs, struct log *log, struct log_task *task)
+{
+    assert(log->logs == logs);
+    delete_log(log, task, false);
+}
+
+void logs_stray(struct logs *logs, struct log *log, struct log_task *task)
+{
+    assert(log->logs == logs);
+    delete_log(log, task, true);
+}

@@ -1,0 +1,30 @@
+/* disk_limit.h - enforces dohle.disk.max.bytes, a limit on the segments of all logs together.
+ *
+ * Above 15/16 of the limit, the least recently modified sealed segments of topics with the delete
+ * policy are deleted and unlinked at once. No segment grows beyond 1/16, so that there are sealed
+ * ones. Active segments, records above the high watermark and compacted topics stay. An append that
+ * does not fit waits (LOG_E_BUSY). If nothing can be deleted for a second, clients' appends are
+ * rejected (LOG_E_FULL); coordinators and the controller continue.
+ *
+ * Segment files and the ballast count; indexes add about 1%. Each shard has an equal share. Every
+ * log is opened at startup and stays open, so that it is counted. Thread: the shard's. */
+#pragma once
+
+#include "log/partition/partition.h"
+
+struct disk_limit {
+    uint64_t ballast_bytes; /* The part of logs->space.used that is ballast. */
+    struct log_sweep sweep; /* Looks for the oldest deletable segment. */
+    struct log *oldest;     /* The log with the oldest one so far, or NULL. */
+    int64_t oldest_ms;      /* That segment's modification time. */
+    int64_t next_ms;        /* Monotonic: the next check. */
+    int64_t stuck_ms;       /* Monotonic: since when nothing could be deleted, or 0. */
+};
+
+void disk_limit_init(struct logs *logs);
+
+/* Returns the next deadline, in monotonic milliseconds. */
+int64_t disk_limit_turn(struct logs *logs, int64_t now_ms);
+
+/* The log is being deleted. */
+void disk_limit_forget(const struct log *log);

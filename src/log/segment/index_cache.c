@@ -1,0 +1,35 @@
+/* index_cache.c - see index_cache.h. */
+#include "log/segment/index_cache.h"
+
+static uint64_t index_bytes(const struct segment *segment)
+{
+    return (uint64_t)segment->offsets.capacity * segment->offsets.width +
+           (uint64_t)segment->times.capacity * segment->times.width;
+}
+
+void index_cache_remove(struct logs *logs, struct segment *segment)
+{
+    if (list_empty(&segment->indexed)) return;
+    list_remove(&segment->indexed);
+    logs->indexes->bytes -= index_bytes(segment);
+}
+
+void index_cache_evict(struct logs *logs, struct segment *segment)
+{
+    index_cache_remove(logs, segment);
+    index_unload(logs->mem, &segment->offsets);
+    index_unload(logs->mem, &segment->times);
+}
+
+void index_cache_add(struct logs *logs, struct segment *segment)
+{
+    struct index_cache *cache = logs->indexes;
+    list_append(&cache->segments, &segment->indexed);
+    cache->bytes += index_bytes(segment);
+    list_foreach (node, &cache->segments) {
+        struct segment *oldest = container_of(node, struct segment, indexed);
+        /* The new one stays, because a read waits for it. */
+        if (cache->bytes <= LOG_INDEX_MEMORY_MAX || oldest == segment) return;
+        if (!oldest->sealing) index_cache_evict(logs, oldest);
+    }
+}

@@ -1,0 +1,53 @@
+/* removal_queue.c - see removal_queue.h. */
+#include "log/shard/removal_queue.h"
+
+#include <string.h>
+
+#include "log/shard/shard.h"
+
+static bool removal_add(struct log_directory *directory,
+                        const char *path,
+                        const struct removal *fields)
+{
+    size_t size = strlen(path) + 1;
+    struct removal *removal = mem_get(directory->logs->mem, sizeof(*removal) + size);
+    if (removal == NULL) return false;
+    *removal = *fields;
+    removal->directory = directory;
+    memcpy(removal->path, path, size);
+    struct list *head = &directory->removals.delayed, *place = head;
+    while (place->previous != head &&
+           container_of(place->previous, struct removal, link)->at_ms > removal->at_ms)
+        place = place->previous;
+    list_add_before(place, &removal->link);
+    return true;
+}
+
+void removal_free(struct removal *removal)
+{
+    list_remove(&removal->link);
+    mem_put(removal->directory->logs->mem, removal, sizeof(*removal) + strlen(removal->path) + 1);
+}
+
+bool log_removal_add(struct log_directory *directory, const char *name, int64_t at_ms)
+{
+    struct removal fields = {
+        .at_ms = at_ms, .base = -1, .barrier = log_checkpoint_barrier(directory)};
+    return removal_add(directory, disk_join(directory->path, name).text, &fields);
+}
+
+bool log_removal_add_segment(struct log_directory *directory,
+                             const char *path,
+                             int64_t base,
+                             int64_t at_ms)
+{
+    return removal_add(directory, path, &(struct removal){.at_ms = at_ms, .base = base});
+}
+
+void log_removal_free(struct log_directory *directory)
+{
+    list_foreach (node, &directory->removals.delayed)
+        removal_free(container_of(node, struct removal, link));
+    list_foreach (node, &directory->removals.emptied)
+        removal_free(container_of(node, struct removal, link));
+}

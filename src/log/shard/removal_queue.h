@@ -1,0 +1,38 @@
+/* removal_queue.h - deleted segments and -delete directories that wait to be unlinked.
+ *
+ * directory/removal.c serves the queue. Thread: the shard's. */
+#pragma once
+
+#include "io/io.h"
+
+struct log_directory;
+
+struct removal {
+    struct list link;
+    struct io_op op;
+    struct log_directory *directory;
+    int64_t at_ms;    /* Monotonic: when it is due. */
+    int64_t base;     /* Of a segment in `path`; -1: the directory itself. */
+    uint64_t barrier; /* The directory stays until this checkpoint barrier has passed. */
+    bool emptied;     /* The directory's log files are gone. */
+    char path[];
+};
+
+struct log_removals {
+    struct list delayed; /* struct removal, by `at_ms`. */
+    struct list emptied; /* Directories that wait for their barrier. */
+    bool busy;           /* A job runs. */
+    int64_t retry_ms;    /* Monotonic: no job starts earlier. */
+};
+
+/* At `at_ms`, remove the entry `name` of the log directory, or the .deleted files of the segment
+ * `base` in the partition directory `path`. False: no memory; the next start removes them. */
+MUST_USE bool log_removal_add(struct log_directory *directory, const char *name, int64_t at_ms);
+MUST_USE bool log_removal_add_segment(struct log_directory *directory,
+                                      const char *path,
+                                      int64_t base,
+                                      int64_t at_ms);
+
+/* Dequeue and free one entry, or all. */
+void removal_free(struct removal *removal);
+void log_removal_free(struct log_directory *directory);

@@ -1,0 +1,166 @@
+/* shard.h - what the logs of one shard share: I/O, memory, options and the log directories.
+ *
+ * Higher layers keep their own state behind the opaque pointers in these structs. They are not
+ * called from below: a lower layer queues a request here, and logs_turn() serves it. The two
+ * callbacks in `struct logs` are the only exceptions. Thread: the shard's. */
+#pragma once
+
+#include "base/map.h"
+#include "log/format/checkpoint.h"
+#include "log/format/disk.h"
+#include "log/log_manager.h"
+#include "log/shard/missing.h"
+#include "log/shard/removal_queue.h"
+
+/* On a full disk, coordinators leave this much space to the metadata log. */
+#define LOG_METADATA_RESERVE_BYTES (16u * 1024u)
+
+/* Requests to write a directory's checkpoint files, served by directory/checkpointer.c. */
+struct checkpoint_requests {
+    bool due[CHECKPOINT_KINDS];
+    uint32_t restarts; /* Calls of log_checkpoint_restart(). */
+    uint64_t barrier;  /* The latest barrier requested. */
+    uint64_t passed;   /* The latest barrier known to be on disk. */
+};
+
+/* One entry of log.dirs, as one shard sees it. */
+struct log_directory {
+    struct logs *logs;
+    uint32_t index;
+    struct uuid id;
+    int error;     /* 0, or the -errno that took it offline. */
+    bool full;     /* Appends are rejected until there is space. */
+    bool stalled;  /* The running sync is too slow; other directories must not wait for it. */
+    bool cordoned; /* Takes no new replicas. */
+    uint8_t rank;  /* New replicas go to the directories with the lowest rank. */
+    uint32_t partitions;
+
+    /* Found at startup. */
+    bool clean;                  /* It had the clean shutdown file. */
+    bool metadata_unrecovered;   /* It holds a metadata log that nobody has asked to recover. */
+    _Atomic bool entries_synced; /* A recovery has synced the entries that it had. */
+    int64_t previous_epoch;      /* The broker epoch in the clean shutdown file, or -1. */
+    uint32_t unrecovered;        /* Logs that still need recovery. */
+
+    /* Input of the next group commit. */
+    struct list dirty;       /* struct segment with written bytes that are not flushed. */
+    struct list names;       /* struct log with directory entries that are not synced. */
+    int64_t dirty_since_ms;  /* Monotonic: since when something waits for a commit. */
+    uint64_t unsynced_bytes; /* Appended and not flushed. */
+    uint64_t unsynced_max;   /* Appends wait above this. At most the size of the ballast. */
+    bool commit_wanted;      /* Do not delay the next commit. */
+    bool commit_postponed;   /* The last commit could not open a directory and is repeated. */
+    struct list parked;      /* Logs that have left the write queue while it is `stalled`. */
+
+    /* Published by directory/ballast.c. */
+    uint64_t ballast_bytes; /* Reserved blocks, released when the disk is full. */
+    uint64_t reserve_bytes; /* While full: space known to be available to internal logs. */
+    uint32_t ballast_round; /* Incremented by each attempt to release or reserve them. */
+    bool ballast_busy;      /* Such an attempt is running, and writes wait for it. */
+
+    struct checkpoint_requests checkpoints;
+    struct log_missing missing;
+    struct log_removals removals;
+    struct list outdated; /* Private to replica/outdated.c. */
+
+    struct log_commit *commit;
+    struct log_ballast *ballast;
+    struct log_activity *activity;
+    struct checkpointer *checkpointer;
+    struct directory_shards *shards;
+
+    char path[DISK_PATH_MAX / 2];
+};
+
+/* Which offsets have changed since their checkpoint files were last scheduled. */
+struct changed_offsets {
+    bool recovery_points, start_offsets, high_watermarks, cleaner_offsets;
+};
+
+/* This shard's share of dohle.disk.max.bytes, enforced by retention/disk_limit.c. */
+struct log_space {
+    uint64_t max;          /* 0: no limit. */
+    uint64_t used;         /* Sizes of all logs, plus the ballast. */
+    uint32_t segment_max;  /* No segment grows beyond this. */
+    uint32_t wanted_bytes; /* The largest append that waits for space. */
+    bool full;             /* Nothing can be deleted, so clients' appends are rejected. */
+};
+
+struct logs {
+    struct io *io;
+    struct mem *mem;
+    struct logs_options options; /* `paths` is NULL. */
+    struct log_directory *directories;
+    uint32_t directory_count;
+    struct map map;            /* struct log, by log_key(). */
+    struct map deleted;        /* Deleted logs whose directory has not been renamed yet. */
+    uint32_t deleted_unmapped; /* Such logs that could not be added to the map. */
+    uint32_t in_flight;        /* I/O operations and jobs of any kind. */
+    bool stopping;
+    bool retry;              /* Something lacked descriptors or memory: run the next turn soon. */
+    int64_t started_ms;      /* Monotonic. */
+    int64_t next_warning_ms; /* Monotonic: repeated warnings are suppressed until then. */
+    struct changed_offsets changed;
+    struct log_space space;
+
+    /* A closed log is being used: log_load_start(). */
+    int (*load)(struct log *log);
+    /* An operation has failed with ENOSPC: log_directory_full(). */
+    void (*disk_full)(struct log_directory *directory);
+
+    struct file_cache *files;
+    struct index_cache *indexes;
+    struct log_queues *queues;
+    struct log_retention *retention;
+    struct disk_limit *disk_limit;
+    struct producer_expiry *expiry;
+    struct log_recoveries *recoveries;
+    struct log_cleaner *cleaner;
+    struct log_replicas *replicas;
+    struct log_truncations *truncations;
+    struct log_flusher *flusher;
+    struct log_sync_stats *sync_stats;
+};
+
+/* `at_ms` + `delay_ms` (>= 0), or INT64_MAX, for never, on overflow. */
+static inline int64_t log_after_ms(int64_t at_ms, int64_t delay_ms)
+{
+    return at_ms > INT64_MAX - delay_ms ? INT64_MAX : at_ms + delay_ms;
+}
+
+static inline bool logs_counts_space(const struct logs *logs)
+{
+    return logs->space.max > 0;
+}
+
+/* A partition's map key, built in `key`, which has room for TOPIC_NAME_MAX + 4 bytes. */
+struct view log_key(uint8_t *key, struct view topic, int32_t partition);
+
+/* Log a message for the operator. */
+void logs_say(struct logs *logs, const char *format, ...) PRINTF(2, 3);
+
+/* Log `could not ACTION "PATH"` for an error (-errno) that takes nothing offline. Rate limited. */
+void log_warn(struct logs *logs, int64_t error, const char *action, const char *path);
+
+/* io_job() on the directory's own worker thread. */
+void log_directory_job(struct log_directory *directory,
+                       struct io_op *op,
+                       int64_t (*run)(struct io *io, void *argument),
+                       void *argument);
+
+/* Request a barrier. It has passed once the recovery points, log start offsets and high watermarks
+ * on disk reflect the present state or a later one. The shard is woken until then. Barrier 0 has
+ * always passed. */
+uint64_t log_checkpoint_barrier(struct log_directory *directory);
+bool log_checkpoint_passed(const struct log_directory *directory, uint64_t barrier);
+
+/* Restart the checkpoints that are being collected: a log has changed its key or its directory. */
+void log_checkpoint_restart(struct log_directory *directory);
+
+/* The first shard holds the directory locks and writes the files that all shards share. */
+bool logs_is_first_shard(const struct logs *logs);
+uint32_t logs_other_shards(const struct logs *logs);
+bool logs_owns(const struct logs *logs, struct view topic, int32_t partition);
+
+/* The first shard's view of the directory. Other shards may use only atomic fields through it. */
+struct log_directory *log_directory_shared(const struct log_directory *directory);
