@@ -14,6 +14,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/decimal.h"
+#include "base/uuid.h"
 #include "log/format/names.h"
 #include "record/sink.h"
 #include "sys/properties.h"
@@ -21,43 +23,17 @@
 #define META_NAME      "meta.properties"
 #define META_BYTES_MAX (64u * 1024u)
 
-static const char uuid_digits[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 void log_uuid_print(struct uuid uuid, char out[23])
 {
-    uint32_t at = 0;
-    for (uint32_t i = 0; i < 15; i += 3) {
-        uint32_t group =
-            (uint32_t)uuid.bytes[i] << 16 | (uint32_t)uuid.bytes[i + 1] << 8 | uuid.bytes[i + 2];
-        for (int shift = 18; shift >= 0; shift -= 6)
-            out[at++] = uuid_digits[group >> shift & 63];
-    }
-    out[at++] = uuid_digits[uuid.bytes[15] >> 2];
-    out[at++] = uuid_digits[(uuid.bytes[15] & 3) << 4];
-    out[at] = '\0';
-    assert(at == 22);
+    uuid_to_base64(uuid, out);
+    out[UUID_BASE64_BYTES] = '\0';
 }
 
+/* The last digit's four unused bits must be zero, so that corruption there is noticed too. */
 bool log_uuid_parse(struct view text, struct uuid *out)
 {
-    if (text.null || text.size != 22) return false;
-    uint32_t bits = 0;
-    uint32_t bit_count = 0;
-    uint32_t at = 0;
-    for (uint32_t i = 0; i < 22; i++) {
-        const char *digit =
-            text.data[i] == 0 ? NULL : memchr(uuid_digits, text.data[i], sizeof(uuid_digits) - 1);
-        if (digit == NULL) return false;
-        bits = bits << 6 | (uint32_t)(digit - uuid_digits);
-        bit_count += 6;
-        if (bit_count < 8) continue;
-        bit_count -= 8;
-        if (at < 16) out->bytes[at++] = (uint8_t)(bits >> bit_count);
-        bits &= (1u << bit_count) - 1;
-    }
-    assert(at == 16);
-    return bits == 0; /* The last digit's low four bits mean nothing and are zero. */
+    return !text.null && uuid_from_base64(text, out) &&
+           memchr("AQgw", text.data[UUID_BASE64_BYTES - 1], 4) != NULL;
 }
 
 /* ---- meta.properties ------------------------------------------------------------------------- */
@@ -69,13 +45,8 @@ static bool meta_is_space(uint8_t c)
 
 static bool meta_integer(struct view text, int32_t *out)
 {
-    int64_t value = 0;
-    if (text.size == 0) return false;
-    for (const uint8_t *p = text.data; p < text.data + text.size; p++) {
-        if (*p < '0' || *p > '9') return false;
-        value = value * 10 + (*p - '0');
-        if (value > INT32_MAX) return false;
-    }
+    int64_t value = decimal_parse(text, INT32_MAX);
+    if (value < 0) return false;
     *out = (int32_t)value;
     return true;
 }
