@@ -170,10 +170,12 @@ static bool fill(const struct api_error *error,
         if (!top && named(field, keys)) copy_key(field, from, out);
     }
     const struct wire_field *code = find(shape, codes, error->version);
+    const struct wire_field *results = results_of(shape, error->version);
+    if (error->in_items && results != NULL && first_array(from.shape, error->version) != NULL)
+        code = NULL;
     if (code != NULL) memcpy(out + code->offset, &error->code, sizeof(error->code));
     if (code != NULL && !(top && error->api->error_in_items)) return true;
 
-    const struct wire_field *results = results_of(shape, error->version);
     if (results == NULL || error->api->net.api_key == API_DESCRIBE_LOG_DIRS) return true;
     struct wire_array *array = (void *)(out + results->offset);
     (void)append_all(error, from, wire_field_shape(results), array);
@@ -227,7 +229,7 @@ void api_error_reply(struct request *request, int16_t code)
     void *out = reply == NULL ? NULL : broker_response(request);
     if (out == NULL) return;
     *reply = (struct reply){
-        {api, request->version, code, &request->arena},
+        {api, request->version, code, &request->arena, false},
         out, false
     };
     request_offload(request, request->arena.used_bytes > INLINE_BYTES, reply_build, reply_send);

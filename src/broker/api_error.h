@@ -12,6 +12,7 @@ struct api_error {
     int16_t version;
     int16_t code;
     struct arena *arena; /* For the response's arrays. */
+    bool in_items;       /* Only the innermost items of the request get the error. */
 };
 
 /* Overwrite `out`, the API's response struct. It borrows names from `in`, the request struct.

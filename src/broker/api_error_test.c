@@ -14,7 +14,7 @@ static void check(const struct wire_api *wire, int16_t version, bool in_items, s
     void *in = arena_get(arena, wire->request->size_bytes);
     void *out = arena_get(arena, wire->response->size_bytes);
     assert_true(wire_sample(wire_form(wire->request, version), arena, in));
-    assert_true(api_error_build(&(struct api_error){&api, version, CODE, arena}, in, out));
+    assert_true(api_error_build(&(struct api_error){&api, version, CODE, arena, false}, in, out));
     if (wire_unsupported(form, out) != NULL)
         fail_msg("%s %d cannot be encoded", wire->name, version);
     uint8_t *bytes = arena_get(arena, wire_size(form, out));
@@ -45,7 +45,7 @@ static void test_items_keep_their_keys(void **state)
     assert_true(wire_sample(wire_form(&wire_alter_replica_log_dirs_request, 2), *state, &in));
     in.dirs.items->topics.items->name = VIEW("orders");
     in.dirs.items->topics.items->partitions.items[0] = 7;
-    assert_true(api_error_build(&(struct api_error){&api, 2, CODE, *state}, &in, &out));
+    assert_true(api_error_build(&(struct api_error){&api, 2, CODE, *state, false}, &in, &out));
     assert_int_equal(out.results.count, 1);
     assert_true(view_is(out.results.items->topic_name, "orders"));
     assert_int_equal(out.results.items->partitions.items->partition_index, 7);

@@ -60,6 +60,8 @@ struct node_options {
     /* A broker setting from the file as text; the null view: not set there. */
     struct view (*setting)(void *context, struct view name);
     void *setting_context;
+    struct fault_state *faults; /* See fault/fault.h; NULL: no fault injection. */
+    uint32_t fault_index;       /* Of this node in `faults->nodes`. */
 };
 
 /* The entries of `log_dirs`, including a separate metadata.log.dir. */

@@ -33,6 +33,7 @@ extern const struct cli_command command_explain_broker;
 extern const struct cli_command command_explain_member;
 extern const struct cli_command command_explain_partition;
 extern const struct cli_command command_explain_quorum;
+extern const struct cli_command command_fault;
 extern const struct cli_command command_format;
 extern const struct cli_command command_group_delete;
 extern const struct cli_command command_group_describe;
@@ -75,6 +76,7 @@ const struct cli_command *const cli_commands[] = {
     &command_start,
     &command_format,
     &command_ready,
+    &command_fault,
     &command_config_list,
     &command_config_explain,
     &command_config_describe,

@@ -50,7 +50,6 @@ static bool fill_ranges(struct request *request, struct api_versions_response *r
     int32_t count = 0;
     for (int key = 0; key < SHARD_HANDLERS_MAX; key++) {
         const struct net_handler *handler = handlers[key];
-        if (key == API_VERSIONS_KEY) handler = &net_api_versions;
         if (handler == NULL || !(handler->listeners & request->listener->kind)) continue;
         response->api_keys.items[count++] = range_of(request, handler);
     }

@@ -324,7 +324,6 @@ MUST_USE bool warm_start(struct connection *connection, struct output_piece *pie
 void warm_orphan(struct warm *warm, struct list *pieces);
 
 /* api_versions.c */
-extern const struct net_handler net_api_versions;
 void net_api_versions_unsupported(struct request *request);
 
 /* listener.c */

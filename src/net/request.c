@@ -367,9 +367,21 @@ static void answer_lost(struct request *request)
     request_free(request);
 }
 
+static void call_filter(struct request *request, void *response)
+{
+    struct request_filter *filter = request->filter;
+    slice_forget_request(request);
+    request->filter = NULL;
+    filter->respond(filter, response);
+}
+
 void request_reply(struct request *request, void *response)
 {
     assert(request->state == REQUEST_RUNNING);
+    if (UNLIKELY(request->filter != NULL)) {
+        call_filter(request, response);
+        return;
+    }
     slice_forget_request(request);
     /* What there was no memory for would be missing in the answer, and pass for what is not there.
      */
@@ -422,7 +434,7 @@ static void encode_response(struct request *request)
         request->parked = NULL;
 }
 
-static void response_encoded(struct request *request)
+void request_send(struct request *request)
 {
     if (request->connection == NULL) {
         request_free(request);
@@ -446,7 +458,8 @@ static bool response_is_large(const struct request *request)
 
 void request_reply_owned(struct request *request, void *response)
 {
-    if (request->connection == NULL || request->arena.failed || !response_is_large(request)) {
+    if (request->connection == NULL || request->arena.failed || !response_is_large(request) ||
+        request->filter != NULL) {
         request_reply(request, response);
         return;
     }
@@ -455,12 +468,25 @@ void request_reply_owned(struct request *request, void *response)
     account(request);
     request->gone = NULL;
     request->parked = response;
-    request_offload(request, true, encode_response, response_encoded);
+    request_offload(request, true, encode_response, request_send);
+}
+
+void request_encode(struct request *request, void *response)
+{
+    assert(request->state == REQUEST_RUNNING && request->errand == NULL);
+    charge(request, response);
+    account(request);
+    request->parked = request->arena.failed ? NULL : response;
+    if (request->parked != NULL) encode_response(request);
 }
 
 void request_finish(struct request *request)
 {
     assert(request->state == REQUEST_RUNNING);
+    if (UNLIKELY(request->filter != NULL)) {
+        call_filter(request, NULL);
+        return;
+    }
     slice_forget_request(request);
     if (request->errand != NULL) {
         errand_answered(request->errand, NULL, NULL);
@@ -478,7 +504,7 @@ void request_finish(struct request *request)
     drain_queue(connection);
 }
 
-void request_close(struct request *request, const char *why)
+static void close_with(struct request *request, const char *why)
 {
     assert(request->state == REQUEST_RUNNING);
     slice_forget_request(request);
@@ -490,7 +516,6 @@ void request_close(struct request *request, const char *why)
     account(request);
     request->gone = NULL; /* Its handler knows. */
     if (connection != NULL) {
-        metric_add(&request->shard->metrics, METRIC_VIOLATIONS, 1);
         while (request->link.next != &connection->requests) /* Nothing behind it may pass for it. */
             request_orphan(container_of(request->link.next, struct request, link));
         leave_queue(request);
@@ -499,6 +524,17 @@ void request_close(struct request *request, const char *why)
         connection_doom(connection, why); /* Those before it are answered. */
     }
     request_free(request);
+}
+
+void request_close(struct request *request, const char *why)
+{
+    if (request->connection != NULL) metric_add(&request->shard->metrics, METRIC_VIOLATIONS, 1);
+    close_with(request, why);
+}
+
+void request_drop(struct request *request)
+{
+    close_with(request, "a fault rule fired");
 }
 
 /* The connection is being closed. */
@@ -571,7 +607,6 @@ void request_offload(struct request *request,
 
 static const struct net_handler *handler_of(struct connection *connection, int16_t key)
 {
-    if (key == API_VERSIONS_KEY) return &net_api_versions;
     if (key < 0 || key >= SHARD_HANDLERS_MAX) return NULL;
     const struct net_handler *handler = connection->shard->state->handlers[key];
     if (handler == NULL || !(handler->listeners & connection->listener->kind)) return NULL;

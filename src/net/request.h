@@ -32,6 +32,12 @@ struct net_range;
 struct listener;
 struct shard;
 
+/* Gets the response in place of request_reply, request_reply_owned or request_finish (NULL), and
+ * must end the request itself. It is called once; request_close bypasses it. */
+struct request_filter {
+    void (*respond)(struct request_filter *filter, void *response);
+};
+
 struct request {
     /* What came; the handler reads. */
     const struct wire_api *api;
@@ -63,6 +69,7 @@ struct request {
     void *parked;                           /* The handler's own: what it waits on. */
     int64_t patience_ms; /* How long the client asked to wait: not counted as slow. */
     bool exclusive;      /* No later request of the connection starts until this one has ended. */
+    struct request_filter *filter; /* Set only by fault injection. */
 
     /* The rest is net's. */
     struct shard *shard;
@@ -134,6 +141,14 @@ void request_finish(struct request *request);
 
 /* End, and close the connection. `why` is a literal for the log line: "unknown api key". */
 void request_close(struct request *request, const char *why);
+
+/* As request_close, for an injected fault: it does not count as a protocol violation. */
+void request_drop(struct request *request);
+
+/* request_reply in two steps, for a client's request. In between, the request is parked, and only
+ * request_send may end it. */
+void request_encode(struct request *request, void *response);
+void request_send(struct request *request);
 
 /* Count one error code of the answer, for metrics and the request log. Call it once for each item
  * that carries an error; none called: the request counts as NONE. */

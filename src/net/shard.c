@@ -415,6 +415,7 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     atomic_init(&state->horizon_ms, io_now_ms(shard->io));
     state->before_ms = state->all_read_ms = io_now_ms(shard->io);
     atomic_init(&state->stopped, false);
+    state->handlers[net_api_versions.api_key] = &net_api_versions;
     for (uint32_t i = 0; i < options->handler_count; i++) {
         const struct net_handler *handler = &options->handlers[i];
         assert(handler->api_key >= 0);

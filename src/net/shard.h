@@ -47,6 +47,9 @@ struct net_handler {
     uint8_t flags; /* Set of enum net_api_flag. */
 };
 
+/* Serves ApiVersions, unless shard_options.handlers has an entry for it. */
+extern const struct net_handler net_api_versions;
+
 /* An address with a maximum of its own. */
 struct shard_host_limit {
     struct view host; /* As the connections' addresses are written. */

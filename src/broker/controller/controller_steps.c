@@ -125,7 +125,7 @@ enum step_result controller_step(struct controller *c,
                                  const struct controller_call *call)
 {
     const struct api *api = node_api(c->node, call->api_key);
-    struct api_error error = {api, call->version, KAFKA_NONE, call->arena};
+    struct api_error error = {api, call->version, KAFKA_NONE, call->arena, false};
     if (call->client != NULL) error.code = api_checks_authorize(api, call->client, call->in);
     if (error.code == KAFKA_NONE) return api->step(c, step, call->in, call->out);
     request_error(call->client, error.code);

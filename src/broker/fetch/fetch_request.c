@@ -27,7 +27,7 @@ static void fetch_refuse(struct request *request, int16_t error)
 static void refuse_follower(struct request *request)
 {
     struct api_error error = {node_api(node_of(request->shard), API_FETCH), request->version,
-                              KAFKA_TOPIC_AUTHORIZATION_FAILED, &request->arena};
+                              KAFKA_TOPIC_AUTHORIZATION_FAILED, &request->arena, false};
     struct fetch_response *response = broker_response(request);
     if (response == NULL) return;
     bool made = api_error_build(&error, request->message, response);

@@ -3,6 +3,7 @@
 
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/fault/fault_inject.h"
 #include "broker/node/node_inside.h"
 #include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
@@ -275,7 +276,7 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
         .registered_epoch = self != NULL ? self->epoch : -1,
         .fenced = self != NULL && self->fenced,
         .ready = node->broker_epoch >= 0,
-        .steps_aside = aside_wants_fence(node),
+        .steps_aside = aside_wants_fence(node) || fault_inject_wants_fence(node),
         .sessionless = raft_sole_voter(node->process->raft),
         .peer_shutting_down = peers.shutting_down,
         .cordons_supported = image_metadata_version(node->image) >= FEATURE_METADATA_CORDON,

@@ -10,6 +10,7 @@
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/disks.h"
+#include "broker/fault/fault_inject.h"
 #include "broker/fetch/fetches.h"
 #include "broker/follower/followers.h"
 #include "broker/node/directories.h"
@@ -355,6 +356,7 @@ static struct process *allocate_all(const struct node_options *options)
     process->deadline_ms = INT64_MAX;
     process->apis = api_table;
     process->handler_count = spread_handlers(api_table, process->shard_count, process->handlers);
+    if (options->faults != NULL) fault_inject_handlers(process);
     list_init(&process->creating);
     for (uint32_t i = 0; i < process->shard_count; i++) {
         process->peers[i] = node_new(options, process, i);

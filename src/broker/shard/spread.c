@@ -216,13 +216,18 @@ static void spread_handle(struct shard *shard, struct request *request)
     }
 }
 
+api_handler *spread_handler(const struct api *api, uint32_t shard_count)
+{
+    return shard_count > 1 && api->route.by != ROUTE_LOCAL ? spread_handle : api->net.handle;
+}
+
 uint32_t spread_handlers(const struct api *apis, uint32_t shard_count, struct net_handler *out)
 {
     uint32_t count = 0;
     for (uint32_t key = 0; key < API_KEY_END; key++) {
         if (apis[key].net.handle == NULL) continue;
         out[count] = apis[key].net;
-        if (shard_count > 1 && apis[key].route.by != ROUTE_LOCAL) out[count].handle = spread_handle;
+        out[count].handle = spread_handler(&apis[key], shard_count);
         count++;
     }
     return count;

@@ -10,6 +10,9 @@
 
 #include "broker/api.h"
 
+/* The handler of a served API, with its routing. */
+api_handler *spread_handler(const struct api *api, uint32_t shard_count);
+
 /* Fill `out`, which has room for API_KEY_END, with the handlers of the served APIs, routed through
  * here where needed. Returns their number. */
 uint32_t spread_handlers(const struct api *apis, uint32_t shard_count, struct net_handler *out);

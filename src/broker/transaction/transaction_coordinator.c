@@ -267,3 +267,32 @@ struct view transaction_coordinator_owner(const struct node *node,
     }
     return VIEW_NULL;
 }
+
+enum kafka_error transaction_coordinator_force_timeout(struct node *node,
+                                                       struct view id,
+                                                       struct coordinator_part **part)
+{
+    enum kafka_error error = coordinator_find(transaction_coordinator(node), id, part);
+    if (error != KAFKA_NONE) return error;
+    struct transaction_machine *m = coordinator_machine(*part);
+    const struct transaction *transaction = transactions_find(&m->all, id);
+    if (transaction == NULL) return KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
+    struct step step;
+    coordinator_step(*part, &step, NULL);
+    error = transaction_force_timeout(&m->all, &step, transaction);
+    if (error == KAFKA_NONE) m->timed_out = transaction;
+    enum kafka_error committed = coordinator_commit(*part, &step); /* It may ask for an id. */
+    return error != KAFKA_NONE ? error : committed;
+}
+
+enum kafka_error transaction_coordinator_check_abort(struct node *node,
+                                                     struct view id,
+                                                     struct coordinator_part **part)
+{
+    enum kafka_error error = coordinator_find(transaction_coordinator(node), id, part);
+    if (error != KAFKA_NONE) return error;
+    const struct transaction_machine *m = coordinator_machine(*part);
+    const struct transaction *transaction = transactions_find(&m->all, id);
+    bool aborting = transaction != NULL && transaction->now.state == TRANSACTION_PREPARE_ABORT;
+    return aborting ? KAFKA_CONCURRENT_TRANSACTIONS : KAFKA_NONE;
+}

@@ -27,3 +27,16 @@ struct transaction_stats transaction_coordinator_stats(const struct node *node);
 struct view transaction_coordinator_owner(const struct node *node,
                                           int64_t producer_id,
                                           int64_t *start_wall_ms);
+
+/* For tests: abort the id's ongoing transaction as its timeout would. After NONE, `*part` is its
+ * active partition. Fails as coordinator_find() or transaction_force_timeout(), or with
+ * TRANSACTIONAL_ID_NOT_FOUND. */
+MUST_USE enum kafka_error transaction_coordinator_force_timeout(struct node *node,
+                                                                struct view id,
+                                                                struct coordinator_part **part);
+
+/* CONCURRENT_TRANSACTIONS while the id's abort markers are being written; else as
+ * coordinator_find(). */
+MUST_USE enum kafka_error transaction_coordinator_check_abort(struct node *node,
+                                                              struct view id,
+                                                              struct coordinator_part **part);

@@ -24,6 +24,7 @@
 #include "cli/server/empty_voters.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_secure.h"
+#include "cli/server/start_single.h"
 #include "console/console.h"
 #include "console/web/web.h"
 #include "io/posix/posix.h"
@@ -64,7 +65,7 @@ struct start {
     struct arena config;
     struct settings settings;
     struct start_test test;
-    struct start_cluster cluster; /* `count` is 0 without --nodes. */
+    struct start_cluster cluster; /* `count` is 0 without --nodes, until the node serves. */
     const char *set[START_SETTINGS_MAX];
     uint32_t set_count;
     struct io *ios[NET_SHARDS_MAX]; /* By shard; the first one's turns are the main thread's. */
@@ -152,6 +153,8 @@ static enum cli_exit open_node(struct start *start)
         if (voters == EMPTY_VOTERS_FAILED) return CLI_FAILED;
         if (voters == EMPTY_VOTERS_ALL) options.format = &first_start;
     }
+    options.faults = start->test.faults;
+    options.fault_index = (uint32_t)start->cluster.index;
     options.ios = start->ios;
     options.shard_count = start->shard_count;
     start->node = node_start(&options);
@@ -265,6 +268,8 @@ void start_test_finish_ready(struct cli *cli,
                              int64_t exec_us)
 {
     struct out *out = &cli->out;
+    out_text(out, ",\"control\":");
+    out_quoted(out, view_of_string(test->control_path));
     out_text(out, ",\"data\":");
     out_quoted(out, view_of_string(settings->log_dirs[0]));
     out_text(out, ",\"data_removed_at_exit\":true,\"durability\":");
@@ -336,21 +341,37 @@ static enum cli_exit run_shards(struct start *start)
                                    strerror(error));
 }
 
+static enum cli_exit check_control(struct start *start, int error)
+{
+    if (error == 0) return CLI_OK;
+    return (enum cli_exit)cli_fail(start->cli, CLI_FAILED, "could not open the control channel: %s",
+                                   strerror(error));
+}
+
+static enum cli_exit announce(struct start *start)
+{
+    struct start_cluster *cluster = &start->cluster;
+    bool single = start->test.on && cluster->count == 0;
+    enum cli_exit code = CLI_OK;
+    if (single) {
+        if (!start_test_topics(&start->test, start->node, &start->say)) return CLI_FAILED;
+        code = check_control(start, start_single_open(cluster, start->node));
+        if (code == CLI_OK) code = put_ready_json(start);
+    } else {
+        if (start->test.on)
+            code = check_control(start, control_link_start(&cluster->link, start->node));
+        if (code == CLI_OK) put_ready(start);
+    }
+    if (code != CLI_OK) return code;
+    start_put_ready_lines(start->cli);
+    code = cli_flush(start->cli);
+    return code == CLI_OK && single ? check_control(start, start_single_serve(cluster)) : code;
+}
+
 static enum cli_exit serve(struct start *start)
 {
     if (stopping.asked > 0) node_stop(start->node);
-    if (start->test.on && start->cluster.count == 0) {
-        if (!start_test_topics(&start->test, start->node, &start->say)) return CLI_FAILED;
-        if (!start_test_watch(&start->test, start->node))
-            return (enum cli_exit)cli_fail(
-                start->cli, CLI_FAILED,
-                "could not create the thread that watches the parent process");
-        if (put_ready_json(start) != CLI_OK) return CLI_FAILED;
-    } else {
-        put_ready(start);
-    }
-    start_put_ready_lines(start->cli);
-    enum cli_exit code = cli_flush(start->cli);
+    enum cli_exit code = announce(start);
     if (code != CLI_OK) return code;
     start_notify("READY=1");
     code = run_shards(start);
@@ -390,6 +411,8 @@ static enum cli_exit run_node(struct start *start)
         else
             start_tap_add(&start->tap, start->ios[i]);
         if (code == CLI_OK) posix_set_log(start->ios[i], &start->say);
+        if (code == CLI_OK && start->test.on)
+            posix_limit_space(start->ios[i], &start->test.faults->nodes[start->cluster.index].disk);
         /* Its directory goes when it ends; who asked for sync gets it. */
         if (code == CLI_OK && start->test.on &&
             view_is(settings_value(&start->settings, "dohle.ack.durability"), "replicated"))
@@ -403,7 +426,8 @@ static enum cli_exit run_node(struct start *start)
     stopping.node = NULL;
     start->console = console_stop(start->console);
     web_free(start->web);
-    start_test_unwatch();
+    start_single_stop(&start->cluster);
+    control_link_stop(&start->cluster.link);
     if (start->node != NULL && node_finish(start->node) != 0) code = CLI_FAILED;
     if (code == CLI_OK) say(&start->say, SAY_INFO, SAY_IN_START, "shutdown complete");
     start->node = node_close(start->node);
@@ -483,29 +507,29 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    {"config",          'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"                                     },
+    {"config",          'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"     },
     {"data",            'd', "DIR",             NULL,
-     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                                                      },
-    {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"                                         },
-    {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"                                },
+     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                      },
+    {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"         },
+    {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"},
     {"form-cluster",    0,   NULL,              NULL,
-     "an empty static voter waits for the others, and is formatted if they are all empty"                                                                            },
+     "an empty static voter waits for the others, and is formatted if they are all empty"                                            },
     {"release-version", 0,   "RELEASE",         NULL,
-     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                                                           },
-    {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                                                 },
-    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                                                      },
+     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                           },
+    {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                 },
+    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                      },
     {"test",            't', NULL,              NULL,
      "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
-     "ready line as JSON; exits when standard input closes or the parent process exits"                                                                              },
+     "ready line as JSON, the commands of `dohle fault` on standard input; exits when that closes or the parent process exits"       },
     {"secure",          0,   NULL,              NULL,
-     "with --test: SASL_SSL and ACLs; the ready line has a new CA and user"                                                                                          },
-    {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"                                           },
+     "with --test: SASL_SSL and ACLs; the ready line has a new CA and user"                                                          },
+    {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"           },
     {"nodes",           0,   "N",               NULL,
-     "with --test: a cluster of N processes, controlled by lines on standard input: start, stop, restart, kill, pause or resume NODE...; leader TOPIC PARTITION NODE"},
-    {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"                                          },
+     "with --test: a cluster of N processes, which can be killed, paused and restarted; see `dohle help fault`"                      },
+    {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"          },
     {"tap",             0,   "FILE",            NULL,
-     "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                                                   },
-    {NULL,              0,   NULL,              NULL,                    NULL                                                                                        },
+     "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                   },
+    {NULL,              0,   NULL,              NULL,                    NULL                                                        },
 };
 
 extern const struct cli_command command_start;

@@ -44,6 +44,8 @@ struct start_test {
     bool watches_input; /* Standard input is a pipe or terminal: its end is ours. */
     int parent_fd;      /* A pidfd of the parent; -1: none. */
     int32_t parent;
+    struct fault_state *faults; /* Shared with child processes; mapped until the exit. */
+    char control_path[108];
 };
 
 /* Make the directory, read --topic, find out who ends us. An enum cli_exit; said if not CLI_OK. */
@@ -74,12 +76,6 @@ void start_test_finish_ready(struct cli *cli,
 
 /* Print the --ready-line options. */
 void start_put_ready_lines(struct cli *cli);
-
-/* Watch standard input and the parent from a thread of its own; ends the node. False: no thread. */
-MUST_USE bool start_test_watch(const struct start_test *test, struct process *node);
-
-/* Call before the watched node is freed: the thread no longer uses it. */
-void start_test_unwatch(void);
 
 /* Remove the directory. */
 void start_test_end(const struct start_test *test);

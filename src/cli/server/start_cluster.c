@@ -12,35 +12,33 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/config.h"
+#include "cli/server/control/control.h"
 #include "sys/clock.h"
 
 #define RETRY_MS            5
-#define COMMAND_BYTES       512
 #define MEMBER_SETTINGS_MAX 24
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* Wait until `fd` (-1: none) is readable. False on timeout (-1: none), or if the cluster is ending.
- */
-static bool await(struct start_cluster *cluster, int fd, int timeout_ms)
+bool start_cluster_await(struct start_cluster *cluster, int fd, short events, int64_t until_ms)
 {
     struct pollfd fds[] = {
-        {.fd = fd,                       .events = POLLIN},
+        {.fd = fd,                       .events = events},
         {.fd = cluster->signals,         .events = POLLIN},
         {.fd = cluster->test->parent_fd, .events = POLLIN},
     };
     int ready;
-    do
+    do {
+        int timeout_ms = until_ms == INT64_MAX ? -1 : (int)MAX(until_ms - clock_now_ms(), 0);
         ready = poll(fds, ARRAY_SIZE(fds), timeout_ms);
-    while (ready < 0 && errno == EINTR);
+    } while (ready < 0 && errno == EINTR);
     if (ready < 0 || fds[1].revents != 0 || fds[2].revents != 0) cluster->ending = true;
     return !cluster->ending && fds[0].revents != 0;
 }
 
 bool start_cluster_retry(struct start_cluster *cluster)
 {
-    (void)await(cluster, -1, RETRY_MS);
+    (void)start_cluster_await(cluster, -1, 0, clock_now_ms() + RETRY_MS);
     return !cluster->ending && clock_now_ms() < cluster->deadline_ms;
 }
 
@@ -48,8 +46,7 @@ bool start_cluster_retry(struct start_cluster *cluster)
 static ssize_t await_output(struct start_cluster *cluster, const struct start_member *member)
 {
     char bytes[4096];
-    if (!await(cluster, member->output, (int)MAX(cluster->deadline_ms - clock_now_ms(), 0)))
-        return -1;
+    if (!start_cluster_await(cluster, member->output, POLLIN, cluster->deadline_ms)) return -1;
     return read(member->output, bytes, sizeof(bytes));
 }
 
@@ -78,7 +75,7 @@ PRINTF(2, 3) static void add_setting(struct member_settings *out, const char *fo
 static int run_member(struct start_cluster *cluster, const struct start_member *member)
 {
     struct member_settings out = {.given = cluster->settings};
-    int id = (int)(member - cluster->members) + 1, factor = MIN(cluster->count, 3);
+    int id = member->id, factor = MIN(cluster->count, 3);
     char voters[START_NODES_MAX * 20] = "";
     for (int i = 0; i < cluster->count; i++)
         (void)snprintf(voters + strlen(voters), sizeof(voters) - strlen(voters),
@@ -118,9 +115,15 @@ static int run_member(struct start_cluster *cluster, const struct start_member *
 
 static const char *launch(struct start_cluster *cluster, struct start_member *member)
 {
-    int ends[2];
+    int ends[2], link[2], index = (int)(member - cluster->members);
     pid_t parent = getpid();
     if (pipe(ends) != 0) return "could not create a pipe";
+    if (!control_link_pair(link)) {
+        close(ends[0]);
+        close(ends[1]);
+        return "could not create a socket pair";
+    }
+    cluster->test->faults->nodes[index].fenced = false; /* It could not become ready. */
     pid_t pid = fork();
     if (pid == 0) {
         sigset_t none;
@@ -128,15 +131,22 @@ static const char *launch(struct start_cluster *cluster, struct start_member *me
         if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
             dup2(ends[1], STDOUT_FILENO) < 0 || sigprocmask(SIG_SETMASK, &none, NULL) != 0)
             _exit(CLI_FAILED);
+        cluster->control = control_close(cluster->control);
+        cluster->index = index;
+        cluster->link.fd = link[1];
         _exit(run_member(cluster, member));
     }
     close(ends[1]);
+    close(link[1]);
     if (pid < 0) {
         close(ends[0]);
+        close(link[0]);
         return "could not create a process";
     }
     member->pid = pid;
     member->output = ends[0];
+    member->link = link[0];
+    member->starting = true;
     return NULL;
 }
 
@@ -148,9 +158,27 @@ static int end_member(struct start_member *member)
     (void)kill(member->pid, SIGKILL);
     (void)waitpid(member->pid, &status, 0);
     close(member->output);
+    close(member->link);
     member->pid = 0;
     member->paused = false;
     return status;
+}
+
+struct start_member *start_cluster_member(struct start_cluster *cluster, int64_t id)
+{
+    for (int i = 0; i < cluster->count; i++)
+        if (cluster->members[i].id == id) return &cluster->members[i];
+    return NULL;
+}
+
+bool start_cluster_responds(struct start_cluster *cluster, struct start_member *member)
+{
+    if (cluster->single) return true;
+    while (member->pid != 0 && start_cluster_await(cluster, member->output, POLLIN, 0)) {
+        if (await_output(cluster, member) == 0) (void)end_member(member);
+        member->starting = false;
+    }
+    return member->pid != 0 && !member->paused && !member->starting;
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -162,6 +190,7 @@ static const char *await_ready(struct start_cluster *cluster, struct start_membe
 {
     ssize_t size = await_output(cluster, member);
     if (size < 0) return "a node is not ready; a majority of the nodes must be running";
+    member->starting = false;
     if (size > 0) return NULL;
     (void)end_member(member);
     return "a node exited during startup; see its log on standard error";
@@ -217,68 +246,19 @@ static const char *run_command(struct start_cluster *cluster,
     return error;
 }
 
-static const char *next_word(char **rest)
+const char *start_cluster_change(struct start_cluster *cluster, const char *name, uint32_t nodes)
 {
-    return strtok_r(*rest, " \t\r", rest);
-}
-
-/* -1 unless the word is a number from 0 to `max`. */
-static int32_t number_of(const char *word, int32_t max)
-{
-    int64_t number;
-    if (word == NULL || !config_parse_int64(view_of_string(word), &number)) return -1;
-    return number < 0 || number > max ? -1 : (int32_t)number;
-}
-
-static const char *execute_on_nodes(struct start_cluster *cluster,
-                                    const struct node_command *command,
-                                    char *rest)
-{
-    uint32_t nodes = 0;
-    for (const char *word; (word = next_word(&rest)) != NULL;) {
-        int32_t id = number_of(word, cluster->count);
-        if (id < 1) return "no such node";
-        bool running = cluster->members[id - 1].pid != 0;
-        if (running != (command->signal != 0))
+    const struct node_command *command = node_commands;
+    while (strcmp(command->name, name) != 0) {
+        command++;
+        assert(command < node_commands + ARRAY_SIZE(node_commands));
+    }
+    for (int i = 0; i < cluster->count; i++) {
+        bool running = cluster->members[i].pid != 0;
+        if (nodes & 1u << i && running != (command->signal != 0))
             return running ? "the node is already running" : "the node is not running";
-        nodes |= 1u << (id - 1);
     }
-    return nodes == 0 ? "expected a node id" : run_command(cluster, command, nodes);
-}
-
-static const char *execute(struct start_cluster *cluster, char *line)
-{
-    const char *name = next_word(&line);
-    for (size_t i = 0; name != NULL && i < ARRAY_SIZE(node_commands); i++)
-        if (strcmp(name, node_commands[i].name) == 0)
-            return execute_on_nodes(cluster, &node_commands[i], line);
-    if (name == NULL || strcmp(name, "leader") != 0)
-        return "unknown command; use start, stop, restart, kill, pause, resume or leader";
-    const char *topic = next_word(&line);
-    int32_t partition = number_of(next_word(&line), INT32_MAX);
-    int32_t id = number_of(next_word(&line), cluster->count);
-    if (partition < 0 || id < 1 || next_word(&line) != NULL)
-        return "expected leader TOPIC PARTITION NODE";
-    if (cluster->members[id - 1].pid == 0 || cluster->members[id - 1].paused)
-        return "the node is not running";
-    return start_cluster_move_leader(cluster, view_of_string(topic), partition, id);
-}
-
-/* A line that is too long or contains NUL becomes empty. False: the cluster is to end. */
-static bool read_line(struct start_cluster *cluster, char line[COMMAND_BYTES])
-{
-    size_t size = 0;
-    char byte;
-    while (await(cluster, cluster->test->watches_input ? STDIN_FILENO : -1, -1) &&
-           read(STDIN_FILENO, &byte, 1) == 1) {
-        if (byte == '\n') {
-            line[size < COMMAND_BYTES ? size : 0] = '\0';
-            return true;
-        }
-        if (byte == '\0') size = COMMAND_BYTES;
-        if (size < COMMAND_BYTES) line[size++] = byte;
-    }
-    return false;
+    return run_command(cluster, command, nodes);
 }
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
@@ -319,12 +299,14 @@ static bool prepare(struct start_cluster *cluster)
     for (int i = 0; i < cluster->count; i++) {
         struct start_member *member = &cluster->members[i];
         char directory[sizeof(member->directory)];
+        member->id = i + 1;
         (void)snprintf(directory, sizeof(directory), "%.110s/%d", cluster->test->directory, i + 1);
         memcpy(member->directory, directory, sizeof(directory));
         for (size_t k = 0; k < ARRAY_SIZE(member->ports); k++)
             if (!reserve_port(&member->reservations[k], &member->ports[k])) return false;
     }
-    return true;
+    cluster->control = control_open(cluster);
+    return cluster->control != NULL;
 }
 
 /* A setting that differs between the nodes and was given by the user, or NULL. */
@@ -375,24 +357,15 @@ static enum cli_exit put_ready(const struct start_cluster *cluster)
 static enum cli_exit serve(struct start_cluster *cluster)
 {
     struct cli *cli = cluster->cli;
-    char line[COMMAND_BYTES];
     cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
     const char *error = run_command(cluster, &node_commands[0], (1u << cluster->count) - 1);
     cluster->formatted = true;
     if (error == NULL) error = start_cluster_create_topics(cluster);
     if (cluster->ending) return CLI_OK;
     if (error != NULL) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", error);
-    if (put_ready(cluster) != CLI_OK) return CLI_FAILED;
-    while (cli_flush(cli) == CLI_OK) {
-        if (!read_line(cluster, line)) return CLI_OK;
-        cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
-        error = execute(cluster, line);
-        if (error == NULL)
-            out_text(&cli->out, "{\"ok\":true}\n");
-        else
-            out_format(&cli->out, "{\"ok\":false,\"error\":\"%s\"}\n", error);
-    }
-    return CLI_FAILED;
+    if (put_ready(cluster) != CLI_OK || cli_flush(cli) != CLI_OK) return CLI_FAILED;
+    if (control_serve(cluster->control)) return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not write to standard output");
 }
 
 enum cli_exit start_cluster_run(struct start_cluster *cluster)
@@ -408,6 +381,7 @@ enum cli_exit start_cluster_run(struct start_cluster *cluster)
                              ? CLI_OK
                              : start_secure_client(cli, cluster->secure, &cluster->security);
     if (code == CLI_OK) code = serve(cluster);
+    cluster->control = control_close(cluster->control);
     client_security_close(&cluster->security);
     for (int i = 0; i < cluster->count; i++) /* All at once, so that none logs the others' end. */
         if (cluster->members[i].pid != 0) (void)kill(cluster->members[i].pid, SIGSTOP);

@@ -8,6 +8,8 @@
 #include "gen/create_topics_response.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
+#include "gen/find_coordinator_request.h"
+#include "gen/find_coordinator_response.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
 
@@ -23,7 +25,8 @@ struct admin {
 struct goal {
     struct view topic; /* Null: the goal is that all brokers are listed. */
     int32_t partition;
-    int32_t leader; /* 0: any. */
+    int32_t leader;                        /* 0: any. */
+    struct find_coordinator_request *find; /* Only for find_coordinator(). */
 };
 
 static bool admin_connect(struct admin *admin, int32_t id)
@@ -75,8 +78,7 @@ static bool is_reached(struct admin *admin, const struct goal *goal)
 static const char *await_everywhere(struct admin *admin, const struct goal *goal)
 {
     for (int32_t id = 1; id <= admin->cluster->count; id++) {
-        const struct start_member *member = &admin->cluster->members[id - 1];
-        if (member->pid == 0 || member->paused) continue;
+        if (!start_cluster_responds(admin->cluster, &admin->cluster->members[id - 1])) continue;
         if (!admin_connect(admin, id)) return "could not connect to a node";
         while (!is_reached(admin, goal))
             if (!start_cluster_retry(admin->cluster)) return "timed out waiting for the metadata";
@@ -149,13 +151,27 @@ static const char *move_leader(struct admin *admin, const struct goal *goal)
     return await_everywhere(admin, goal);
 }
 
+static const char *find_coordinator(struct admin *admin, const struct goal *goal)
+{
+    struct find_coordinator_response out;
+    for (int32_t id = 1; id <= admin->cluster->count; id++)
+        if (start_cluster_responds(admin->cluster, &admin->cluster->members[id - 1]) &&
+            admin_connect(admin, id) &&
+            admin_request(admin, API_FIND_COORDINATOR, goal->find, &out))
+            break;
+    return NULL;
+}
+
 static const char *with_admin(struct start_cluster *cluster,
                               const char *(*work)(struct admin *admin, const struct goal *goal),
                               struct goal goal)
 {
     struct admin admin = {
         .cluster = cluster,
-        .dial = {.fd = -1, .mem = cluster->cli->mem, .security = &cluster->security}
+        .dial = {.fd = -1,
+                 .mem = cluster->cli->mem,
+                 .client_id = FAULT_CONTROL_CLIENT,
+                 .security = &cluster->security}
     };
     arena_init(&admin.arena, cluster->cli->mem, 0);
     const char *error = work(&admin, &goal);
@@ -174,5 +190,13 @@ const char *start_cluster_move_leader(struct start_cluster *cluster,
                                       int32_t partition,
                                       int32_t leader)
 {
-    return with_admin(cluster, move_leader, (struct goal){topic, partition, leader});
+    return with_admin(cluster, move_leader, (struct goal){topic, partition, leader, NULL});
+}
+
+void start_cluster_find_coordinator(struct start_cluster *cluster, struct view key, bool group)
+{
+    struct find_coordinator_request in = {
+        .key_type = group ? 0 : 1, .coordinator_keys = {&key, 1}
+    };
+    (void)with_admin(cluster, find_coordinator, (struct goal){.find = &in});
 }

@@ -5,9 +5,8 @@
  * what is meant), and when standard input ends, if that is a pipe, a socket or a terminal. */
 #include <errno.h>
 #include <ftw.h>
-#include <poll.h>
-#include <pthread.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -15,6 +14,8 @@
 
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/fault/fault.h"
+#include "cli/server/control/control.h"
 #include "cli/server/start.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
@@ -64,6 +65,13 @@ enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
         test->directory[0] = '\0';
         return CLI_FAILED;
     }
+    (void)snprintf(test->control_path, sizeof(test->control_path), "%.93s/" CONTROL_SOCKET_NAME,
+                   test->directory);
+    test->faults = mmap(NULL, sizeof(*test->faults), PROT_READ | PROT_WRITE,
+                        MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (test->faults == MAP_FAILED)
+        return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not map the memory for faults: %s",
+                                       strerror(errno));
     enum cli_exit code = CLI_OK;
     int at = 0;
     const char *text;
@@ -86,73 +94,6 @@ void start_test_end(const struct start_test *test)
     if (test->directory[0] != '\0')
         (void)nftw(test->directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     if (test->parent_fd >= 0) close(test->parent_fd);
-}
-
-/* ---- who ends it ----------------------------------------------------------------------------- */
-
-/* The watcher thread outlives a node that a signal or a failure has stopped. */
-static struct {
-    pthread_mutex_t lock;
-    struct process *node;
-} watched = {.lock = PTHREAD_MUTEX_INITIALIZER};
-
-void start_test_unwatch(void)
-{
-    pthread_mutex_lock(&watched.lock);
-    watched.node = NULL;
-    pthread_mutex_unlock(&watched.lock);
-}
-
-struct watcher {
-    struct pollfd fds[2];
-    nfds_t count;
-    bool input; /* fds[0] is standard input. */
-};
-
-/* Standard input is read and thrown away; true at its end. */
-static bool input_ended(void)
-{
-    char bytes[512];
-    ssize_t got = read(STDIN_FILENO, bytes, sizeof(bytes));
-    return got == 0 || (got < 0 && errno != EINTR && errno != EAGAIN);
-}
-
-static void *watch(void *argument)
-{
-    struct watcher *watcher = argument;
-    bool ended = false;
-    while (!ended) {
-        if (poll(watcher->fds, watcher->count, -1) < 0) continue;
-        for (nfds_t i = 0; i < watcher->count && !ended; i++) {
-            if (watcher->fds[i].revents == 0) continue;
-            ended = !(watcher->input && i == 0) || input_ended();
-        }
-    }
-    pthread_mutex_lock(&watched.lock);
-    if (watched.node != NULL) node_stop(watched.node);
-    pthread_mutex_unlock(&watched.lock);
-    free(watcher);
-    return NULL;
-}
-
-bool start_test_watch(const struct start_test *test, struct process *node)
-{
-    struct watcher *watcher = calloc(1, sizeof(*watcher));
-    if (watcher == NULL) return false;
-    watched.node = node;
-    watcher->input = test->watches_input;
-    if (watcher->input) watcher->fds[watcher->count++] = (struct pollfd){STDIN_FILENO, POLLIN, 0};
-    if (test->parent_fd >= 0)
-        watcher->fds[watcher->count++] = (struct pollfd){test->parent_fd, POLLIN, 0};
-    pthread_t thread;
-    pthread_attr_t attributes;
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, 64 * 1024);
-    pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    bool started = watcher->count > 0 && pthread_create(&thread, &attributes, watch, watcher) == 0;
-    pthread_attr_destroy(&attributes);
-    if (!started) free(watcher);
-    return started || test->parent_fd < 0;
 }
 
 /* ---- topics ---------------------------------------------------------------------------------- */

@@ -201,6 +201,22 @@ int64_t groups_deadline(struct groups *groups);
  * needed anew). Otherwise append and take the answers as after any step, and call it again. */
 MUST_USE bool groups_tick(struct groups *groups, struct step *step);
 
+/* Null ids match every member. */
+struct group_member_filter {
+    struct view group_id, member_id, client_id;
+};
+
+/* For tests, in a group of any type: remove one matching member as its session timeout would, or
+ * begin a rebalance. After NONE, append and take the answers as after any step. Otherwise:
+ * GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID (no member matches, or the group is empty), or
+ * COORDINATOR_NOT_AVAILABLE (no memory). */
+MUST_USE enum kafka_error group_force_expiry(struct groups *groups,
+                                             struct step *step,
+                                             const struct group_member_filter *filter);
+MUST_USE enum kafka_error group_force_rebalance(struct groups *groups,
+                                                struct step *step,
+                                                struct view id);
+
 /* ---- looking --------------------------------------------------------------------------------- */
 
 /* DescribeGroups 0-6 for one group: fills `out` but for the authorized operations; bytes are copied

@@ -313,6 +313,7 @@ void group_maybe_complete(struct group *group, struct step *step);
 void group_join_timer(struct group *group, struct step *step);
 void group_sync_timer(struct group *group, struct step *step);
 void group_session_timer(struct member *member, struct step *step);
+void group_expire_member(struct member *member, struct step *step);
 void group_pending_timer(struct pending_member *pending, struct step *step);
 /* The answers. */
 void group_join_error(struct groups *groups,

@@ -267,9 +267,14 @@ void group_pending_timer(struct pending_member *pending, struct step *step)
 
 void group_session_timer(struct member *member, struct step *step)
 {
-    struct group *group = member->group;
     if (!member->is_new && (member->join != NULL || member->sync != NULL))
         return; /* It waits for us: the timer runs again with the answer. */
+    group_expire_member(member, step);
+}
+
+void group_expire_member(struct member *member, struct step *step)
+{
+    struct group *group = member->group;
     group_remove(group, member, GROUP_EVENT_SILENT);
     if (group->state == GROUP_STABLE || group->state == GROUP_COMPLETING)
         group_prepare(group, step);

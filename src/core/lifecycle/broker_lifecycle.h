@@ -45,7 +45,7 @@ struct broker_facts {
     int64_t registered_epoch; /* Of this broker id in the metadata; -1: not registered. */
     bool fenced;              /* In the metadata. */
     bool ready;               /* It may be unfenced. */
-    bool steps_aside;         /* It is to be fenced for the time being, because of a disk. */
+    bool steps_aside;         /* It is to be fenced for the time being: for a disk or a test. */
     bool sessionless;         /* It is the only voter, so its session cannot expire. */
     bool peer_shutting_down;  /* Another broker waits until this one has applied its changes. */
     bool cordons_supported;   /* By the metadata.version. */

@@ -230,6 +230,14 @@ static const struct transaction *check_timeout(struct transactions *all, struct 
     return fence(all, step, transaction) == KAFKA_NONE ? transaction : NULL;
 }
 
+enum kafka_error transaction_force_timeout(struct transactions *all,
+                                           struct step *step,
+                                           const struct transaction *transaction)
+{
+    if (transaction->now.state != TRANSACTION_ONGOING) return KAFKA_INVALID_TXN_STATE;
+    return fence(all, step, transaction);
+}
+
 bool transactions_tick(struct transactions *all,
                        struct step *step,
                        const struct transaction **aborted)

@@ -189,6 +189,11 @@ MUST_USE enum kafka_error transaction_complete(struct transactions *all,
                                                struct step *step,
                                                const struct transaction *transaction);
 
+/* For tests: abort it as its timeout would. INVALID_TXN_STATE: it is not ongoing. */
+MUST_USE enum kafka_error transaction_force_timeout(struct transactions *all,
+                                                    struct step *step,
+                                                    const struct transaction *transaction);
+
 /* When to call transactions_tick(); INT64_MAX: never. */
 int64_t transactions_deadline_ms(const struct transactions *all);
 

@@ -19,5 +19,16 @@ void posix_set_log(struct io *io, const struct say *say);
  * with it. Before the first submission. */
 void posix_forgo_sync(struct io *io);
 
+/* A full disk, for tests. Submitted writes always succeed, as if the reserve had made room. */
+enum posix_space {
+    POSIX_SPACE_REAL,
+    POSIX_SPACE_LOW,  /* A few blocks are reported as free, and no more can be reserved. */
+    POSIX_SPACE_NONE, /* In addition, io_disk_write() fails with -ENOSPC. */
+};
+
+/* From now on all disks follow `*space`, an enum posix_space that any thread or process may change.
+ * Borrowed until io_free. Before the first submission. */
+void posix_limit_space(struct io *io, const _Atomic int *space);
+
 /* Descriptor of an open file, for tests and for code that hands it to a library. Borrowed. */
 int posix_fd(const struct io_file *file);

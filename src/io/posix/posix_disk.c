@@ -11,6 +11,19 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#define LOW_SPACE_BYTES (256u << 10)
+
+void posix_limit_space(struct io *io, const _Atomic int *space)
+{
+    container_of(io, struct posix, io)->space = space;
+}
+
+static enum posix_space space_of(struct io *io)
+{
+    const _Atomic int *space = container_of(io, struct posix, io)->space;
+    return space == NULL ? POSIX_SPACE_REAL : (enum posix_space)atomic_load(space);
+}
+
 static int wrap(int fd, uint8_t disk, struct io_file **out)
 {
     struct stat s;
@@ -143,7 +156,7 @@ int64_t posix_write(struct io *io,
                     size_t size,
                     uint64_t offset)
 {
-    (void)io;
+    if (space_of(io) == POSIX_SPACE_NONE) return -ENOSPC;
     struct iovec iov;
     memcpy(&iov.iov_base, &bytes, sizeof(bytes)); /* iovec has no const; it is only read. */
     iov.iov_len = size;
@@ -169,7 +182,7 @@ void posix_set_modified(struct io_file *file, int64_t wall_ms)
 
 int posix_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)
 {
-    (void)io;
+    if (space_of(io) != POSIX_SPACE_REAL && size > LOW_SPACE_BYTES) return -ENOSPC;
     return TEMP_FAILURE_RETRY(
                fallocate(file->fd, FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size)) != 0
                ? -errno
@@ -203,10 +216,10 @@ int posix_rmdir(struct io *io, const char *path)
 
 int posix_space(struct io *io, const char *path, struct io_space *out)
 {
-    (void)io;
     struct statvfs s;
     if (TEMP_FAILURE_RETRY(statvfs(path, &s)) != 0) return -errno;
     *out = (struct io_space){(uint64_t)s.f_blocks * s.f_frsize, (uint64_t)s.f_bavail * s.f_frsize};
+    if (space_of(io) != POSIX_SPACE_REAL) out->free_bytes = MIN(out->free_bytes, LOW_SPACE_BYTES);
     return 0;
 }
 

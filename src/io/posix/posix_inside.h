@@ -65,7 +65,8 @@ struct posix {
     struct io io;
     int epoll_fd, wake_fd;
     _Atomic enum posix_loop loop;
-    bool no_sync; /* Files need not outlast the process. */
+    bool no_sync;             /* Files need not outlast the process. */
+    const _Atomic int *space; /* See posix_limit_space(); or NULL. */
     int64_t now_ms;
     int64_t wall_ahead_ms; /* Wall clock less now_ms; kept while true within a millisecond. */
     struct list submitted; /* Handed over at the next turn. */

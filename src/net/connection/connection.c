@@ -285,6 +285,10 @@ static bool own_doing(const struct connection *connection)
 {
     if (connection->holds & CONNECTION_OUTPUT_FULL || connection_in_long_poll(connection))
         return true;
+    /* An injected delay stands for the network, for which no session waits. */
+    if (!list_empty(&connection->requests) &&
+        container_of(connection->requests.previous, struct request, link)->filter != NULL)
+        return true;
     return connection->holds & CONNECTION_THROTTLED &&
            connection->muted_ms - connection->since_muted_ms > NET_MUTE_HOLD_MAX_MS;
 }

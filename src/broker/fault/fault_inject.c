@@ -1,0 +1,296 @@
+/* fault_inject.c - see fault_inject.h. A request for which a rule has fired goes through:
+ *
+ *   delay -> disconnect, error or handler -> change the response -> delay (with `apply`) -> send */
+#include "broker/fault/fault_inject.h"
+
+#include "broker/api_error.h"
+#include "broker/fault/fault_message.h"
+#include "broker/shard/spread.h"
+#include "gen/fetch_request.h"
+#include "gen/produce_request.h"
+
+#define REMOVAL_CHECK_MS 10 /* A delay ends early when its rule is removed. */
+#define SESSIONLESS      (-1)
+
+/* In the request's arena. */
+struct fault {
+    struct request_filter filter;
+    struct request *request;
+    uint64_t id;
+    struct fault_rule rule;
+    bool per_topic; /* The error concerns only the matching topics and partitions. */
+    void *errors;   /* Their response. */
+    struct shard_timer timer;
+    int64_t until_ms;
+    void (*resume)(struct request *request);
+};
+
+static struct fault *fault_of(const struct request *request)
+{
+    return container_of(request->filter, struct fault, filter);
+}
+
+static struct fault_state *state_of(const struct request *request)
+{
+    return node_of(request->shard)->options.faults;
+}
+
+static struct fault_message message_of(const struct request *request,
+                                       const struct wire_message *type,
+                                       const void *value)
+{
+    return (struct fault_message){type, request->version, value, node_of(request->shard)->image};
+}
+
+static void call_handler(struct request *request)
+{
+    const struct node *node = node_of(request->shard);
+    if (request->api->key == net_api_versions.api_key)
+        net_api_versions.handle(request->shard, request);
+    else
+        spread_handler(node_api(node, request->api->key), node->count)(request->shard, request);
+}
+
+/* ---- delays ---------------------------------------------------------------------------------- */
+
+static void delay_check(struct shard *shard, struct shard_timer *timer)
+{
+    struct fault *fault = container_of(timer, struct fault, timer);
+    struct request *request = fault->request;
+    int64_t now_ms = io_now_ms(shard->io);
+    if (now_ms < fault->until_ms && fault_rule_find(state_of(request), fault->id) != NULL) {
+        shard_timer_set(shard, timer, MIN(fault->until_ms, now_ms + REMOVAL_CHECK_MS));
+        return;
+    }
+    request->gone = NULL;
+    request->arrived_ms = request->handled_ms = now_ms; /* As if the network had delayed it. */
+    request_yield(request, fault->resume);
+}
+
+static void delay_cancel(struct request *request)
+{
+    struct fault *fault = fault_of(request);
+    shard_timer_cancel(&fault->timer);
+    if (fault->resume == request_send)
+        request_send(request);
+    else
+        request_drop(request);
+}
+
+static void delay(struct fault *fault, void (*resume)(struct request *request))
+{
+    struct request *request = fault->request;
+    int64_t now_ms = io_now_ms(request->shard->io);
+    request->filter = &fault->filter;
+    request->gone = delay_cancel;
+    fault->resume = resume;
+    fault->until_ms = now_ms + fault->rule.action.delay_ms + 1; /* The clock is rounded down. */
+    shard_timer_init(&fault->timer, delay_check);
+    shard_timer_set(request->shard, &fault->timer, now_ms + 1);
+}
+
+/* ---- responses ------------------------------------------------------------------------------- */
+
+/* The response that fails `message`. NULL: no memory. */
+static void *error_response(struct request *request, const void *message, int16_t code, bool items)
+{
+    struct api api = node_of(request->shard)->process->apis[request->api->key];
+    api.net.api_key = request->api->key; /* ApiVersions has no row. */
+    struct api_error error = {&api, request->version, code, &request->arena, items};
+    void *response = request_response(request);
+    return response != NULL && api_error_build(&error, message, response) ? response : NULL;
+}
+
+static void *with_errors(struct fault *fault, void *response)
+{
+    struct request *request = fault->request;
+    struct fault_message message = message_of(request, request->api->response, response);
+    if (!fault->per_topic || response == fault->errors) return fault->errors;
+    if (fault->rule.action.apply)
+        message.value =
+            fault_message_select(&message, &fault->rule.match, false, &request->arena).value;
+    return message.value == NULL ? NULL
+                                 : fault_message_merge(&message, fault->errors, &request->arena);
+}
+
+static bool has_response(const struct request *request)
+{
+    return request->api->key != API_PRODUCE ||
+           ((const struct produce_request *)request->message)->acks != 0;
+}
+
+static void respond(struct request_filter *filter, void *response)
+{
+    struct fault *fault = container_of(filter, struct fault, filter);
+    struct request *request = fault->request;
+    const struct fault_action *action = &fault->rule.action;
+    bool late = action->apply && action->delay_ms > 0;
+    /* Without a response, closing the connection is how Kafka reports an error. */
+    bool lost = action->lose_response || (action->error != KAFKA_NONE && !has_response(request));
+    if (request->connection == NULL || (lost && !late)) {
+        request_drop(request);
+    } else if (lost) {
+        delay(fault, request_drop);
+    } else if (response == NULL) {
+        request_finish(request);
+    } else if (action->error != KAFKA_NONE && (response = with_errors(fault, response)) == NULL) {
+        request_close(request, "not enough memory for the response");
+    } else if (!late) {
+        request_reply(request, response);
+    } else {
+        request_encode(request, response);
+        delay(fault, request_send);
+    }
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+/* Leave the failing partitions out of the request. False: the handler has nothing to do. */
+static bool split(struct fault *fault)
+{
+    struct request *request = fault->request;
+    struct fault_message message = message_of(request, request->api->request, request->message);
+    struct fault_selection rest =
+        fault_message_select(&message, &fault->rule.match, false, &request->arena);
+    if (rest.value == NULL) return false;
+    request->message = rest.value;
+    if (request->api->key == API_FETCH) /* An error ends the wait. */
+        ((struct fetch_request *)rest.value)->max_wait_ms = 0;
+    /* The one lists the brokers too, and the other advances its share session. */
+    return rest.count > 0 || request->api->key == API_METADATA ||
+           request->api->key == API_SHARE_ACKNOWLEDGE;
+}
+
+/* False: no memory. */
+static bool prepare_errors(struct fault *fault)
+{
+    struct request *request = fault->request;
+    struct fault_message failing = message_of(request, request->api->request, request->message);
+    /* A share session would miss a partition that is left out of a ShareFetch. */
+    fault->per_topic = fault_has_topic(&fault->rule.match) &&
+                       request->api->key != API_SHARE_FETCH &&
+                       fault_message_has_topic_errors(request->api->response, request->version);
+    if (fault->per_topic)
+        failing.value =
+            fault_message_select(&failing, &fault->rule.match, true, &request->arena).value;
+    if (failing.value == NULL) return false;
+    fault->errors =
+        error_response(request, failing.value, fault->rule.action.error, fault->per_topic);
+    request_error(request, fault->rule.action.error);
+    return fault->errors != NULL;
+}
+
+static void act(struct request *request)
+{
+    struct fault *fault = fault_of(request);
+    const struct fault_action *action = &fault->rule.action;
+    request_throttle(request, action->throttle_ms);
+    if (action->disconnect || request->connection == NULL)
+        request_drop(request);
+    else if (action->error != KAFKA_NONE && !prepare_errors(fault))
+        request_close(request, "not enough memory for the response");
+    else if (action->error == KAFKA_NONE || action->apply || (fault->per_topic && split(fault)))
+        call_handler(request);
+    else
+        request_reply(request, fault->errors);
+}
+
+static void fire(struct request *request, uint64_t id, const struct fault_rule *rule)
+{
+    char client[80];
+    say(request->shard->say, SAY_INFO, SAY_IN_REQUEST,
+        "fault rule %llu fired for %s v%d of client \"%s\", id %d", (unsigned long long)id,
+        request->api->name, request->version, say_bytes(request->client_id, client, sizeof(client)),
+        request->correlation_id);
+    struct fault *fault = arena_get(&request->arena, sizeof(*fault));
+    if (fault == NULL) {
+        request_close(request, "not enough memory for the request");
+        return;
+    }
+    *fault = (struct fault){.filter = {respond}, .request = request, .id = id, .rule = *rule};
+    request->filter = &fault->filter;
+    request->exclusive = true; /* A pipelined request must not overtake it. */
+    if (rule->action.delay_ms > 0 && !rule->action.apply)
+        delay(fault, act);
+    else
+        act(request);
+}
+
+/* An incremental Fetch omits partitions, and a session would miss those that a rule leaves out. So
+ * the client is made to fetch without a session. False: the request must be refused for that. */
+static bool end_fetch_session(struct request *request)
+{
+    const struct fetch_request *in = request->message;
+    if (in->session_epoch > 0) return false;
+    struct fetch_request *copy = broker_array(request, 1, sizeof(*in));
+    if (copy == NULL) return false;
+    *copy = *in;
+    copy->session_epoch = SESSIONLESS;
+    request->message = copy;
+    return true;
+}
+
+/* By the client ids of follower/fetcher.c and shard/rpc.c. */
+static bool is_from_node(const struct request *request)
+{
+    struct view id = request->client_id;
+    if (request->listener->kind == WIRE_CONTROLLER || view_is(id, "dohle-coordinator")) return true;
+    if (id.size < 7 || memcmp(id.data, "broker-", 7) != 0) return false;
+    uint32_t at = 7;
+    while (at < id.size && id.data[at] >= '0' && id.data[at] <= '9')
+        at++;
+    return id.size - at > 9 && memcmp(id.data + at, "-fetcher-", 9) == 0;
+}
+
+static void handle(struct shard *shard, struct request *request)
+{
+    struct fault_state *state = state_of(request);
+    struct fault_request seen = {
+        .wall_ms = io_wall_ms(shard->io),
+        .node_id = node_of(shard)->options.node_id,
+        .correlation_id = request->correlation_id,
+        .api_key = request->api->key,
+        .version = request->version,
+        .from_node = is_from_node(request),
+        .client_id = request->client_id,
+        .principal_type = request->principal.type,
+        .principal_name = request->principal.name,
+        .body = request->body,
+    };
+    if ((seen.from_node && state->rule_count == 0) ||
+        view_is(request->client_id, FAULT_CONTROL_CLIENT)) {
+        call_handler(request);
+        return;
+    }
+    struct fault_message message = message_of(request, request->api->request, request->message);
+    struct fault_rule rule;
+    struct out names;
+    out_init(&names, shard->mem);
+    fault_message_names(&message, &names);
+    seen.names = out_so_far(&names);
+    bool refused = seen.api_key == API_FETCH && fault_rule_needs_topics(state, &seen) &&
+                   !end_fetch_session(request);
+    if (!refused) seen.rule = fault_rule_fire(state, &seen, &rule);
+    if (!seen.from_node) fault_history_add(state, &seen);
+    out_free(&names);
+    if (refused)
+        api_error_reply(request, KAFKA_FETCH_SESSION_ID_NOT_FOUND);
+    else if (seen.rule != 0)
+        fire(request, seen.rule, &rule);
+    else
+        call_handler(request);
+}
+
+void fault_inject_handlers(struct process *process)
+{
+    assert(process->handler_count < API_KEY_END);
+    process->handlers[process->handler_count++] = net_api_versions;
+    for (uint32_t i = 0; i < process->handler_count; i++)
+        process->handlers[i].handle = handle;
+}
+
+bool fault_inject_wants_fence(const struct node *node)
+{
+    return node->options.faults != NULL &&
+           node->options.faults->nodes[node->options.fault_index].fenced;
+}

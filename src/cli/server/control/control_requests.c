@@ -1,0 +1,170 @@
+/* control_requests.c - the list of received requests, decoded and without secrets. */
+#include "cli/server/control/control_command.h"
+#include "core/config.h"
+#include "sys/clock.h"
+#include "text/json.h"
+#include "wire/form.h"
+
+#define DEFAULT_LIMIT 1000
+#define PENDING_MS    1000 /* How long a shard may take to publish a request. */
+#define REDACTED      VIEW("[redacted]")
+
+/* ---- secrets --------------------------------------------------------------------------------- */
+
+/* As in Kafka, a config that the server does not know may be a secret. */
+static bool is_secret_config(struct view name)
+{
+    static const enum config_scope scopes[] = {CONFIG_BROKER, CONFIG_TOPIC, CONFIG_GROUP,
+                                               CONFIG_CLIENT_METRICS};
+    for (size_t i = 0; i < ARRAY_SIZE(scopes); i++) {
+        const struct config_def *def = config_resolve(scopes[i], name);
+        if (def != NULL) return def->type == CONFIG_PASSWORD;
+    }
+    return true;
+}
+
+static bool is_secret_bytes(const struct wire_field *field)
+{
+    static const char *const names[] = {"AuthBytes", "Hmac", "Salt", "SaltedPassword",
+                                        "RequestData"};
+    for (size_t i = 0; field->type == WIRE_BYTES && i < ARRAY_SIZE(names); i++)
+        if (strcmp(wire_text(field->name), names[i]) == 0) return true;
+    return false;
+}
+
+static void redact(const struct wire_struct *shape, uint8_t *value)
+{
+    const struct view *name = NULL;
+    for (uint32_t i = 0; i < shape->field_count; i++) {
+        const struct wire_field *field = wire_struct_field(shape, i);
+        void *slot = value + field->offset;
+        if (field->flags & WIRE_FIELD_ARRAY) {
+            const struct wire_struct *inner = wire_field_shape(field);
+            const struct wire_array *array = slot;
+            for (int32_t k = 0; inner != NULL && k < array->count; k++)
+                redact(inner, (uint8_t *)array->items + (size_t)k * inner->size_bytes);
+        } else if (is_secret_bytes(field)) {
+            *(struct view *)slot = VIEW_EMPTY;
+        } else if (field->type == WIRE_STRING) {
+            struct view *text = slot;
+            if (strcmp(wire_text(field->name), "Name") == 0) name = text;
+            if (strcmp(wire_text(field->name), "Value") == 0 && name != NULL && !text->null &&
+                is_secret_config(*name))
+                *text = REDACTED;
+        }
+    }
+}
+
+/* ---- one request ----------------------------------------------------------------------------- */
+
+static void put_body(struct out *out, const struct fault_request *request, struct arena *arena)
+{
+    const struct wire_message *type = wire_api(request->api_key)->request;
+    const struct wire_form *form = wire_form(type, request->version);
+    struct reader in = reader_of(request->body);
+    void *message = arena_get(arena, type->size_bytes);
+    uint8_t *bytes = NULL;
+    if (!request->body.null && message != NULL && wire_decode(&in, form, arena, message)) {
+        redact(type->shape, message);
+        bytes = arena_take(arena, wire_size(form, message) + 1);
+    }
+    if (bytes == NULL) {
+        out_text(out, "null");
+        return;
+    }
+    size_t size = wire_encode(form, message, bytes, NULL, 0, NULL);
+    (void)json_write(out, form, view_of(bytes, (uint32_t)size));
+}
+
+static void put_topics(struct out *out, struct view names)
+{
+    const char *separator = "";
+    for (struct fault_name next; fault_name_next(&names, &next);) {
+        if (next.kind != FAULT_TOPIC || next.name.size == 0) continue;
+        out_text(out, separator);
+        out_quoted(out, next.name);
+        separator = ",";
+    }
+}
+
+static void put_principal(struct out *out, const struct fault_request *request)
+{
+    struct out text;
+    out_init(&text, out->mem);
+    out_view(&text, request->principal_type);
+    out_char(&text, ':');
+    out_view(&text, request->principal_name);
+    out_quoted(out, out_so_far(&text));
+    out_free(&text);
+}
+
+static void put_request(struct out *out,
+                        uint64_t sequence,
+                        const struct fault_request *request,
+                        struct arena *arena)
+{
+    out_format(out, "{\"sequence\":%llu,\"time\":%lld,\"node\":%d,\"api\":\"%s\",\"version\":%d",
+               (unsigned long long)sequence, (long long)request->wall_ms, request->node_id,
+               wire_api(request->api_key)->name, request->version);
+    out_text(out, ",\"client\":");
+    out_quoted(out, request->client_id.null ? VIEW_EMPTY : request->client_id);
+    out_format(out, ",\"correlation_id\":%d,\"principal\":", request->correlation_id);
+    put_principal(out, request);
+    out_text(out, ",\"topics\":[");
+    put_topics(out, request->names);
+    if (request->rule == 0)
+        out_text(out, "],\"rule\":null,\"body\":");
+    else
+        out_format(out, "],\"rule\":%llu,\"body\":", (unsigned long long)request->rule);
+    put_body(out, request, arena);
+    out_char(out, '}');
+    arena_reset(arena);
+}
+
+/* ---- the list -------------------------------------------------------------------------------- */
+
+static bool read_request(struct control_command *command,
+                         uint64_t sequence,
+                         uint8_t *buffer,
+                         struct fault_request *out)
+{
+    enum fault_history_result result = fault_history_read(command->faults, sequence, buffer, out);
+    int64_t until_ms = result == FAULT_HISTORY_PENDING ? clock_now_ms() + PENDING_MS : 0;
+    while (result == FAULT_HISTORY_PENDING && clock_now_ms() < until_ms &&
+           start_cluster_retry(command->cluster))
+        result = fault_history_read(command->faults, sequence, buffer, out);
+    return result == FAULT_HISTORY_OK;
+}
+
+void control_requests(struct control_command *command)
+{
+    struct fault_match match = control_match(command);
+    int64_t after = control_number(command, "after", control_value(command, "after"),
+                                   (struct cli_range){0, INT64_MAX});
+    int64_t limit = control_number(command, "limit", control_value(command, "limit"),
+                                   (struct cli_range){1, FAULT_REQUESTS_MAX});
+    struct out *out = command->reply;
+    uint8_t *buffer = mem_get(out->mem, (size_t)FAULT_ENTRY_MAX);
+    if (buffer == NULL) control_fail(command, "not enough memory for the reply");
+    uint64_t end = command->faults->last_sequence;
+    uint64_t first = MIN(MAX((uint64_t)MAX(after, 0), command->cluster->forgotten_sequence), end);
+    uint64_t last = MAX(first, end - MIN(end, (uint64_t)FAULT_REQUESTS_MAX)),
+             dropped = last - first;
+    struct arena arena;
+    arena_init(&arena, out->mem, 0);
+    out_text(out, ",\"requests\":[");
+    if (limit < 0) limit = DEFAULT_LIMIT;
+    for (int64_t count = 0; !control_failed(command) && count < limit && last < end;) {
+        struct fault_request request;
+        if (!read_request(command, ++last, buffer, &request)) {
+            dropped++;
+        } else if (fault_matches(&match, &request)) {
+            if (count++ > 0) out_char(out, ',');
+            put_request(out, last, &request, &arena);
+        }
+    }
+    out_format(out, "],\"last\":%llu,\"more\":%s,\"dropped\":%llu", (unsigned long long)last,
+               last < end ? "true" : "false", (unsigned long long)dropped);
+    arena_free(&arena);
+    if (buffer != NULL) mem_put(out->mem, buffer, (size_t)FAULT_ENTRY_MAX);
+}
