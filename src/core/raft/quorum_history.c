@@ -8,9 +8,8 @@
 #include "gen/fetch_response.h"
 
 /* Positions in the header of a record batch. */
-#define BATCH_EPOCH_AT      12u
-#define BATCH_LAST_DELTA_AT 23u
-#define BATCH_TIMESTAMP_AT  27u
+#define BATCH_EPOCH_AT     12u
+#define BATCH_TIMESTAMP_AT 27u
 
 bool quorum_must_verify(const struct quorum *q, const struct quorum_event *event)
 {
@@ -32,9 +31,8 @@ static bool leader_lacks(const struct quorum_batch *own,
     int64_t offset = (int64_t)load_be64(batch);
     int64_t timestamp_ms = (int64_t)load_be64(batch + BATCH_TIMESTAMP_AT);
     if ((int32_t)load_be32(batch + BATCH_EPOCH_AT) != own->epoch) return true;
-    if (!own->from_snapshot) return offset != own->offset || timestamp_ms != own->timestamp_ms;
-    return offset != own->offset - (int32_t)load_be32(batch + BATCH_LAST_DELTA_AT) ||
-           timestamp_ms > own->timestamp_ms;
+    if (own->from_snapshot) return timestamp_ms > own->timestamp_ms;
+    return offset != own->offset || timestamp_ms != own->timestamp_ms;
 }
 
 void quorum_verify(struct quorum *q,
