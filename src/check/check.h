@@ -67,7 +67,8 @@ extern const struct check_suite check_broker_liveness; /* Brokers, of a controll
 struct check_target {
     const char *host;
     const char *port;
-    struct peer_transport *transport; /* Borrowed. NULL: plaintext. */
+    const struct client_security *security; /* Borrowed. NULL: plaintext. */
+    struct mem *mem;                        /* For connections; any thread. */
 };
 
 /* What of a suite is to be run. */

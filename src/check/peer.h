@@ -1,17 +1,17 @@
 /* peer.h - one connection to the server under test: frames out, frames in, with a deadline.
  *
- * Blocking with poll(2); a peer belongs to the thread of its row. */
+ * Blocking, on top of client/dial.h; a peer belongs to the thread of its row. */
 #pragma once
 
 #include "base/arena.h"
 #include "check/check.h"
 
+struct dial;
+
 struct check_peer {
-    int fd;              /* -1: not open. */
+    struct dial *dial;   /* NULL: not open. */
     int32_t correlation; /* Of the newest request. */
-    const struct peer_transport *transport;
-    void *connection; /* Of `transport`, instead of `fd`; NULL: none. */
-    bool peeked;      /* `next_byte` was received from `connection` but not consumed. */
+    bool peeked;         /* `next_byte` was received but not consumed. */
     uint8_t next_byte;
 };
 
@@ -23,19 +23,15 @@ enum peer_result {
     PEER_STRANGE,     /* Bytes came that are not the frame that was waited for. */
 };
 
-/* Connections with TLS or SASL. `open` returns one that is authenticated, or NULL. */
-struct peer_transport {
-    void *(*open)(const struct check_target *target);
-    void (*close)(void *connection);
-    enum peer_result (*send)(void *connection, struct view bytes, int64_t deadline_ms);
-    enum peer_result (*receive)(void *connection, uint8_t *out, uint32_t size, int64_t deadline_ms);
-};
-
 /* The clock of all rows: milliseconds, monotonic. */
 int64_t peer_now_ms(void);
 
 /* "closed the connection" and the like: what the server did. */
 const char *peer_words(enum peer_result result);
+
+/* Connects `out`, which the caller closes. With TLS or SASL it also logs in; otherwise nothing is
+ * sent. Returns NULL, or the error, which may point into `out`. */
+MUST_USE const char *peer_connect(const struct check_target *target, struct dial *out);
 
 MUST_USE enum peer_result peer_open(struct check_peer *peer, const struct check_target *target);
 void peer_close(struct check_peer *peer);

@@ -88,7 +88,7 @@ static void a_run_is_inert_after_its_first_failure(void **state)
     struct check_result result = {0};
     struct check_run run = {.result = &result, .row = &rows[0]};
 
-    run_begin(&run, &(struct check_target){"127.0.0.1", "1", NULL});
+    run_begin(&run, &(struct check_target){"127.0.0.1", "1", NULL, NULL});
     run_expect(&run, "one", KAFKA_NONE, 0);
     run_need(&run, "two", KAFKA_NONE, 0);
     assert_false(run.over);
@@ -100,7 +100,7 @@ static void a_run_is_inert_after_its_first_failure(void **state)
     int64_t start_ms = peer_now_ms();
     run_wait(&run, 60000);
     assert_true(peer_now_ms() - start_ms < 30000);
-    assert_int_equal(run_peer(&run)->fd, -1);
+    assert_null(run_peer(&run)->dial);
     run_end(&run);
     assert_int_equal(result.outcome, CHECK_FAILED);
     assert_string_equal(result.expected, "NONE, 5 to 10 ms");
@@ -113,7 +113,7 @@ static void nobody_there_is_trouble(void **state)
     struct check_report report;
 
     memory_init(&mem, 0);
-    assert_false(check_suite_run(&suite, &(struct check_target){"127.0.0.1", "1", NULL},
+    assert_false(check_suite_run(&suite, &(struct check_target){"127.0.0.1", "1", NULL, &mem},
                                  &(struct check_wish){0}, &mem, &report));
     assert_string_equal(report.trouble, "127.0.0.1:1 cannot be reached");
     check_report_free(&report, &mem);

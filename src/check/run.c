@@ -162,7 +162,7 @@ struct check_peer *run_peer(struct check_run *run)
 {
     assert(run->peer_count < RUN_PEERS_MAX);
     struct check_peer *peer = &run->peers[run->peer_count++];
-    peer->fd = -1;
+    peer->dial = NULL;
     if (run->over) return peer;
     if (peer_open(peer, &run->target) != PEER_OK)
         run_fail(run, "%s:%s cannot be reached", run->target.host, run->target.port);
@@ -174,7 +174,7 @@ struct check_peer *run_peer_patiently(struct check_run *run, int64_t limit_ms)
     int64_t end_ms = peer_now_ms() + limit_ms;
     assert(run->peer_count < RUN_PEERS_MAX);
     struct check_peer *peer = &run->peers[run->peer_count++];
-    peer->fd = -1;
+    peer->dial = NULL;
     while (!run->over && peer_open(peer, &run->target) != PEER_OK) {
         if (peer_now_ms() > end_ms)
             run_fail(run, "%s:%s cannot be reached", run->target.host, run->target.port);
@@ -321,7 +321,8 @@ static void find(struct check_run *run, int64_t limit_ms)
     (void)snprintf(run->host, sizeof(run->host), "%.*s", (int)answer->host.size,
                    (const char *)answer->host.data);
     (void)snprintf(run->port, sizeof(run->port), "%d", answer->port);
-    run->target = (struct check_target){run->host, run->port, run->target.transport};
+    run->target.host = run->host;
+    run->target.port = run->port;
     run->node_id = answer->node_id;
 }
 

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "cli/cli.h"
-#include "cli/diagnose/check_transport.h"
+#include "check/peer.h"
+#include "cli/client/client_security.h"
 
 #define HOST_BYTES 256
 
@@ -22,21 +22,41 @@ static enum cli_exit split(struct cli *cli, const char *text, char *host, const 
     return CLI_OK;
 }
 
+/* With TLS or SASL, tries one connection, so that a wrong setting is reported once. */
+static enum cli_exit set_security(struct cli *cli,
+                                  struct arena *arena,
+                                  struct client_security *security,
+                                  struct check_target *target)
+{
+    struct client_config config;
+    struct dial dial;
+    enum cli_exit code = client_config_read_properties(cli, arena, &config);
+    if (code == CLI_OK) code = client_config_check(cli, &config, false);
+    if (code == CLI_OK) code = client_security_open(cli, &config, arena, security);
+    if (code != CLI_OK || (security->tls == NULL && security->login == NULL)) return code;
+    target->security = security;
+    const char *error = peer_connect(target, &dial);
+    dial_close(&dial);
+    if (error == NULL) return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not connect to %s:%s: %s", target->host,
+                                   target->port, error);
+}
+
 static int run_suite(struct cli *cli,
                      const struct check_suite *suite,
                      const struct check_wish *wish)
 {
     char host[HOST_BYTES];
-    struct check_target target = {.host = host};
+    struct check_target target = {.host = host, .mem = cli->mem};
     struct check_report report;
 
     enum cli_exit code = split(cli, cli->words[0], host, &target.port);
-    struct check_secure_transport secure = {0};
+    struct client_security security = {0};
     struct arena arena;
     arena_init(&arena, cli->mem, 0);
-    if (code == CLI_OK) code = check_transport_open(cli, &arena, &target, &secure);
+    if (code == CLI_OK) code = set_security(cli, &arena, &security, &target);
     bool ran = code == CLI_OK && check_suite_run(suite, &target, wish, cli->mem, &report);
-    client_security_close(&secure.security);
+    client_security_close(&security);
     arena_free(&arena);
     if (code != CLI_OK) return (int)code;
     if (!ran) code = (enum cli_exit)cli_fail(cli, CLI_FAILED, "%s", report.trouble);
