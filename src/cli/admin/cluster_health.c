@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "core/metadata/image.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
@@ -108,21 +107,10 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
 
 /* ---- topics ---------------------------------------------------------------------------------- */
 
-/* An offline replica can stay in the ISR of an idle partition, because it does not lag. */
-static int32_t count_in_sync(const struct metadata_response_metadata_response_partition *p)
-{
-    struct image_ids offline = {p->offline_replicas.items,
-                                (uint32_t)MAX(p->offline_replicas.count, 0)};
-    int32_t count = 0;
-    for (int32_t i = 0; i < p->isr_nodes.count; i++)
-        count += !image_ids_have(offline, p->isr_nodes.items[i]);
-    return count;
-}
-
 static bool lacks_replicas(const struct metadata_response_metadata_response_topic *topic)
 {
     for (int32_t i = 0; i < topic->partitions.count; i++)
-        if (count_in_sync(&topic->partitions.items[i]) <
+        if (replication_in_sync(&topic->partitions.items[i]) <
             topic->partitions.items[i].replica_nodes.count)
             return true;
     return false;
@@ -174,11 +162,15 @@ static void report_topic(struct health *health,
     health->partitions += topic->partitions.count;
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const struct metadata_response_metadata_response_partition *p = &topic->partitions.items[i];
-        int32_t in_sync = count_in_sync(p);
+        int32_t in_sync = replication_in_sync(p);
         if (p->leader_id < 0) {
             health->offline++;
             cluster_health_problem(health, "%.*s-%d is offline: it has no leader", size, name,
                                    p->partition_index);
+        } else if (in_sync < p->replica_nodes.count &&
+                   replication_state(&health->replication, topic, p) == REPLICATION_IN_SYNC) {
+            cluster_health_problem(health, "%.*s-%d is being reassigned: %d of %d replicas in sync",
+                                   size, name, p->partition_index, in_sync, p->replica_nodes.count);
         } else if (in_sync < p->replica_nodes.count) {
             bool rejects = p->isr_nodes.count < MIN(min_isr, p->replica_nodes.count);
             health->under_replicated++;
@@ -252,6 +244,7 @@ static int check(struct cli *cli, int64_t latest_ms)
 {
     struct health health = {.json = cli_has(cli, "json")};
     out_reset(&cli->out);
+    health.replication.talk = &health.talk;
     int code = talk_open_bounded(cli, &health.talk, latest_ms);
     if (code == CLI_OK) {
         if (health.json) out_text(&cli->out, "{\"problems\":[");

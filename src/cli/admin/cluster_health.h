@@ -7,12 +7,14 @@
 #pragma once
 
 #include "cli/admin/cluster_state.h"
+#include "cli/tasks/replication.h"
 
 struct health_broker;
 
 struct health {
     struct talk talk;
     bool json;
+    struct replication replication;
     int problems, partitions, offline, under_replicated, under_min_isr;
     struct health_broker *brokers; /* The registered ones. */
     int32_t broker_count;

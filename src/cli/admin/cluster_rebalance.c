@@ -1,5 +1,7 @@
 /* cluster_rebalance.c - `dohle cluster rebalance`: validates the options and prints the plan. */
+#include "cli/admin/cluster_state.h"
 #include "cli/admin/rebalance_run.h"
+#include "gen/describe_cluster_response.h"
 #include "gen/metadata_response.h"
 
 #define MIB (1024LL * 1024)
@@ -157,11 +159,21 @@ static void put_text(struct out *out, const struct rebalance_plan *plan)
                    plan->brokers[i].leaders.total);
 }
 
+static void warn_about_fenced(struct talk *talk)
+{
+    const struct describe_cluster_response *cluster = cluster_state_brokers(talk);
+    for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++)
+        if (cluster->brokers.items[i].is_fenced)
+            cli_warn(talk->cli, "broker %d is fenced and keeps its throttle, if it has one",
+                     cluster->brokers.items[i].broker_id);
+}
+
 static int execute(struct rebalance *rebalance)
 {
     struct cli *cli = rebalance->talk.cli;
     if (cli_has(cli, "cancel")) {
         if (!rebalance_cancel(&rebalance->talk)) return CLI_FAILED;
+        warn_about_fenced(&rebalance->talk);
         out_text(&cli->out,
                  cli_has(cli, "json")
                      ? "{\"cancelled\":true}\n"

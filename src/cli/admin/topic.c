@@ -12,6 +12,8 @@
 #define DELETE_TOPICS_VERSION     4
 #define CREATE_PARTITIONS_VERSION 2
 
+#define VISIBLE_WAIT_MS 5000
+
 static const struct cli_range partitions_range = {1, 100000};
 
 struct topic_options {
@@ -32,7 +34,7 @@ static bool report(struct talk *talk,
                    (const char *)name.data);
     if (error != KAFKA_NONE) {
         (void)talk_fail_with(talk, what, error, message);
-        if (error == KAFKA_REQUEST_TIMED_OUT)
+        if (error == KAFKA_REQUEST_TIMED_OUT && message.size == 0)
             cli_hint(talk->cli, "the change may still be applied; see `dohle cluster quorum`");
     } else if (cli_has(talk->cli, "json")) {
         out_text(out, "{\"topic\":");
@@ -42,6 +44,15 @@ static bool report(struct talk *talk,
         out_format(out, "%s %s\n", done, what);
     }
     return error == KAFKA_NONE;
+}
+
+/* A broker can respond before its own metadata has the change, which the next command would miss.
+ */
+static void await_partitions(struct talk *talk, struct view name, int32_t count)
+{
+    int64_t reserve_ms = MAX(talk_left_ms(talk) - VISIBLE_WAIT_MS, 0);
+    for (bool fresh = talk_try_metadata(talk); fresh; fresh = talk_backoff(talk, reserve_ms))
+        if (talk_find_partition(talk, name, count - 1) != NULL) return;
 }
 
 /* ---- create ---------------------------------------------------------------------------------- */
@@ -74,6 +85,8 @@ static int create_topics(struct talk *talk, void *context)
     for (int32_t i = 0; response != NULL && i < response->topics.count; i++) {
         const struct create_topics_response_creatable_topic_result *topic =
             &response->topics.items[i];
+        if (topic->error_code == KAFKA_NONE && talk_find_topic(talk, topic->name) == NULL)
+            await_partitions(talk, topic->name, 1);
         if (topic->error_code != KAFKA_TOPIC_ALREADY_EXISTS || !cli_has(cli, "if-not-exists")) {
             if (!report(talk, topic->name, topic->error_code, topic->error_message, "created"))
                 code = CLI_FAILED;
@@ -146,6 +159,7 @@ static bool add_partitions(struct talk *talk, struct view name, int32_t total)
     if (response == NULL) return false;
     if (response->results.count != 1)
         return report(talk, name, KAFKA_UNKNOWN_SERVER_ERROR, VIEW_NULL, "");
+    if (response->results.items->error_code == KAFKA_NONE) await_partitions(talk, name, total);
     return report(talk, name, response->results.items->error_code,
                   response->results.items->error_message, "enlarged");
 }
