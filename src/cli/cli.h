@@ -61,6 +61,7 @@ struct cli_command {
     int words_min, words_max;
     int (*run)(struct cli *cli); /* Returns an enum cli_exit. */
     bool destructive;            /* Never suggested for a mistyped command. */
+    bool argparse_spellings;     /* Also -x=VALUE, -xy and shortened names, as Kafka's tool has. */
 };
 
 /* One run of a command. */

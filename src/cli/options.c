@@ -277,6 +277,19 @@ static enum cli_exit take_first_word(struct cli *cli, char **argv, int *used)
     return CLI_OK;
 }
 
+/* The only option whose name starts with `prefix`, or -1. */
+static int option_by_prefix(const struct cli_command *command, struct view prefix)
+{
+    int found = -1;
+    for (int i = 0; i < option_count(command); i++) {
+        if (strncmp(command->options[i].name, (const char *)prefix.data, prefix.size) != 0)
+            continue;
+        if (found >= 0) return -1;
+        found = i;
+    }
+    return found;
+}
+
 /* An option with two dashes. */
 static enum cli_exit take_long_option(struct cli *cli, char **argv, int *used)
 {
@@ -293,9 +306,23 @@ static enum cli_exit take_long_option(struct cli *cli, char **argv, int *used)
             return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s takes no value", aliases[i].alias);
         return take_value(cli, index, aliases[i].value, argv + 1, used);
     }
+    if (index < 0 && cli->command->argparse_spellings) index = option_by_prefix(cli->command, name);
     if (index < 0 && names_first_word(cli->command, name)) return take_first_word(cli, argv, used);
     if (index < 0) return unknown_option(cli, text, name);
     return take_value(cli, index, equals == NULL ? NULL : equals + 1, argv + 1, used);
+}
+
+/* Letters of flags, the last of which may take a value. */
+static enum cli_exit take_letters(struct cli *cli, char **argv, int *used)
+{
+    for (const char *at = argv[0] + 1;; at++) {
+        int index = option_find(cli->command, VIEW_NULL, *at);
+        if (index < 0) return unknown_option(cli, argv[0], view_of_string(argv[0] + 1));
+        if (cli->command->options[index].value != NULL || at[1] == '\0' || at[1] == '=')
+            return take_value(cli, index, at[1] == '\0' ? NULL : at + 1 + (at[1] == '='), argv + 1,
+                              used);
+        cli->values[index] = "";
+    }
 }
 
 /* One argument that begins with a dash. */
@@ -303,6 +330,7 @@ static enum cli_exit take_option(struct cli *cli, char **argv, int *used)
 {
     const char *text = argv[0];
     if (text[1] == '-') return take_long_option(cli, argv, used);
+    if (cli->command->argparse_spellings) return take_letters(cli, argv, used);
     int index = option_find(cli->command, VIEW_NULL, text[1]);
     if (index < 0) return unknown_option(cli, text, view_of_string(text + 1));
     return take_value(cli, index, text[2] != '\0' ? text + 2 : NULL, argv + 1, used);

@@ -182,7 +182,8 @@ static int read_feature(struct format *format, const char *text)
     int64_t level;
     if (sign == NULL || !config_parse_int64(view_of_string(sign + 1), &level))
         return cli_fail(cli, CLI_USAGE, "--feature %s: expected NAME=LEVEL", text);
-    const struct feature *feature = feature_find(view_of(text, (uint32_t)(sign - text)));
+    const struct feature *feature =
+        feature_find(config_trim(view_of(text, (uint32_t)(sign - text))));
     if (feature == NULL) return cli_fail(cli, CLI_USAGE, "--feature %s: unknown feature", text);
     if (level < feature->min || level > feature->max)
         return cli_fail(cli, CLI_USAGE, "--feature %s: the supported levels are %d to %d", text,
@@ -344,4 +345,5 @@ const struct cli_command command_format = {
         "    dohle format -c server.properties -t $CLUSTER_ID --no-initial-controllers",
     .options = options,
     .run = run,
+    .argparse_spellings = true,
 };

@@ -3,7 +3,9 @@
 #include <unistd.h>
 
 #include "cli/server/start.h"
+#include "core/config.h"
 #include "core/metadata/feature.h"
+#include "security/sasl/text.h"
 
 #define START_FILE_BYTES (16u * 1024u * 1024u)
 
@@ -45,15 +47,15 @@ static int32_t choose_node_id(const struct settings *settings, struct io *io)
 /* --cluster-id, NULL without; `*fine` false: said what is wrong. It stands in meta.properties. */
 static const char *choose_cluster_id(struct cli *cli, bool *fine)
 {
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.";
     const char *id = cli_value(cli, "cluster-id");
-    size_t size = id == NULL ? 1 : strlen(id);
-    *fine = size > 0 && size < LOG_CLUSTER_ID_MAX && (id == NULL || strspn(id, letters) == size);
+    struct view text = view_of_string(id != NULL ? id : "any");
+    *fine = text.size < LOG_CLUSTER_ID_MAX && sasl_in_range(text, ' ', '~') &&
+            !sasl_contains(text, "\\") && config_trim(text).size == text.size;
     if (!*fine)
-        (void)cli_fail(cli, CLI_USAGE,
-                       "--cluster-id takes 1 to %u letters, digits, '_', '-' and '.', not \"%s\"",
-                       LOG_CLUSTER_ID_MAX - 1, id);
+        (void)cli_fail(
+            cli, CLI_USAGE,
+            "--cluster-id takes 1 to %u printable ASCII characters, without a backslash or spaces around them, not \"%s\"",
+            LOG_CLUSTER_ID_MAX - 1, id);
     return id;
 }
 
@@ -62,7 +64,10 @@ static int16_t choose_metadata_version(struct cli *cli)
 {
     const char *release = cli_value(cli, "release-version");
     if (release == NULL) return 0;
-    int16_t level = feature_metadata_level(view_of_string(release));
+    struct view name = view_of_string(release);
+    const char *dot = strchr(release, '.'), *patch = dot != NULL ? strchr(dot + 1, '.') : NULL;
+    if (patch != NULL) name.size = (uint32_t)(patch - release); /* As in Kafka, 4.1.2 is 4.1. */
+    int16_t level = feature_metadata_level(name);
     if (level > 0) return level;
     (void)cli_fail(cli, CLI_USAGE, "--release-version %s is not a Kafka release from 3.3 to 4.4",
                    release);

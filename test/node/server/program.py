@@ -111,7 +111,7 @@ def test_directory_with_other_things():
         assert "could not format data directory" in refused("/proc/nothing")
         pathlib.Path(f"{folder}/file").touch()
         assert "Not a directory" in refused(f"{folder}/file")
-        assert "--cluster-id takes" in refused(f"{folder}/new", "--cluster-id", "a b")
+        assert "--cluster-id takes" in refused(f"{folder}/new", "--cluster-id", "a\nb")
         with Node(data=f"{folder}/new/and/deep") as node:
             node.kcat("-L")
             node.stop()
