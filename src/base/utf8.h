@@ -43,3 +43,20 @@ static inline uint32_t utf8_put(uint8_t *out, uint32_t code)
         out[i] = (uint8_t)(0x80 | (code >> (6 * (more - i)) & 0x3f));
     return more + 1;
 }
+
+static inline bool utf8_is_valid(struct view text)
+{
+    for (uint32_t i = 0, size; i < text.size; i += size) {
+        size = utf8_size(text.data + i, text.size - i);
+        if (size == 0) return false;
+    }
+    return true;
+}
+
+static inline bool utf8_is_ascii(struct view text)
+{
+    uint8_t all = 0;
+    for (uint32_t i = 0; i < text.size; i++)
+        all |= text.data[i];
+    return all < 0x80;
+}

@@ -8,6 +8,7 @@ struct scan {
     const uint8_t *at;
     const uint8_t *end;
     uint32_t line; /* Of `at`, from 1. */
+    bool latin1;
 };
 
 static bool is_space(uint8_t c)
@@ -69,7 +70,7 @@ static bool unescape_unit(struct scan *in, uint8_t **out)
     uint32_t c = (uint32_t)unit;
     if (c >= 0xd800 && c < 0xdc00 && in->end - in->at >= 6 && in->at[0] == '\\' &&
         in->at[1] == 'u') {
-        struct scan second = {in->at + 2, in->end, in->line};
+        struct scan second = {in->at + 2, in->end, in->line, false};
         int32_t low = hex_unit(&second);
         if (low >= 0xdc00 && low < 0xe000) {
             in->at = second.at;
@@ -82,6 +83,13 @@ static bool unescape_unit(struct scan *in, uint8_t **out)
     return true;
 }
 
+static uint8_t *put_byte(const struct scan *in, uint8_t *out, uint8_t c)
+{
+    if (in->latin1) return out + utf8_put(out, c);
+    *out = c;
+    return out + 1;
+}
+
 /* What stands behind a backslash, that does not end the line. */
 static bool unescape(struct scan *in, uint8_t **out)
 {
@@ -92,7 +100,7 @@ static bool unescape(struct scan *in, uint8_t **out)
     case 'r': *(*out)++ = '\r'; return true;
     case 'f': *(*out)++ = '\f'; return true;
     case 'u': return unescape_unit(in, out);
-    default: *(*out)++ = c; return true;
+    default: *out = put_byte(in, *out, c); return true;
     }
 }
 
@@ -105,7 +113,7 @@ static enum properties_result read_part(struct scan *in, bool key, uint8_t **out
         if (key && (c == '=' || c == ':' || is_space(c))) return PROPERTIES_OK;
         in->at++;
         if (c != '\\') {
-            *(*out)++ = c;
+            *out = put_byte(in, *out, c);
         } else if (line_end(in)) {
             skip_space(in);
         } else if (!unescape(in, out)) {
@@ -173,8 +181,7 @@ static enum properties_result put(struct properties *properties,
     return PROPERTIES_OK;
 }
 
-/* One logical line that is not blank and no comment. Its text gets no longer by unescaping, so the
- * bytes that are left are room enough. */
+/* One logical line that is not blank and no comment. `room` has twice the bytes that are left. */
 static enum properties_result read_line(struct scan *in,
                                         uint8_t *room,
                                         struct property *out,
@@ -197,26 +204,40 @@ static enum properties_result read_line(struct scan *in,
     return result;
 }
 
+static enum properties_result read_property(struct scan *in, uint8_t **room, struct property *out)
+{
+    struct scan start = *in;
+    uint8_t *text = *room;
+    enum properties_result result = read_line(in, text, out, room);
+    struct view raw = view_of(start.at, (uint32_t)(in->at - start.at));
+    if (result != PROPERTIES_OK || utf8_is_ascii(raw)) return result;
+    out->raw_utf8 = utf8_is_valid(raw);
+    if (out->raw_utf8) return result;
+    start.latin1 = true;
+    return read_line(&start, text, out, room);
+}
+
 enum properties_result properties_parse(struct properties *properties,
                                         struct view text,
                                         struct arena *config,
                                         uint32_t *line)
 {
-    /* Two NULs a line more than the text: a line has at least one byte and its end. */
+    /* A byte becomes at most two, and the end of a line two NULs. */
     uint8_t *room = arena_get(config, 2 * (size_t)text.size + 2);
     if (room == NULL) return PROPERTIES_E_NO_MEMORY;
-    struct scan in = {text.data, text.data + text.size, 1};
+    struct scan in = {text.data, text.data + text.size, 1, false};
     while (in.at < in.end) {
         /* At any line, because files get concatenated. */
-        if (in.end - in.at >= 3 && memcmp(in.at, "\xef\xbb\xbf", 3) == 0) in.at += 3;
+        bool marked = in.end - in.at >= 3 && memcmp(in.at, "\xef\xbb\xbf", 3) == 0;
+        if (marked) in.at += 3;
         skip_space(&in);
         if (line_end(&in)) continue;
         if (*in.at == '#' || *in.at == '!') {
             skip_line(&in);
             continue;
         }
-        struct property property = {0};
-        enum properties_result result = read_line(&in, room, &property, &room);
+        struct property property = {.after_mark = marked};
+        enum properties_result result = read_property(&in, &room, &property);
         *line = property.line;
         if (result == PROPERTIES_OK) result = put(properties, property, config);
         if (result != PROPERTIES_OK) return result;
@@ -234,7 +255,8 @@ enum properties_result properties_set(struct properties *properties,
     if (copy == NULL) return PROPERTIES_E_NO_MEMORY;
     if (name.size > 0) memcpy(copy, name.data, name.size);
     if (value.size > 0) memcpy(copy + name.size + 1, value.data, value.size);
-    struct property property = {
-        view_of(copy, name.size), view_of(copy + name.size + 1, value.size), 0, 0, true, false};
+    struct property property = {.name = view_of(copy, name.size),
+                                .value = view_of(copy + name.size + 1, value.size),
+                                .assigned = true};
     return put(properties, property, config);
 }

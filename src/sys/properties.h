@@ -4,8 +4,9 @@
  * separator and before a continued line is dropped, space at the value's end stays. '#' and '!'
  * begin a comment where a key would begin. A backslash at the end of a line joins the next to it;
  * elsewhere \t \n \r \f, \uXXXX, and a backslash before any other character is that character.
- * A key that comes twice has its last value (and remembers the line of the first). Bytes are taken
- * as UTF-8; a byte order mark is skipped.
+ * A key that comes twice has its last value (and remembers the line of the first). A line is read
+ * as UTF-8 if it is valid UTF-8, and else as ISO 8859-1, which is what Java always does. So names
+ * and values are UTF-8. A byte order mark is skipped.
  *
  * Pure but for the arena's memory. */
 #pragma once
@@ -19,7 +20,9 @@ struct property {
     uint32_t line;          /* Where it begins, from 1; 0: given on the command line. */
     uint32_t replaced_line; /* An earlier line that gave the same name; 0: none. */
     bool assigned;          /* The separator is '='. */
-    bool from_provider;     /* A config provider supplied the value: never log it. */
+    bool raw_utf8; /* It has UTF-8 beyond ASCII, not as an escape, which Java reads differently. */
+    bool after_mark;    /* It follows a byte order mark, which Java makes part of the name. */
+    bool from_provider; /* A config provider supplied the value: never log it. */
 };
 
 struct properties {
