@@ -5,7 +5,7 @@
 #include "io/io.h"
 #include "sys/say.h"
 
-#define NODE_LISTENERS_MAX 8u
+#define NODE_LISTENERS_MAX 32u
 #define NODE_NAME_BYTES    64u
 
 /* One entry of `listeners`, with what the other listener settings say of it. */
