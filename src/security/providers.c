@@ -99,7 +99,7 @@ static const char *from_environment(struct variable *v)
     struct view pattern = setting(v, "param.allowlist.pattern");
     if (!pattern.null) {
         char error[256];
-        struct rewrite *allowlist = rewrite_new(pattern, VIEW(""), error, sizeof(error));
+        struct rewrite *allowlist = rewrite_new(pattern, VIEW(""), false, error, sizeof(error));
         if (allowlist == NULL) return MESSAGE(v, "the provider's allowlist.pattern: %s", error);
         bool allowed = rewrite_matches(allowlist, v->key);
         (void)rewrite_free(allowlist);

@@ -1,6 +1,7 @@
 /* rewrite.cc - see rewrite.h. */
 #include <re2/re2.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <new>
 #include <vector>
@@ -10,41 +11,111 @@
 struct rewrite {
     RE2 pattern;
     std::string replacement;
-    rewrite(const std::string &text, struct view with)
-        : pattern(text, RE2::Quiet), replacement(with.data, with.data + with.size)
+    bool folds_case;
+    rewrite(const std::string &text, struct view with, bool folds)
+        : pattern(text, RE2::Quiet), replacement(with.data, with.data + with.size),
+          folds_case(folds)
     {
     }
 };
 
-/* Java writes a named group as (?<name>, RE2 as (?P<name>. */
-static std::string with_re2_groups(struct view pattern)
+/* A pattern on its way from Java's syntax to RE2's. */
+struct translation {
+    std::string text;
+    size_t at = 0;
+    bool folds_case = false;
+    bool beyond_ascii = false;
+    const char *unsupported = nullptr;
+};
+
+static void read_escape(struct translation *t)
 {
-    std::string text(pattern.data, pattern.data + pattern.size);
-    bool in_class = false;
-    for (size_t i = 0; i < text.size(); i++) {
-        if (text[i] == '\\')
-            i++;
-        else if (text[i] == '[' || text[i] == ']')
-            in_class = text[i] == '[';
-        else if (!in_class && text.compare(i, 3, "(?<") == 0 && text[i + 3] != '=' &&
-                 text[i + 3] != '!')
-            text.insert(i + 2, "P");
-    }
-    return text;
+    char letter = t->text[++t->at];
+    if (letter == 'Q') t->at = std::min(t->text.find("\\E", t->at), t->text.size() - 1) + 1;
+    if (letter == 'p' || letter == 'P' || letter == 'x') t->beyond_ascii = true;
+    if (letter >= '0' && letter <= '9') t->unsupported = "a backreference or octal escape";
+    if (letter == 'b' || letter == 'B') t->unsupported = "a word boundary";
+    if (letter == 'v') t->unsupported = "\\v";
 }
 
-struct rewrite *rewrite_new(struct view pattern, struct view replacement, char *error, size_t size)
+/* RE2 would take the brackets and ampersands of Java's set operations for literal characters. */
+static void read_class(struct translation *t)
 {
-    std::string text = with_re2_groups(pattern);
-    /* RE2 would take a class intersection for literal characters and match more than Java. */
-    if (text.find("&&[") != std::string::npos) {
-        (void)snprintf(error, size, "character class intersection is not supported");
+    t->at += t->text[t->at + 1] == '^' ? 2 : 1;
+    for (size_t first = t->at; t->at < t->text.size(); t->at++) {
+        if (t->text[t->at] == ']' && t->at != first) return;
+        if (t->text[t->at] == '[') t->unsupported = "a character class within another";
+        if (t->text.compare(t->at, 2, "&&") == 0) t->unsupported = "character class intersection";
+        if (t->text[t->at] == '\\') read_escape(t);
+    }
+}
+
+/* After "(?". Java writes a named group as (?<name>, RE2 as (?P<name>. */
+static void read_group(struct translation *t, size_t start)
+{
+    if (t->text[start] == '<' && t->text[start + 1] != '=' && t->text[start + 1] != '!')
+        t->text.insert(start, "P");
+    std::string flags = t->text.substr(start, t->text.find_first_not_of("imsU-", start) - start);
+    if (flags.find('i') != std::string::npos) t->folds_case = true;
+    if (flags.find('U') != std::string::npos) t->unsupported = "the flag U";
+}
+
+static struct translation translate(struct view pattern)
+{
+    struct translation t;
+    t.text.assign(pattern.data, pattern.data + pattern.size);
+    t.beyond_ascii =
+        std::any_of(t.text.begin(), t.text.end(), [](char c) { return (c & 0x80) != 0; });
+    for (; t.at < t.text.size(); t.at++) {
+        if (t.text[t.at] == '\\')
+            read_escape(&t);
+        else if (t.text[t.at] == '[')
+            read_class(&t);
+        else if (t.text.compare(t.at, 2, "(?") == 0)
+            read_group(&t, t.at + 2);
+    }
+    /* Java folds only ASCII, and RE2 all of Unicode. */
+    if (t.folds_case && t.beyond_ascii) t.unsupported = "the flag i with letters beyond ASCII";
+    return t;
+}
+
+static int group_reference(const struct rewrite *rewrite, size_t *at);
+
+/* With any other replacement Java throws an exception, so that Kafka rejects the client. */
+static bool replacement_valid(const struct rewrite *rewrite, bool lenient)
+{
+    const std::string &text = rewrite->replacement;
+    int spare = lenient && rewrite->pattern.NumberOfCapturingGroups() > 0 ? 1 : 0;
+    for (size_t i = 0; i < text.size(); i++) {
+        bool quoted = text[i] == '\\';
+        if (quoted && ++i == text.size()) return false;
+        size_t end = i;
+        if (text[i] != '$' || group_reference(rewrite, &end) >= 0) continue;
+        bool numbered = text[i + 1] >= '0' && text[i + 1] <= '9';
+        if (quoted ? numbered && lenient && rewrite->pattern.NumberOfCapturingGroups() > 0
+                   : !numbered || spare-- == 0)
+            return false;
+    }
+    return true;
+}
+
+struct rewrite *rewrite_new(struct view pattern,
+                            struct view replacement,
+                            bool lenient,
+                            char *error,
+                            size_t size)
+{
+    struct translation t = translate(pattern);
+    if (t.unsupported != nullptr) {
+        (void)snprintf(error, size, "%s is not supported", t.unsupported);
         return nullptr;
     }
-    struct rewrite *made = new (std::nothrow) rewrite(text, replacement);
-    if (made != nullptr && made->pattern.ok()) return made;
+    struct rewrite *made = new (std::nothrow) rewrite(t.text, replacement, t.folds_case);
+    if (made != nullptr && made->pattern.ok() && replacement_valid(made, lenient)) return made;
     (void)snprintf(error, size, "%s",
-                   made == nullptr ? "not enough memory" : made->pattern.error().c_str());
+                   made == nullptr      ? "not enough memory"
+                   : made->pattern.ok() ? "the replacement refers to a group that does not exist"
+                                        : made->pattern.error().c_str());
     return rewrite_free(made);
 }
 
@@ -52,6 +123,16 @@ struct rewrite *rewrite_free(struct rewrite *rewrite)
 {
     delete rewrite;
     return nullptr;
+}
+
+bool rewrite_supports(const struct rewrite *rewrite, struct view text)
+{
+    std::string name(text.data, text.data + text.size);
+    for (const char *line_break : {"\n", "\v", "\r", "\xc2\x85", "\u2028", "\u2029"})
+        if (name.find(line_break) != std::string::npos) return false;
+    /* RE2 folds the Kelvin sign to k and the long s to s. */
+    return !rewrite->folds_case ||
+           (name.find("\u212a") == std::string::npos && name.find("\u017f") == std::string::npos);
 }
 
 bool rewrite_matches(const struct rewrite *rewrite, struct view text)

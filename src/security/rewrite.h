@@ -1,8 +1,8 @@
 /* rewrite.h - regular expression replacement as in Java, for principal mapping rules.
  *
  * RE2 matches in linear time, which matters because the peer chooses the text. It has no
- * lookaround, possessive quantifiers or backreferences; such patterns do not compile. Thread: any.
- */
+ * lookaround, possessive quantifiers or backreferences; such patterns do not compile, and neither
+ * do those that RE2 would read differently from Java. Thread: any. */
 #pragma once
 
 #ifdef __cplusplus
@@ -13,10 +13,19 @@ extern "C" {
 
 struct rewrite;
 
-/* In `replacement`, $N and ${NAME} are groups and a backslash quotes the next character; a group
- * that does not exist stays text. Both views are copied. NULL: `error` has the reason. */
-struct rewrite *rewrite_new(struct view pattern, struct view replacement, char *error, size_t size);
+/* In `replacement`, $N and ${NAME} are groups and a backslash quotes the next character. A group
+ * that does not exist is an error; with `lenient`, as in Kafka's rules for certificates, one such
+ * $N stays text. Both views are copied. NULL: `error` has the reason. */
+struct rewrite *rewrite_new(struct view pattern,
+                            struct view replacement,
+                            bool lenient,
+                            char *error,
+                            size_t size);
 struct rewrite *rewrite_free(struct rewrite *rewrite); /* Accepts NULL. Returns NULL. */
+
+/* False: the text has a line break or another character that the pattern treats differently in
+ * Java. Such a name must be rejected. */
+MUST_USE bool rewrite_supports(const struct rewrite *rewrite, struct view text);
 
 bool rewrite_matches(const struct rewrite *rewrite, struct view text); /* The whole text. */
 

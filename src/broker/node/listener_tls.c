@@ -84,7 +84,10 @@ static const char *effective_name(const struct source *source,
 static struct entry_settings settings_of(const struct source *source, const struct entry *entry)
 {
     struct entry_settings settings = {
-        .tls = {.io = source->node->io, .server = entry->server, .client = entry->client}
+        .tls = {.io = source->node->io,
+                .say = source->node->say,
+                .server = entry->server,
+                .client = entry->client}
     };
     for (int i = 0; i < TLS_SETTING_COUNT; i++) {
         char full[CONFIG_NAME_BYTES];
@@ -189,7 +192,8 @@ static struct tls_context *context_of(const struct source *source,
     struct tls_context *context = NULL;
     struct arena arena;
     arena_init(&arena, source->node->mem, 0);
-    if (resolve_variables(source->node, &settings, &arena, error))
+    if (resolve_variables(source->node, &settings, &arena, error) &&
+        tls_settings_apply_java(&settings.tls, &arena, error))
         context = old != NULL && tls_context_is_current(old, &settings.tls)
                       ? tls_context_hold(old)
                       : tls_context_new(&settings.tls, error);
@@ -224,6 +228,25 @@ static struct tls_context *load(const struct source *source,
     return tls_context_release(next);
 }
 
+struct audit {
+    const struct node *node;
+    const struct entry *entry;
+    enum say_level level; /* Of a difference from Kafka. */
+};
+
+static void log_finding(void *context, bool differs, const char *text)
+{
+    const struct audit *audit = context;
+    say(audit->node->say, differs ? audit->level : SAY_WARN, SAY_IN_CONFIG, "listener %s: %s",
+        audit->entry->name, text);
+}
+
+static void log_findings(const struct node *node, const struct entry *entry, enum say_level level)
+{
+    struct audit audit = {node, entry, level};
+    tls_context_audit(entry->context, &(struct tls_findings){log_finding, &audit});
+}
+
 static void log_loaded(const struct source *source, const struct entry *entry)
 {
     const struct node *node = source->node;
@@ -234,6 +257,7 @@ static void log_loaded(const struct source *source, const struct entry *entry)
         say(node->say, SAY_WARN, SAY_IN_CONFIG,
             "listener %s: on SASL_SSL, ssl.client.auth applies only with the prefix listener.name.NAME.",
             entry->name);
+    log_findings(node, entry, SAY_WARN);
     if (!tls_context_certificate(entry->context, &about)) return;
     int64_t left_ms = about.expires_wall_ms - io_wall_ms(node->io);
     say(node->say, left_ms < EXPIRY_WARNING_MS ? SAY_WARN : SAY_INFO, SAY_IN_NET,
@@ -303,21 +327,49 @@ int listener_tls_open(struct node *first)
     return load_all(first) ? 0 : -EINVAL;
 }
 
+/* False: logged. */
+static bool trusts_itself(const struct node *node, const struct entry *entry)
+{
+    struct tls_error error;
+    if (!entry->inter_broker || tls_context_can_connect(entry->context, entry->context, &error))
+        return true;
+    say(node->say, SAY_ERROR, SAY_IN_CONFIG,
+        "listener %s: %s%s; check ssl.truststore.location and ssl.keystore.location", entry->name,
+        self_check_failed, error.text);
+    return false;
+}
+
 int listener_tls_start(struct node *first)
 {
     const struct table *table = &first->process->tls->table;
     if (!load_all(first)) return -EINVAL;
-    for (const struct entry *entry = table->entries; entry < table->entries + table->count;
-         entry++) {
-        struct tls_error error;
-        if (!entry->inter_broker || tls_context_can_connect(entry->context, entry->context, &error))
-            continue;
-        say(first->say, SAY_ERROR, SAY_IN_CONFIG,
-            "listener %s: %s%s; check ssl.truststore.location and ssl.keystore.location",
-            entry->name, self_check_failed, error.text);
-        return -EINVAL;
-    }
+    for (uint32_t i = 0; i < table->count; i++)
+        if (!trusts_itself(first, &table->entries[i])) return -EINVAL;
     return 0;
+}
+
+void listener_tls_audit(struct node *node)
+{
+    struct source source = {.node = node};
+    struct table table;
+    bool clients = false;
+    list_names(node, node->options.listeners, node->options.listener_count, &table);
+    for (struct entry *entry = table.entries; entry < table.entries + table.count; entry++) {
+        char why[LISTENERS_FAULT_BYTES];
+        struct view auth = settings_of(&source, entry).tls.values[TLS_CLIENT_AUTH];
+        clients = clients || (entry->server && !auth.null && !view_is(auth, "none"));
+        entry->context = load(&source, entry, NULL, why);
+        if (entry->context == NULL) {
+            say(node->say, SAY_ERROR, SAY_IN_CONFIG, "%s", why);
+            continue;
+        }
+        log_findings(node, entry, SAY_ERROR);
+        (void)trusts_itself(node, entry);
+        tls_context_release(entry->context);
+    }
+    if (clients)
+        say(node->say, SAY_INFO, SAY_IN_CONFIG,
+            "this check cannot see client certificates; unlike Java, OpenSSL rejects those with an RSA key under 2048 bits or a SHA-1 signature");
 }
 
 void listener_tls_reload(struct node *first)
@@ -359,7 +411,8 @@ static bool concerns_tls(const struct cluster_override *overrides, uint32_t coun
 {
     for (uint32_t i = 0; i < count; i++) {
         struct view name = config_without_listener(overrides[i].name);
-        if (view_is(name, "listeners") || (name.size > 4 && memcmp(name.data, "ssl.", 4) == 0))
+        if (view_is(name, "listeners") || view_is(name, tls_setting_name(TLS_CRL_LOCATION)) ||
+            (name.size > 4 && memcmp(name.data, "ssl.", 4) == 0))
             return true;
     }
     return false;

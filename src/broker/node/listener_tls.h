@@ -18,6 +18,10 @@ void listener_tls_close(struct node *first);
  * listener trusts itself. 0, or -EINVAL, which was logged. */
 MUST_USE int listener_tls_start(struct node *first);
 
+/* For `dohle check migration`: logs an error for each listener that could not open, and for each
+ * store with which Kafka would accept other peers. */
+void listener_tls_audit(struct node *node);
+
 /* Loads what has changed in the listeners, their settings or their files. A failure is logged, and
  * that listener keeps its stores. */
 void listener_tls_reload(struct node *first);

@@ -351,6 +351,23 @@ static bool take_back(struct node *first)
     return true;
 }
 
+bool listening_assume_dynamic(struct node *node)
+{
+    struct wish wish = {.node = node};
+    struct listeners_set set;
+    if (wish_set(&wish, VIEW("listeners")).null &&
+        wish_set(&wish, VIEW("listener.security.protocol.map")).null)
+        return true;
+    if (!wish_read(&wish, &set)) {
+        say(node->say, SAY_ERROR, SAY_IN_NODE, "the dynamic listeners cannot be used: %s",
+            wish.why);
+        return false;
+    }
+    memcpy(node->options.listeners, set.listeners, sizeof(set.listeners));
+    node->options.listener_count = set.count;
+    return true;
+}
+
 int listening_open_controller(struct node *first)
 {
     listener_tls_reload(first); /* The local metadata may name newer stores. */

@@ -31,6 +31,10 @@ void listening_close(struct node *first);
  * listener.security.protocol.map, such as a broker's controller listener. -1: unknown. */
 int listening_protocol(const struct node *node, struct view name);
 
+/* For `dohle check migration`: replaces the listeners in the node's options with the dynamic ones,
+ * if it has any. False: they are invalid, which was logged. */
+MUST_USE bool listening_assume_dynamic(struct node *node);
+
 /* The dynamic per-broker value of a config, or null. Borrowed from the image. */
 struct view listening_dynamic_setting(const struct node *node, struct view name);
 

@@ -25,7 +25,7 @@ struct source {
     const struct node *node;
     const struct cluster_override *overrides;
     uint32_t override_count;
-    bool prefetch;
+    bool prefetch; /* Download the JWKS now. */
     struct sasl_settings settings;
 };
 
@@ -105,7 +105,7 @@ static const char *configure(struct source *source,
         out->profile = sasl_profile_open(&source->settings);
         if (out->profile == NULL) return source->settings.error;
         out->profile->find_credential = sasl_inbound_credential;
-        if (source->prefetch && !sasl_profile_prefetch(out->profile, io_wall_ms(node->io)))
+        if (source->prefetch && !sasl_profile_prefetch(out->profile))
             return "sasl.oauthbearer.jwks.endpoint.url must be readable at startup";
     }
     if (setting == NULL) return NULL;
@@ -135,10 +135,12 @@ static int add_listener(struct node *first, const struct node_listener *in, bool
     struct sasl_listener *out = mem_get(first->mem, sizeof(*out));
     if (out == NULL) return -ENOMEM;
     out->dynamic = has_dynamic_sasl(first);
-    /* Once the event loop runs, the first login downloads the keys instead. */
+    /* Once the event loop runs, the keys are downloaded in the background instead. */
     struct source source = {
         .node = first, .prefetch = first->process->raft == NULL, .settings.say = first->say};
     const char *error = configure(&source, out, in, listens);
+    if (error == NULL && listens && !sasl_profile_start(out->profile))
+        error = "could not start the thread that refreshes the JWKS";
     if (error != NULL) {
         say(first->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s", in->name, error);
         listener_free(out);
@@ -191,20 +193,56 @@ int sasl_node_listen(struct node *first, const struct node_listener *listener)
     return add_listener(first, listener, true);
 }
 
-/* A broker-only node connects to a listener that it does not have. */
+/* A broker-only node connects to a listener that it does not have. False: that has no SASL. */
+static bool controller_login(const struct node *node, struct node_listener *out)
+{
+    struct view name = controller_listener(node), protocol = name, item, key, value;
+    *out = (struct node_listener){.controller = true};
+    (void)snprintf(out->name, sizeof(out->name), "%.*s", SASL_ARG(name));
+    struct view rest = config_list(broker_setting(node, VIEW("listener.security.protocol.map")));
+    while (config_list_next(&rest, &item))
+        if (config_map_entry(item, &key, &value) && sasl_is_ignoring_case(key, out->name))
+            protocol = value;
+    return sasl_is_ignoring_case(protocol, "SASL_PLAINTEXT") ||
+           sasl_is_ignoring_case(protocol, "SASL_SSL");
+}
+
 static int add_controller_login(struct node *first)
 {
-    struct view name = controller_listener(first), protocol = name, item, key, value;
-    if (name.size == 0 || sasl_node_listener(first->process, name) != NULL) return 0;
-    struct node_listener listener = {.controller = true};
-    (void)snprintf(listener.name, sizeof(listener.name), "%.*s", SASL_ARG(name));
-    struct view rest = config_list(broker_setting(first, VIEW("listener.security.protocol.map")));
-    while (config_list_next(&rest, &item))
-        if (config_map_entry(item, &key, &value) && sasl_is_ignoring_case(key, listener.name))
-            protocol = value;
-    bool sasl = sasl_is_ignoring_case(protocol, "SASL_PLAINTEXT") ||
-                sasl_is_ignoring_case(protocol, "SASL_SSL");
-    return sasl ? add_listener(first, &listener, false) : 0;
+    struct node_listener listener;
+    if (!controller_login(first, &listener) ||
+        sasl_node_listener(first->process, view_of_string(listener.name)) != NULL)
+        return 0;
+    return add_listener(first, &listener, false);
+}
+
+static void audit_listener(const struct node *node,
+                           const struct node_listener *in,
+                           bool listens,
+                           bool has_peers)
+{
+    struct sasl_listener *trial = mem_get(node->mem, sizeof(*trial));
+    struct source source = {
+        .node = node, .prefetch = true, .settings = {.say = node->say, .as_kafka = true}
+    };
+    const char *error = trial == NULL ? "out of memory" : configure(&source, trial, in, listens);
+    if (error != NULL) say(node->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s", in->name, error);
+    if (error == NULL && trial->login != NULL && has_peers &&
+        (error = sasl_login_check(trial->login, &trial->arena, io_wall_ms(node->io))) != NULL)
+        say(node->say, SAY_ERROR, SAY_IN_CONFIG,
+            "listener %s: %s: cannot log in to other nodes: %s", in->name, login_setting(node, in),
+            error);
+    if (trial != NULL) listener_free(trial);
+}
+
+void sasl_node_audit(const struct node *node, bool has_peers)
+{
+    struct node_listener controller;
+    for (uint32_t i = 0; i < node->options.listener_count; i++)
+        if (uses_sasl(&node->options.listeners[i]))
+            audit_listener(node, &node->options.listeners[i], true, has_peers);
+    if (node->options.broker_only && controller_login(node, &controller))
+        audit_listener(node, &controller, false, true);
 }
 
 int sasl_node_open(struct node *first)

@@ -11,7 +11,12 @@
  * 0, -ENOMEM, or -EINVAL, which is logged. */
 MUST_USE int sasl_node_open(struct node *first);
 void sasl_node_attach(struct process *process); /* Once the shards are open: outbound logins. */
-void sasl_node_close(struct process *process);  /* After the shards have closed. */
+/* For `dohle check migration`: logs an error for each listener that could not open, or that would
+ * accept other clients than Kafka. Downloads the JWKS and, with `has_peers`, obtains the node's own
+ * token or ticket. Blocks. */
+void sasl_node_audit(const struct node *node, bool has_peers);
+
+void sasl_node_close(struct process *process); /* After the shards have closed. */
 
 /* Before a listener opens. Applies the dynamic configuration. Returns as sasl_node_open(). */
 MUST_USE int sasl_node_listen(struct node *first, const struct node_listener *listener);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/utf8.h"
 #include "core/config.h"
 #include "security/java_options.h"
 #include "security/providers.h"
@@ -97,6 +98,10 @@ static void parse_property(struct settings *settings, struct property *property)
     const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
     if (def == NULL) {
         if (!providers_setting(property->name)) report_unknown(settings, property);
+        return;
+    }
+    if (def->type != CONFIG_PASSWORD && !utf8_is_valid(property->value)) {
+        settings_report(settings, SAY_ERROR, property, "must be UTF-8");
         return;
     }
     bool allows_auto = view_is(property->name, "dohle.shards");
@@ -212,6 +217,8 @@ static const char *absolute(struct settings *settings, struct view path)
     if (text == NULL) return "";
     (void)snprintf(text, room, "%s%s%.*s", folder, relative ? "/" : "", (int)path.size,
                    (const char *)path.data);
+    if (!utf8_is_valid(view_of_string(text))) /* DescribeLogDirs sends it as a string. */
+        settings_fault(settings, "log.dirs", "the path must be UTF-8; use a symbolic link to it");
     return text;
 }
 
@@ -331,5 +338,6 @@ bool settings_load(struct settings *settings,
     settings_check_quorum(settings);
     settings_check_authorizer(settings);
     settings_check_unsupported(settings);
+    if (settings->secured && !source->skip_java_options) java_options_check(config, say, SAY_WARN);
     return !settings->wrong && !config->failed;
 }

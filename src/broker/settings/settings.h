@@ -19,6 +19,7 @@ struct settings_source {
     const char *data;       /* --data: stands for log.dirs. NULL: not given. */
     const char *const *set; /* --set: "name=value" each. */
     uint32_t set_count;
+    bool skip_java_options; /* Do not warn about them: the caller reports them. */
 };
 
 struct settings {
@@ -26,6 +27,7 @@ struct settings {
     const struct say *say;
     struct properties given;
     const char *file;
+    bool secured;    /* The node serves or uses TLS or SASL. */
     bool wrong;      /* An error was said. */
     int32_t node_id; /* -1: not given. */
     struct node_listener listeners[NODE_LISTENERS_MAX];

@@ -97,6 +97,15 @@ static void warn_unused_tls(struct settings *settings, const struct listeners_so
     }
 }
 
+static bool uses_security(struct settings *settings, const struct listeners_source *source)
+{
+    for (uint32_t i = 0; i < settings->listener_count; i++)
+        if (settings->listeners[i].protocol != LISTENER_PLAINTEXT) return true;
+    struct view names = config_list(settings_given(settings, VIEW("controller.listener.names"))),
+                name;
+    return config_list_next(&names, &name) && listeners_protocol(source, name) > LISTENER_PLAINTEXT;
+}
+
 void settings_listeners(struct settings *settings)
 {
     struct listeners_source source = {
@@ -112,6 +121,7 @@ void settings_listeners(struct settings *settings)
     memcpy(settings->listeners, set.listeners, sizeof(set.listeners));
     settings->listener_count = set.count;
     settings->loopback = set.loopback;
+    settings->secured = fine && uses_security(settings, &source);
     if (fine && !set.loopback) warn_open(settings);
     if (fine) warn_unused_tls(settings, &source);
 }

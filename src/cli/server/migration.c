@@ -7,14 +7,19 @@
 #include "broker/node/directories.h"
 #include "broker/node/ignored_configs.h"
 #include "broker/node/listener_security.h"
+#include "broker/node/listener_tls.h"
+#include "broker/node/listening.h"
 #include "broker/node/tiered_topics.h"
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/raft_format.h"
+#include "broker/security/sasl_node.h"
+#include "cli/server/migration_sources.h"
 #include "cli/server/start.h"
 #include "core/metadata/feature.h"
 #include "gen/voters_record.h"
 #include "io/posix/posix.h"
 #include "record/control.h"
+#include "security/java_options.h"
 
 struct migration {
     struct cli *cli;
@@ -34,7 +39,7 @@ struct migration {
 
 #define REPORT(m, level, ...) say(&(m)->say, SAY_##level, SAY_IN_NODE, __VA_ARGS__)
 
-/* "DATE TIME LEVEL LOGGER: TEXT" becomes "LEVEL: TEXT". */
+/* "DATE TIME LEVEL LOGGER: TEXT" becomes "LEVEL: TEXT", with the setting's line if it has none. */
 static void put_finding(void *context, const char *line, size_t size)
 {
     struct migration *m = context;
@@ -47,11 +52,11 @@ static void put_finding(void *context, const char *line, size_t size)
     bool error = words[2][0] == 'e', warning = words[2][0] == 'w';
     m->errors += error;
     m->warnings += warning;
-    out_format(&m->cli->out, "%s: %.*s",
-               error     ? "error"
-               : warning ? "warning"
-                         : "note",
-               (int)(end - words[4]), words[4]);
+    struct view text = view_of(words[4], (uint32_t)(end - words[4]));
+    uint32_t setting_line = migration_sources_line(&m->settings, text);
+    out_text(&m->cli->out, error ? "error: " : warning ? "warning: " : "note: ");
+    if (setting_line > 0) out_format(&m->cli->out, "%s:%u: ", m->settings.file, setting_line);
+    out_bytes(&m->cli->out, text.data, text.size);
 }
 
 /* ---- directories ----------------------------------------------------------------------------- */
@@ -135,6 +140,7 @@ static bool load_metadata(struct migration *m)
     }
     if (result == 0 || result == -ENOENT)
         result = io_disk_list(m->node.io, m->log, read_segment, m);
+    if (result == -ENOENT && m->settings.broker_only) return true; /* It has never run. */
     if (result == 0 && m->read_result == -EBADMSG)
         REPORT(
             m, WARN,
@@ -216,15 +222,42 @@ static void check_metadata(struct migration *m)
     check_replicas(m);
 }
 
+/* ---- security -------------------------------------------------------------------------------- */
+
+static bool has_peers(const struct migration *m)
+{
+    return m->settings.broker_only || m->settings.quorum == NODE_QUORUM_JOIN ||
+           m->settings.voter_count > 1 || m->voter_count > 1 ||
+           (!m->settings.controller_only && image_count(m->node.image, IMAGE_BROKER) > 1);
+}
+
+/* With the dynamic configs. `opens`: the static ones are valid. */
+static void check_security(struct migration *m, bool opens)
+{
+    bool secured = m->settings.secured;
+    opens = opens && listening_assume_dynamic(&m->node) && listener_security_check(&m->node);
+    for (uint32_t i = 0; i < m->node.options.listener_count; i++)
+        secured = secured || m->node.options.listeners[i].protocol != LISTENER_PLAINTEXT;
+    migration_sources_check_process(&m->settings, m->settings.log_dirs[m->settings.metadata_dir],
+                                    secured);
+    if (secured) java_options_check(&m->config, &m->say, SAY_ERROR);
+    if (!secured || !opens) return;
+    listener_tls_audit(&m->node);
+    sasl_node_audit(&m->node, has_peers(m));
+}
+
 /* ---- the command ----------------------------------------------------------------------------- */
 
 static int check(struct migration *m, const char *file)
 {
     struct settings *settings = &m->settings;
-    enum cli_exit loaded = start_load_settings(m->cli, (struct settings_source){.file = file},
-                                               settings, &m->config, &m->say);
+    enum cli_exit loaded = start_load_settings(
+        m->cli, (struct settings_source){.file = file, .skip_java_options = true}, settings,
+        &m->config, &m->say);
     if (loaded != CLI_OK && settings->log_dir_count == 0) return CLI_FAILED;
+    migration_sources_check_lines(settings);
     m->node.options.node_id = settings->node_id;
+    m->node.options.broker_only = settings->broker_only;
     m->node.options.controller_only = settings->controller_only;
     for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++)
         check_directory(m, settings->log_dirs[i]);
@@ -235,7 +268,7 @@ static int check(struct migration *m, const char *file)
     /* A starting node uses its static configs first, then the dynamic ones. */
     bool opens = loaded == CLI_OK && listener_security_check(&m->node);
     check_metadata(m);
-    if (opens) (void)!listener_security_check(&m->node);
+    check_security(m, opens);
     if (!settings->controller_only && settings_given(settings, VIEW("dohle.ack.durability")).null)
         REPORT(
             m, INFO,
@@ -287,7 +320,8 @@ const struct cli_command command_check_migration = {
         "Reads the node's settings and its copy of the cluster's metadata, and changes nothing; "
         "Kafka may be running. The exit code is 1 if there is an error. Warnings and notes "
         "name what would behave differently. Run it as Kafka's user and with its KAFKA_OPTS, "
-        "because it opens key stores and JAAS files.",
+        "because it opens key stores and JAAS files, downloads the JWKS, and obtains the node's "
+        "own token or Kerberos ticket.",
     .options = options,
     .run = run,
 };

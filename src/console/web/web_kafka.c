@@ -20,9 +20,9 @@ static const char allowed[] =
 /* Without the keystore: the node's certificate would give the user the node's principal. */
 static bool open_tls(struct web_call *call)
 {
-    static const enum tls_setting used[] = {TLS_TRUSTSTORE_TYPE, TLS_TRUSTSTORE_LOCATION,
-                                            TLS_TRUSTSTORE_PASSWORD, TLS_TRUSTSTORE_CERTIFICATES,
-                                            TLS_ENDPOINT_IDENTIFICATION};
+    static const enum tls_setting used[] = {
+        TLS_TRUSTSTORE_TYPE,         TLS_TRUSTSTORE_LOCATION,     TLS_TRUSTSTORE_PASSWORD,
+        TLS_TRUSTSTORE_CERTIFICATES, TLS_ENDPOINT_IDENTIFICATION, TLS_CRL_LOCATION};
     struct web *web = call->web;
     struct tls_settings settings = {.client = true};
     struct tls_error error = {0};
@@ -31,6 +31,8 @@ static bool open_tls(struct web_call *call)
     for (size_t i = 0; i < ARRAY_SIZE(used); i++)
         settings.values[used[i]] =
             web_setting(web->settings, call->route.listener, tls_setting_name(used[i]));
+    if (!tls_settings_apply_java(&settings, &call->arena, &error))
+        return console_fail(call->http, 500, "%s", error.text);
     pthread_mutex_lock(&web->lock);
     if (web->tls == NULL || !tls_context_is_current(web->tls, &settings)) {
         tls_context_release(web->tls);

@@ -1,5 +1,6 @@
 /* endpoint.c - reads the JWKS and token endpoints, with libcurl unless they are files. */
 #define CURL_DISABLE_TYPECHECK
+#define CURL_DISABLE_DEPRECATION /* CURLOPT_REDIR_PROTOCOLS_STR needs libcurl 7.85. */
 #include <curl/curl.h>
 #include <errno.h>
 #include <sys/mman.h>
@@ -12,8 +13,9 @@
 #include "sys/library.h"
 #include "text/out.h"
 
-#define TIMEOUT_MS   5000 /* To connect, and again for the response. */
-#define ALLOWED_URLS "org.apache.kafka.sasl.oauthbearer.allowed.urls"
+#define TIMEOUT_MS    5000 /* To connect, and again for the response. */
+#define REDIRECTS_MAX 20L  /* As in Java. */
+#define ALLOWED_URLS  "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 
 /* clang-format off */
 #define FUNCTIONS(X) \
@@ -77,26 +79,24 @@ static bool convert_stores(struct sasl_settings *settings,
            sasl_settings_fail(settings, "OAuth endpoint: the truststore has no certificate");
 }
 
-/* Kafka takes the TLS settings of these endpoints from the JAAS options, or else from the JVM. */
+/* Kafka takes the stores for these endpoints from the JAAS options, or else from the JVM. Options
+ * for protocols, cipher suites and host name verification have no effect there either. */
 static bool read_stores(struct sasl_settings *settings, struct endpoint *out)
 {
     struct tls_settings tls = {.client = true};
-    struct view *values = tls.values;
+    struct tls_error error;
     bool any = false;
     for (enum tls_setting i = 0; i < TLS_SETTING_COUNT; i++) {
-        values[i] = jaas_option(&settings->jaas, JAAS_OAUTHBEARER, tls_setting_name(i));
-        any = any || !values[i].null;
-        if (!values[i].null && i > TLS_TRUSTSTORE_CERTIFICATES)
-            return sasl_settings_fail(settings, "the JAAS option %s is not supported",
-                                      tls_setting_name(i));
+        tls.values[i] = VIEW_NULL;
+        if (i < TLS_RELOADABLE_COUNT || i == TLS_CRL_LOCATION)
+            tls.values[i] = sasl_copy(
+                settings->arena,
+                config_trim(jaas_option(&settings->jaas, JAAS_OAUTHBEARER, tls_setting_name(i))));
+        any = any || !tls.values[i].null;
     }
-    if (!has_trust_store(&tls)) {
-        values[TLS_TRUSTSTORE_LOCATION] =
-            java_options_property(settings->arena, "javax.net.ssl.trustStore");
-        values[TLS_TRUSTSTORE_PASSWORD] =
-            java_options_property(settings->arena, "javax.net.ssl.trustStorePassword");
-        if (!has_trust_store(&tls)) values[TLS_TRUSTSTORE_PASSWORD] = VIEW_NULL;
-    }
+    out->crl_path = tls.values[TLS_CRL_LOCATION];
+    if (!tls_settings_apply_java(&tls, settings->arena, &error))
+        return sasl_settings_fail(settings, "OAuth endpoint: %s as a JAAS option", error.text);
     return !(any || has_trust_store(&tls)) || convert_stores(settings, &tls, out);
 }
 
@@ -114,17 +114,18 @@ bool endpoint_open(struct sasl_settings *settings, const char *name, struct endp
     if (!allowed.null && !config_list_has(allowed, url))
         return sasl_settings_fail(settings, "%s is not listed in " ALLOWED_URLS " of KAFKA_OPTS",
                                   name);
-    if (sasl_skip(&rest, "file:")) {
-        (void)sasl_skip(&rest, "//");
+    struct view scheme = sasl_until(&rest, ':');
+    bool slashes = sasl_skip(&rest, "//");
+    if (sasl_is_ignoring_case(scheme, "file") && !rest.null) {
         out->path = rest;
         return true;
     }
-    bool tls = sasl_skip(&rest, "https://");
-    if (!tls && !sasl_skip(&rest, "http://"))
+    out->https = sasl_is_ignoring_case(scheme, "https");
+    if (!slashes || (!out->https && !sasl_is_ignoring_case(scheme, "http")))
         return sasl_settings_fail(settings, "%s must be an https, http or file URL", name);
     out->connect_timeout_ms = timeout_of(settings, "sasl.login.connect.timeout.ms");
     out->timeout_ms = out->connect_timeout_ms + timeout_of(settings, "sasl.login.read.timeout.ms");
-    return (!tls || read_stores(settings, out)) && load_curl(settings, name, out);
+    return (!out->https || read_stores(settings, out)) && load_curl(settings, name, out);
 }
 
 static size_t received(char *bytes, size_t one, size_t size, void *context)
@@ -156,7 +157,14 @@ static CURLcode post(const struct endpoint *endpoint, CURL *curl)
     return code;
 }
 
-/* libcurl's defaults verify the certificate and host name, and follow no redirect. */
+static int progress(void *context, curl_off_t down, curl_off_t got, curl_off_t up, curl_off_t sent)
+{
+    const struct endpoint *endpoint = context;
+    return endpoint->cancelled != NULL && atomic_load(endpoint->cancelled);
+}
+
+/* libcurl verifies the certificate and host name, and sends credentials to the first host alone. As
+ * in Java, a redirect cannot change the scheme. */
 static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out *body)
 {
     const struct functions *lib = endpoint->curl;
@@ -165,11 +173,18 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out 
         set(curl, CURLOPT_CONNECTTIMEOUT_MS, endpoint->connect_timeout_ms) ||
         set(curl, CURLOPT_TIMEOUT_MS, endpoint->timeout_ms) ||
         set(curl, CURLOPT_USERAGENT, "dohle") || set(curl, CURLOPT_WRITEFUNCTION, received) ||
-        set(curl, CURLOPT_WRITEDATA, body))
+        set(curl, CURLOPT_WRITEDATA, body) || set(curl, CURLOPT_NOPROGRESS, 0L) ||
+        set(curl, CURLOPT_XFERINFOFUNCTION, progress) ||
+        set(curl, CURLOPT_XFERINFODATA, endpoint) || set(curl, CURLOPT_FOLLOWLOCATION, 1L) ||
+        set(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) ||
+        set(curl, CURLOPT_REDIR_PROTOCOLS,
+            endpoint->https ? (long)CURLPROTO_HTTPS : (long)CURLPROTO_HTTP))
         return CURLE_FAILED_INIT;
     if (!endpoint->ca.null && (set_pem(lib, curl, CURLOPT_CAINFO_BLOB, endpoint->ca) ||
                                set(curl, CURLOPT_CAPATH, NULL) || set(curl, CURLOPT_CAINFO, NULL)))
         return CURLE_SSL_CACERT_BADFILE;
+    if (endpoint->crl_path.size > 0 && set(curl, CURLOPT_CRLFILE, sasl_string(endpoint->crl_path)))
+        return CURLE_SSL_CRL_BADFILE;
     if (endpoint->key.size > 0 && (set_pem(lib, curl, CURLOPT_SSLCERT_BLOB, endpoint->chain) ||
                                    set_pem(lib, curl, CURLOPT_SSLKEY_BLOB, endpoint->key)))
         return CURLE_SSL_CERTPROBLEM;
@@ -194,6 +209,7 @@ const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, 
     *body = sasl_copy(arena, out_so_far(&out));
     out_free(&out);
     if (code == CURLE_WRITE_ERROR) return "the response exceeds 1 MiB or the available memory";
+    if (code == CURLE_UNSUPPORTED_PROTOCOL) return "it redirects to another scheme; use that URL";
     if (code != CURLE_OK) return lib->curl_easy_strerror(code);
     return status / 100 == 2 ? NULL : sasl_string(sasl_format(arena, "HTTP status %ld", status));
 }

@@ -5,13 +5,24 @@
 #include <string.h>
 
 #include "security/sasl/text.h"
+#include "text/out.h"
 
 struct parser {
     struct arena *arena;
     struct view rest;
     bool file;
     struct jaas out;
+    const struct jaas_option **module_start; /* Where the options of the current module go. */
+    struct jaas_option *module_end;          /* Its first option in the text, or NULL. */
+    uint32_t difference_line;
 };
+
+static void differ(struct parser *p, const char *difference)
+{
+    if (p->out.difference != NULL) return;
+    p->out.difference = difference;
+    p->difference_line = p->out.line;
+}
 
 static void fail(struct parser *p, const char *error)
 {
@@ -127,20 +138,23 @@ static struct view word(struct parser *p, const char *error)
     return sasl_copy(p->arena, text);
 }
 
+const char *jaas_module_class(enum jaas_module module)
+{
+    static const char *const classes[] = {
+        [JAAS_PLAIN] = "org.apache.kafka.common.security.plain.PlainLoginModule",
+        [JAAS_SCRAM] = "org.apache.kafka.common.security.scram.ScramLoginModule",
+        [JAAS_OAUTHBEARER] = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
+        [JAAS_KERBEROS] = "com.sun.security.auth.module.Krb5LoginModule",
+    };
+    return classes[module];
+}
+
 static unsigned module_of(struct parser *p, struct view name)
 {
-    static const struct {
-        const char *name;
-        enum jaas_module module;
-    } known[] = {
-        {"org.apache.kafka.common.security.plain.PlainLoginModule",             JAAS_PLAIN      },
-        {"org.apache.kafka.common.security.scram.ScramLoginModule",             JAAS_SCRAM      },
-        {"org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule", JAAS_OAUTHBEARER},
-        {"com.sun.security.auth.module.Krb5LoginModule",                        JAAS_KERBEROS   },
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-        if (view_is(name, known[i].name) || view_is(name, strrchr(known[i].name, '.') + 1))
-            return known[i].module;
+    for (unsigned module = JAAS_PLAIN; module <= JAAS_KERBEROS; module *= 2) {
+        const char *class = jaas_module_class(module);
+        if (view_is(name, class) || view_is(name, strrchr(class, '.') + 1)) return module;
+    }
     /* After a misplaced semicolon this word may be a password. */
     bool quotable = sasl_contains(name, "LoginModule") && sasl_in_range(name, '$', 'z');
     fail(p, sasl_string(sasl_format(p->arena,
@@ -171,8 +185,11 @@ static void parse_option(struct parser *p, unsigned module)
         fail(p, "${...} is not expanded in JAAS files; use sasl.jaas.config and config.providers");
     struct jaas_option *option = arena_get(p->arena, sizeof(*option));
     if (option == NULL) return;
-    *option = (struct jaas_option){p->out.options, (enum jaas_module)module, name, value};
-    p->out.options = option;
+    if (!out_is_utf8(name) || !out_is_utf8(value))
+        differ(p, "an option is not UTF-8, and Java replaces such bytes; save the file as UTF-8");
+    *option = (struct jaas_option){*p->module_start, (enum jaas_module)module, name, value};
+    *p->module_start = option;
+    if (p->module_end == NULL) p->module_end = option;
 }
 
 static void parse_module(struct parser *p, bool wanted)
@@ -181,9 +198,13 @@ static void parse_module(struct parser *p, bool wanted)
         word(p, p->file ? "expected a login module or '}'" : "expected a login module");
     unsigned module = wanted ? module_of(p, name) : 0;
     p->out.modules |= module;
+    p->module_start = p->module_end != NULL ? &p->module_end->next : &p->out.options;
+    struct jaas_option *previous_end = p->module_end;
+    p->module_end = NULL;
     parse_flag(p);
     while (p->out.error == NULL && !accept_sign(p, ";"))
         parse_option(p, module);
+    if (p->module_end == NULL) p->module_end = previous_end;
 }
 
 static struct parser begin(struct arena *arena, struct view text, bool file)
@@ -197,8 +218,9 @@ static struct parser begin(struct arena *arena, struct view text, bool file)
 static struct jaas finish(struct parser *p)
 {
     if (p->arena->failed) p->out.error = "out of memory";
-    if (p->out.error == NULL) return p->out;
-    return (struct jaas){.error = p->out.error, .line = p->out.line};
+    if (p->out.error != NULL) return (struct jaas){.error = p->out.error, .line = p->out.line};
+    p->out.line = p->difference_line;
+    return p->out;
 }
 
 struct jaas jaas_parse_entry(struct arena *arena, struct view text)
@@ -212,8 +234,14 @@ struct jaas jaas_parse_entry(struct arena *arena, struct view text)
 struct jaas jaas_parse_file(struct arena *arena, struct view text, struct view section)
 {
     struct parser p = begin(arena, text, true);
+    const uint8_t *after_mark = p.rest.size < text.size ? p.rest.data : NULL;
     while (more(&p)) {
+        bool marked = p.rest.data == after_mark;
         bool wanted = view_equal(word(&p, "expected a section name"), section);
+        if (wanted && marked)
+            differ(
+                &p,
+                "the byte order mark hides this section from Java; remove the mark, or the section");
         if (wanted && p.out.modules != 0) fail(&p, "duplicate section");
         if (!accept_sign(&p, "{")) fail(&p, "expected '{' after the section name");
         while (p.out.error == NULL && !accept_sign(&p, "}"))
@@ -223,9 +251,9 @@ struct jaas jaas_parse_file(struct arena *arena, struct view text, struct view s
     return finish(&p);
 }
 
-struct view jaas_option(const struct jaas *jaas, enum jaas_module module, const char *name)
+struct view jaas_option(const struct jaas *jaas, unsigned modules, const char *name)
 {
     for (const struct jaas_option *option = jaas->options; option != NULL; option = option->next)
-        if (option->module == module && view_is(option->name, name)) return option->value;
+        if ((option->module & modules) != 0 && view_is(option->name, name)) return option->value;
     return VIEW_NULL;
 }

@@ -9,7 +9,8 @@
 enum jaas_module { JAAS_PLAIN = 1, JAAS_SCRAM = 2, JAAS_OAUTHBEARER = 4, JAAS_KERBEROS = 8 };
 
 struct jaas_option {
-    const struct jaas_option *next; /* The one before it in the text. */
+    const struct jaas_option
+        *next; /* Of lower precedence: modules in order, and each from its end. */
     enum jaas_module module;
     struct view name, value; /* Followed by NUL. */
 };
@@ -17,9 +18,12 @@ struct jaas_option {
 struct jaas {
     unsigned modules; /* A set of enum jaas_module. */
     const struct jaas_option *options;
-    const char *error; /* Never quotes an option. NULL: the text is valid. */
-    uint32_t line;     /* Of the error, from 1. */
+    const char *error;      /* Never quotes an option. NULL: the text is valid. */
+    const char *difference; /* How Java reads a valid text differently, or NULL. */
+    uint32_t line;          /* Of the error or the difference, from 1. */
 };
+
+const char *jaas_module_class(enum jaas_module module); /* With its package; constant. */
 
 /* Exactly one `Module flag name=value ...;`. */
 struct jaas jaas_parse_entry(struct arena *arena, struct view text);
@@ -27,5 +31,5 @@ struct jaas jaas_parse_entry(struct arena *arena, struct view text);
 /* The modules of one `Section { ... };` of a file. None if the file has no such section. */
 struct jaas jaas_parse_file(struct arena *arena, struct view text, struct view section);
 
-/* Null if the module does not have the option. */
-struct view jaas_option(const struct jaas *jaas, enum jaas_module module, const char *name);
+/* From the first of these modules, a set of enum jaas_module, that has the option; else null. */
+struct view jaas_option(const struct jaas *jaas, unsigned modules, const char *name);

@@ -1,8 +1,7 @@
 /* jwks.c - the JSON Web Key Set of a listener, and signature verification with cjose.
  *
- * Logins drive the refresh, so an idle node has no timer. A file is read at every login. A URL is
- * downloaded before a login that finds the keys stale or names an unknown key. While the endpoint
- * fails, the old keys stay in use and only one login at a time waits for another attempt. */
+ * A file is read at every login. A URL is downloaded in the background, and before a login that
+ * names an unknown key. While the endpoint fails, the old keys stay in use. */
 #include <cjose/cjose.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -12,7 +11,6 @@
 
 #define SETTING            "sasl.oauthbearer.jwks.endpoint.url"
 #define KEYS_MAX           256u
-#define RSA_MIN_BASE64     342u  /* A modulus of 2048 bits. */
 #define UNKNOWN_KEY_GAP_MS 10000 /* Between downloads that clients can cause. */
 
 /* clang-format off */
@@ -40,6 +38,8 @@ struct jwks {
     struct mem *mem;
     const struct say *say;
     int64_t refresh_ms, backoff_min_ms, backoff_max_ms;
+    struct refresher refresher;
+    int64_t backoff_ms; /* The refresher's; 0 unless its last download failed. */
 
     pthread_mutex_t reading; /* Held while the endpoint is read; taken before `lock`. */
     uint8_t digest[32];      /* Of the text of `set`. */
@@ -48,8 +48,7 @@ struct jwks {
     pthread_mutex_t lock; /* For the rest. */
     struct key_set set;
     bool requested; /* A login waits for a download. */
-    int64_t attempt_wall_ms, unknown_key_wall_ms;
-    int64_t backoff_ms; /* 0 unless the last download failed. */
+    int64_t unknown_key_wall_ms;
 };
 
 static void release_keys(const struct jwks *jwks, const struct key_set *set)
@@ -59,38 +58,15 @@ static void release_keys(const struct jwks *jwks, const struct key_set *set)
     json_object_put(set->document);
 }
 
-/* cjose 0.6.2 aborts on base64 with a misplaced "=". For tokens, jwt_parse() rejects that. */
-static bool numbers_valid(json_object *key)
+static bool key_verifies(json_object *key)
 {
-    static const char *const names[] = {"n", "e", "x", "y", "d", "p", "q", "dp", "dq", "qi"};
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        struct view padding = jwt_string(key, names[i]);
-        if (padding.size == 0) continue;
-        struct view digits = sasl_until(&padding, '=');
-        if (digits.size == 0 || digits.size % 4 == 1 ||
-            (padding.size > 0 && !view_is(padding, "=")))
-            return false;
-    }
-    return true;
-}
-
-/* Symmetric keys are never imported, so no token can select HMAC. */
-static bool key_usable(json_object *key)
-{
-    if (json_object_object_get(key, "use") != NULL && !jwt_has(key, "use", VIEW("sig")))
-        return false;
-    if (json_object_object_get(key, "key_ops") != NULL && !jwt_has(key, "key_ops", VIEW("verify")))
-        return false;
-    if (!numbers_valid(key)) return false;
-    if (eddsa_is_key(key)) return true;
-    if (view_is(jwt_string(key, "kty"), "EC"))
-        return jwt_string(key, "x").size > 0 && jwt_string(key, "y").size > 0;
-    return view_is(jwt_string(key, "kty"), "RSA") && jwt_string(key, "n").size >= RSA_MIN_BASE64 &&
-           jwt_string(key, "e").size > 0;
+    return (json_object_object_get(key, "use") == NULL || jwt_has(key, "use", VIEW("sig"))) &&
+           (json_object_object_get(key, "key_ops") == NULL ||
+            jwt_has(key, "key_ops", VIEW("verify")));
 }
 
 /* A valid set without a usable key replaces the old one too: that is how an issuer revokes all. */
-static const char *install(struct jwks *jwks, struct view text)
+static const char *install(struct jwks *jwks, struct arena *arena, struct view text)
 {
     struct key_set set = {.document = jwt_json(text)};
     json_object *keys = json_object_object_get(set.document, "keys");
@@ -100,14 +76,19 @@ static const char *install(struct jwks *jwks, struct view text)
     }
     for (size_t i = 0; i < json_object_array_length(keys); i++) {
         json_object *key = json_object_array_get_idx(keys, i);
-        struct view json = view_of_string(json_object_to_json_string(key));
+        /* Symmetric keys are never imported, so no token can select HMAC. */
+        struct view json = jwk_public_part(arena, key);
         cjose_err error;
-        if (!key_usable(key) || json.null) continue;
+        if (!key_verifies(key)) continue;
         set.keys[set.count].json = key;
-        if (!eddsa_is_key(key))
+        if (json.size > 0 && !arena->failed)
             set.keys[set.count].jwk =
                 jwks->lib.cjose_jwk_import(sasl_string(json), json.size, &error);
         set.count += eddsa_is_key(key) || set.keys[set.count].jwk != NULL;
+    }
+    if (arena->failed) {
+        release_keys(jwks, &set);
+        return "out of memory";
     }
     if (set.count == 0)
         say(jwks->say, SAY_WARN, SAY_IN_CONFIG,
@@ -127,7 +108,7 @@ static const char *read_keys(struct jwks *jwks, struct arena *arena)
     struct view digest = sasl_hash(arena, SASL_SCRAM_SHA_256, text);
     if (arena->failed) return "out of memory";
     if (memcmp(digest.data, jwks->digest, sizeof(jwks->digest)) == 0) return NULL;
-    error = install(jwks, text);
+    error = install(jwks, arena, text);
     if (error == NULL) memcpy(jwks->digest, digest.data, sizeof(jwks->digest));
     return error;
 }
@@ -138,7 +119,7 @@ static bool refresh(struct jwks *jwks)
     struct arena arena;
     arena_init(&arena, jwks->mem, 0);
     const char *error = read_keys(jwks, &arena);
-    if (error != NULL && !jwks->warned)
+    if (error != NULL && !jwks->warned && !atomic_load(&jwks->refresher.stopping))
         say(jwks->say, SAY_WARN, SAY_IN_CONFIG, "could not read " SETTING ": %s%s", error,
             jwks->set.count > 0 ? "; the previous keys stay in use" : "");
     jwks->warned = error != NULL;
@@ -175,13 +156,34 @@ struct jwks *jwks_open(struct sasl_settings *settings)
 
 void jwks_close(struct jwks *jwks)
 {
-    if (jwks != NULL) release_keys(jwks, &jwks->set);
+    if (jwks == NULL) return;
+    refresher_stop(&jwks->refresher);
+    release_keys(jwks, &jwks->set);
 }
 
-bool jwks_prefetch(struct jwks *jwks, int64_t wall_ms)
+bool jwks_prefetch(struct jwks *jwks)
 {
-    jwks->attempt_wall_ms = wall_ms;
+    jwks->refresher.delay_ms = jwks->refresh_ms;
     return refresh(jwks); /* No other thread has it yet. */
+}
+
+static int64_t refresh_in_background(void *context)
+{
+    struct jwks *jwks = context;
+    (void)pthread_mutex_lock(&jwks->reading);
+    bool done = refresh(jwks);
+    (void)pthread_mutex_unlock(&jwks->reading);
+    jwks->backoff_ms =
+        done ? 0 : MIN(MAX(2 * jwks->backoff_ms, jwks->backoff_min_ms), jwks->backoff_max_ms);
+    return done ? jwks->refresh_ms : jwks->backoff_ms;
+}
+
+bool jwks_start(struct jwks *jwks)
+{
+    jwks->refresher.refresh = refresh_in_background;
+    jwks->refresher.context = jwks;
+    jwks->endpoint.cancelled = &jwks->refresher.stopping;
+    return !jwks->endpoint.path.null || refresher_start(&jwks->refresher);
 }
 
 static bool key_named(json_object *key, const struct jwt *jwt)
@@ -197,33 +199,24 @@ bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms
     bool known = false;
     for (uint32_t i = 0; i < jwks->set.count; i++)
         known = known || key_named(jwks->set.keys[i].json, jwt);
-    int64_t age_ms = llabs(wall_ms - jwks->attempt_wall_ms); /* The clock may be set back. */
-    bool due = age_ms >= jwks->refresh_ms || (!known && jwks->requested);
-    if (jwks->backoff_ms > 0) {
-        /* The login that requested an attempt may have disconnected before making it. */
-        due = age_ms >= jwks->backoff_ms + (jwks->requested ? jwks->endpoint.timeout_ms : 0);
-        if (due) jwks->attempt_wall_ms = wall_ms;
-    } else if (!known && llabs(wall_ms - jwks->unknown_key_wall_ms) >= UNKNOWN_KEY_GAP_MS) {
+    /* The clock may be set back. */
+    if (!known && llabs(wall_ms - jwks->unknown_key_wall_ms) >= UNKNOWN_KEY_GAP_MS) {
         jwks->unknown_key_wall_ms = wall_ms;
-        due = true;
+        jwks->requested = true;
     }
-    if (due) jwks->requested = true;
+    bool due = !known && jwks->requested;
     (void)pthread_mutex_unlock(&jwks->lock);
     return due;
 }
 
-void jwks_download(struct jwks *jwks, int64_t wall_ms)
+void jwks_download(struct jwks *jwks)
 {
     (void)pthread_mutex_lock(&jwks->reading);
     (void)pthread_mutex_lock(&jwks->lock);
     if (jwks->requested) { /* Else another login has done it meanwhile. */
         (void)pthread_mutex_unlock(&jwks->lock);
-        bool done = refresh(jwks);
+        (void)refresh(jwks);
         (void)pthread_mutex_lock(&jwks->lock);
-        int64_t backoff_ms = MAX(2 * jwks->backoff_ms, jwks->backoff_min_ms);
-        backoff_ms = MIN(backoff_ms, jwks->backoff_max_ms);
-        jwks->backoff_ms = done ? 0 : backoff_ms + 1;
-        jwks->attempt_wall_ms = wall_ms;
         jwks->requested = false;
     }
     (void)pthread_mutex_unlock(&jwks->lock);

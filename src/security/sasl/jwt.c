@@ -121,6 +121,11 @@ struct jwt_validator *jwt_validator_open(struct sasl_settings *settings)
         open_unsecured(settings, out);
         return out;
     }
+    if (settings->as_kafka &&
+        sasl_setting(settings, "sasl.server.callback.handler.class").size == 0)
+        (void)sasl_settings_fail(
+            settings,
+            "without sasl.server.callback.handler.class Kafka accepts only unsigned tokens, but with sasl.oauthbearer.jwks.endpoint.url Dohle accepts only signed ones; set Kafka's OAuthBearerValidatorCallbackHandler, or remove the sasl.oauthbearer settings");
     out->keys = jwks_open(settings);
     assert(out->keys != NULL || settings->arena->failed);
     out->subject_claim = sasl_setting(settings, "sasl.oauthbearer.sub.claim.name");

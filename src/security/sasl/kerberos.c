@@ -4,8 +4,12 @@
  * tickets stay in a memory cache, which the library renews from the keytab. */
 #include "security/sasl/kerberos.h"
 
+#include <ctype.h>
 #include <gssapi/gssapi_ext.h>
 #include <gssapi/gssapi_krb5.h>
+#include <netdb.h>
+#include <profile.h>
+#include <stdio.h>
 
 #include "sys/library.h"
 
@@ -18,7 +22,8 @@
     X(gss_delete_sec_context) X(gss_wrap) X(gss_unwrap) X(gss_release_buffer) \
     X(gss_display_status) X(krb5_init_context) X(krb5_free_context) X(krb5_get_default_realm) \
     X(krb5_free_default_realm) X(GSS_C_NT_USER_NAME) X(GSS_C_NT_HOSTBASED_SERVICE) \
-    X(gss_mech_krb5) X(gss_mech_set_krb5)
+    X(gss_mech_krb5) X(gss_mech_set_krb5) X(krb5_get_host_realm) X(krb5_free_host_realm) \
+    X(krb5_get_profile) X(profile_get_boolean) X(profile_release)
 /* clang-format on */
 
 struct functions {
@@ -120,6 +125,7 @@ static struct kerberos_config *open_config(struct sasl_settings *settings)
     config->functions = lib;
     config->principal = jaas_option(&settings->jaas, JAAS_KERBEROS, "principal");
     config->keytab = jaas_option(&settings->jaas, JAAS_KERBEROS, "keyTab");
+    (void)(sasl_skip(&config->keytab, "file://") || sasl_skip(&config->keytab, "file:"));
     config->ticket_cache = VIEW_NULL;
     return config;
 }
@@ -175,6 +181,63 @@ struct kerberos_config *kerberos_client_open(struct sasl_settings *settings)
             ? jaas_option(&settings->jaas, JAAS_KERBEROS, "ticketCache")
             : sasl_format(settings->arena, "MEMORY:dohle-%.*s", SASL_ARG(config->principal));
     return config;
+}
+
+const char *kerberos_client_check(const struct kerberos_config *config, struct arena *arena)
+{
+    struct kerberos k = {.lib = config->functions, .arena = arena};
+    const char *error = acquire(&k, config, GSS_C_INITIATE) ? NULL : last_error(&k);
+    release(&k);
+    return error;
+}
+
+/* ---- the server's name ----------------------------------------------------------------------- */
+
+/* The name that the host's address maps back to. False: there is none. */
+static bool reverse_name(const char *host, int flags, char out[NI_MAXHOST])
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags}, *found;
+    if (getaddrinfo(host, NULL, &hints, &found) != 0) return false;
+    bool named =
+        getnameinfo(found->ai_addr, found->ai_addrlen, out, NI_MAXHOST, NULL, 0, NI_NAMEREQD) == 0;
+    freeaddrinfo(found);
+    return named;
+}
+
+/* Java looks up the name of an address. It keeps a host name, unless DNS completes it with a
+ * domain. MIT Kerberos would follow any alias. */
+static void java_host_name(const char *host, bool canonicalize, char out[NI_MAXHOST])
+{
+    size_t size = strlen(host);
+    if (!reverse_name(host, AI_NUMERICHOST, out) &&
+        !(canonicalize && reverse_name(host, 0, out) && strncasecmp(out, host, size) == 0 &&
+          out[size] == '.'))
+        (void)snprintf(out, NI_MAXHOST, "%s", host);
+    for (char *c = out; *c != '\0'; c++)
+        *c = *c == '.' && c[1] == '\0' ? '\0' : (char)tolower((unsigned char)*c);
+}
+
+/* SERVICE/HOST, with the realm that [domain_realm] gives the host, if any. Blocks. */
+static struct view java_server_name(const struct kerberos *k, struct view service, struct view host)
+{
+    const struct functions *lib = k->lib;
+    krb5_context context;
+    profile_t profile;
+    int canonicalize = 1;
+    char name[NI_MAXHOST], **realms = NULL;
+    if (lib->krb5_init_context(&context) != 0) return VIEW("");
+    if (lib->krb5_get_profile(context, &profile) == 0) {
+        (void)lib->profile_get_boolean(profile, "libdefaults", "dns_canonicalize_hostname", NULL, 1,
+                                       &canonicalize);
+        lib->profile_release(profile);
+    }
+    java_host_name(sasl_string(sasl_format(k->arena, "%.*s", SASL_ARG(host))), canonicalize, name);
+    bool mapped = lib->krb5_get_host_realm(context, name, &realms) == 0 && realms[0][0] != '\0';
+    struct view principal = sasl_format(k->arena, "%s/%s%s%s", sasl_string(service), name,
+                                        mapped ? "@" : "", mapped ? realms[0] : "");
+    (void)lib->krb5_free_host_realm(context, realms);
+    lib->krb5_free_context(context);
+    return principal;
 }
 
 /* ---- the exchange ---------------------------------------------------------------------------- */
@@ -261,6 +324,36 @@ enum sasl_status kerberos_server_step(struct sasl_exchange *exchange, struct vie
     return SASL_COMPLETE;
 }
 
+/* Returns the output token. */
+static struct view initiate(struct kerberos *k, struct view token)
+{
+    gss_buffer_desc in = buffer_of(token), out = GSS_C_EMPTY_BUFFER;
+    k->major =
+        k->lib->gss_init_sec_context(&k->minor, k->credential, &k->context, k->peer,
+                                     *k->lib->gss_mech_krb5, GSS_C_MUTUAL_FLAG | GSS_C_INTEG_FLAG,
+                                     0, GSS_C_NO_CHANNEL_BINDINGS, &in, NULL, &out, NULL, NULL);
+    return take_buffer(k, &out);
+}
+
+/* Asks for the principal that Java would. If the KDC has none, MIT Kerberos chooses the name. */
+static const char *start_context(struct sasl_exchange *exchange, struct kerberos *k)
+{
+    struct view service = exchange->login->kerberos->service;
+    if (import_name(k, java_server_name(k, service, exchange->host), *k->lib->GSS_C_NT_USER_NAME,
+                    &k->peer))
+        exchange->output = initiate(k, VIEW(""));
+    if (!GSS_ERROR(k->major)) return NULL;
+    const char *error = last_error(k);
+    if ((krb5_error_code)k->minor != KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN) return error;
+    (void)k->lib->gss_delete_sec_context(&k->minor, &k->context, GSS_C_NO_BUFFER);
+    (void)k->lib->gss_release_name(&k->minor, &k->peer);
+    struct view target =
+        sasl_format(k->arena, "%s@%.*s", sasl_string(service), SASL_ARG(exchange->host));
+    if (import_name(k, target, *k->lib->GSS_C_NT_HOSTBASED_SERVICE, &k->peer))
+        exchange->output = initiate(k, VIEW(""));
+    return GSS_ERROR(k->major) ? error : NULL;
+}
+
 enum sasl_status kerberos_client_step(struct sasl_exchange *exchange, struct view token)
 {
     if (sasl_needs(exchange, exchange->round == 0 ? SASL_THREAD_BLOCKING : SASL_THREAD_COMPUTE))
@@ -273,18 +366,13 @@ enum sasl_status kerberos_client_step(struct sasl_exchange *exchange, struct vie
         const char *error = receive_layer(k, token);
         return error != NULL ? sasl_fail(exchange, error) : send_layer(exchange, k);
     }
-    struct view target =
-        sasl_format(k->arena, "%s@%.*s", sasl_string(config->service), SASL_ARG(exchange->host));
-    if (k->peer == GSS_C_NO_NAME &&
-        !import_name(k, target, *k->lib->GSS_C_NT_HOSTBASED_SERVICE, &k->peer))
-        return sasl_fail(exchange, last_error(k));
-    gss_buffer_desc in = buffer_of(token), out = GSS_C_EMPTY_BUFFER;
-    k->major =
-        k->lib->gss_init_sec_context(&k->minor, k->credential, &k->context, k->peer,
-                                     *k->lib->gss_mech_krb5, GSS_C_MUTUAL_FLAG | GSS_C_INTEG_FLAG,
-                                     0, GSS_C_NO_CHANNEL_BINDINGS, &in, NULL, &out, NULL, NULL);
-    exchange->output = take_buffer(k, &out);
-    if (GSS_ERROR(k->major)) return sasl_fail(exchange, last_error(k));
+    if (exchange->round == 0) {
+        const char *error = start_context(exchange, k);
+        if (error != NULL) return sasl_fail(exchange, error);
+    } else {
+        exchange->output = initiate(k, token);
+        if (GSS_ERROR(k->major)) return sasl_fail(exchange, last_error(k));
+    }
     if (!(k->major & GSS_S_CONTINUE_NEEDED)) k->phase = KERBEROS_ESTABLISHED;
     return SASL_CONTINUE;
 }

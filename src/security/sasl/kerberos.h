@@ -14,6 +14,8 @@ struct kerberos_config {
 
 struct kerberos_config *kerberos_server_open(struct sasl_settings *settings);
 struct kerberos_config *kerberos_client_open(struct sasl_settings *settings);
+/* Obtains the client's ticket, which blocks. Returns NULL, or an error in the arena. */
+const char *kerberos_client_check(const struct kerberos_config *config, struct arena *arena);
 void kerberos_end(struct sasl_exchange *exchange); /* Releases its `state`. */
 
 /* sasl.kerberos.principal.to.local.rules. Free the result even after an error. */

@@ -4,6 +4,7 @@
  *   RULE:[PARTS:FORMAT](FILTER)s/FROM/TO/g/L    everything after ']' is optional; L or U */
 #include <ctype.h>
 
+#include "security/letter_case.h"
 #include "security/rewrite.h"
 #include "security/sasl/kerberos.h"
 
@@ -15,14 +16,13 @@ struct kerberos_rule {
     int64_t parts; /* 0: DEFAULT. */
     struct view format;
     struct rewrite *filter, *substitution; /* NULL: none. */
-    bool global;
-    int (*convert)(int); /* Of the case; NULL: none. */
+    bool global, lower, upper;
 };
 
 static struct rewrite *compile(struct sasl_settings *settings, struct view pattern, struct view to)
 {
     char error[256];
-    struct rewrite *rewrite = rewrite_new(pattern, to, error, sizeof(error));
+    struct rewrite *rewrite = rewrite_new(pattern, to, false, error, sizeof(error));
     if (rewrite == NULL) (void)sasl_settings_fail(settings, SETTING ": %s", error);
     return rewrite;
 }
@@ -50,9 +50,10 @@ static bool parse_rule(struct sasl_settings *settings, struct view text, struct 
         rule->global = sasl_skip(&text, "g");
     }
     (void)sasl_skip(&text, "/");
-    if (view_is(text, "L")) rule->convert = tolower;
-    if (view_is(text, "U")) rule->convert = toupper;
-    return (rule->convert != NULL || view_is(text, "")) && rule->parts > 0 && format_valid(rule);
+    rule->lower = view_is(text, "L");
+    rule->upper = view_is(text, "U");
+    return (rule->lower || rule->upper || view_is(text, "")) && rule->parts > 0 &&
+           format_valid(rule);
 }
 
 struct kerberos_rule *kerberos_rules_parse(struct sasl_settings *settings)
@@ -100,13 +101,15 @@ static struct view transform(const struct kerberos_rule *rule,
     if (out == NULL || text.size >= NAME_BYTES) return VIEW_NULL;
     memcpy(out, text.data, text.size);
     if (rule->substitution != NULL &&
-        !rewrite_apply(rule->substitution, text, rule->global, out, NAME_BYTES))
+        !(rewrite_supports(rule->substitution, text) &&
+          rewrite_apply(rule->substitution, text, rule->global, out, NAME_BYTES)))
         return VIEW_NULL;
-    for (char *c = out; *c != '\0'; c++) {
-        if (*c == '/' || *c == '@') return VIEW_NULL;
-        if (rule->convert != NULL) *c = (char)rule->convert((unsigned char)*c);
-    }
-    return view_of_string(out);
+    if (strpbrk(out, "/@") != NULL) return VIEW_NULL;
+    if (!rule->lower && !rule->upper) return view_of_string(out);
+    char *converted = arena_get(arena, NAME_BYTES);
+    return converted != NULL && letter_case_convert(out, rule->upper, converted, NAME_BYTES)
+               ? view_of_string(converted)
+               : VIEW_NULL;
 }
 
 struct view kerberos_rules_apply(const struct kerberos_config *config,
@@ -123,6 +126,7 @@ struct view kerberos_rules_apply(const struct kerberos_config *config,
         if (rule->parts == 0 && view_equal(parts[0], config->realm)) return parts[1];
         if (rule->parts != (parts[2].null ? 1 : 2)) continue;
         struct view text = expand(arena, rule->format, parts);
+        if (rule->filter != NULL && !rewrite_supports(rule->filter, text)) break;
         if (rule->filter == NULL || rewrite_matches(rule->filter, text))
             return transform(rule, arena, text);
     }

@@ -6,6 +6,7 @@
 #include <json-c/json.h>
 
 #include "security/sasl/inside.h"
+#include "security/sasl/refresher.h"
 
 /* ---- endpoint.c: a file: or http(s): URL ---- */
 
@@ -14,9 +15,12 @@ struct endpoint {
     struct view url;
     struct view ca;            /* PEM; null: the system's trust store. */
     struct view key, chain;    /* PEM; empty: no client certificate. */
+    struct view crl_path;      /* Empty: revocation is not checked. */
     struct view form;          /* The body of a POST; empty: a GET. */
     struct view authorization; /* A header line of the POST, or empty. */
     long connect_timeout_ms, timeout_ms;
+    bool https;
+    const atomic_bool *cancelled; /* Ends a request within a second; may be NULL. */
     const void *curl;
 };
 
@@ -64,12 +68,19 @@ const char *jwt_validate(const struct jwt_validator *validator,
 
 struct jwks *jwks_open(struct sasl_settings *settings);
 void jwks_close(struct jwks *jwks); /* Accepts NULL. */
-bool jwks_prefetch(struct jwks *jwks, int64_t wall_ms);
+bool jwks_prefetch(struct jwks *jwks);
+bool jwks_start(struct jwks *jwks); /* The background refresh. */
 
 /* Whether this login must call jwks_download(), which blocks on the network, before it verifies. */
 bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms);
-void jwks_download(struct jwks *jwks, int64_t wall_ms);
+void jwks_download(struct jwks *jwks);
 const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt);
+
+/* ---- jwk.c ---- */
+
+/* The public part of an RSA or EC key, as JSON in the strict form that cjose needs, in the arena.
+ * Null: it is malformed or too weak. */
+struct view jwk_public_part(struct arena *arena, json_object *key);
 
 /* ---- eddsa.c: `key` is a JWK ---- */
 

@@ -1,16 +1,20 @@
 /* oauth_login.c - the client side of OAUTHBEARER.
  *
  * The token comes from a token endpoint, from a file, or is an unsigned one made from
- * the JAAS options. A granted token is shared by all connections until its refresh time. */
+ * the JAAS options. A granted token is shared by all connections until its refresh time. A node
+ * then renews it in the background, and a command at its next login. */
 #include <ctype.h>
 #include <pthread.h>
+#include <time.h>
 
 #include "base/buf.h"
 #include "security/sasl/oauth.h"
 #include "text/out.h"
 
-#define SETTING "sasl.oauthbearer.token.endpoint.url"
-#define URN     "urn:ietf:params:oauth:"
+#define SETTING  "sasl.oauthbearer.token.endpoint.url"
+#define IDLE_MS  3600000
+#define RETRY_MS 2000
+#define URN      "urn:ietf:params:oauth:"
 
 struct oauth_login {
     struct view extensions; /* In wire form. */
@@ -19,8 +23,12 @@ struct oauth_login {
     struct endpoint endpoint;
     struct assertion *assertion; /* If not NULL, one is appended to the form of each request. */
     double refresh_factor;
+    struct mem *mem;
+    bool long_lived; /* A node's. */
 
-    pthread_mutex_t lock; /* For the rest. */
+    pthread_mutex_t requesting; /* Held during a request; taken before `lock`. */
+    pthread_mutex_t lock;       /* For the rest. */
+    struct refresher refresher; /* Starts with the first token. */
     struct buf *token;
     int64_t refresh_wall_ms, expiry_wall_ms;
 };
@@ -38,6 +46,13 @@ static void put_name(struct out *out, struct view name)
     out_char(out, ',');
     out_quoted(out, name);
     out_char(out, ':');
+}
+
+/* An option that is given twice has its last value. */
+static bool applies(const struct sasl_settings *settings, const struct jaas_option *option)
+{
+    return jaas_option(&settings->jaas, JAAS_OAUTHBEARER, sasl_string(option->name)).data ==
+           option->value.data;
 }
 
 static void put_claim(struct sasl_settings *settings,
@@ -78,7 +93,7 @@ static void open_unsecured(struct sasl_settings *settings, struct oauth_login *l
     struct out out;
     out_init(&out, settings->arena->mem);
     for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next)
-        put_claim(settings, &out, o);
+        if (o->module == JAAS_OAUTHBEARER && applies(settings, o)) put_claim(settings, &out, o);
     for (struct view rest = sasl_setting(settings, "sasl.oauthbearer.config"); !rest.null;) {
         struct view word = sasl_until(&rest, ' '); /* librdkafka's form. */
         if (!sasl_skip(&word, "principal=")) continue;
@@ -106,7 +121,7 @@ static struct view credential(struct sasl_settings *settings,
 {
     struct view value = sasl_setting(settings, java);
     if (value.null && settings->listener == NULL) value = sasl_setting(settings, librdkafka);
-    return value.null ? jaas_option(&settings->jaas, JAAS_OAUTHBEARER, option) : value;
+    return config_trim(value.null ? jaas_option(&settings->jaas, JAAS_OAUTHBEARER, option) : value);
 }
 
 /* "&NAME=VALUE", or nothing for an empty value. */
@@ -125,6 +140,11 @@ static struct view basic_authorization(struct sasl_settings *settings, struct vi
         (void)sasl_settings_fail(
             settings, SETTING
             " needs sasl.oauthbearer.client.credentials.client.id and .secret, or sasl.oauthbearer.assertion.claim.iss or .file");
+    if (sasl_is_ignoring_case(sasl_setting(settings, "sasl.oauthbearer.header.urlencode"),
+                              "true")) {
+        id = form_encoded(arena, id);
+        secret = form_encoded(arena, secret);
+    }
     struct view basic =
         sasl_base64(arena, sasl_format(arena, "%.*s:%.*s", SASL_ARG(id), SASL_ARG(secret)));
     return sasl_format(arena, "Authorization: Basic %s", sasl_string(basic));
@@ -167,26 +187,37 @@ struct oauth_login *oauth_login_open(struct sasl_settings *settings)
     struct oauth_login *login = arena_get(settings->arena, sizeof(*login));
     if (login == NULL) return NULL;
     login->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    login->requesting = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    login->mem = settings->arena->mem;
+    login->long_lived = settings->listener != NULL;
     login->claims = VIEW_NULL;
     struct out out;
     out_init(&out, settings->arena->mem);
     for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next) {
         struct view name = o->name;
-        if (sasl_skip(&name, "extension_") || sasl_skip(&name, "unsecuredLoginExtension_"))
+        if ((sasl_skip(&name, "extension_") || sasl_skip(&name, "unsecuredLoginExtension_")) &&
+            applies(settings, o))
             out_format(&out, "%s=%s\x01", sasl_string(name), sasl_string(o->value));
     }
     login->extensions = take_text(settings->arena, &out);
     struct view handler = sasl_setting(settings, "sasl.login.callback.handler.class");
+    if (settings->as_kafka && handler.size == 0 && !sasl_setting(settings, SETTING).null)
+        (void)sasl_settings_fail(
+            settings,
+            "without sasl.login.callback.handler.class Kafka ignores " SETTING
+            " and sends an unsigned token, but Dohle requests one; set Kafka's OAuthBearerLoginCallbackHandler, or remove the URL");
     if (handler.size > 0 ? sasl_contains(handler, "Unsecured")
                          : sasl_setting(settings, SETTING).null)
         open_unsecured(settings, login);
     else if (endpoint_open(settings, SETTING, &login->endpoint) && login->endpoint.path.null)
         open_grant(settings, login);
+    login->endpoint.cancelled = &login->refresher.stopping;
     return login;
 }
 
 void oauth_login_close(struct oauth_login *login)
 {
+    refresher_stop(&login->refresher);
     login->token = buf_release(login->token);
 }
 
@@ -205,67 +236,117 @@ static const char *unsigned_token(struct sasl_exchange *exchange, struct view *t
     return NULL;
 }
 
-/* The caller holds the lock. A token without a readable expiry is used once. */
-static void cache_token(struct sasl_exchange *exchange, struct view token)
+/* A token without a readable expiry is used once. */
+static void cache_token(struct oauth_login *login,
+                        struct arena *arena,
+                        int64_t wall_ms,
+                        struct view token)
 {
-    struct oauth_login *login = exchange->login->oauth;
     struct jwt jwt;
-    login->expiry_wall_ms = jwt_parse(&exchange->arena, token, &jwt) ? jwt_time_ms(&jwt, "exp") : 0;
+    int64_t expiry_wall_ms = jwt_parse(arena, token, &jwt) ? jwt_time_ms(&jwt, "exp") : 0;
     jwt_release(&jwt);
+    (void)pthread_mutex_lock(&login->lock);
+    login->expiry_wall_ms = expiry_wall_ms;
     login->refresh_wall_ms =
-        exchange->wall_ms +
-        (int64_t)((double)(login->expiry_wall_ms - exchange->wall_ms) * login->refresh_factor);
+        wall_ms + (int64_t)((double)(expiry_wall_ms - wall_ms) * login->refresh_factor);
     buf_release(login->token);
-    login->token = buf_new(exchange->arena.mem, token.size);
+    login->token = buf_new(login->mem, token.size);
     if (login->token != NULL) memcpy(login->token->data, token.data, token.size);
+    (void)pthread_mutex_unlock(&login->lock);
 }
 
-static const char *read_endpoint(struct sasl_exchange *exchange, struct view *body)
+/* The caller holds `requesting`. */
+static const char *request_token(struct oauth_login *login,
+                                 struct arena *arena,
+                                 int64_t wall_ms,
+                                 struct view *token)
 {
-    const struct oauth_login *login = exchange->login->oauth;
-    struct arena *arena = &exchange->arena;
     struct endpoint endpoint = login->endpoint;
+    struct view body;
     if (login->assertion != NULL) {
         struct view jwt; /* Base64url needs no form encoding. */
-        const char *error = assertion_create(login->assertion, arena, exchange->wall_ms, &jwt);
+        const char *error = assertion_create(login->assertion, arena, wall_ms, &jwt);
         if (error != NULL) return error;
         endpoint.form = sasl_format(arena, "%s%.*s", sasl_string(endpoint.form), SASL_ARG(jwt));
     }
-    return arena->failed ? "out of memory" : endpoint_read(&endpoint, arena, body);
-}
-
-static const char *request_token(struct sasl_exchange *exchange, struct view *token)
-{
-    const struct endpoint *endpoint = &exchange->login->oauth->endpoint;
-    struct view body;
-    const char *error = read_endpoint(exchange, &body);
+    const char *error = arena->failed ? "out of memory" : endpoint_read(&endpoint, arena, &body);
     if (error != NULL) return error;
     *token = config_trim(body);
-    if (!endpoint->path.null) return NULL;
+    if (!endpoint.path.null) return NULL;
     json_object *response = jwt_json(body);
-    *token = sasl_copy(&exchange->arena, jwt_string(response, "access_token"));
+    *token = config_trim(jwt_string(response, "access_token"));
+    if (token->size == 0) *token = config_trim(jwt_string(response, "id_token"));
+    *token = sasl_copy(arena, *token);
     json_object_put(response);
-    if (token->size == 0) return "the response has no access_token";
-    cache_token(exchange, *token);
+    if (token->size == 0) return "the response has no access_token or id_token";
+    cache_token(login, arena, wall_ms, *token);
     return NULL;
 }
 
-/* If a refresh fails, the cached token serves until it expires. */
+/* Once the token has expired, the next login requests one and wakes this again. */
+static int64_t renew_in_background(void *context)
+{
+    struct oauth_login *login = context;
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    int64_t wall_ms = now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    (void)pthread_mutex_lock(&login->lock);
+    int64_t due_ms = wall_ms < login->expiry_wall_ms ? login->refresh_wall_ms - wall_ms : IDLE_MS;
+    (void)pthread_mutex_unlock(&login->lock);
+    if (due_ms > 0) return due_ms;
+    struct arena arena;
+    struct view token;
+    arena_init(&arena, login->mem, 0);
+    (void)pthread_mutex_lock(&login->requesting);
+    (void)request_token(login, &arena, wall_ms, &token);
+    (void)pthread_mutex_unlock(&login->requesting);
+    arena_free(&arena);
+    return RETRY_MS;
+}
+
+/* The caller holds `lock`. Without a thread, logins renew the token themselves. */
+static void schedule_renewal(struct oauth_login *login)
+{
+    if (login->refresher.started) {
+        refresher_wake(&login->refresher);
+    } else if (login->long_lived && login->token != NULL) {
+        login->refresher.refresh = renew_in_background;
+        login->refresher.context = login;
+        (void)!refresher_start(&login->refresher);
+    }
+}
+
+/* Null: there is none that is valid, or it is due for renewal and `stale` is false. */
+static struct view cached_token(struct sasl_exchange *exchange, bool stale)
+{
+    struct oauth_login *login = exchange->login->oauth;
+    struct view token = VIEW_NULL;
+    (void)pthread_mutex_lock(&login->lock);
+    if (login->token != NULL && exchange->wall_ms < login->expiry_wall_ms &&
+        (stale || login->refresher.started || exchange->wall_ms < login->refresh_wall_ms))
+        token = sasl_copy(&exchange->arena, view_of(login->token->data, login->token->size_bytes));
+    (void)pthread_mutex_unlock(&login->lock);
+    return token;
+}
+
+/* If a renewal fails, the cached token serves until it expires. */
 static const char *current_token(struct sasl_exchange *exchange, struct view *token)
 {
     struct oauth_login *login = exchange->login->oauth;
+    *token = cached_token(exchange, false);
+    if (!token->null) return NULL;
+    (void)pthread_mutex_lock(&login->requesting);
+    *token = cached_token(exchange, false);
+    const char *error =
+        token->null ? request_token(login, &exchange->arena, exchange->wall_ms, token) : NULL;
     (void)pthread_mutex_lock(&login->lock);
-    bool usable = login->token != NULL && exchange->wall_ms < login->expiry_wall_ms;
-    bool fresh = usable && exchange->wall_ms < login->refresh_wall_ms;
-    const char *error = fresh ? NULL : request_token(exchange, token);
-    if (usable && error != NULL) /* Or each connection would wait for its own failure. */
+    if (error != NULL) /* Or each connection would wait for its own failure. */
         login->refresh_wall_ms = exchange->wall_ms + 2 * login->endpoint.timeout_ms;
-    if (fresh || (usable && error != NULL)) {
-        *token = sasl_copy(&exchange->arena, view_of(login->token->data, login->token->size_bytes));
-        error = NULL;
-    }
+    schedule_renewal(login);
     (void)pthread_mutex_unlock(&login->lock);
-    return error == NULL ? NULL : sasl_string(sasl_format(&exchange->arena, SETTING ": %s", error));
+    (void)pthread_mutex_unlock(&login->requesting);
+    if (error != NULL) *token = cached_token(exchange, true);
+    return token->null ? sasl_string(sasl_format(&exchange->arena, SETTING ": %s", error)) : NULL;
 }
 
 enum sasl_status oauth_client_step(struct sasl_exchange *exchange, struct view token)
@@ -278,6 +359,7 @@ enum sasl_status oauth_client_step(struct sasl_exchange *exchange, struct view t
         (void)pthread_mutex_lock(&login->lock);
         login->refresh_wall_ms =
             MIN(login->refresh_wall_ms, exchange->wall_ms + login->endpoint.timeout_ms);
+        schedule_renewal(login);
         (void)pthread_mutex_unlock(&login->lock);
         exchange->output = VIEW("\x01");
         return SASL_CONTINUE;

@@ -25,7 +25,7 @@ static bool validate(struct sasl_exchange *exchange, const struct jwt *jwt)
     const struct jwt_validator *validator = exchange->profile->oauth;
     struct jwks *keys = validator->keys;
     if (keys != NULL && exchange->thread == SASL_THREAD_BLOCKING) {
-        jwks_download(keys, exchange->wall_ms);
+        jwks_download(keys);
     } else if (keys != NULL && jwks_download_due(keys, jwt, exchange->wall_ms)) {
         exchange->thread = SASL_THREAD_BLOCKING;
         return false;

@@ -90,22 +90,26 @@ void sasl_profile_close(struct sasl_profile *profile)
     if (profile->kerberos != NULL) kerberos_rules_free(profile->kerberos->rules);
 }
 
-bool sasl_profile_prefetch(const struct sasl_profile *profile, int64_t wall_ms)
+bool sasl_profile_prefetch(const struct sasl_profile *profile)
 {
     struct jwks *keys = profile->oauth != NULL ? profile->oauth->keys : NULL;
-    return keys == NULL || jwks_prefetch(keys, wall_ms);
+    return keys == NULL || jwks_prefetch(keys);
 }
 
-/* In Java either module supplies the password of either mechanism. */
+bool sasl_profile_start(const struct sasl_profile *profile)
+{
+    struct jwks *keys = profile->oauth != NULL ? profile->oauth->keys : NULL;
+    return keys == NULL || jwks_start(keys);
+}
+
+/* In Java the first module of either kind supplies the credentials of both mechanisms. */
 static void read_password(struct sasl_login *login, struct sasl_settings *settings)
 {
     const struct jaas *jaas = &settings->jaas;
-    enum jaas_module module = login->mechanism == SASL_PLAIN ? JAAS_PLAIN : JAAS_SCRAM;
-    if (jaas_option(jaas, module, "username").null)
-        module = module == JAAS_PLAIN ? JAAS_SCRAM : JAAS_PLAIN;
-    login->username = jaas_option(jaas, module, "username");
-    login->password = jaas_option(jaas, module, "password");
-    login->delegation_token = sasl_is_ignoring_case(jaas_option(jaas, module, "tokenauth"), "true");
+    login->username = jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "username");
+    login->password = jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "password");
+    login->delegation_token =
+        sasl_is_ignoring_case(jaas_option(jaas, JAAS_PLAIN | JAAS_SCRAM, "tokenauth"), "true");
     if (settings->listener != NULL) return;
     struct view username = sasl_setting(settings, "sasl.username");
     struct view password = sasl_setting(settings, "sasl.password");
@@ -148,6 +152,21 @@ static enum sasl_status client_step(struct sasl_exchange *exchange, struct view 
         (login->username.size == 0 || login->password.size == 0))
         return sasl_fail(exchange, "no username and password are set; see sasl.jaas.config");
     return mechanisms[exchange->mechanism].client(exchange, token);
+}
+
+const char *sasl_login_check(const struct sasl_login *login, struct arena *arena, int64_t wall_ms)
+{
+    if (login->kerberos != NULL) return kerberos_client_check(login->kerberos, arena);
+    struct sasl_exchange exchange = {.mechanism = login->mechanism,
+                                     .login = login,
+                                     .thread = SASL_THREAD_BLOCKING,
+                                     .wall_ms = wall_ms};
+    arena_init(&exchange.arena, arena->mem, 0);
+    const char *error = sasl_step(&exchange, VIEW("")) == SASL_CONTINUE
+                            ? NULL
+                            : sasl_string(sasl_format(arena, "%s", exchange.reason));
+    sasl_exchange_free(&exchange);
+    return error;
 }
 
 static enum sasl_status server_step(struct sasl_exchange *exchange, struct view token)

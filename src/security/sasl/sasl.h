@@ -31,6 +31,8 @@ struct sasl_settings {
     const char *listener;  /* NULL: client properties, with Java's or librdkafka's names. */
     struct arena *arena;   /* Holds the result. Nothing that `lookup` returns is kept. */
     const struct say *say; /* For warnings; borrowed by a profile. Not used by a login. */
+    bool as_kafka; /* It is an error if Kafka would accept other clients, or log in as another user.
+                    */
 
     enum sasl_mechanism mechanism;
     struct jaas jaas;
@@ -71,7 +73,10 @@ MUST_USE struct sasl_profile *sasl_profile_open(struct sasl_settings *settings);
 void sasl_profile_close(struct sasl_profile *profile); /* Accepts NULL. */
 
 /* Downloads the OAUTHBEARER keys now rather than at the first login. Blocks. False: logged. */
-MUST_USE bool sasl_profile_prefetch(const struct sasl_profile *profile, int64_t wall_ms);
+MUST_USE bool sasl_profile_prefetch(const struct sasl_profile *profile);
+
+/* Refreshes those keys on a thread until the profile is closed. False: there is no thread. */
+MUST_USE bool sasl_profile_start(const struct sasl_profile *profile);
 
 struct sasl_login {
     enum sasl_mechanism mechanism;
@@ -83,6 +88,9 @@ struct sasl_login {
 
 /* As sasl_profile_open(). Missing credentials fail each exchange, not this call, as in Kafka. */
 MUST_USE struct sasl_login *sasl_login_open(struct sasl_settings *settings, struct view mechanism);
+/* Whether the login has credentials; requests an OAUTHBEARER token, which blocks. Returns NULL, or
+ * an error that is constant or in the arena. */
+const char *sasl_login_check(const struct sasl_login *login, struct arena *arena, int64_t wall_ms);
 void sasl_login_close(struct sasl_login *login); /* Accepts NULL. */
 
 /* ---- one authentication ---------------------------------------------------------------------- */

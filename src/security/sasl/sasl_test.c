@@ -41,13 +41,21 @@ static void kerberos_rules_map_principals(void **state)
     assert_string_equal(short_name(rules, "Ann/host@HOME"), "Ann");
     assert_string_equal(short_name("RULE:[2:$1-$2]s/a/o/g/U", "aa/ba@X"), "OO-BO");
     assert_string_equal(short_name("RULE:[1:$1]s/a/o/", "aa@X"), "oa");
+    assert_string_equal(short_name("RULE:[1:$1]/L", "JÜRGEN@X"), "jürgen");
     assert_null(short_name(rules, "ann@HOME2"));
     assert_null(short_name(rules, "ann\\@HOME@OTHER"));
     assert_null(short_name("RULE:[1:$1@$0], DEFAULT", "ann@HOME"));
-    static const char *const invalid[] = {
-        "default",          "DEFAULT/L",           "RULE:[1:$1/L",  "RULE:[1:$1]/l",
-        "RULE:[1:$2]",      "RULE:[1:$]",          "RULE:[1:$1](a", "RULE:[1:$1]([)",
-        "RULE:[1:$1]s/a/b", "RULE:[2:$1]s/a/b/L/g"};
+    static const char *const invalid[] = {"default",
+                                          "DEFAULT/L",
+                                          "RULE:[1:$1/L",
+                                          "RULE:[1:$1]/l",
+                                          "RULE:[1:$2]",
+                                          "RULE:[1:$]",
+                                          "RULE:[1:$1](a",
+                                          "RULE:[1:$1]([)",
+                                          "RULE:[1:$1]s/a/b",
+                                          "RULE:[2:$1]s/a/b/L/g",
+                                          "RULE:[1:$1]s/(a)/$2/"};
     for (size_t i = 0; i < ARRAY_SIZE(invalid); i++)
         assert_string_equal(short_name(invalid[i], "ann@HOME"), "invalid");
 }

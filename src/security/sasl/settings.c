@@ -7,7 +7,9 @@
 #include "security/sasl/inside.h"
 #include "sys/file.h"
 
-#define NAME_BYTES 256
+#define NAME_BYTES         256
+#define MODULES_ALLOWED    "org.apache.kafka.allowed.login.modules"
+#define MODULES_DISALLOWED "org.apache.kafka.disallowed.login.modules"
 
 bool sasl_settings_fail(struct sasl_settings *settings, const char *format, ...)
 {
@@ -111,6 +113,54 @@ static bool validate_classes(struct sasl_settings *settings)
     return true;
 }
 
+/* Kafka ignores these settings unless the prefix does, or does not, name the mechanism. */
+static bool validate_prefixes(struct sasl_settings *settings)
+{
+    static const struct {
+        enum sasl_mechanism mechanism;
+        const char *name;
+        bool per_mechanism;
+    } strict[] = {
+        {SASL_OAUTHBEARER, "sasl.server.callback.handler.class",     true },
+        {SASL_OAUTHBEARER, "sasl.login.callback.handler.class",      true },
+        {SASL_GSSAPI,      "sasl.kerberos.principal.to.local.rules", false},
+        {SASL_GSSAPI,      "sasl.kerberos.service.name",             false},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(strict); i++) {
+        char full[NAME_BYTES];
+        if (strict[i].mechanism != settings->mechanism) continue;
+        bool prefixed = !lookup(settings, full_name(settings, strict[i].name, full)).null;
+        if (prefixed != strict[i].per_mechanism &&
+            sasl_setting_given(settings, strict[i].name).size > 0)
+            return sasl_settings_fail(
+                settings,
+                "Kafka ignores %s %s the mechanism in its prefix, but Dohle applies it; correct or remove it",
+                strict[i].name, prefixed ? "with" : "without");
+    }
+    return true;
+}
+
+static bool validate_modules(struct sasl_settings *settings)
+{
+    struct view allowed = java_options_property(settings->arena, MODULES_ALLOWED);
+    struct view disallowed = java_options_property(settings->arena, MODULES_DISALLOWED);
+    for (unsigned module = JAAS_PLAIN; module <= JAAS_KERBEROS; module *= 2) {
+        struct view name = view_of_string(jaas_module_class(module));
+        if ((settings->jaas.modules & module) != 0 &&
+            (allowed.null ? config_list_has(disallowed, name) : !config_list_has(allowed, name)))
+            return sasl_settings_fail(settings, "the JVM option -D%s excludes %s",
+                                      allowed.null ? MODULES_DISALLOWED : MODULES_ALLOWED,
+                                      sasl_string(name));
+    }
+    return true;
+}
+
+static const char *jaas_problem(const struct sasl_settings *settings)
+{
+    const struct jaas *jaas = &settings->jaas;
+    return jaas->error == NULL && settings->as_kafka ? jaas->difference : jaas->error;
+}
+
 static bool read_jaas_file(struct sasl_settings *settings)
 {
     struct arena *arena = settings->arena;
@@ -133,9 +183,9 @@ static bool read_jaas_file(struct sasl_settings *settings)
         if (jaas->error == NULL && jaas->modules == 0)
             *jaas = jaas_parse_file(arena, text, VIEW("KafkaServer"));
     }
-    return jaas->error == NULL ||
+    return jaas_problem(settings) == NULL ||
            sasl_settings_fail(settings, "java.security.auth.login.config: %s:%u: %s",
-                              sasl_string(path), jaas->line, jaas->error);
+                              sasl_string(path), jaas->line, jaas_problem(settings));
 }
 
 bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism mechanism)
@@ -143,13 +193,14 @@ bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism me
     char full[NAME_BYTES];
     settings->mechanism = mechanism;
     settings->jaas = (struct jaas){0};
-    if (!validate_classes(settings)) return false;
+    if (!validate_classes(settings) || (settings->as_kafka && !validate_prefixes(settings)))
+        return false;
     const char *name = full_name(settings, "sasl.jaas.config", full);
     struct view text = lookup(settings, name);
-    if (text.null) return read_jaas_file(settings);
+    if (text.null) return read_jaas_file(settings) && validate_modules(settings);
     settings->jaas = jaas_parse_entry(settings->arena, text);
-    return settings->jaas.error == NULL ||
-           sasl_settings_fail(settings, "%s: %s", name, settings->jaas.error);
+    if (jaas_problem(settings) == NULL) return validate_modules(settings);
+    return sasl_settings_fail(settings, "%s: %s", name, jaas_problem(settings));
 }
 
 bool sasl_settings_require(struct sasl_settings *settings,

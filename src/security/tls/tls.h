@@ -2,12 +2,14 @@
  * sessions that convert between buffers of ciphertext and plaintext.
  *
  * Memory is OpenSSL's and does not count towards dohle.memory.max.
- * Thread: a context is immutable and may be shared. A session has one user at a time. */
+ * Thread: a context may be shared. A session has one user at a time. */
 #pragma once
 
 #include "base/view.h"
 
+struct arena;
 struct io;
+struct say;
 struct tls_context;
 struct tls_session;
 
@@ -54,6 +56,7 @@ enum tls_setting {
     TLS_MAPPING_RULES,
     TLS_ALLOW_DN_CHANGES,
     TLS_ALLOW_SAN_CHANGES,
+    TLS_CRL_LOCATION,
     TLS_SETTING_COUNT
 };
 
@@ -66,12 +69,21 @@ struct tls_settings {
     bool server;                           /* A key is required. */
     bool client;                           /* Without a truststore, the system's CAs are trusted. */
     bool hide_locations;                   /* Errors do not quote the paths of the stores. */
+    bool ignore_truststore_dates;          /* As Java does. */
+    const struct say *say; /* For reloads of revocation lists; outlives the context. May be NULL. */
     /* What only librdkafka's properties express. NULL or false: unused. */
     const char *ca_directory;
     const char *crl_file;
     const char *openssl_ciphers;
     bool trust_any_server;
 };
+
+/* Adds what a Kafka node takes from the JVM: its default truststore, in the arena, and its
+ * treatment of dates. False: the JVM options require revocation lists, and the settings name none.
+ */
+MUST_USE bool tls_settings_apply_java(struct tls_settings *settings,
+                                      struct arena *arena,
+                                      struct tls_error *error);
 
 /* Reads the stores, which blocks. The context has one reference. NULL: `error` names the setting
  * and the file. */
@@ -87,6 +99,15 @@ bool tls_context_is_current(const struct tls_context *context, const struct tls_
 MUST_USE bool tls_context_may_replace(const struct tls_context *old,
                                       const struct tls_context *next,
                                       struct tls_error *error);
+
+struct tls_findings {
+    /* `differs`: some peer is accepted by only one of Kafka and Dohle. Else `text` is a warning. */
+    void (*add)(void *context, bool differs, const char *text);
+    void *context;
+};
+
+/* Reports the entries of the stores that need attention, each with the name of its setting. */
+void tls_context_audit(const struct tls_context *context, const struct tls_findings *findings);
 
 /* Runs a handshake in memory, without host name verification. */
 MUST_USE bool tls_context_can_connect(struct tls_context *client,

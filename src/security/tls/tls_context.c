@@ -6,8 +6,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#define TLS_CHAIN_LENGTH_MAX 10 /* Java's limit. */
-#define TLS_CA_NAMES_MAX     64 /* More could exceed a client's limit on handshake messages. */
+#define TLS_CA_NAMES_MAX 64 /* More could exceed a client's limit on handshake messages. */
 
 const char *tls_setting_name(enum tls_setting setting)
 {
@@ -30,6 +29,7 @@ const char *tls_setting_name(enum tls_setting setting)
         [TLS_MAPPING_RULES] = "ssl.principal.mapping.rules",
         [TLS_ALLOW_DN_CHANGES] = "ssl.allow.dn.changes",
         [TLS_ALLOW_SAN_CHANGES] = "ssl.allow.san.changes",
+        [TLS_CRL_LOCATION] = "dohle.ssl.crl.location",
     };
     return names[setting];
 }
@@ -60,9 +60,9 @@ bool tls_value_is(struct view value, const char *text)
 
 static X509 *issuer_of(const struct tls_store *store, X509 *certificate)
 {
-    if (X509_self_signed(certificate, 0) == 1) return NULL;
+    if (X509_self_signed(certificate, 1) == 1) return NULL;
     for (int i = 0; i < sk_X509_num(store->chains); i++)
-        if (X509_check_issued(sk_X509_value(store->chains, i), certificate) == X509_V_OK)
+        if (tls_is_issuer(sk_X509_value(store->chains, i), certificate))
             return sk_X509_value(store->chains, i);
     return NULL;
 }
@@ -105,6 +105,9 @@ static bool set_identity(struct tls_context *context,
     if (ok && settings->server && store.key_count == 0)
         ok = tls_fail(error, "a TLS listener needs a certificate; set ssl.keystore.location");
     for (uint32_t i = store.key_count; ok && i > 0; i--) {
+        for (uint32_t later = i; later < store.key_count; later++)
+            context->has_spare_key |=
+                EVP_PKEY_get_base_id(store.keys[later]) == EVP_PKEY_get_base_id(store.keys[i - 1]);
         const char *problem = use_key(context, &store, store.keys[i - 1]);
         if (problem == NULL) continue;
         ok = settings->values[TLS_KEYSTORE_KEY].size > 0
@@ -141,6 +144,14 @@ static bool set_trust(struct tls_context *context,
         X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
     }
     if (!tls_store_load_trust(settings, &context->trust, error)) return false;
+    context->trust_setting = settings->values[TLS_TRUSTSTORE_CERTIFICATES].size > 0
+                                 ? TLS_TRUSTSTORE_CERTIFICATES
+                                 : TLS_TRUSTSTORE_LOCATION;
+    if (settings->values[TLS_CRL_LOCATION].size > 0) {
+        context->revocation = tls_revocation_new(settings, error);
+        if (context->revocation == NULL) return false;
+    }
+    tls_verify_configure(context);
     if (context->trust.trusted == NULL) return set_default_trust(context, settings, error);
     X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN); /* Every entry is an anchor. */
     int count = sk_X509_num(context->trust.trusted);
@@ -169,6 +180,8 @@ static bool set_verification(struct tls_context *context,
     context->verify_host = algorithm.null || tls_value_is(algorithm, "https");
     if (!context->verify_host && algorithm.size > 0)
         return tls_fail(error, "ssl.endpoint.identification.algorithm must be https or empty");
+    context->verifies_peers = tls_settings_verify_peers(settings);
+    context->ignore_truststore_dates = settings->ignore_truststore_dates;
     context->allow_dn_changes = tls_value_is(settings->values[TLS_ALLOW_DN_CHANGES], "true");
     context->allow_san_changes = tls_value_is(settings->values[TLS_ALLOW_SAN_CHANGES], "true");
     return true;
@@ -230,6 +243,7 @@ struct tls_context *tls_context_release(struct tls_context *context)
     BIO_meth_free(context->buffers_method);
     sk_X509_pop_free(context->leaves, X509_free);
     tls_store_free(&context->trust);
+    tls_revocation_free(context->revocation);
     tls_rules_free(context->rules);
     OPENSSL_free(context);
     return NULL;

@@ -47,30 +47,67 @@ static int supply_password(char *out, int size, int writing, void *context)
     return (int)password->size;
 }
 
+/* Java ignores the trust settings that follow the certificate in a TRUSTED CERTIFICATE block. */
+static const char *read_certificate(BIO *text, STACK_OF(X509) * list)
+{
+    struct view none = VIEW_NULL;
+    X509 *parsed = PEM_read_bio_X509_AUX(text, NULL, supply_password, &none);
+    if (parsed != NULL) {
+        X509_trust_clear(parsed);
+        X509_reject_clear(parsed);
+    }
+    bool added = parsed != NULL && X509_add_cert(list, parsed, X509_ADD_FLAG_UP_REF);
+    X509_free(parsed);
+    return added ? NULL : "a PEM certificate is malformed";
+}
+
+static const char *read_key(BIO *text,
+                            struct view label,
+                            struct view password,
+                            struct tls_store *out)
+{
+    if (!view_is(label, PEM_STRING_PKCS8))
+        return tls_store_add_key(out,
+                                 PEM_read_bio_PrivateKey(text, NULL, supply_password, &password));
+    X509_SIG *encrypted = PEM_read_bio_PKCS8(text, NULL, supply_password, &password);
+    const char *problem = encrypted == NULL ? "the PEM private key is malformed"
+                                            : tls_store_add_encrypted_key(out, encrypted, password);
+    X509_SIG_free(encrypted);
+    return problem;
+}
+
 static const char *read_block(const struct block *block,
                               const struct tls_passwords *passwords,
                               struct tls_store *out)
 {
-    struct view label = block->label, kind, password = passwords->key;
-    bool certificate = view_is(label, "CERTIFICATE") || view_is(label, "X509 CERTIFICATE");
+    struct view label = block->label, kind;
+    bool certificate = view_is(label, PEM_STRING_X509) || view_is(label, PEM_STRING_X509_OLD) ||
+                       view_is(label, PEM_STRING_X509_TRUSTED);
     if (!certificate && !(passwords->want_keys && split(&label, "PRIVATE KEY", &kind))) return NULL;
     if (!certificate && out->key_count > 0) return "there is more than one private key";
     BIO *text = BIO_new(BIO_s_secmem());
     if (text == NULL) return "not enough memory";
     write_block(text, block);
-    const char *problem = NULL;
-    if (certificate) {
-        X509 *parsed = PEM_read_bio_X509(text, NULL, supply_password, &password);
-        if (parsed == NULL || !X509_add_cert(passwords->want_keys ? out->chains : out->trusted,
-                                             parsed, X509_ADD_FLAG_UP_REF))
-            problem = "a PEM certificate is malformed";
-        X509_free(parsed);
-    } else {
-        problem =
-            tls_store_add_key(out, PEM_read_bio_PrivateKey(text, NULL, supply_password, &password));
-    }
+    const char *problem =
+        certificate ? read_certificate(text, passwords->want_keys ? out->chains : out->trusted)
+                    : read_key(text, block->label, passwords->key, out);
     BIO_free(text);
     return problem;
+}
+
+/* Kafka accepts any number of dashes around BEGIN and END. */
+static struct view without(struct view text, uint8_t edge)
+{
+    while (text.size > 0 && text.data[0] == edge)
+        text = view_of(text.data + 1, text.size - 1);
+    while (text.size > 0 && text.data[text.size - 1] == edge)
+        text.size--;
+    return text;
+}
+
+static bool has_line_break(struct view text)
+{
+    return memchr(text.data, '\n', text.size) != NULL || memchr(text.data, '\r', text.size) != NULL;
 }
 
 const char *tls_parse_pem(struct view bytes,
@@ -80,10 +117,17 @@ const char *tls_parse_pem(struct view bytes,
     struct view skipped;
     const char *problem = "no PEM block found; check the store type";
     out->ordered = true;
-    while (split(&bytes, "-----BEGIN ", &skipped)) {
+    for (const uint8_t *previous = NULL; split(&bytes, "-BEGIN ", &skipped);) {
         struct block block;
-        if (!split(&bytes, "-----", &block.label) || !split(&bytes, "-----END ", &block.body))
+        if (previous != NULL &&
+            !has_line_break(view_of(previous, (uint32_t)(bytes.data - previous))))
+            out->difference =
+                "of several certificates on one line Kafka trusts only the last, and Dohle all; remove the others, or end each with \\n";
+        previous = bytes.data;
+        if (!split(&bytes, "-", &block.label) || !split(&bytes, "-END ", &block.body))
             return "a PEM block has no END line";
+        block.label = without(block.label, ' ');
+        block.body = without(block.body, '-');
         problem = read_block(&block, passwords, out);
         if (problem != NULL) break;
     }

@@ -3,7 +3,6 @@
 #include "security/tls/tls_private.h"
 
 #include <openssl/pkcs12.h>
-#include <openssl/provider.h>
 
 static const char malformed[] =
     "not a valid JKS or PKCS#12 file; for a PEM file set the store type to PEM";
@@ -52,33 +51,8 @@ static const char *read_bag(struct pkcs12 *file, const PKCS12_SAFEBAG *bag)
     if (!file->passwords->want_keys) return NULL;
     if (type == NID_keyBag)
         return tls_store_add_key(file->store, EVP_PKCS82PKEY(PKCS12_SAFEBAG_get0_p8inf(bag)));
-    struct view password = file->passwords->key;
-    PKCS8_PRIV_KEY_INFO *info = PKCS12_decrypt_skey(bag, text_of(password), (int)password.size);
-    EVP_PKEY *key = info == NULL ? NULL : EVP_PKCS82PKEY(info);
-    PKCS8_PRIV_KEY_INFO_free(info);
-    return tls_store_add_key(file->store, key);
-}
-
-/* Java 8 and OpenSSL 1 encrypt certificates with RC2. The legacy provider is loaded into a library
- * context of its own, so that TLS never sees its algorithms. */
-static STACK_OF(PKCS12_SAFEBAG) * decrypt_legacy(const PKCS7 *safe, struct view password)
-{
-    STACK_OF(PKCS12_SAFEBAG) *bags = NULL;
-#ifndef DOHLE_STATIC
-    OSSL_LIB_CTX *library = OSSL_LIB_CTX_new();
-    if (library == NULL) return NULL;
-    OSSL_PROVIDER *standard = OSSL_PROVIDER_load(library, "default");
-    OSSL_PROVIDER *legacy = OSSL_PROVIDER_load(library, "legacy");
-    const PKCS7_ENC_CONTENT *content = safe->d.encrypted->enc_data;
-    bags = PKCS12_item_decrypt_d2i_ex(content->algorithm, ASN1_ITEM_rptr(PKCS12_SAFEBAGS),
-                                      text_of(password), (int)password.size, content->enc_data, 1,
-                                      library, NULL);
-    ERR_clear_error();
-    if (legacy != NULL) OSSL_PROVIDER_unload(legacy);
-    if (standard != NULL) OSSL_PROVIDER_unload(standard);
-    OSSL_LIB_CTX_free(library);
-#endif
-    return bags;
+    return tls_store_add_encrypted_key(file->store, PKCS12_SAFEBAG_get0_pkcs8(bag),
+                                       file->passwords->key);
 }
 
 static const char *read_safe(struct pkcs12 *file, PKCS7 *safe)
@@ -87,9 +61,10 @@ static const char *read_safe(struct pkcs12 *file, PKCS7 *safe)
     STACK_OF(PKCS12_SAFEBAG) * bags;
     if (safe->d.ptr == NULL) return malformed;
     if (PKCS7_type_is_encrypted(safe)) {
-        if (safe->d.encrypted->enc_data->enc_data == NULL) return malformed;
-        bags = PKCS12_unpack_p7encdata(safe, text_of(password), (int)password.size);
-        if (bags == NULL) bags = decrypt_legacy(safe, password);
+        const PKCS7_ENC_CONTENT *content = safe->d.encrypted->enc_data;
+        if (content->enc_data == NULL) return malformed;
+        bags = tls_decrypt(content->algorithm, content->enc_data, password,
+                           ASN1_ITEM_rptr(PKCS12_SAFEBAGS));
         if (bags == NULL)
             return "cannot decrypt the certificates; set the store password, or convert the store to a current algorithm";
     } else {
@@ -118,8 +93,10 @@ const char *tls_parse_pkcs12(struct view bytes,
     sk_PKCS7_pop_free(safes, PKCS7_free);
     PKCS12_free(parsed);
     /* A file with nothing but unmarked certificates can only be meant as a truststore. */
-    if (problem == NULL && !file.has_roles &&
-        !X509_add_certs(out->trusted, out->chains, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP))
+    if (problem != NULL || file.has_roles) return problem;
+    out->difference =
+        "Kafka trusts none of its certificates, which lack Java's trust attribute, and Dohle trusts all; import them with keytool";
+    if (!X509_add_certs(out->trusted, out->chains, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP))
         return "not enough memory";
-    return problem;
+    return NULL;
 }

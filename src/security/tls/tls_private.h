@@ -7,7 +7,8 @@
 
 #include "security/tls/tls.h"
 
-#define TLS_KEYS_MAX 16u
+#define TLS_KEYS_MAX         16u
+#define TLS_CHAIN_LENGTH_MAX 10 /* Java's limit. */
 
 /* The contents of a keystore or truststore. Owns all of it. */
 struct tls_store {
@@ -16,6 +17,7 @@ struct tls_store {
     STACK_OF(X509) * chains;  /* Certificates that belong to keys. */
     STACK_OF(X509) * trusted; /* What it contributes as a truststore. */
     bool ordered;             /* `chains` is a single chain, leaf first. */
+    const char *difference;   /* How Kafka reads `trusted` differently; a constant, or NULL. */
 };
 
 struct tls_passwords {
@@ -30,12 +32,17 @@ struct tls_context {
     _Atomic uint32_t references;
     SSL_CTX *ssl;
     BIO_METHOD *buffers_method;
-    STACK_OF(X509) * leaves; /* One for each key. */
-    struct tls_store trust;  /* Zeroed without a truststore. */
+    STACK_OF(X509) * leaves;           /* One for each key. */
+    struct tls_store trust;            /* Zeroed without a truststore. */
+    enum tls_setting trust_setting;    /* Names the truststore. */
+    struct tls_revocation *revocation; /* NULL: not checked. */
     struct tls_rule *rules;
     int server_verify_mode;
     int client_verify_mode;
     bool verify_host;
+    bool verifies_peers;
+    bool ignore_truststore_dates;
+    bool has_spare_key; /* The keystore has a key that is not used. */
     bool allow_dn_changes;
     bool allow_san_changes;
     uint8_t digest[TLS_DIGEST_BYTES]; /* Of the settings and files. */
@@ -75,6 +82,32 @@ const char *tls_parse_pkcs12(struct view bytes,
 const char *tls_parse_pem(struct view bytes,
                           const struct tls_passwords *passwords,
                           struct tls_store *out);
+
+/* tls_legacy.c. The result is a `type`, which the caller frees; NULL: wrong password or cipher. */
+void *tls_decrypt(const X509_ALGOR *algorithm,
+                  const ASN1_OCTET_STRING *bytes,
+                  struct view password,
+                  const ASN1_ITEM *type);
+/* Returns NULL or the problem. */
+const char *tls_store_add_encrypted_key(struct tls_store *store,
+                                        const X509_SIG *encrypted,
+                                        struct view password);
+
+/* tls_java.c */
+bool tls_settings_verify_peers(const struct tls_settings *settings);
+
+/* tls_revocation.c. Any thread; all but tls_revocation_free() may read the file. */
+struct tls_revocation *tls_revocation_new(const struct tls_settings *settings,
+                                          struct tls_error *error);
+void tls_revocation_free(struct tls_revocation *revocation); /* Accepts NULL. */
+/* The lists that `issuer` has signed. The caller frees them and the stack. NULL: no memory. */
+STACK_OF(X509_CRL) * tls_revocation_lists(struct tls_revocation *revocation, const X509 *issuer);
+
+/* tls_verify.c */
+bool tls_is_issuer(X509 *issuer, X509 *subject); /* By name and signature. */
+void tls_verify_configure(struct tls_context *context);
+/* For OpenSSL's verify callback, whose verdict is `ok`. False: `store` has the error. */
+MUST_USE bool tls_verify_decide(X509_STORE_CTX *store, bool ok);
 
 /* tls_protocols.c: versions and cipher suites. */
 bool tls_protocols_configure(SSL_CTX *ssl,

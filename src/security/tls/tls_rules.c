@@ -2,10 +2,9 @@
  */
 #include "security/tls/tls_private.h"
 
-#include <locale.h>
 #include <stdio.h>
-#include <wctype.h>
 
+#include "security/letter_case.h"
 #include "security/rewrite.h"
 
 struct tls_rule {
@@ -49,7 +48,7 @@ static bool parse_rule(struct view *rest, struct tls_rule *rule, char *reason, s
             return false;
         rule->lower = skip(rest, "L");
         rule->upper = !rule->lower && skip(rest, "U");
-        rule->rewrite = rewrite_new(pattern, replacement, reason, size);
+        rule->rewrite = rewrite_new(pattern, replacement, true, reason, size);
         if (rule->rewrite == NULL) return false;
     }
     skip_space(rest);
@@ -83,44 +82,19 @@ void tls_rules_free(struct tls_rule *rules)
     }
 }
 
-/* One character at a time. Without a Unicode locale, only ASCII text can be converted. */
-static bool change_case(const char *text, bool upper, char out[TLS_NAME_BYTES])
-{
-    locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
-    int left = (int)strlen(text), used = 0;
-    while (left > 0) {
-        unsigned long code = 0;
-        int read = UTF8_getc((const uint8_t *)text, left, &code);
-        if (read <= 0 || (unicode == NULL && code > 127)) break;
-        wint_t wide = (wint_t)code;
-        if (unicode != NULL)
-            wide = upper ? towupper_l(wide, unicode) : towlower_l(wide, unicode);
-        else
-            wide = upper ? towupper(wide) : towlower(wide);
-        /* Java maps U+0130 to "i" and a combining dot. Plain "i" would be another principal. */
-        if (code == 0x130 && !upper) break;
-        int written = UTF8_putc((uint8_t *)out + used, (int)TLS_NAME_BYTES - 1 - used, wide);
-        if (written <= 0) break;
-        text += read;
-        left -= read;
-        used += written;
-    }
-    if (unicode != NULL) freelocale(unicode);
-    out[used] = '\0';
-    return left == 0;
-}
-
 bool tls_rules_apply(const struct tls_rule *rules, const char *name, char out[TLS_NAME_BYTES])
 {
     char mapped[TLS_NAME_BYTES];
     struct view text = view_of_string(name);
     const struct tls_rule *rule = rules;
-    while (rule != NULL && rule->rewrite != NULL && !rewrite_matches(rule->rewrite, text))
-        rule = rule->next;
+    for (; rule != NULL && rule->rewrite != NULL; rule = rule->next) {
+        if (!rewrite_supports(rule->rewrite, text)) return false;
+        if (rewrite_matches(rule->rewrite, text)) break;
+    }
     if (rule == NULL) return false;
     if (rule->rewrite == NULL) return OPENSSL_strlcpy(out, name, TLS_NAME_BYTES) < TLS_NAME_BYTES;
     if (!rule->lower && !rule->upper)
         return rewrite_apply(rule->rewrite, text, true, out, TLS_NAME_BYTES);
     return rewrite_apply(rule->rewrite, text, true, mapped, sizeof(mapped)) &&
-           change_case(mapped, rule->upper, out);
+           letter_case_convert(mapped, rule->upper, out, TLS_NAME_BYTES);
 }

@@ -95,6 +95,14 @@ static enum tls_problem explain_certificate(const X509 *certificate,
     case X509_V_ERR_CERT_NOT_YET_VALID:
         tls_fail(error, "the certificate %s is not valid yet", about.subject);
         return TLS_PROBLEM_EXPIRED;
+    case X509_V_ERR_CERT_REVOKED:
+        tls_fail(error, "the certificate %s (serial %s) is revoked", about.subject, about.serial);
+        return TLS_PROBLEM_OTHER;
+    case X509_V_ERR_UNABLE_TO_GET_CRL:
+    case X509_V_ERR_CRL_HAS_EXPIRED:
+        tls_fail(error, "there is no current revocation list of %s, the issuer of %s", about.issuer,
+                 about.subject);
+        return TLS_PROBLEM_OTHER;
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         list_host_names(certificate, names, sizeof(names));
@@ -115,12 +123,13 @@ static enum tls_problem explain_certificate(const X509 *certificate,
     }
 }
 
-/* Only records the reason: the rejected certificate is not available afterwards. */
+/* Records the reason here: the rejected certificate is not available afterwards. */
 static int note_verification(int ok, X509_STORE_CTX *store)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_session *session = BIO_get_data(SSL_get_rbio(ssl));
     const X509 *certificate = X509_STORE_CTX_get_current_cert(store);
+    ok = tls_verify_decide(store, ok);
     if (!ok && certificate != NULL && SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE)
         session->error.problem =
             explain_certificate(certificate, X509_STORE_CTX_get_error(store), &session->error);
@@ -140,6 +149,7 @@ static enum tls_problem explain_openssl(struct tls_error *error)
         return TLS_PROBLEM_CLIENT_CERTIFICATE;
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:

@@ -26,12 +26,17 @@ static void the_first_matching_rule_applies(void **state)
     expect_mapping(rules, "CN=Büro,OU=ops,O=Example", "BÜRO@OPS");
     expect_mapping(rules, "O=Example", "O=Example");
     expect_mapping("RULE:CN=admin/admin/", "CN=admin,O=Example", NULL);
-    expect_mapping("RULE:^CN=(.*)$/$1/L", "CN=admİn", NULL);
+    expect_mapping("RULE:^CN=(.*)$/$1/L", "CN=admİn", "admi\u0307n");
+    expect_mapping("RULE:^CN=(.*)$/$1/U", "CN=Straße", "STRASSE");
+    expect_mapping("RULE:^CN=(.*)$/$1/U", "CN=\ufb01le", NULL);
+    expect_mapping("RULE:^CN=(.*)$/$1/,DEFAULT", "CN=a\rb", NULL);
+    expect_mapping("RULE:(?i)^CN=kafka$/kafka/", "CN=\u212aafka", NULL);
     expect_mapping("", "CN=a", NULL);
 }
 
 static void replacements_follow_java(void **state)
 {
+    expect_mapping("RULE:^CN=\\Q[[\\E[]\\[]$/x/", "CN=[[]", "x");
     expect_mapping("RULE:.*/x/", "CN=a", "xx");
     expect_mapping("RULE:^CN=(.*)$/$10$2\\$1/", "CN=a", "a0$2$1");
     expect_mapping("RULE:^CN=(?<user>.*)\\/(b)?$/${user}\\/$2/", "CN=a/", "a/");
@@ -39,9 +44,13 @@ static void replacements_follow_java(void **state)
 
 static void invalid_rules_are_rejected(void **state)
 {
-    const char *const texts[] = {"default",   "DEFAULT/L",       "rule:a/b/",
-                                 "RULE:a/b",  "RULE:a/b\\",      "RULE:a/b/L/U",
-                                 "RULE:(/b/", "RULE:(?!a).*/b/", "RULE:[a-z&&[^b]]/b/"};
+    const char *const texts[] = {"default",        "DEFAULT/L",        "rule:a/b/",
+                                 "RULE:a/b",       "RULE:a/b\\",       "RULE:a/b/L/U",
+                                 "RULE:(/b/",      "RULE:(?!a).*/b/",  "RULE:[a-z&&[^b]]/b/",
+                                 "RULE:[a&&b]/b/", "RULE:[a[0-9]]/b/", "RULE:[[:alpha:]]/b/",
+                                 "RULE:(?U)a+/b/", "RULE:\\101/b/",    "RULE:(?i)ü/b/",
+                                 "RULE:a/$1/",     "RULE:(a)/$/",      "RULE:(a)/$2$3/",
+                                 "RULE:(a)/${b}/"};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
         struct tls_rule *rules;
         struct tls_error error;
