@@ -8,6 +8,8 @@
 #define NODE_LISTENERS_MAX 32u
 #define NODE_NAME_BYTES    64u
 
+struct properties;
+
 /* One entry of `listeners`, with what the other listener settings say of it. */
 struct node_listener {
     char name[NODE_NAME_BYTES]; /* Upper case: "PLAINTEXT". */
@@ -60,8 +62,9 @@ struct node_options {
     /* A broker setting from the file as text; the null view: not set there. */
     struct view (*setting)(void *context, struct view name);
     void *setting_context;
-    struct fault_state *faults; /* See fault/fault.h; NULL: no fault injection. */
-    uint32_t fault_index;       /* Of this node in `faults->nodes`. */
+    const struct properties *file_settings; /* All that `setting` returns; may be NULL. */
+    struct fault_state *faults;             /* See fault/fault.h; NULL: no fault injection. */
+    uint32_t fault_index;                   /* Of this node in `faults->nodes`. */
 };
 
 /* The entries of `log_dirs`, including a separate metadata.log.dir. */

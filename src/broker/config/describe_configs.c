@@ -8,6 +8,7 @@
 #include "core/join.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
+#include "sys/properties.h"
 
 /* The topic's own, two dynamic ones, the file's under up to eight names, the default. */
 #define SYNONYMS_MAX 12
@@ -56,39 +57,90 @@ static bool wanted(const struct describing *d, struct view name)
                               (uint32_t)d->in->configuration_keys.count, name);
 }
 
+/* The overrides of the topic, group or subscription that is being described, or NULL. */
+static const struct image_configs *own_configs(const struct describing *d)
+{
+    return image_configs(d->context.image, d->in->resource_type, d->in->resource_name);
+}
+
 static void add_synonym(struct describe_configs_response_describe_configs_resource_result *out,
                         struct view name,
                         struct view value,
                         int8_t source)
 {
+    if (out->synonyms.items == NULL || out->synonyms.count == SYNONYMS_MAX) return;
     struct describe_configs_response_describe_configs_synonym *synonym =
         &out->synonyms.items[out->synonyms.count++];
     wire_struct_defaults(&wire_describe_configs_response_describe_configs_synonym_shape, synonym);
     synonym->name = name;
-    synonym->value = value;
+    synonym->value = out->is_sensitive ? VIEW_NULL : value;
     synonym->source = source;
 }
 
-/* What was changed at run time: for this broker, then for all. */
-static void add_dynamic_synonyms(
-    struct describing *d,
-    struct view name,
-    bool sensitive,
+/* Start an entry with the fields that do not depend on its value. `def` is NULL for an unknown
+ * config. */
+static void entry_init(const struct describing *d,
+                       struct view name,
+                       const struct config_def *def,
+                       struct describe_configs_response_describe_configs_resource_result *out)
+{
+    const struct describe_configs_request *in = d->request->message;
+    wire_struct_defaults(&wire_describe_configs_response_describe_configs_resource_result_shape,
+                         out);
+    out->name = name;
+    out->is_sensitive = def == NULL || def->type == CONFIG_PASSWORD;
+    out->config_type = def == NULL ? 0 : (int8_t)def->type;
+    out->documentation =
+        def != NULL && in->include_documentation ? view_of_string(def->meaning) : VIEW_NULL;
+    if (in->include_synonyms)
+        out->synonyms.items = broker_array(d->request, SYNONYMS_MAX, sizeof(*out->synonyms.items));
+}
+
+static const struct image_configs *dynamic_configs(const struct describing *d, int8_t source)
+{
+    struct view resource = source == CLUSTER_SOURCE_BROKER
+                               ? broker_text(d->request, "%d", d->context.node_id)
+                               : VIEW_EMPTY;
+    return image_configs(d->context.image, IMAGE_RESOURCE_BROKER, resource);
+}
+
+/* Kafka leaves these to the authorizer plugin, so it describes them like any unknown config. */
+static bool is_authorizer_config(const struct config_def *def)
+{
+    return view_is(config_name(def), "super.users") ||
+           view_is(config_name(def), "allow.everyone.if.no.acl.found");
+}
+
+/* The value that one source gives a broker config, or null. */
+static struct view broker_value(const struct describing *d, int8_t source, struct view name)
+{
+    if (source == CLUSTER_SOURCE_STATIC)
+        return d->context.static_config(d->context.static_context, name);
+    if (source != CLUSTER_SOURCE_DEFAULT) return image_config(dynamic_configs(d, source), name);
+    const struct config_def *def = config_find(CONFIG_BROKER, name);
+    return def == NULL || is_authorizer_config(def) ? VIEW_NULL : view_of_string(def->default_text);
+}
+
+/* In order of precedence. */
+static const int8_t broker_sources[] = {CLUSTER_SOURCE_BROKER, CLUSTER_SOURCE_BROKER_DEFAULT,
+                                        CLUSTER_SOURCE_STATIC, CLUSTER_SOURCE_DEFAULT};
+
+/* The values of a broker config's names by source. As in Kafka, the list starts with the first
+ * value of names[0], and is empty if that name has none. */
+static void add_broker_synonyms(
+    const struct describing *d,
+    const struct view *names,
+    uint32_t count,
     struct describe_configs_response_describe_configs_resource_result *out)
 {
-    struct view id = broker_text(d->request, "%d", d->context.node_id);
-    const struct {
-        struct view resource;
-        int8_t source;
-    } levels[] = {
-        {id,         CLUSTER_SOURCE_BROKER        },
-        {VIEW_EMPTY, CLUSTER_SOURCE_BROKER_DEFAULT}
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
-        struct view value = image_config(
-            image_configs(d->context.image, IMAGE_RESOURCE_BROKER, levels[i].resource), name);
-        if (!value.null) add_synonym(out, name, sensitive ? VIEW_NULL : value, levels[i].source);
-    }
+    bool started = false;
+    if (out->synonyms.items == NULL) return;
+    for (size_t s = 0; s < ARRAY_SIZE(broker_sources); s++)
+        for (uint32_t i = 0; i < count; i++) {
+            struct view value = broker_value(d, broker_sources[s], names[i]);
+            started = started || (i == 0 && !value.null);
+            if (started && !value.null) add_synonym(out, names[i], value, broker_sources[s]);
+        }
 }
 
 /* The names under which brokers know a setting, the nearest first. NULL: a topic's setting that no
@@ -109,103 +161,83 @@ static const char *const *synonyms_of(const struct describing *d,
     return out;
 }
 
-/* Only from the setting's nearest name on: what older names give is said when that one is set. */
-static void drop_before(struct describe_configs_response_describe_configs_resource_result *out,
-                        int32_t from,
-                        struct view name)
-{
-    int32_t first = from;
-    while (first < out->synonyms.count && !view_equal(out->synonyms.items[first].name, name))
-        first++;
-    for (int32_t i = first; i < out->synonyms.count; i++)
-        out->synonyms.items[from + i - first] = out->synonyms.items[i];
-    out->synonyms.count -= first - from;
-}
-
-/* A setting's sources from the nearest to the default, each under its own name. */
+/* A topic or broker config's sources from the nearest to the default, each under its own name. */
 static void add_synonyms(struct describing *d,
                          const struct config_def *def,
-                         bool sensitive,
                          struct describe_configs_response_describe_configs_resource_result *out)
 {
-    const struct describe_configs_request *in = d->request->message;
-    if (!in->include_synonyms) return;
-    out->synonyms.items = broker_array(d->request, SYNONYMS_MAX, sizeof(*out->synonyms.items));
     if (out->synonyms.items == NULL) return;
-    struct view name = view_of_string(def->name);
-    const struct image *image = d->context.image;
     if (!d->topic.null) {
-        struct view own = image_config(image_configs(image, IMAGE_RESOURCE_TOPIC, d->topic), name);
+        struct view own = image_config(own_configs(d), out->name);
         if (!own.null)
-            add_synonym(out, name, config_format(def, own, &d->request->arena),
+            add_synonym(out, out->name, config_format(def, own, &d->request->arena),
                         CLUSTER_SOURCE_TOPIC);
     }
     const char *single[2];
+    struct view names[SYNONYMS_MAX];
+    uint32_t count = 0;
     const char *const *synonyms = synonyms_of(d, def, single);
-    if (synonyms == NULL) return;
-    int32_t from = out->synonyms.count;
-    struct view nearest = view_of_string(synonyms[0]);
-    add_dynamic_synonyms(d, nearest, sensitive, out);
-    for (const char *const *synonym = synonyms; *synonym != NULL; synonym++) {
-        struct view broker_name = view_of_string(*synonym);
-        struct view given = d->context.static_config(d->context.static_context, broker_name);
-        if (!given.null && out->synonyms.count < SYNONYMS_MAX)
-            add_synonym(out, broker_name, sensitive ? VIEW_NULL : given, CLUSTER_SOURCE_STATIC);
-    }
-    for (const char *const *synonym = synonyms; *synonym != NULL; synonym++) {
-        const struct config_def *broker = config_find(CONFIG_BROKER, view_of_string(*synonym));
-        if (broker != NULL && broker->default_text != NULL && out->synonyms.count < SYNONYMS_MAX)
-            add_synonym(out, view_of_string(broker->name), view_of_string(broker->default_text),
-                        CLUSTER_SOURCE_DEFAULT);
-    }
-    drop_before(out, from, nearest);
+    for (; synonyms != NULL && synonyms[count] != NULL && count < SYNONYMS_MAX; count++)
+        names[count] = view_of_string(synonyms[count]);
+    add_broker_synonyms(d, names, count, out);
 }
 
 static void describe_one(struct describing *d,
                          const struct config_def *def,
                          struct describe_configs_response_describe_configs_resource_result *out)
 {
-    const struct describe_configs_request *in = d->request->message;
     struct cluster_config_value value = cluster_config_value(&d->context, d->topic, def);
-    wire_struct_defaults(&wire_describe_configs_response_describe_configs_resource_result_shape,
-                         out);
-    out->is_sensitive = def->type == CONFIG_PASSWORD;
-    out->name = view_of_string(def->name);
+    entry_init(d, config_name(def), def, out);
     out->value = out->is_sensitive
                      ? VIEW_NULL
                      : config_format(def, cluster_config_text(&value, &d->request->arena),
                                      &d->request->arena);
     out->config_source = (int8_t)value.source;
     out->read_only = d->scope == CONFIG_BROKER && def->dynamic == CONFIG_READ_ONLY;
-    out->config_type = (int8_t)def->type;
-    if (in->include_documentation) out->documentation = view_of_string(def->meaning);
-    add_synonyms(d, def, out->is_sensitive, out);
+    add_synonyms(d, def, out);
 }
 
-/* What the group has of its own, and what holds for it else. */
+/* The source of the value that a group without its own inherits. */
+static int8_t group_inherited_source(const struct describing *d, const struct config_def *def)
+{
+    const struct config_def *broker = group_config_broker_def(&d->request->arena, def);
+    if (broker == NULL) return CLUSTER_SOURCE_DEFAULT;
+    return (int8_t)cluster_config_value(&d->context, VIEW_NULL, broker).source;
+}
+
+/* The group's own value, or the one that it inherits from the broker. */
 static void describe_group_one(
     struct describing *d,
     const struct config_def *def,
     struct describe_configs_response_describe_configs_resource_result *out)
 {
-    const struct describe_configs_request *in = d->request->message;
     struct arena *arena = &d->request->arena;
-    struct view name = view_of_string(def->name);
     struct view standard = group_config_standard(&d->context, arena, def);
-    struct view own = image_config(
-        image_configs(d->context.image, IMAGE_RESOURCE_GROUP, d->in->resource_name), name);
-    wire_struct_defaults(&wire_describe_configs_response_describe_configs_resource_result_shape,
-                         out);
-    out->name = name;
+    struct view own = image_config(own_configs(d), config_name(def));
+    entry_init(d, config_name(def), def, out);
     out->value = config_format(def, own.null ? standard : own, arena);
-    out->config_source = own.null ? CLUSTER_SOURCE_DEFAULT : CLUSTER_SOURCE_GROUP;
-    out->config_type = (int8_t)def->type;
-    if (in->include_documentation) out->documentation = view_of_string(def->meaning);
-    if (!in->include_synonyms) return;
-    out->synonyms.items = broker_array(d->request, 2, sizeof(*out->synonyms.items));
-    if (out->synonyms.items == NULL) return;
-    if (!own.null) add_synonym(out, name, own, CLUSTER_SOURCE_GROUP);
-    add_synonym(out, group_config_broker_name(arena, def), standard, CLUSTER_SOURCE_DEFAULT);
+    out->config_source = CLUSTER_SOURCE_GROUP;
+    if (own.null)
+        out->config_source = group_inherited_source(d, def);
+    else
+        add_synonym(out, out->name, out->value, CLUSTER_SOURCE_GROUP);
+    const struct config_def *broker = group_config_broker_def(arena, def);
+    if (broker == NULL) {
+        add_synonym(out, out->name, standard, CLUSTER_SOURCE_DEFAULT);
+        return;
+    }
+    struct view name = config_name(broker);
+    add_broker_synonyms(d, &name, 1, out);
+}
+
+/* An internal config of a topic or a group is listed only while it is set. */
+static bool listed(const struct describing *d, const struct config_def *def)
+{
+    if (!wanted(d, config_name(def))) return false;
+    if (!def->internal) return true;
+    if (d->scope == CONFIG_TOPIC && d->topic.null) return false;
+    if (!image_config(own_configs(d), config_name(def)).null) return true;
+    return d->scope == CONFIG_GROUP && group_inherited_source(d, def) != CLUSTER_SOURCE_DEFAULT;
 }
 
 static bool describe_all(struct describing *d)
@@ -218,7 +250,7 @@ static bool describe_all(struct describing *d)
     d->out->configs.items = broker_array(d->request, room, sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
-        if (!defs[i].internal && wanted(d, config_name(&defs[i])))
+        if (listed(d, &defs[i]))
             (d->scope == CONFIG_GROUP ? describe_group_one : describe_one)(
                 d, &defs[i], &d->out->configs.items[d->out->configs.count++]);
     return true;
@@ -258,58 +290,48 @@ static bool describe_topic(struct describing *d)
     }
     d->out->configs = d->inherited->configs;
     slice_spend(d->request->shard, 2);
-    const struct image_configs *own =
-        image_configs(d->context.image, IMAGE_RESOURCE_TOPIC, d->topic);
+    const struct image_configs *own = own_configs(d);
     if (own == NULL) return true;
-    size_t bytes = (size_t)d->out->configs.count * sizeof(*d->out->configs.items);
+    uint32_t count;
+    const struct config_def *defs = config_all(CONFIG_TOPIC, &count);
     struct describe_configs_response_describe_configs_resource_result *entries =
-        arena_take(&d->request->arena, bytes);
+        arena_take(&d->request->arena, count * sizeof(*entries));
     if (entries == NULL) return false;
-    d->out->configs.items = memcpy(entries, d->inherited->configs.items, bytes);
     slice_spend(d->request->shard, 4);
-    for (int32_t i = 0; i < d->out->configs.count; i++) {
-        if (image_config(own, entries[i].name).null) continue;
-        describe_one(d, config_find(CONFIG_TOPIC, entries[i].name), &entries[i]);
-        detach_entries(d->request, &entries[i], 1);
+    int32_t filled = 0, inherited = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!image_config(own, config_name(&defs[i])).null) {
+            describe_one(d, &defs[i], &entries[filled]);
+            detach_entries(d->request, &entries[filled++], 1);
+        } else if (!defs[i].internal) {
+            entries[filled++] = d->inherited->configs.items[inherited];
+        }
+        inherited += !defs[i].internal;
     }
+    d->out->configs.items = entries;
+    d->out->configs.count = filled;
     return true;
 }
 
-/* A value that was set at run time under a name that is not in the table as it is: one with a
- * listener's prefix, one of a plugin, one that only the metadata know. */
-static void describe_set(struct describing *d, struct view name, int8_t source)
+/* A broker config that is listed only while it is set: an internal one, one with a listener's
+ * prefix, or an unknown one, whose value is hidden because it may be a plugin's secret. */
+static void describe_extra(struct describing *d, struct view name, int8_t source)
 {
-    const struct describe_configs_request *in = d->request->message;
-    const struct config_def *def = config_find(CONFIG_BROKER, cluster_config_plain(name));
+    const struct config_def *def = config_resolve(CONFIG_BROKER, name);
+    if (def != NULL && is_authorizer_config(def)) def = NULL;
     struct describe_configs_response_describe_configs_resource_result *out =
         &d->out->configs.items[d->out->configs.count++];
-    wire_struct_defaults(&wire_describe_configs_response_describe_configs_resource_result_shape,
-                         out);
-    struct view resource = source == CLUSTER_SOURCE_BROKER_DEFAULT
-                               ? VIEW_EMPTY
-                               : broker_text(d->request, "%d", d->context.node_id);
-    out->name = name;
-    out->is_sensitive = def == NULL || def->type == CONFIG_PASSWORD;
-    struct view value =
-        image_config(image_configs(d->context.image, IMAGE_RESOURCE_BROKER, resource), name);
-    out->value = out->is_sensitive ? VIEW_NULL : value;
+    bool prefixed = def != NULL && !view_equal(name, config_name(def));
+    entry_init(d, name, def, out);
+    out->value = out->is_sensitive ? VIEW_NULL : broker_value(d, source, name);
     out->config_source = source;
-    out->read_only = config_find(CONFIG_BROKER, name) == NULL;
-    if (def != NULL) out->config_type = (int8_t)def->type;
-    if (def != NULL && in->include_documentation) out->documentation = view_of_string(def->meaning);
-    if (!in->include_synonyms) return;
-    out->synonyms.items = broker_array(d->request, SYNONYMS_MAX, sizeof(*out->synonyms.items));
-    if (out->synonyms.items == NULL) return;
+    out->read_only = def == NULL || prefixed || def->dynamic == CONFIG_READ_ONLY;
     if (d->in->resource_name.size == 0) {
         add_synonym(out, name, out->value, source);
         return;
     }
-    add_dynamic_synonyms(d, name, out->is_sensitive, out);
-    if (def == NULL || view_is(name, def->name)) return;
-    add_dynamic_synonyms(d, view_of_string(def->name), out->is_sensitive, out);
-    if (def->default_text != NULL)
-        add_synonym(out, view_of_string(def->name), view_of_string(def->default_text),
-                    CLUSTER_SOURCE_DEFAULT);
+    struct view names[] = {name, prefixed ? config_name(def) : VIEW_NULL};
+    add_broker_synonyms(d, names, prefixed ? 2 : 1, out);
 }
 
 static uint32_t set_count(const struct image_configs *configs)
@@ -320,48 +342,55 @@ static uint32_t set_count(const struct image_configs *configs)
 /* The cluster-wide dynamic values alone. */
 static bool describe_defaults(struct describing *d)
 {
-    const struct image_configs *configs =
-        image_configs(d->context.image, IMAGE_RESOURCE_BROKER, VIEW_EMPTY);
+    const struct image_configs *configs = dynamic_configs(d, CLUSTER_SOURCE_BROKER_DEFAULT);
     if (configs == NULL) return true;
     d->out->configs.items =
         broker_array(d->request, configs->count, sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
     for (uint32_t i = 0; i < configs->count; i++)
         if (wanted(d, configs->items[i].name))
-            describe_set(d, configs->items[i].name, CLUSTER_SOURCE_BROKER_DEFAULT);
+            describe_extra(d, configs->items[i].name, CLUSTER_SOURCE_BROKER_DEFAULT);
     return true;
 }
 
-/* Is it told with the table? */
-static bool tabled(struct view name)
+/* Describe a name that `source` sets, unless the table or a nearer source has it. */
+static void describe_if_extra(struct describing *d, struct view name, int8_t source)
 {
     const struct config_def *def = config_find(CONFIG_BROKER, name);
-    return def != NULL && !def->internal;
+    if ((def != NULL && !def->internal) || !wanted(d, name)) return;
+    for (size_t s = 0; broker_sources[s] != source; s++)
+        if (!broker_value(d, broker_sources[s], name).null) return;
+    describe_extra(d, name, source);
 }
 
-/* All of the table, and what else was set at run time for this broker and for all. */
+/* The table's configs, and all others that are set dynamically or in the configuration file. */
 static bool describe_broker(struct describing *d)
 {
     uint32_t count;
-    const struct image *image = d->context.image;
-    const struct image_configs *own = image_configs(
-        image, IMAGE_RESOURCE_BROKER, broker_text(d->request, "%d", d->context.node_id));
-    const struct image_configs *all = image_configs(image, IMAGE_RESOURCE_BROKER, VIEW_EMPTY);
+    const struct image_configs *own = dynamic_configs(d, CLUSTER_SOURCE_BROKER);
+    const struct image_configs *all = dynamic_configs(d, CLUSTER_SOURCE_BROKER_DEFAULT);
+    const struct properties *file = node_of(d->request->shard)->options.file_settings;
     const struct config_def *defs = config_all(CONFIG_BROKER, &count);
-    slice_spend(d->request->shard, (count + set_count(own) + set_count(all)) / 8);
-    d->out->configs.items = broker_array(d->request, count + set_count(own) + set_count(all),
-                                         sizeof(*d->out->configs.items));
+    uint32_t file_count = file == NULL ? 0 : file->count;
+    uint32_t room = count + set_count(own) + set_count(all) + file_count;
+    slice_spend(d->request->shard, room / 8);
+    d->out->configs.items = broker_array(d->request, room, sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
         if (!defs[i].internal && wanted(d, config_name(&defs[i])))
             describe_one(d, &defs[i], &d->out->configs.items[d->out->configs.count++]);
     for (uint32_t i = 0; i < set_count(own); i++)
-        if (!tabled(own->items[i].name) && wanted(d, own->items[i].name))
-            describe_set(d, own->items[i].name, CLUSTER_SOURCE_BROKER);
+        describe_if_extra(d, own->items[i].name, CLUSTER_SOURCE_BROKER);
     for (uint32_t i = 0; i < set_count(all); i++)
-        if (!tabled(all->items[i].name) && wanted(d, all->items[i].name) &&
-            image_config(own, all->items[i].name).null)
-            describe_set(d, all->items[i].name, CLUSTER_SOURCE_BROKER_DEFAULT);
+        describe_if_extra(d, all->items[i].name, CLUSTER_SOURCE_BROKER_DEFAULT);
+    for (uint32_t i = 0; i < file_count; i++) {
+        const struct property *given = &file->items[i];
+        /* A line without "=" may be the rest of a secret whose line was broken. */
+        bool known = config_resolve(CONFIG_BROKER, given->name) != NULL;
+        bool plausible = known || (given->assigned && config_name_quotable(given->name));
+        if (plausible && given->name.size <= INT16_MAX && given->value.size <= INT16_MAX)
+            describe_if_extra(d, given->name, CLUSTER_SOURCE_STATIC);
+    }
     return true;
 }
 
@@ -378,8 +407,7 @@ static int16_t check_group(struct describing *d)
 
 static bool describe_subscription(struct describing *d)
 {
-    const struct image_configs *own =
-        image_configs(d->context.image, IMAGE_RESOURCE_CLIENT_METRICS, d->in->resource_name);
+    const struct image_configs *own = own_configs(d);
     if (!describe_all(d)) return false;
     for (int32_t i = 0; i < d->out->configs.count; i++) {
         struct describe_configs_response_describe_configs_resource_result *out =
@@ -388,7 +416,7 @@ static bool describe_subscription(struct describing *d)
         if (value.null) continue;
         out->value = value;
         out->config_source = SOURCE_CLIENT_METRICS;
-        if (out->synonyms.items != NULL) add_synonym(out, out->name, value, SOURCE_CLIENT_METRICS);
+        add_synonym(out, out->name, value, SOURCE_CLIENT_METRICS);
     }
     return true;
 }

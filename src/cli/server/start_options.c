@@ -115,6 +115,7 @@ enum cli_exit start_options(struct cli *cli,
         .rack = settings_value(settings, "broker.rack"),
         .setting = settings_given,
         .setting_context = settings,
+        .file_settings = &settings->given,
     };
     memcpy(out->listeners, settings->listeners, sizeof(out->listeners));
     settings->node_id = out->node_id;

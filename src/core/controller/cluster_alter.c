@@ -242,7 +242,7 @@ static bool alter_check_match(struct alter *alter, struct view value)
     return true;
 }
 
-/* Subscriptions to metrics of clients: Kafka calls wrong names and numbers wrong requests. */
+/* For client metrics, Kafka reports an unknown name or a number out of range as INVALID_REQUEST. */
 static bool alter_check_scope(struct alter *alter, enum config_scope scope)
 {
     int16_t error = scope == CONFIG_CLIENT_METRICS ? KAFKA_INVALID_REQUEST : KAFKA_INVALID_CONFIG;
@@ -255,7 +255,10 @@ static bool alter_check_scope(struct alter *alter, enum config_scope scope)
                 alter, error,
                 JOIN(alter->step->arena, VIEW("unknown setting \""), override->name, VIEW("\"")));
         struct view fault = cluster_config_fault(alter->step, def, override->value);
-        if (!fault.null) return alter_fail(alter, error, fault);
+        if (!fault.null) {
+            if (config_check(def, override->value) != CONFIG_E_RANGE) error = KAFKA_INVALID_CONFIG;
+            return alter_fail(alter, error, fault);
+        }
         if (scope == CONFIG_CLIENT_METRICS && view_is(override->name, "match") &&
             !alter_check_match(alter, override->value))
             return false;

@@ -218,19 +218,17 @@ static void creation_answer_configs(struct creation *creation)
     out->configs.count = 0;
     struct cluster_config_context context = cluster_configs(creation->cluster);
     for (uint32_t i = 0; i < count; i++) {
-        if (defs[i].internal) continue;
-        struct view name = view_of_string(defs[i].name);
+        struct view name = view_of_string(defs[i].name), own = VIEW_NULL;
+        for (uint32_t j = 0; j < creation->config_count; j++)
+            if (view_equal(creation->configs[j].name, name)) own = creation->configs[j].value;
+        if (defs[i].internal && own.null) continue;
         struct cluster_config_value value = cluster_config_value(&context, VIEW_NULL, &defs[i]);
         struct create_topics_response_creatable_topic_configs *item =
             &out->configs.items[out->configs.count++];
         item->name = name;
-        item->value = arena_copy(step->arena, cluster_config_text(&value, step->arena));
-        item->config_source = (int8_t)value.source;
-        for (uint32_t j = 0; j < creation->config_count; j++) {
-            if (!view_equal(creation->configs[j].name, name)) continue;
-            item->value = creation->configs[j].value;
-            item->config_source = CLUSTER_SOURCE_TOPIC;
-        }
+        item->value =
+            own.null ? arena_copy(step->arena, cluster_config_text(&value, step->arena)) : own;
+        item->config_source = (int8_t)(own.null ? value.source : CLUSTER_SOURCE_TOPIC);
     }
 }
 

@@ -35,10 +35,9 @@ struct view group_config_standard(const struct cluster_config_context *context,
     return cluster_config_text(&value, arena);
 }
 
-struct view group_config_broker_name(struct arena *arena, const struct config_def *def)
+const struct config_def *group_config_broker_def(struct arena *arena, const struct config_def *def)
 {
-    const struct config_def *broker = broker_def(arena, view_of_string(def->name), VIEW_EMPTY);
-    return view_of_string(broker == NULL ? def->name : broker->name);
+    return broker_def(arena, config_name(def), VIEW_EMPTY);
 }
 
 /* A bound of the setting; `fallback` if it has none. */

@@ -16,9 +16,9 @@ struct view group_config_standard(const struct cluster_config_context *context,
                                   struct arena *arena,
                                   const struct config_def *def);
 
-/* The broker's setting that gives the group's its standard ("group.consumer.x" for "consumer.x"),
- * or the setting's own name if there is none. */
-struct view group_config_broker_name(struct arena *arena, const struct config_def *def);
+/* The broker config that a group config inherits from ("group.consumer.x" for "consumer.x").
+ * NULL: there is none, or `arena` has failed. */
+const struct config_def *group_config_broker_def(struct arena *arena, const struct config_def *def);
 
 /* Null, or why these overrides (whose values have been checked one by one) cannot be the group's on
  * top of those it has. */

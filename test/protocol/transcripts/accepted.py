@@ -27,7 +27,6 @@ ACCEPTED = [
     (r"reading.delete_records", r"Timestamp\": -3", r"", "the largest time of what is deleted: Kafka goes on to tell it while the segment is there, ours tells of records that can be read"),
     (r"records.idempotent", r"sequence 0 epoch -1", r"", "a producer id without an epoch: nothing could fence it, and it is refused"),
     (r"topics.delete$", r"id of delete-twice", r"TopicId", "one topic by its name and by its id: the same error, told with the name alone"),
-    (r"topics.create_configs", r"internal.segment.bytes", r"Configs", "settings for Kafka's own tests are not shown"),
     (r"configs.describe_broker", r"^broker", r"\.dohle\.", "settings of our own"),
     (r"configs.describe_broker", r"^broker", r"\.(controller\.quorum\.bootstrap\.servers\.|listeners\.|log\.initial\.task\.delay\.ms)", "what the two were started with"),
     (r"admin.quotas", r"\"a\"}.*\"b\"}", r"", "an entity of two users: refused, where Kafka's map keeps one"),
