@@ -98,17 +98,21 @@ static void copy_key(const struct wire_field *to, struct item from, uint8_t *out
            to->flags & WIRE_FIELD_ARRAY ? sizeof(struct wire_array) : element_bytes(to));
 }
 
-static void set_absent(const struct wire_field *field, int16_t version, uint8_t *out)
+/* As in Kafka, an array keeps its default, except that DescribeClientQuotas sets null. */
+static void set_absent(const struct api_error *error, const struct wire_field *field, uint8_t *out)
 {
     void *slot = out + field->offset;
     if (named(field, minus_one)) memset(slot, 0xff, wire_type_size(field->type));
-    bool null = wire_versions_have(field->nullable, version);
-    if (field->flags & WIRE_FIELD_ARRAY)
-        *(struct wire_array *)slot = (struct wire_array){NULL, null ? -1 : 0};
-    else if (field->type == WIRE_STRING)
+    bool null = wire_versions_have(field->nullable, error->version);
+    if (field->flags & WIRE_FIELD_ARRAY) {
+        struct wire_array *array = slot;
+        bool quotas = error->api->net.api_key == API_DESCRIBE_CLIENT_QUOTAS;
+        *array = (struct wire_array){NULL, null && (array->count < 0 || quotas) ? -1 : 0};
+    } else if (field->type == WIRE_STRING) {
         *(struct view *)slot = null ? VIEW_NULL : VIEW_EMPTY;
-    else if (field->type == WIRE_RECORDS)
+    } else if (field->type == WIRE_RECORDS) {
         *(struct view *)slot = VIEW_EMPTY;
+    }
 }
 
 static bool fill(const struct api_error *error,
@@ -166,7 +170,7 @@ static bool fill(const struct api_error *error,
     for (uint32_t i = 0; i < shape->field_count; i++) {
         const struct wire_field *field = wire_struct_field(shape, i);
         if (!wire_versions_have(field->versions, error->version)) continue;
-        set_absent(field, error->version, out);
+        set_absent(error, field, out);
         if (!top && named(field, keys)) copy_key(field, from, out);
     }
     const struct wire_field *code = find(shape, codes, error->version);

@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_share.h"
+#include "broker/group/hash_order.h"
 #include "broker/group/streams_topics.h"
 #include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
@@ -216,6 +217,14 @@ struct describer {
             offsetof(ENTRY(type), authorized_operations)                                           \
     }
 
+#define SORT_MEMBERS(request, group)                                                               \
+    hash_order_sort(                                                                               \
+        &(request)->arena,                                                                         \
+        (struct hash_order_entries){(group)->members.items, (uint32_t)(group)->members.count,      \
+                                    sizeof(*(group)->members.items),                               \
+                                    offsetof(typeof(*(group)->members.items), member_id)},         \
+        (uint32_t)(group)->members.count)
+
 static void *entry_field(const struct gather_part *part, size_t at)
 {
     return (uint8_t *)part->out + at;
@@ -299,8 +308,10 @@ static enum kafka_error consumer_describe(struct request *request,
                                           const struct groups *groups,
                                           void *entry)
 {
-    if (!consumer_group_describe(groups, &request->arena, entry))
+    struct consumer_group_describe_response_described_group *out = entry;
+    if (!consumer_group_describe(groups, &request->arena, out))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    SORT_MEMBERS(request, out);
     return consumer_allowed(request, entry) ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
@@ -324,6 +335,7 @@ static enum kafka_error share_describe(struct request *request,
 {
     struct share_group_describe_response_described_group *out = entry;
     if (!share_group_describe(groups, &request->arena, out)) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    SORT_MEMBERS(request, out);
     for (int32_t m = 0; m < out->members.count; m++) {
         const struct share_group_describe_response_assignment *of =
             &out->members.items[m].assignment;
@@ -360,6 +372,7 @@ static enum kafka_error streams_describe(struct request *request,
     if (!streams_group_describe(groups, &request->arena, out))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (out->error_code != KAFKA_NONE) return KAFKA_NONE;
+    SORT_MEMBERS(request, out);
     if (request->version >= 1) out->assignor_name = VIEW("sticky");
     if (in->include_topology_description)
         out->topology_description_status = TOPOLOGY_DESCRIPTION_NOT_STORED;
@@ -388,6 +401,7 @@ struct listed_partition {
     struct coordinator_part *part; /* NULL: not led by this shard. */
     uint64_t generation;
     struct groups_cursor cursor;
+    uint32_t listed; /* Its entries, which are the last of the response so far. */
 };
 
 static uint8_t lower(uint8_t c)
@@ -461,6 +475,20 @@ static void list_fail(struct gather_part *part, enum kafka_error error)
     out->groups.count = 0;
 }
 
+static void list_sort(struct gather *gather, const struct listed_partition *from)
+{
+    struct list_groups_response *out = gather->response;
+    if (from->listed == 0) return;
+    struct hash_order_entries entries = {
+        .items = out->groups.items + out->groups.count - from->listed,
+        .count = from->listed,
+        .item_bytes = sizeof(*out->groups.items),
+        .key_at = offsetof(struct list_groups_response_listed_group, group_id),
+    };
+    hash_order_sort(&gather->request->arena, entries,
+                    (uint32_t)groups_count(group_coordinator_groups(from->part)));
+}
+
 /* One group of partition `at`. */
 static bool list_fill(struct gather *gather, size_t at)
 {
@@ -475,14 +503,17 @@ static bool list_fill(struct gather *gather, size_t at)
         request_error(gather->request, out->error_code);
     }
     if (out->error_code == KAFKA_NONE && groups_list(&from->cursor, &listed)) {
+        int32_t before = out->groups.count;
         list_one(gather, &listed);
+        from->listed += (uint32_t)(out->groups.count - before);
         slice_spend(gather->request->shard,
                     groups_work_take(group_coordinator_groups(from->part)) / 16);
         return false;
     }
     groups_cursor_close(&from->cursor);
-    if (out->error_code == KAFKA_NONE)
-        gather_hold(gather_part(gather, at, list_fail, out), from->part);
+    if (out->error_code != KAFKA_NONE) return true;
+    list_sort(gather, from);
+    gather_hold(gather_part(gather, at, list_fail, out), from->part);
     return true;
 }
 
@@ -511,6 +542,7 @@ void handle_list_groups(struct shard *shard, struct request *request)
         partitions[i].part = coordinator_status(part) == KAFKA_NONE ? part : NULL;
         if (partitions[i].part == NULL) continue;
         partitions[i].generation = coordinator_generation(part);
+        partitions[i].listed = 0;
         groups_cursor_open(group_coordinator_groups(part), &partitions[i].cursor);
     }
     gather_run(gather, list_fill);

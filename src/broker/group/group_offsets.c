@@ -218,6 +218,7 @@ struct fetching {
     uint64_t generation;
     const struct view *all_topics; /* If the request names none. */
     int32_t topic_next, topic_count;
+    int32_t *postponed; /* Indexes of requested topics that fail; each adds one to topic_count. */
     struct offset_fetch_request_offset_fetch_request_topics topic; /* Its remaining partitions. */
 };
 
@@ -292,12 +293,28 @@ static bool fetched_committed_topic(struct fetching_group *group, struct view na
     return in->partition_indexes.count > 0;
 }
 
+static bool fetched_topic_fails(const struct request *request,
+                                const struct offset_fetch_request_offset_fetch_request_topics *in)
+{
+    if (request->version < OFFSETS_BY_ID_FROM)
+        return !auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, in->name);
+    const struct image_topic *topic =
+        image_topic_by_id(node_of(request->shard)->image, in->topic_id);
+    return topic == NULL || !auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->name);
+}
+
+/* As in Kafka, topics with an unknown id or without permission come last. */
 static void fetched_next_topic(struct fetching_group *group)
 {
     struct fetching *fetching = group->fetching;
-    int32_t at = fetching->topic_next++;
-    if (group->in->topics.count >= 0)
-        fetching->topic = group->in->topics.items[at];
+    int32_t at = fetching->topic_next++, requested = group->in->topics.count;
+    if (at < requested && fetched_topic_fails(fetching->request, &group->in->topics.items[at])) {
+        fetching->postponed[fetching->topic_count++ - requested] = at;
+        return;
+    }
+    if (requested >= 0)
+        fetching->topic =
+            group->in->topics.items[at < requested ? at : fetching->postponed[at - requested]];
     else if (!fetched_committed_topic(group, fetching->all_topics[at]))
         return;
     struct offset_fetch_response_offset_fetch_response_topics *out =
@@ -448,6 +465,9 @@ static enum kafka_error fetched_begin(struct fetching *fetching, struct fetching
     fetching->topic_count = group->in->topics.count;
     if (fetching->topic_count < 0)
         fetching->all_topics = offsets_topics(groups, id, &request->arena, &fetching->topic_count);
+    else
+        fetching->postponed =
+            arena_take(&request->arena, (size_t)fetching->topic_count * sizeof(int32_t));
     group->out->topics.items = arena_take(&request->arena, (size_t)fetching->topic_count *
                                                                sizeof(*group->out->topics.items));
     return KAFKA_NONE;

@@ -122,7 +122,8 @@ void handle_join_group(struct shard *shard, struct request *request)
     if (call == NULL) return;
     enum kafka_error error = member_gate(request, in->group_id, &part);
     if (error != KAFKA_NONE) {
-        join_refused(call, error, in->member_id);
+        bool routed = error == KAFKA_NOT_COORDINATOR || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+        join_refused(call, error, routed ? VIEW_EMPTY : in->member_id); /* As in Kafka. */
         wait_end(call);
         return;
     }

@@ -2,10 +2,9 @@
 #include "base/utf8.h"
 #include "broker/shard/shards.h"
 
-uint32_t shards_key_partition(struct view key, uint32_t partitions)
+uint32_t shards_key_hash(struct view key)
 {
     uint32_t hash = 0;
-    assert(partitions > 0);
     for (uint32_t at = 0; at < key.size;) {
         if (key.data[at] < 0x80) {
             hash = 31 * hash + key.data[at++];
@@ -18,6 +17,13 @@ uint32_t shards_key_partition(struct view key, uint32_t partitions)
         }
         hash = 31 * hash + c;
     }
+    return hash;
+}
+
+uint32_t shards_key_partition(struct view key, uint32_t partitions)
+{
+    uint32_t hash = shards_key_hash(key);
+    assert(partitions > 0);
     if (hash == 0x80000000u) return 0;
     if (hash > 0x80000000u) hash = 0 - hash;
     return hash % partitions;

@@ -296,24 +296,24 @@ static bool join_full(const struct classic_joining *j)
            consumer_group_static(group, j->request->group_instance_id) == NULL;
 }
 
+/* As in Kafka, only MEMBER_ID_REQUIRED among the errors carries a member id. */
 static enum step_result join_process(struct classic_joining *j)
 {
     bool unknown = j->request->member_id.size == 0;
     if (j->u.groups->consumer_options.migration == 0)
-        return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, j->request->member_id);
+        return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, VIEW_EMPTY);
     if (unknown) j->u.id = group_member_id_make(j->u.step, VIEW_NULL);
     if (j->u.id.null) return STEP_E_MEMORY;
     if (join_full(j)) return join_refuse(j, KAFKA_GROUP_MAX_SIZE_REACHED, VIEW_EMPTY);
-    if (!protocols_fit(j))
-        return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, j->request->member_id);
+    if (!protocols_fit(j)) return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, VIEW_EMPTY);
     if (unknown && j->request->group_instance_id.null && j->u.step->caller.version >= 4)
         return join_refuse(j, KAFKA_MEMBER_ID_REQUIRED, j->u.id);
     enum kafka_error error = join_find(j);
-    if (error != KAFKA_NONE) return join_refuse(j, error, j->request->member_id);
+    if (error != KAFKA_NONE) return join_refuse(j, error, VIEW_EMPTY);
     enum consumer_protocol_result read = join_said(j);
     if (read == CONSUMER_PROTOCOL_E_MEMORY) return STEP_E_MEMORY;
     if (read != CONSUMER_PROTOCOL_OK)
-        return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, j->request->member_id);
+        return join_refuse(j, KAFKA_INCONSISTENT_GROUP_PROTOCOL, VIEW_EMPTY);
     if (join_downgrades(j)) return join_downgrade(j);
     enum step_result result = consumer_group_update(&j->u);
     return result == STEP_DONE ? join_answer(j) : result;

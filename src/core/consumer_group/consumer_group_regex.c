@@ -71,7 +71,8 @@ static bool matched_before(const struct consumer_group *group,
                            const struct consumer_group_matched *matched)
 {
     const struct consumer_regex *regex = consumer_group_regex(group, matched->regex);
-    if (regex == NULL || regex->topic_count != matched->topic_count) return false;
+    if (regex == NULL) return matched->topic_count == 0; /* Unresolved, it matched nothing. */
+    if (regex->topic_count != matched->topic_count) return false;
     for (uint32_t i = 0; i < matched->topic_count; i++)
         if (!view_equal(regex->topics[i], matched->topics[i])) return false;
     return true;

@@ -311,7 +311,9 @@ static void reconcile(struct modern_heartbeat *h)
     const struct share_group_heartbeat_request *in = h->request;
     struct arena *arena = h->step->arena;
     bool behind = h->member->epoch != h->group->assignment_epoch;
-    if (!behind && in->subscribed_topic_names.count < 0) return;
+    /* A deleted topic leaves the assignment while the new target assignment is still postponed. */
+    bool postponed = h->group->assignment_epoch < h->group->epoch;
+    if (!behind && !postponed && in->subscribed_topic_names.count < 0) return;
     struct partition_set subscription = member_subscription(arena, h->member);
     struct partition_set old = assigned_partitions(arena, h->member), target = {0}, next = {0};
     read_target(arena, h->member, &target);
