@@ -12,6 +12,7 @@
 #include "gen/list_offsets_response.h"
 
 #define LIST_OFFSETS_WAIT_MS 30000 /* Kafka's default request.timeout.ms. */
+#define DEBUGGING_REPLICA_ID (-2)
 
 enum offset_place {
     OFFSET_LATEST = -1,
@@ -31,13 +32,20 @@ struct listed {
     struct list_offsets_response_list_offsets_partition_response *out;
 };
 
-/* A broker reads to the end. Kafka believes whatever id is not -1; here it must be a broker's, and
- * the client be one that may act as a broker. */
+/* With the debugging replica id, a follower responds too. */
+static bool listed_for_debugging(const struct listed *item)
+{
+    const struct list_offsets_request *in = item->base.request->message;
+    return in->replica_id == DEBUGGING_REPLICA_ID;
+}
+
+/* Brokers and debugging tools see the log end offset. Kafka trusts any id but -1; here the client
+ * must also be allowed to act as a broker. */
 static bool listed_for_broker(const struct listed *item)
 {
     const struct request *request = item->base.request;
     const struct list_offsets_request *in = request->message;
-    return in->replica_id >= 0 &&
+    return (in->replica_id >= 0 || listed_for_debugging(item)) &&
            auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
 }
 
@@ -63,7 +71,7 @@ static int16_t listed_supported(int16_t version, int64_t timestamp)
 static enum replica_step listed_at_end(struct listed *item)
 {
     const struct replica *replica = item->base.wait.replica;
-    if (!replica->replicated || listed_for_broker(item) ||
+    if (!replica->replicated || listed_for_debugging(item) || listed_for_broker(item) ||
         log_high_watermark(replica->log) >= partition_leader_epoch_start(replica->state))
         return REPLICA_STEP_DONE;
     item->out->offset = item->out->leader_epoch = -1;
@@ -247,20 +255,24 @@ static int16_t listed_locate(struct replica_item *base,
     if (error != KAFKA_NONE) return error;
     const struct image_topic *known = image_topic(node->image, topic->in->name);
     if (known == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    return replica_leader(node, known, in->partition_index, in->current_leader_epoch, out);
+    error = replica_leader(node, known, in->partition_index, in->current_leader_epoch, out);
+    bool follower = error == KAFKA_NOT_LEADER_OR_FOLLOWER && *out != NULL &&
+                    partition_role((*out)->state) == PARTITION_FOLLOWER;
+    return follower && listed_for_debugging(item) ? KAFKA_NONE : error;
 }
 
 void handle_list_offsets(struct shard *shard, struct request *request)
 {
-    static const struct replica_request_type type = {
-        .item_bytes = sizeof(struct listed),
-        .state_bytes = sizeof(struct current_topic),
-        .timeout_error = KAFKA_LEADER_NOT_AVAILABLE,
-        .topic = start_topic,
-        .locate = listed_locate,
-        .step = listed_step,
-        .fail = listed_fail,
-    };
+#define LIST_OFFSETS_TYPE(followers)                                                               \
+    {                                                                                              \
+        .item_bytes = sizeof(struct listed), .state_bytes = sizeof(struct current_topic),          \
+        .timeout_error = KAFKA_LEADER_NOT_AVAILABLE, .followers_serve = (followers),               \
+        .topic = start_topic, .locate = listed_locate, .step = listed_step, .fail = listed_fail,   \
+    }
+    static const struct replica_request_type leader_only = LIST_OFFSETS_TYPE(false);
+    static const struct replica_request_type any_replica = LIST_OFFSETS_TYPE(true);
     const struct list_offsets_request *in = request->message;
-    replica_request_start(request, &type, in->topics.count, LIST_OFFSETS_WAIT_MS);
+    replica_request_start(request,
+                          in->replica_id == DEBUGGING_REPLICA_ID ? &any_replica : &leader_only,
+                          in->topics.count, LIST_OFFSETS_WAIT_MS);
 }

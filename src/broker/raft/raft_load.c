@@ -287,6 +287,8 @@ static const char *admit_controller(struct raft *raft)
 {
     const struct node_options *options = &raft->node->options;
     struct cluster_bootstrap bootstrap = {raft->bootstrap, raft->bootstrap_count};
+    const char *unsupported = cluster_bootstrap_unsupported(&bootstrap);
+    if (raft->scan_offset == 0 && unsupported != NULL) return unsupported;
     if (runs_alone(raft) && !quorum_assume_sole_voter(raft->quorum))
         return raft_error_text(-ENOMEM);
     if (quorum_sole_voter(raft->quorum)) {

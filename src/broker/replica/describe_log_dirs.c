@@ -7,6 +7,7 @@
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
 #include "broker/shard/log_dirs.h"
+#include "core/metadata/feature.h"
 #include "core/names.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
@@ -178,7 +179,8 @@ static void dir_describe(struct node *node,
     logs_dir_info(node->logs, index, &info);
     out->error_code = info.error == 0 ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
     out->log_dir = view_of_string(info.path);
-    out->is_cordoned = info.cordoned;
+    out->is_cordoned =
+        info.cordoned && image_metadata_version(node->image) >= FEATURE_METADATA_CORDON;
     struct io_space space;
     if (disks_report(node, index).symptom == DISK_HUNG) return;  /* The call might hang too. */
     if (io_disk_space(node->io, info.path, &space) != 0) return; /* Unknown: -1, as Kafka says. */

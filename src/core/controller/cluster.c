@@ -380,6 +380,14 @@ static int16_t cluster_bootstrap_level(const struct cluster_bootstrap *bootstrap
     return 0;
 }
 
+const char *cluster_bootstrap_unsupported(const struct cluster_bootstrap *bootstrap)
+{
+    if (cluster_bootstrap_level(bootstrap, FEATURE_METADATA) == 0 ||
+        cluster_bootstrap_ok(bootstrap))
+        return NULL;
+    return "it was formatted with a metadata.version that this release does not support; format it again with a --release-version from 3.3 to 4.4";
+}
+
 bool cluster_bootstrap_ok(const struct cluster_bootstrap *bootstrap)
 {
     int16_t level = cluster_bootstrap_level(bootstrap, FEATURE_METADATA);

@@ -126,6 +126,9 @@ MUST_USE enum step_result cluster_activate(struct cluster *cluster,
                                            const struct cluster_bootstrap *bootstrap);
 bool cluster_bootstrap_ok(const struct cluster_bootstrap *bootstrap);
 
+/* A constant message if the bootstrap has a metadata.version that is not supported, else NULL. */
+const char *cluster_bootstrap_unsupported(const struct cluster_bootstrap *bootstrap);
+
 /* Not leading any more: soft state goes, and all that is not committed is played back. */
 void cluster_resign(struct cluster *cluster, int64_t high_watermark);
 
