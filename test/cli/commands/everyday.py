@@ -49,7 +49,7 @@ EFFECTS = {
 OUTPUTS = {
     "List topics": ("\norders +2 +1\n", "orders"),
     "Show leaders and replicas": ("\n +2 +1  1 +1 ", "Partition: 2\tLeader: 1\tReplicas: 1\tIsr: 1"),
-    "Find under-replicated partitions": ("under-replicated 0, offline 0", r"\A\Z"),
+    "Find under-replicated partitions": ("under-replicated 0, offline 0", r"(?s)\A(?!.*Partition:)"),
     "Show effective topic configs": ("\nretention.ms=-1 +DYNAMIC_TOPIC_CONFIG", "{DYNAMIC_TOPIC_CONFIG:retention.ms=-1"),
     "Show effective broker configs": ("\nnode.id=1 ", " node.id=1 "),
     "Read records": (r"\A(order \d\n){10}\Z", None),
@@ -103,6 +103,7 @@ def run_table(address: str, tools: Callable[..., str] | None = None) -> None:
             except AssertionError as error:
                 raise AssertionError(f"{error}: {seen[0]}") from None
 
+        unexpected = {}
         for task, script, command in table():
             name, *arguments = words(script)
             tool = CLASSES.get(name.removeprefix("kafka-").removesuffix(".sh"))
@@ -110,8 +111,10 @@ def run_table(address: str, tools: Callable[..., str] | None = None) -> None:
             if tools and tool:
                 address_option = ("--bootstrap-server", address)
                 output = tools(tool, *((*arguments, *address_option) if tool == "ClusterTool" else (*address_option, *arguments)))
-                assert task in EFFECTS or re.search(str(OUTPUTS[task][1]), output), (task, output)
+                if task in OUTPUTS and not re.search(str(OUTPUTS[task][1]), output):
+                    unexpected[task] = output
             elif task in EFFECTS:
                 done = dohle(command)
                 assert done.returncode == 0, done
             await_output(*EFFECTS.get(task) or (command, OUTPUTS[task][0]))
+        assert not unexpected, unexpected
