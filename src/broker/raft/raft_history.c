@@ -24,6 +24,7 @@
 #define RETRY_MS          10000
 #define WRITE_INTERVAL_MS 200
 #define ERROR_INTERVAL_MS 60000
+#define CLOCK_SKEW_MS     600000
 #define TAIL_IDS_MAX      256u
 
 static struct quorum_batch batch_of(const struct batch_header *header)
@@ -41,8 +42,17 @@ static void note_committed(struct raft_history *history, struct quorum_batch bat
         history->committed = batch;
 }
 
+/* A header with its own batch's timestamp has the time of the snapshot. That comes from the clock
+ * of the node that wrote it, which may be behind the leader's. */
+static int64_t timestamp_bound_ms(const struct batch_header *batch, int64_t header_ms)
+{
+    if (header_ms != batch->base_timestamp) return header_ms;
+    return MIN(header_ms, INT64_MAX - CLOCK_SKEW_MS) + CLOCK_SKEW_MS;
+}
+
 void raft_history_snapshot_control(struct raft *raft,
                                    struct metadata_checkpoint id,
+                                   const struct batch_header *batch,
                                    struct view key,
                                    struct view value)
 {
@@ -58,7 +68,8 @@ void raft_history_snapshot_control(struct raft *raft,
                                              .end = id.end,
                                              .epoch = id.epoch,
                                              .from_snapshot = true,
-                                             .timestamp_ms = header.last_contained_log_timestamp});
+                                             .timestamp_ms = timestamp_bound_ms(
+                                                 batch, header.last_contained_log_timestamp)});
     arena_free(&arena);
 }
 
@@ -75,7 +86,7 @@ static bool read_first_record(void *context,
                               struct view value)
 {
     const struct snapshot_head *head = context;
-    if (control) raft_history_snapshot_control(head->raft, head->id, key, value);
+    if (control) raft_history_snapshot_control(head->raft, head->id, batch, key, value);
     return false;
 }
 

@@ -220,6 +220,7 @@ void raft_history_published(struct raft *raft, struct view batches);
 /* The same from snapshot `id`: from one of its control records, or from the whole file. */
 void raft_history_snapshot_control(struct raft *raft,
                                    struct metadata_checkpoint id,
+                                   const struct batch_header *batch,
                                    struct view key,
                                    struct view value);
 void raft_history_snapshot(struct raft *raft, struct metadata_checkpoint id, struct view bytes);

@@ -152,7 +152,7 @@ static bool snapshot_record(void *context,
     struct loading *loading = context;
     struct raft *raft = loading->raft;
     struct step_record record;
-    if (control) raft_history_snapshot_control(raft, raft->newest, key, value);
+    if (control) raft_history_snapshot_control(raft, raft->newest, batch, key, value);
     if (control) return quorum_control(raft->quorum, key, value, raft->newest.end - 1);
     arena_reset(&loading->arena);
     enum image_result result =

@@ -72,7 +72,7 @@ static bool snapshot_record(void *context, const struct step_record *record)
            snapshot_batch_close(snapshot);
 }
 
-/* The timestamp of the last batch that the snapshot contains, or a later time if it is unknown. */
+/* The timestamp of the last batch that the snapshot contains, or the snapshot's if unknown. */
 static int64_t last_batch_ms(const struct raft_snapshot *snapshot)
 {
     struct quorum_batch last = snapshot->raft->history.committed;
@@ -246,6 +246,8 @@ static void snapshot_begin(struct raft *raft)
     *snapshot = (struct raft_snapshot){.raft = raft, .wall_ms = io_wall_ms(node->io)};
     snapshot->id = (struct metadata_checkpoint){
         node->image_offset, MAX(log_epoch_at(raft->log, node->image_offset - 1), 0)};
+    /* Equal timestamps would tell a reader that the batch's is unknown. */
+    if (raft->history.committed.timestamp_ms == snapshot->wall_ms) snapshot->wall_ms++;
     snapshot->kept = raft->newest.end > 0 ? raft->newest : snapshot->id;
     snapshot->part = (struct metadata_part){.dir = raft->dir, .id = snapshot->id};
     arena_init(&snapshot->arena, node->mem, 0);

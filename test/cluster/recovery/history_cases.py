@@ -1,9 +1,11 @@
 """Leaders that lack committed metadata, and voters that have moved."""
 import shutil
+import struct
 import subprocess
 
 import kafka
 import quorum
+from batches import crc32c
 from dohle import DOHLE, free_port
 from nodes import FAST_FAILOVER, Cluster, wait_for
 from quorum import create, snapshots, topics, view
@@ -114,6 +116,41 @@ def a_broker_refuses_a_controller_that_was_formatted_again():
         assert cluster.kcat("-Ceqt", "t") == b"kept\n"
 
 
+def keep_only_the_snapshot(node):
+    for path in (node.directory / METADATA).iterdir():
+        if path.suffix in (".log", ".index", ".timeindex", ".snapshot") or path.name in ("dohle-committed", "leader-epoch-checkpoint"):
+            path.unlink()
+    (node.directory / METADATA / f"{snapshots(node)[-1]:020}.log").touch()
+
+
+def backdate_snapshot(path, milliseconds):
+    """As an earlier release wrote it on a slow clock: the header has the time of its own batch."""
+    data = bytearray(path.read_bytes())
+    end = 12 + int.from_bytes(data[8:12], "big")
+    value = data.index(b"\0\0\0\3\x16\0\0", 61, end) + 7  # The header's key, its size and its version.
+    timestamp = struct.unpack_from(">q", data, value)[0] - milliseconds
+    for position in (27, 35, value):
+        struct.pack_into(">q", data, position, timestamp)
+    struct.pack_into(">I", data, 17, crc32c(data[21:end]))
+    path.write_bytes(data)
+
+
+def a_snapshot_from_a_slow_clock_does_not_refuse_the_leader():
+    with Cluster(controllers=["dohle"], brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
+        broker, controller = cluster.nodes[:2]
+        broker.settings["metadata.log.max.record.bytes.between.snapshots"] = 1
+        start_with_a_record(cluster)
+        controller.kill()
+        wait_for("the snapshot", lambda: snapshots(broker)[-1:] == [view(broker)["logEndOffset"]])
+        broker.kill()
+        keep_only_the_snapshot(broker)
+        backdate_snapshot(max((broker.directory / METADATA).glob("*.checkpoint")), 50)
+        controller.start()
+        broker.launch()
+        wait_for("a decision", lambda: "refusing to follow" in broker.output() or broker.ready())
+        assert "refusing to follow" not in broker.output()
+
+
 def a_log_that_ends_at_a_snapshot_is_compared_too():
     """The new controller has the same epoch and a longer log. The second time, the broker has only the snapshot, as after fetching one."""
     with Cluster(controllers=["dohle"], brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
@@ -135,10 +172,7 @@ def a_log_that_ends_at_a_snapshot_is_compared_too():
             wait_for("a decision", lambda: view(broker).get("refusedLeader") == controller.id or broker.ready())
             assert view(broker).get("refusedLeader") == controller.id and (broker.directory / "t-0").exists(), broker.output()
             broker.kill()
-            for path in (broker.directory / METADATA).iterdir():
-                if path.suffix in (".log", ".index", ".timeindex", ".snapshot") or path.name in ("dohle-committed", "leader-epoch-checkpoint"):
-                    path.unlink()
-            (broker.directory / METADATA / f"{snapshots(broker)[-1]:020}.log").touch()
+            keep_only_the_snapshot(broker)
         other.kill()
         controller.kill()
         controller.wipe()
@@ -213,4 +247,4 @@ TESTS = (standalone_is_refused_where_other_controllers_are_named, a_voter_that_l
          so_is_one_with_its_former_directory_id, a_broker_refuses_a_controller_that_was_formatted_again,
          nodes_refuse_controllers_that_were_restored_from_a_backup, voters_that_have_all_moved_find_each_other,
          so_do_voters_that_have_swapped_addresses, a_broker_reports_a_controller_whose_epoch_stays_lower,
-         a_log_that_ends_at_a_snapshot_is_compared_too)
+         a_log_that_ends_at_a_snapshot_is_compared_too, a_snapshot_from_a_slow_clock_does_not_refuse_the_leader)
