@@ -39,7 +39,10 @@ static const uint8_t probe_template[] = "\0\0\0\x15"
 struct peer {
     struct settings_voter voter;
     bool empty;           /* It has answered that it is. */
+    bool formatted;       /* It has been empty, and is now running. */
+    bool answers;         /* It has answered the latest probe. */
     atomic_bool informed; /* It has confirmed this node's answer. */
+    atomic_bool current;  /* It has done so since it last failed to answer. */
 };
 
 struct waiting {
@@ -83,7 +86,8 @@ static void answer_probe(struct waiting *waiting, struct dial *link)
         dial_receive(link, received, 1, limit_ms, &size) != DIAL_OK)
         return;
     for (uint32_t i = 0; i < waiting->peer_count; i++)
-        if (waiting->peers[i].voter.id == from) waiting->peers[i].informed = true;
+        if (waiting->peers[i].voter.id == from)
+            waiting->peers[i].current = waiting->peers[i].informed = true;
 }
 
 static void *answer_probes(void *argument)
@@ -177,12 +181,12 @@ static void report_waiting(const struct waiting *waiting)
 {
     for (uint32_t i = 0; i < waiting->peer_count; i++) {
         const struct peer *peer = &waiting->peers[i];
-        if (peer->empty && peer->informed) continue;
+        if (peer->formatted || (peer->answers && peer->current)) continue;
         say(waiting->options->say, SAY_WARN, SAY_IN_START,
             "this voter is not formatted, and forms a new cluster only if all voters are empty: "
             "voter %d at %s:%u %s",
             peer->voter.id, peer->voter.host, peer->voter.port,
-            peer->empty ? "is empty, but has not reached this node" : "does not answer");
+            peer->answers ? "is empty, but has not reached this node" : "does not answer");
     }
 }
 
@@ -203,26 +207,40 @@ static enum empty_voters_result report_refusal(const struct node_options *option
     return EMPTY_VOTERS_FAILED;
 }
 
+/* A voter that restarts forgets who was empty, and could not join a cluster that was formed while
+ * it was down. So the first voter to be formatted waits until all answer in the same round. */
+static bool may_format(const struct waiting *waiting)
+{
+    bool all_answer = true;
+    bool formed = false;
+    for (uint32_t i = 0; i < waiting->peer_count; i++) {
+        const struct peer *peer = &waiting->peers[i];
+        if (!peer->empty || !peer->informed) return false;
+        all_answer &= peer->answers && peer->current;
+        formed |= peer->formatted;
+    }
+    return all_answer || formed;
+}
+
 static enum empty_voters_result probe_all(struct waiting *waiting,
                                           const volatile sig_atomic_t *stop)
 {
     int64_t report_ms = clock_now_ms() + STEP_MS;
     while (*stop == 0) {
-        bool complete = true;
         for (uint32_t i = 0; i < waiting->peer_count && *stop == 0; i++) {
             struct peer *peer = &waiting->peers[i];
-            /* An empty peer is probed until it is informed: it may have been formatted by hand. */
-            if (peer->empty && peer->informed) continue;
+            if (peer->formatted) continue;
             enum answer answer = probe_voter(waiting->options, &peer->voter);
             if (answer == ANSWER_RUNNING && peer->empty) {
-                peer->informed = true;
+                peer->formatted = peer->informed = true;
             } else if (answer == ANSWER_RUNNING || answer == ANSWER_OTHER_NODE) {
                 return report_refusal(waiting->options, &peer->voter, answer);
             }
             peer->empty |= answer == ANSWER_EMPTY;
-            complete &= peer->empty && peer->informed;
+            peer->answers = answer != ANSWER_NONE;
+            if (!peer->answers) peer->current = false; /* It may be restarting. */
         }
-        if (complete && *stop == 0) return EMPTY_VOTERS_ALL;
+        if (*stop == 0 && may_format(waiting)) return EMPTY_VOTERS_ALL;
         if (clock_now_ms() >= report_ms) {
             report_waiting(waiting);
             report_ms = clock_now_ms() + REPORT_MS;
