@@ -130,7 +130,12 @@ bool web_login(struct web_call *call)
                         ? web_connect(call)
                         : console_fail(call->http, 429, "too many logins at once; try again");
     call->web->login_count--;
-    if (!accepted) return false; /* The broker logs and counts the failure. */
+    if (!accepted) { /* The broker logs and counts the failure too, but with this node's address. */
+        if (call->http->status == 401)
+            say(call->web->settings->say, SAY_WARN, SAY_IN_CONSOLE, "console login from %s failed",
+                call->http->peer);
+        return false;
+    }
     say(call->web->settings->say, SAY_INFO, SAY_IN_CONSOLE, "console login from %s as %s",
         call->http->peer, say_bytes(login->username, name, sizeof(name)));
     if (!store(call->web, &session))
