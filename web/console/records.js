@@ -75,6 +75,10 @@ class Reader {
   items = [];
   /** The next offset of each partition. @type {number[]} */
   positions = [];
+  /** The first offset that was read of each partition. @type {number[]} */
+  firsts = [];
+  /** @type {(partition: Partition) => number} */
+  start = () => NaN;
   /** @type {(partition: Partition) => number} */
   end = () => NaN;
   scanned = 0;
@@ -83,6 +87,7 @@ class Reader {
   /** @param {string} topic @param {Partition[]} partitions @param {Record<string, string>} query */
   constructor(topic, partitions, query) {
     this.topic = topic;
+    this.query = query;
     this.partitions = partitions;
     this.needle = (query.contains ?? "").toLowerCase();
     this.isolationLevel = Number(query.isolation === "read_committed");
@@ -94,11 +99,39 @@ class Reader {
     const target = /^\d+$/.test(at) ? Number(at) : Date.parse(/^\d{4}-\d\d-\d\d$/.test(at) ? `${at}T00:00` : at);
     if (from === "Offset" && !/^\d+$/.test(at)) throw new Error("Enter an offset of 0 or more.");
     if (from === "Time" && !(target >= 0)) throw new Error("Enter a time such as 2026-03-01 14:30, or milliseconds since 1970.");
-    const [start, end] = await Promise.all([offsets(this.partitions, from === "Time" ? target : EARLIEST), offsets(this.partitions, LATEST, this.isolationLevel)]);
+    const [earliest, end] = await Promise.all([offsets(this.partitions, EARLIEST), offsets(this.partitions, LATEST, this.isolationLevel)]);
+    const start = from === "Time" ? await offsets(this.partitions, target) : earliest;
+    this.start = earliest;
     this.end = end;
     for (const p of this.partitions) {
       const wanted = { Newest: end(p) - this.limit, Offset: Math.min(target, end(p)) }[from] ?? 0;
       this.positions[p.partitionIndex] = start(p) < 0 ? end(p) : Math.max(start(p), wanted);
+    }
+    this.firsts = [...this.positions];
+  }
+
+  get withOlder() {
+    return this.partitions.filter((p) => this.firsts[p.partitionIndex] > this.start(p));
+  }
+
+  /** Reads backwards until there are `wanted` more matches, the start is reached or time is up. @param {number} wanted */
+  async readOlder(wanted) {
+    const [goal, deadline] = [this.matched + wanted, Date.now() + SCAN_MS];
+    while (this.withOlder.length && this.matched < goal && Date.now() < deadline) {
+      const step = new Reader(this.topic, this.withOlder, this.query);
+      step.end = (p) => this.firsts[p.partitionIndex];
+      for (const p of step.partitions) step.positions[p.partitionIndex] = Math.max(this.start(p), step.end(p) - step.limit);
+      const firsts = [...step.positions];
+      await step.read(Infinity);
+      if (step.pending.length) throw new Error("The older records did not arrive in time. Try again.");
+      const found = step.items.filter((item) => item.offset < this.firsts[item.partition]);
+      for (const p of step.partitions) {
+        this.scanned += step.end(p) - firsts[p.partitionIndex];
+        this.firsts[p.partitionIndex] = firsts[p.partitionIndex];
+      }
+      this.matched += found.length;
+      let bytes = 0;
+      this.items = [...found, ...this.items].slice(0, KEPT_RECORDS).filter((item) => (bytes += item.value?.data.length ?? 0) < KEPT_BYTES);
     }
   }
 
@@ -134,7 +167,7 @@ class Reader {
       await Promise.all(byLeader(this.pending).map(async ([broker, led]) => {
         const partitions = led.map((p) => ({ partition: p.partitionIndex, fetchOffset: this.positions[p.partitionIndex], partitionMaxBytes: 1 << 19 }));
         const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 4 << 20, isolationLevel: this.isolationLevel, topics: [{ topic: this.topic, partitions }] };
-        const limit = Math.max(this.limit, Math.ceil(wanted / this.partitions.length));
+        const limit = Math.max(this.limit, Math.ceil(Math.min(wanted, KEPT_RECORDS) / this.partitions.length));
         for (const result of check(await call("fetch", { broker, limit, request: JSON.stringify(request) })).partitions) this.accept(result);
       }));
       let bytes = 0;
@@ -165,26 +198,32 @@ export async function records(page, id, partitions) {
     ["", () => 0, (r) => button("Open", () => inspect(r))],
   ], contains ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
   const [progress, failure] = [h("span", "muted"), h("div")];
-  const more = button("Read more", () => load(100));
+  const more = button("Read more", () => load(reader.read(100)));
+  const older = button("Read older", () => {
+    older.disabled = true;
+    return load(reader.readOlder(100)).finally(() => { older.disabled = false; });
+  });
   const tail = button("Live tail", () => {
     tail.ariaPressed = String(tail.ariaPressed !== "true");
     list.order = { column: 0, direction: -1 };
     list.render(0);
   });
-  /** @param {number} wanted */
-  async function load(wanted) {
-    await reader.read(wanted).then(() => failure.replaceChildren(), (error) => failure.replaceChildren(notice(error)));
+  /** @param {Promise<void>} reading */
+  async function load(reading) {
+    await reading.then(() => failure.replaceChildren(), (error) => failure.replaceChildren(notice(error)));
     const unavailable = reader.partitions.filter((p) => Number.isNaN(reader.end(p) + reader.positions[p.partitionIndex])).length;
     if (unavailable) failure.append(notice(`Partitions that are not available: ${unavailable}.`, "warn"));
     list.show(reader.items);
     more.hidden = !reader.pending.length;
+    older.hidden = !reader.withOlder.length;
     progress.textContent = `${count(reader.items.length)} shown of ${count(reader.scanned)} read`;
   }
-  await load(from === "Newest" ? KEPT_RECORDS : 100);
-  await poll(page.root.appendChild(card("", h("div", "toolbar", tail, more, progress), failure, list.element)), 1000, async () => {
+  // Most partitions may be empty, so the newest records of each need not fill a page.
+  await load(from === "Newest" ? reader.read(KEPT_RECORDS).then(() => reader.readOlder(contains ? 0 : 50 - reader.matched)) : reader.read(100));
+  await poll(page.root.appendChild(card("", h("div", "toolbar", tail, more, older, progress), failure, list.element)), 1000, async () => {
     if (tail.ariaPressed !== "true") return;
     await reader.extend();
-    if (reader.pending.length) await load(KEPT_RECORDS);
+    if (reader.pending.length) await load(reader.read(KEPT_RECORDS));
   });
 }
 

@@ -88,6 +88,12 @@ async function records() {
   await click("Hex");
   await see("6f 72 64 65 72", "pre");
   await shot("record");
+  await open("topic", { id: "orders", from: "Offset", at: 290 });
+  await see("10 shown");
+  await click("Read older");
+  await see("210 shown");
+  await click("Read older");
+  await see("300 shown");
   await open("topic", { id: "payments", from: "Oldest" });
   assert.deepEqual(await column(5), ["aborted", "committed", markup]);
   await open("topic", { id: "payments", isolation: "read_committed" });
