@@ -72,6 +72,19 @@ PRINTF(2, 3) static void add_setting(struct member_settings *out, const char *fo
         out->set[out->count++] = text;
 }
 
+/* Empty unless the user has asked for an HTTP listener, whose address goes to node 1. */
+static struct view http_address(const struct start_cluster *cluster,
+                                const struct start_member *member,
+                                char text[static 32])
+{
+    const struct property *given =
+        properties_find(&cluster->settings->given, VIEW("dohle.http.listener"));
+    if (given == NULL || given->value.size == 0) return VIEW("");
+    if (member->id == 1) return given->value;
+    (void)snprintf(text, 32, "127.0.0.1:%u", member->ports[2]);
+    return view_of_string(text);
+}
+
 static int run_member(struct start_cluster *cluster, const struct start_member *member)
 {
     struct member_settings out = {.given = cluster->settings};
@@ -80,8 +93,11 @@ static int run_member(struct start_cluster *cluster, const struct start_member *
     for (int i = 0; i < cluster->count; i++)
         (void)snprintf(voters + strlen(voters), sizeof(voters) - strlen(voters),
                        "%s%d@127.0.0.1:%u", i > 0 ? "," : "", i + 1, cluster->members[i].ports[1]);
+    char http[32], http_setting[64];
     if (id > 1) { /* Only one node can bind the user's addresses. */
-        out.set[out.count++] = "dohle.http.listener=";
+        (void)snprintf(http_setting, sizeof(http_setting), "dohle.http.listener=%s",
+                       (const char *)http_address(cluster, member, http).data);
+        out.set[out.count++] = http_setting;
         out.set[out.count++] = "dohle.console.https.listener=";
     }
     add_setting(&out, "node.id=%d", id);
@@ -345,6 +361,12 @@ static enum cli_exit put_ready(const struct start_cluster *cluster)
         out_format(out, "%s{\"node\":%d,\"port\":%u,\"controller_port\":%u,\"pid\":%d,\"data\":",
                    i > 0 ? "," : "", i + 1, member->ports[0], member->ports[1], (int)member->pid);
         out_quoted(out, view_of_string(member->directory));
+        char text[32];
+        struct view http = http_address(cluster, member, text);
+        if (http.size > 0) {
+            out_text(out, ",\"http\":");
+            out_quoted(out, http);
+        }
         out_char(out, '}');
     }
     out_char(out, ']');

@@ -20,8 +20,8 @@ struct start_member {
     bool starting;       /* Its ready line has not been read. */
     int link;            /* For control_link_ask(). */
     int output;          /* Its standard output, which ends when it exits. */
-    uint16_t ports[2];   /* Of the broker and the controller listener. */
-    int reservations[2]; /* Sockets that keep the ports while the node is down. */
+    uint16_t ports[3];   /* Of the broker, the controller and the HTTP listener. */
+    int reservations[3]; /* Sockets that keep the ports while the node is down. */
     char directory[128];
 };
 
