@@ -45,15 +45,7 @@ PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicr
 # snappy is C++ inside. Where there are no static libraries: make LIBS='-lisal -lzstd ...'.
 # SHARED_OPENSSL=1 uses the system's OpenSSL at run time, as the packages do, for its security updates.
 LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c $(if $(SHARED_OPENSSL),-Xlinker -Bdynamic) -lssl -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
-# STATIC=1 (use with B=): one file that needs no library. Debian has no static isa-l, so crc_plain.c
-# stands in for it. It loads no library: no health by HTTP, no commands that need librdkafka or libpcap.
-ifdef STATIC
-CPPFLAGS += -DDOHLE_STATIC
-LIBS     = -static-pie -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c -lssl -lcrypto -lpthread -ldl
-NOT_LINKED = src/record/crc.c
-else
 NOT_LINKED = src/record/crc_plain.c
-endif
 ifdef SAN
 SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer -DDOHLE_SLOW_ASSERTS
 # Most test files take longer to optimize than to run. The log's crash and damage matrices are the exception.
@@ -85,7 +77,7 @@ CFLAGS  += $(CSTD) $(WARN) $(OPT) $(SECTIONS) $(SANFLAGS)
 CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) $(SANFLAGS) -fno-exceptions -fno-rtti
 # Packed relocations: a pointer in a table costs a bit of file instead of 24 bytes. What nobody calls
 # is left out. Symbols are bound at the start: the loader and the libraries' names need not stay mapped.
-LDFLAGS += $(SANFLAGS) -static-libgcc $(if $(SAN),,-z pack-relative-relocs) -Wl,-z,now -Wl,--gc-sections
+LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(SAN),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
 FOLDERS  = base wire core record text sys io log security net client broker console check
@@ -177,10 +169,26 @@ $(B)/libcli.a: $(filter-out $(B)/src/cli/main.o,$(CLI:%.c=$(B)/%.o))
 
 LINK_ALL = -Wl,--start-group $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group
 
-# The second is linked as the packages are, without compiling again.
+# The variants for packages are linked from the same objects.
 $(B)/dohle-shared-openssl: SHARED_OPENSSL = 1
-$(B)/dohle $(B)/dohle-shared-openssl: $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a
+# For packaging/bundle.py: looks for libraries in ../lib first, and runs on glibc 2.34. Packed
+# relocations would need 2.36, and the static libgcc 2.35.
+$(B)/dohle-portable: private PORTABLE = 1
+$(B)/dohle-portable: private LDFLAGS += -Wl,--disable-new-dtags,-rpath,'$$ORIGIN/../lib'
+$(B)/dohle $(B)/dohle-shared-openssl $(B)/dohle-portable: $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a
 	$(CC) $(LDFLAGS) $(CLI:%.c=$(B)/%.o) $(LINK_ALL) $(LIBS) -o $@
+
+# One file that needs no library and loads none. Debian has no static isa-l, so crc_plain.c replaces
+# crc.c. These objects precede the archives, whose versions of them are then not linked.
+STATIC_OBJECTS := $(patsubst %.c,$(B)/static/%.o,$(NOT_LINKED) $(shell grep -rlw --include='*.c' DOHLE_STATIC src))
+$(B)/static/%.o: %.c | $(GEN_STAMP)
+	@mkdir -p $(@D)
+	$(CC) $(CPPFLAGS) -DDOHLE_STATIC $(CFLAGS) -MMD -MP -c $< -o $@
+
+$(B)/dohle-static: private STATIC = 1
+$(B)/dohle-static: $(B)/src/cli/main.o $(STATIC_OBJECTS) $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
+	$(CC) $(LDFLAGS) -static-pie $(filter %.o,$^) $(B)/libcli.a $(LINK_ALL) \
+		$(filter-out -lisal,$(filter -l%,$(LIBS))) -o $@
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
 $(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a
@@ -261,4 +269,4 @@ clean:
 	rm -rf $(B)
 
 # Only this build's own dependency files: other builds live below build/ and may be running.
--include $(shell find $(addprefix $(B)/,src gen sim bench test) -type f -name '*.d' 2>/dev/null)
+-include $(shell find $(addprefix $(B)/,src gen sim bench test static) -type f -name '*.d' 2>/dev/null)

@@ -62,7 +62,9 @@ def checks(names: list[str], build: Path) -> Iterator[Check]:
         yield [str(VENV / "bin/ruff"), "check", "--quiet", "--config=ruff.toml", *python], python
         # The runner is a tool, although it lives in test/.
         typed = [name for name in python if not name.startswith("test/") or Path(name).parent == Path("test")]
-        for number, batch in enumerate(mypy_batches(typed)):
+        if package := [name for name in typed if name.startswith(("packaging/python/", "examples/"))]:
+            yield [str(VENV / "bin/mypy"), f"--cache-dir={build}/mypy/package", "--config-file=packaging/python/mypy.ini", *package], package
+        for number, batch in enumerate(mypy_batches([name for name in typed if name not in package])):
             yield [str(VENV / "bin/mypy"), f"--cache-dir={build}/mypy/{number}", *batch], batch
     # A header is checked through the sources that include it.
     headers = "|".join(name for name in project_files() if name.endswith(".h") and name not in legacy)

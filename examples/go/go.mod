@@ -2,7 +2,12 @@ module dohle.example/words
 
 go 1.26.0
 
-require github.com/twmb/franz-go v1.22.3
+require (
+	dohle v0.0.0
+	github.com/twmb/franz-go v1.22.3
+)
+
+replace dohle => ../../packaging/go
 
 require (
 	github.com/klauspost/compress v1.20.3 // indirect

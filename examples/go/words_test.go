@@ -6,15 +6,22 @@ import (
 	"testing"
 	"time"
 
+	"dohle"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestWordsComeBackInOrder(t *testing.T) {
-	address := startDohle(t, "words:3")
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+func TestProducerRetriesUntilTheLeaderAccepts(t *testing.T) {
+	server := dohle.Start(t, dohle.Options{Topics: map[string]int{"words": 3}})
+	rule, err := server.Fault("Produce", dohle.Keys{"error": "NOT_ENOUGH_REPLICAS", "times": 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	from := map[string]map[int32]kgo.Offset{"words": {2: kgo.NewOffset().AtStart()}}
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumePartitions(from))
+	client, err := kgo.NewClient(kgo.SeedBrokers(server.Brokers()...), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumePartitions(from))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,5 +39,8 @@ func TestWordsComeBackInOrder(t *testing.T) {
 	}
 	if !slices.Equal(got, words) {
 		t.Fatalf("got %q, not %q", got, words)
+	}
+	if fired, err := rule.Fired(); fired != 1 {
+		t.Fatalf("the rule fired %d times (error: %v)", fired, err)
 	}
 }

@@ -1,28 +1,16 @@
-import assert from 'node:assert/strict'
-import { after, before, test } from 'node:test'
-import kafkaTs from 'kafka-ts'
-import { startDohle } from './dohle.mjs'
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withDohle } from "dohle";
+import { Kafka, Partitioners, logLevel } from "kafkajs";
 
-let dohle, client
+test("the producer retries until the leader accepts", () => withDohle({ topics: { words: 1 } }, async (dohle) => {
+  const rule = await dohle.fault("Produce", { error: "NOT_ENOUGH_REPLICAS", times: 2 });
+  const kafka = new Kafka({ clientId: "words", brokers: dohle.bootstrap.split(","), logLevel: logLevel.NOTHING });
+  const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
+  await producer.connect();
+  const [sent] = await producer.send({ topic: "words", messages: [{ value: "jackdaw" }] }).finally(() => producer.disconnect());
 
-before(async () => {
-  dohle = await startDohle('words:3')
-  const [host, port] = dohle.bootstrap.split(':')
-  client = kafkaTs.createKafkaClient({ clientId: 'words', bootstrapServers: [{ host, port: Number(port) }] })
-})
-
-after(() => dohle.stop())
-
-test('words come back in order', async () => {
-  const words = ['jackdaw', 'jackfruit', 'jackpot']
-  const producer = client.createProducer({})
-  await producer.send(words.map(value => ({ topic: 'words', partition: 2, value })))
-  await producer.close()
-  const got = []
-  const consumer = await client.startConsumer({
-    topics: ['words'], fromBeginning: true, maxWaitMs: 200, onBatch: batch => got.push(...batch.map(message => message.value))
-  })
-  for (let i = 0; i < 500 && got.length < words.length; i++) await new Promise(done => setTimeout(done, 10))
-  await consumer.close()
-  assert.deepEqual(got, words)
-})
+  assert.equal(sent.baseOffset, "0");
+  assert.equal(await rule.fired(), 2);
+  assert.equal((await dohle.requests("Produce", { client: "words" })).length, 3);
+}));

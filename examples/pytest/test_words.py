@@ -1,13 +1,17 @@
-from kafka import KafkaConsumer, KafkaProducer, TopicPartition
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from dohle import Dohle
 
 
-def test_words_come_back_in_order(dohle):
+@pytest.mark.dohle(topics={"words": 3})
+def test_words_come_back_in_order(dohle: Dohle) -> None:
     words = [b"jackdaw", b"jackfruit", b"jackpot"]
-    producer = KafkaProducer(bootstrap_servers=dohle)
+    producer = Producer({"bootstrap.servers": dohle.bootstrap})
     for word in words:
-        producer.send("words", word, partition=2)
-    producer.close()
-    consumer = KafkaConsumer(bootstrap_servers=dohle, auto_offset_reset="earliest", consumer_timeout_ms=5000)
-    consumer.assign([TopicPartition("words", 2)])
-    assert [next(consumer).value for _ in words] == words
+        producer.produce("words", word, partition=2)
+    assert producer.flush(60) == 0
+    consumer = Consumer({"bootstrap.servers": dohle.bootstrap, "group.id": "readers"})
+    consumer.assign([TopicPartition("words", 2, 0)])
+    assert [record.value() for record in consumer.consume(len(words), 60)] == words
     consumer.close()

@@ -1,5 +1,8 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import dohle.DohleExtension;
+import dohle.Options;
+import dohle.Rule;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -10,27 +13,18 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 class WordsTest {
-    static Dohle dohle;
-
-    @BeforeAll
-    static void start() throws Exception {
-        dohle = new Dohle("words:3");
-    }
-
-    @AfterAll
-    static void stop() throws Exception {
-        dohle.close();
-    }
+    @RegisterExtension
+    final DohleExtension dohle = new DohleExtension(new Options().topic("words", 3));
 
     @Test
-    void wordsComeBackInOrder() {
+    void aLostAcknowledgementDuplicatesNothing() {
+        Rule rule = dohle.fault("Produce", Map.of("lose_response", true, "times", 1));
         List<String> words = List.of("jackdaw", "jackfruit", "jackpot");
-        Map<String, Object> settings = Map.of("bootstrap.servers", dohle.bootstrap);
+        Map<String, Object> settings = dohle.clientConfig();
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
             for (String word : words) producer.send(new ProducerRecord<>("words", 2, null, word));
         }
@@ -39,9 +33,12 @@ class WordsTest {
             TopicPartition partition = new TopicPartition("words", 2);
             consumer.assign(List.of(partition));
             consumer.seekToBeginning(List.of(partition));
-            for (int i = 0; i < 50 && got.size() < words.size(); i++)
+            long end = consumer.endOffsets(List.of(partition)).get(partition);
+            for (int i = 0; i < 300 && got.size() < end; i++) {
                 consumer.poll(Duration.ofMillis(200)).forEach(record -> got.add(record.value()));
+            }
         }
+        assertEquals(1, rule.fired());
         assertEquals(words, got);
     }
 }

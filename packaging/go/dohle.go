@@ -1,0 +1,222 @@
+// Package dohle gives a test a private Kafka server or cluster, with faults on demand.
+//
+// It runs the program dohle from the PATH, or the one that the environment variable DOHLE names.
+// docs/faults.md in Dohle's manual describes the commands and their keys.
+package dohle
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const exitTimeout = 30 * time.Second
+
+// Options configure a server. The zero value is one node without topics.
+type Options struct {
+	Nodes     int               // 1 to 9 nodes that can be killed, paused and restarted. 0: one node that cannot.
+	Topics    map[string]int    // The partition count of each topic to create.
+	Settings  map[string]string // Broker settings.
+	Secure    bool              // Require SASL_SSL and check ACLs; Security then has the credentials.
+	Arguments []string          // More arguments for `dohle start`.
+}
+
+// Security holds the credentials of a secure server.
+type Security struct {
+	Protocol, Mechanism, Username, Password string
+	CA                                      string // The path of the CA's certificate.
+	ClientConfig                            string `json:"client_config"` // The path of a properties file for Java clients.
+}
+
+// Dohle is a running server. It ends with Close or with this process, and is safe for concurrent use.
+type Dohle struct {
+	Bootstrap string          // HOST:PORT of each node, separated by commas.
+	Security  *Security       // Nil unless Options.Secure is set.
+	Ready     json.RawMessage // The server's ready line.
+
+	process *exec.Cmd
+	input   io.Writer
+	output  *bufio.Reader
+	log     *os.File   // Has no name; the garbage collector closes it.
+	mutex   sync.Mutex // Held from a command until its reply.
+	closing sync.Once
+}
+
+// Start starts a server that ends with the test. If the test fails, its output gets the server's log.
+func Start(t testing.TB, options Options) *Dohle {
+	t.Helper()
+	d, err := New(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := d.Close(); err != nil {
+			t.Error(err)
+		} else if t.Failed() {
+			t.Logf("Dohle log:\n%s", d.Log())
+		}
+	})
+	return d
+}
+
+// New starts a server that the caller must close, such as one that TestMain shares between tests.
+func New(options Options) (*Dohle, error) {
+	program, err := findProgram()
+	if err != nil {
+		return nil, err
+	}
+	log, err := os.CreateTemp("", "dohle-log-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(log.Name()); err != nil {
+		return nil, err
+	}
+	d := &Dohle{process: exec.Command(program, options.arguments()...), log: log}
+	d.process.Stderr = log
+	if d.input, err = d.process.StdinPipe(); err != nil {
+		return nil, err
+	}
+	output, err := d.process.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	d.output = bufio.NewReader(output)
+	if err := d.process.Start(); err != nil {
+		return nil, fmt.Errorf("could not run dohle: %w", err)
+	}
+	if d.Ready, err = d.read("dohle did not start"); err == nil {
+		err = json.Unmarshal(d.Ready, &struct{ Bootstrap, Security any }{&d.Bootstrap, &d.Security})
+	}
+	if err != nil {
+		_ = d.Close() // err has the reason.
+		return nil, err
+	}
+	return d, nil
+}
+
+func findProgram() (string, error) {
+	if program := os.Getenv("DOHLE"); program != "" {
+		return program, nil
+	}
+	if runtime.GOOS != "linux" {
+		return "", errors.New("dohle needs Linux. On other systems, run Dohle's container image: see docs/testing.md")
+	}
+	program, err := exec.LookPath("dohle")
+	if err != nil {
+		return "", fmt.Errorf("%w; install it as docs/testing.md describes, or set DOHLE to its path", err)
+	}
+	return program, nil
+}
+
+func (o Options) arguments() []string {
+	words := []string{"start", "--test"}
+	if o.Nodes != 0 {
+		words = append(words, "--nodes", strconv.Itoa(o.Nodes))
+	}
+	for name, partitions := range o.Topics {
+		words = append(words, "--topic", fmt.Sprintf("%s:%d", name, partitions))
+	}
+	if _, given := o.Settings["group.initial.rebalance.delay.ms"]; !given {
+		words = append(words, "--set", "group.initial.rebalance.delay.ms=0")
+	}
+	for name, value := range o.Settings {
+		words = append(words, "--set", name+"="+value)
+	}
+	if o.Secure {
+		words = append(words, "--secure")
+	}
+	return append(words, o.Arguments...)
+}
+
+// Brokers returns the addresses in Bootstrap.
+func (d *Dohle) Brokers() []string { return strings.Split(d.Bootstrap, ",") }
+
+// Log returns what the server has logged so far.
+func (d *Dohle) Log() string {
+	text, err := io.ReadAll(io.NewSectionReader(d.log, 0, math.MaxInt64))
+	if err != nil {
+		return fmt.Sprintf("could not read the log: %v", err)
+	}
+	return string(text)
+}
+
+// Keys are the KEY=VALUE words of a command, such as Keys{"error": "NOT_COORDINATOR", "times": 1}.
+type Keys map[string]any
+
+// Command sends any command, and decodes its reply into reply unless that is nil. A word is a string, a number or Keys.
+func (d *Dohle) Command(reply any, name string, words ...any) error {
+	line := name
+	for _, word := range words {
+		keys, named := word.(Keys)
+		if !named {
+			keys = Keys{"": word}
+		}
+		for key, value := range keys {
+			text, err := json.Marshal(value)
+			if err != nil {
+				return err
+			}
+			if named {
+				key += "="
+			}
+			line += " " + key + string(text)
+		}
+	}
+	if strings.Contains(line, "\n") {
+		return errors.New("a command's name and keys cannot contain a line break")
+	}
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	_, _ = io.WriteString(d.input, line+"\n") // Reading reports a failure, with the log.
+	text, err := d.read("dohle has exited")
+	if err != nil {
+		return err
+	}
+	var result struct {
+		OK    bool
+		Error string
+	}
+	if err := json.Unmarshal(text, &result); err != nil {
+		return err
+	}
+	if !result.OK {
+		return fmt.Errorf("%s: %s", name, result.Error)
+	}
+	if reply == nil {
+		return nil
+	}
+	return json.Unmarshal(text, reply)
+}
+
+func (d *Dohle) read(failure string) ([]byte, error) {
+	line, err := d.output.ReadBytes('\n')
+	if err != nil {
+		return nil, fmt.Errorf("%s. Its log:\n%s", failure, d.Log())
+	}
+	return line, nil
+}
+
+// Close ends the server and removes its data. The first call returns an error if the server had failed.
+func (d *Dohle) Close() (err error) {
+	d.closing.Do(func() {
+		_ = d.process.Process.Signal(syscall.SIGTERM) // Wait reports an earlier exit.
+		defer time.AfterFunc(exitTimeout, func() { _ = d.process.Process.Kill() }).Stop()
+		if err = d.process.Wait(); err != nil {
+			err = fmt.Errorf("dohle exited with %w. Its log:\n%s", err, d.Log())
+		}
+	})
+	return err
+}

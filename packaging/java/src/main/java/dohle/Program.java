@@ -1,0 +1,79 @@
+package dohle;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.File;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Comparator;
+import java.util.List;
+import java.util.stream.Stream;
+
+/** Unpacks the bundled program into the user's cache directory, once for each build. */
+final class Program {
+    private static final String CPU = System.getProperty("os.arch").replace("amd64", "x86_64");
+    private static final String PREFIX = "native/" + CPU + "/";
+
+    private Program() {}
+
+    static synchronized String find() throws IOException {
+        String override = System.getenv("DOHLE");
+        if (override != null && !override.isEmpty()) return override;
+        String system = System.getProperty("os.name");
+        if (!system.equals("Linux") || Program.class.getResource(PREFIX + "index") == null) {
+            throw unsupported("has no program for " + system + " on " + CPU);
+        }
+        if (!Files.exists(Path.of(CPU.equals("x86_64") ? "/lib64/ld-linux-x86-64.so.2" : "/lib/ld-linux-aarch64.so.1"))) {
+            throw needsGlibc();
+        }
+        List<String> index = List.of(text("index").split("\n"));
+        String cache = System.getenv("XDG_CACHE_HOME");
+        Path parent = cache == null || cache.isEmpty() ? Path.of(System.getProperty("user.home"), ".cache") : Path.of(cache);
+        Path home = parent.resolve("dohle").resolve(index.get(0));
+        try {
+            if (!Files.isDirectory(home)) unpack(index.subList(1, index.size()), home);
+        } catch (IOException e) {
+            throw new DohleException("could not unpack dohle into " + home + "; set XDG_CACHE_HOME to a writable directory", e);
+        }
+        return home.resolve("bin/dohle").toString();
+    }
+
+    static DohleException needsGlibc() throws IOException {
+        return unsupported("needs Linux with glibc " + text("platform").trim().split(" ")[1] + " or newer");
+    }
+
+    private static DohleException unsupported(String reason) {
+        return new DohleException(
+                "this package of Dohle " + reason + ". On other systems, run Dohle's container image: see docs/testing.md.");
+    }
+
+    private static String text(String name) throws IOException {
+        try (InputStream in = Program.class.getResourceAsStream(PREFIX + name)) {
+            return new String(in.readAllBytes(), UTF_8);
+        }
+    }
+
+    /** Renames a complete directory into place, since several JVMs may do this at once. */
+    private static void unpack(List<String> names, Path home) throws IOException {
+        Path partial = Files.createTempDirectory(Files.createDirectories(home.getParent()), "partial-");
+        try {
+            for (String name : names) {
+                Files.createDirectories(partial.resolve(name).getParent());
+                try (InputStream in = Program.class.getResourceAsStream(PREFIX + name)) {
+                    Files.copy(in, partial.resolve(name));
+                }
+            }
+            Files.setPosixFilePermissions(partial.resolve("bin/dohle"), PosixFilePermissions.fromString("rwxr-xr-x"));
+            Files.move(partial, home, StandardCopyOption.ATOMIC_MOVE);
+        } catch (IOException e) {
+            try (Stream<Path> paths = Files.walk(partial)) {
+                paths.sorted(Comparator.reverseOrder()).map(Path::toFile).forEach(File::delete);
+            }
+            if (!Files.isDirectory(home)) throw e;
+        }
+    }
+}

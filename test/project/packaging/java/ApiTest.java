@@ -1,0 +1,59 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
+
+import dohle.DohleException;
+import dohle.DohleExtension;
+import dohle.Options;
+import java.util.Map;
+import java.util.Set;
+import org.apache.kafka.clients.admin.Admin;
+import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+class ApiTest {
+    @RegisterExtension
+    static final DohleExtension shared = new DohleExtension(new Options().nodes(1).secure().topic("words", 1));
+
+    static String address;
+
+    @RepeatedTest(2)
+    void aStaticServerIsSharedAndReset() {
+        if (address == null) address = shared.bootstrap();
+        assertEquals(address, shared.bootstrap());
+        assertEquals(0, shared.command("rules").getAsJsonArray("rules").size());
+        shared.fault("Produce", Map.of("disconnect", true));
+    }
+
+    @Nested
+    class Inner {
+        @Test
+        void sharesItToo() {
+            aStaticServerIsSharedAndReset();
+        }
+    }
+
+    @Test
+    void clientConfigHasTheCredentials() throws Exception {
+        try (Admin admin = Admin.create(shared.clientConfig())) {
+            assertEquals(Set.of("words"), admin.listTopics().names().get());
+        }
+    }
+
+    @Test
+    void errors() {
+        String message = assertThrows(DohleException.class, () -> shared.fault("Prodcue", Map.of("disconnect", true))).getMessage();
+        assertTrue(message.contains("did you mean Produce"), message);
+        Options bad = new Options().setting("num.partitions", "many");
+        message = assertThrows(DohleException.class, () -> dohle.Dohle.start(bad)).getMessage();
+        assertTrue(message.contains("num.partitions"), message);
+    }
+
+    @Test
+    void failsOnPurpose() {
+        fail("on purpose");
+    }
+}

@@ -1,0 +1,102 @@
+"""Shared by run-interop and run-soak: commands, the manual's code blocks, and checks of a bundled program."""
+import contextlib
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import textwrap
+import urllib.request
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "test/lib"))
+from dohle import Skip, build_lock, free_port  # noqa: E402
+from nodes import wait_for  # noqa: E402
+
+VERSION = re.search(r'DOHLE_VERSION +"(.*)"', (ROOT / "src/cli/version.h").read_text())[1]
+CPU = os.uname().machine
+TOOLS = ROOT / "build/packaging-tools"
+# Without DOHLE, so that the packages run their own program.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "DOHLE"} | {
+    "SUITE": str(HERE), "PIP_DISABLE_PIP_VERSION_CHECK": "1", "npm_config_audit": "false", "npm_config_fund": "false",
+    "npm_config_update_notifier": "false"}
+
+
+def run(*command, cwd=ROOT, code=0, seconds=900, **variables):
+    done = subprocess.run([str(word) for word in command], cwd=cwd, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, timeout=seconds, env=ENVIRONMENT | {name: str(value) for name, value in variables.items()})
+    assert done.returncode == code, f"{command}: exit code {done.returncode}\n{done.stdout[-6000:]}"
+    return done.stdout
+
+
+def need(toolchain):
+    done = subprocess.run([ROOT / "test/toolchains/need", toolchain], stdout=subprocess.PIPE, text=True)
+    if done.returncode != 0:
+        raise Skip(done.stdout.strip())
+
+
+def blocks(heading, language, page="docs/testing.md"):
+    """The code blocks of one section."""
+    section = (ROOT / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    found = [textwrap.dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", section, re.S | re.M)]
+    assert found, f"{page} has no {language} block under {heading}"
+    return found
+
+
+def python_tools():
+    """The directory of a virtual environment with pip, auditwheel, and what the Python example needs."""
+    lists = [HERE / "requirements.txt", ROOT / "examples/pytest/requirements.txt"]
+    pins, stamp = "".join(path.read_text() for path in lists), TOOLS / "installed"
+    with build_lock("packaging-tools"):
+        if not stamp.exists() or stamp.read_text() != pins:
+            run(sys.executable, "-m", "venv", "--clear", TOOLS)
+            run(TOOLS / "bin/pip", "install", "-q", "--no-compile", "--only-binary", ":all:", *(f"-r{path}" for path in lists))
+            stamp.write_text(pins)
+    return TOOLS
+
+
+def check_wheel(wheel):
+    """auditwheel agrees with the wheel's tag, which is the one that the manual promises if this is Debian 12."""
+    tag = wheel.stem.split("-")[-1]
+    report = " ".join(run(python_tools() / "bin/auditwheel", "show", wheel).split())
+    assert f'is consistent with the following platform tag: "{tag}"' in report, report
+    assert os.confstr("CS_GNU_LIBC_VERSION") != "glibc 2.36" or tag.startswith("manylinux_2_34_"), tag
+
+
+def left_behind(directory):
+    """The servers' files in a temporary directory, and the servers that use it."""
+    found = [path.name for path in Path(directory).glob("dohle*")]
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f"TMPDIR={directory}".encode() in (process / "environ").read_bytes() and b"--test" in (process / "cmdline").read_bytes():
+                found.append(process.name)
+    return found
+
+
+@contextlib.contextmanager
+def private_tmp():
+    """A TMPDIR in which no server and no file of one may remain."""
+    with tempfile.TemporaryDirectory(prefix="packaging-") as directory:
+        yield directory
+        wait_for("the servers and their files to go", lambda: not left_behind(directory))
+
+
+def check_program(*program):
+    """The console, the client commands and the reader of captures work, which each load a library."""
+    http, tap = f"127.0.0.1:{free_port()}", f"/tmp/packaging-{os.getpid()}.pcap"
+    with subprocess.Popen([*map(str, program), "start", "--test", "--log-level", "warn", "--set", f"dohle.http.listener={http}", "--tap", tap],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        address = json.loads(server.stdout.readline())["bootstrap"]
+        with urllib.request.urlopen(f"http://{http}/", timeout=60) as page:
+            assert b"<html" in page.read().lower()
+        run(*program, "topic", "create", "birds", "-b", address)
+        subprocess.run([*program, "produce", "birds", "-b", address], input=b"jackdaw\n", check=True, timeout=120)
+        assert run(*program, "consume", "birds", "-b", address) == "jackdaw\n"
+    try:
+        assert server.returncode == 0 and "CreateTopics" in run(*program, "wire", "decode", "--pcap", tap, "--port", address.split(":")[1])
+    finally:
+        Path(tap).unlink(missing_ok=True)
