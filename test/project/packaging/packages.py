@@ -9,6 +9,7 @@ import tempfile
 import textwrap
 import urllib.request
 from pathlib import Path
+from xml.etree import ElementTree
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
@@ -59,14 +60,6 @@ def python_tools():
     return TOOLS
 
 
-def check_wheel(wheel):
-    """auditwheel agrees with the wheel's tag, which is the one that the manual promises if this is Debian 12."""
-    tag = wheel.stem.split("-")[-1]
-    report = " ".join(run(python_tools() / "bin/auditwheel", "show", wheel).split())
-    assert f'is consistent with the following platform tag: "{tag}"' in report, report
-    assert os.confstr("CS_GNU_LIBC_VERSION") != "glibc 2.36" or tag.startswith("manylinux_2_34_"), tag
-
-
 def left_behind(directory):
     """The servers' files in a temporary directory, and the servers that use it."""
     found = [path.name for path in Path(directory).glob("dohle*")]
@@ -83,6 +76,16 @@ def private_tmp():
     with tempfile.TemporaryDirectory(prefix="packaging-") as directory:
         yield directory
         wait_for("the servers and their files to go", lambda: not left_behind(directory))
+
+
+def maven_tests(project):
+    """Returns the number of tests, and the stack trace of each failed one."""
+    with private_tmp() as directory:
+        output = run("mvn", "-q", "-B", "test", "-Dmaven.test.failure.ignore", f"-DargLine=-Djava.io.tmpdir={directory}",
+                     cwd=project, TMPDIR=directory, XDG_CACHE_HOME=project.parent / "cache")
+    cases = [case for report in project.glob("target/surefire-reports/*.xml") for case in ElementTree.parse(report).iter("testcase")]
+    assert cases, output
+    return len(cases), {case.get("name"): problem.text for case in cases for problem in case if problem.tag in ("failure", "error", "skipped")}
 
 
 def check_program(*program):
