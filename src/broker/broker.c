@@ -43,7 +43,7 @@ void broker_put_label(struct out *out, const char *name, struct view value)
     for (uint32_t i = 0; i < value.size; i++) {
         char c = (char)value.data[i];
         if (c == '"' || c == '\\') out_char(out, '\\');
-        out_char(out, c >= 0 && c < 0x20 ? '?' : c);
+        out_char(out, (uint8_t)c < 0x20 ? '?' : c);
     }
     out_char(out, '"');
 }
