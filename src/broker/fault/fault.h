@@ -133,7 +133,10 @@ uint64_t fault_rule_fire(struct fault_state *state,
                          const struct fault_request *request,
                          struct fault_rule *out);
 
-/* Could a rule with a topic or partition fire for the request, if it named them? */
+/* Does the rule concern single topics or partitions, rather than the request as a whole? */
+bool fault_rule_is_per_topic(const struct fault_rule *rule);
+
+/* Could such a rule fire for the request, if it named them? */
 bool fault_rule_needs_topics(struct fault_state *state, const struct fault_request *request);
 
 bool fault_matches(const struct fault_match *match, const struct fault_request *request);

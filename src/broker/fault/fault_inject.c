@@ -167,7 +167,7 @@ static bool prepare_errors(struct fault *fault)
     struct request *request = fault->request;
     struct fault_message failing = message_of(request, request->api->request, request->message);
     /* A share session would miss a partition that is left out of a ShareFetch. */
-    fault->per_topic = fault_has_topic(&fault->rule.match) &&
+    fault->per_topic = fault_rule_is_per_topic(&fault->rule) &&
                        request->api->key != API_SHARE_FETCH &&
                        fault_message_has_topic_errors(request->api->response, request->version);
     if (fault->per_topic)

@@ -2,6 +2,8 @@
 #include "base/bytes.h"
 #include "base/xxh3.h"
 #include "broker/fault/fault.h"
+#include "gen/api/keys.h"
+#include "gen/errors.h"
 
 #define NAME_HEAD_BYTES 3u
 
@@ -139,11 +141,22 @@ uint64_t fault_rule_fire(struct fault_state *state,
     return 0;
 }
 
+/* Clients take every top-level error of a Fetch response for a problem of the session. */
+bool fault_rule_is_per_topic(const struct fault_rule *rule)
+{
+    int16_t error = rule->action.error;
+    return fault_has_topic(&rule->match) ||
+           (rule->match.api_key == API_FETCH && error != KAFKA_NONE &&
+            error != KAFKA_FETCH_SESSION_ID_NOT_FOUND &&
+            error != KAFKA_INVALID_FETCH_SESSION_EPOCH &&
+            error != KAFKA_FETCH_SESSION_TOPIC_ID_ERROR);
+}
+
 bool fault_rule_needs_topics(struct fault_state *state, const struct fault_request *request)
 {
     uint64_t id = 0;
     for (struct fault_slot *slot; (slot = fault_rule_next(state, &id)) != NULL;)
-        if (fault_has_topic(&slot->rule.match) && slot->fired < slot->rule.times &&
+        if (fault_rule_is_per_topic(&slot->rule) && slot->fired < slot->rule.times &&
             sender_matches(&slot->rule.match, request))
             return true;
     return false;

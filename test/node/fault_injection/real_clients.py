@@ -115,6 +115,10 @@ def errors_delays_and_throttles():
         assert send(producer, b"twice", (1,)) == [0]
         rule = server.add("api=Fetch topic=t partition=1 error=NOT_LEADER_OR_FOLLOWER times=1")
         assert read_all(server, 1) == [b"retried", b"twice", b"twice"] and server.fired(rule) == 1
+        server.add("api=Fetch client=denied error=TOPIC_AUTHORIZATION_FAILED")
+        with contextlib.closing(Consumer(config(server, group_id="reader", client_id="denied"))) as consumer:
+            consumer.assign([TopicPartition("t", 1, 0)])
+            assert consumer.poll(120).error().code() == KafkaError.TOPIC_AUTHORIZATION_FAILED
         server.add("api=Produce throttle_ms=150 times=1")
         assert send(producer) == [0]
         wait_for("the throttle callback", lambda: producer.poll(0) is not None and 0.15 in [event.throttle_time for event in throttles])
