@@ -45,11 +45,11 @@ def main(words: list[str]) -> int:
             (work / f"test_{number}.py").write_text(source)
         # The first round compiles the Python files and fills the page cache.
         times = [[run_ms(work, number, case[1]) for number, case in enumerate(CASES.values())] for _ in range(rounds + 1)][1:]
-    print(f"{'case':24}{'run, ms':>9}{'added, ms':>11}{'quartiles':>16}{'target':>8}")
+    print(f"{'case':24}{'run, ms':>9}{'added, ms':>11}{'quartiles':>20}{'target':>8}")
     missed = False
     for number, (name, (_, _, target)) in enumerate(CASES.items()):
         low, added, high = statistics.quantiles([row[number] - row[0] for row in times], method="inclusive")
         total = statistics.median(row[number] for row in times)
-        print(f"{name:24}{total:9.1f}{added:11.1f}{f'{low:.1f} to {high:.1f}':>16}{target or '':>8}")
+        print(f"{name:24}{total:9.1f}{added:11.1f}{f'{low:.1f} to {high:.1f}':>20}{target or '':>8}")
         missed |= target is not None and added >= target
     return int(missed)
