@@ -278,16 +278,14 @@ static int64_t muted_so_far_ms(const struct connection *connection)
     return connection->muted_ms - MAX(0, left_ms);
 }
 
-/* Do its bytes wait by the client's own doing: unread answers, a long poll, a quota? A mute for a
- * quota of requests is short: what mutes keep waiting for a little counts. What they waited for
- * besides, a slow disk say, is not the client's doing. */
+/* Do its bytes wait by the client's own doing: unread answers, a long poll, an injected delay, a
+ * quota? A mute for a quota of requests is short: what mutes keep waiting for a little counts. What
+ * they waited for besides, a slow disk say, is not the client's doing. */
 static bool own_doing(const struct connection *connection)
 {
-    if (connection->holds & CONNECTION_OUTPUT_FULL || connection_in_long_poll(connection))
-        return true;
-    /* An injected delay stands for the network, for which no session waits. */
-    if (!list_empty(&connection->requests) &&
-        container_of(connection->requests.previous, struct request, link)->filter != NULL)
+    const struct list *all = &connection->requests;
+    bool fault = !list_empty(all) && container_of(all->previous, struct request, link)->filter;
+    if (fault || connection->holds & CONNECTION_OUTPUT_FULL || connection_in_long_poll(connection))
         return true;
     return connection->holds & CONNECTION_THROTTLED &&
            connection->muted_ms - connection->since_muted_ms > NET_MUTE_HOLD_MAX_MS;
