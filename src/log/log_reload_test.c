@@ -496,6 +496,24 @@ static void finish_move(struct jobs *jobs)
     jobs_check(jobs);
 }
 
+static void test_shutdown_after_deletion_during_failed_swap(void **state)
+{
+    struct jobs *jobs = *state;
+    struct log *log = jobs->log;
+    jobs_fill(jobs, 3);
+    jobs_commit(jobs);
+    fail_next(jobs, SIM_CALL_RENAME, "/tmp/d/t-0");
+    jobs_move_begin(jobs);
+    jobs_await(jobs, log->state == LOG_SWAPPING);
+    (void)logs_turn(jobs->rig->logs);
+    assert_true(log->move->busy);
+    logs_delete(jobs->rig->logs, log, NULL);
+    jobs_await(jobs, !log->move->busy);
+    jobs_stop(jobs);
+    struct io_stat stat;
+    assert_int_equal(io_disk_stat(jobs->rig->io, "/tmp/d/t-0", &stat), -ENOENT);
+}
+
 static void test_move_keeps_producers_of_deleted_records(void **state)
 {
     struct jobs *jobs = *state;
@@ -725,6 +743,7 @@ int main(int count, char **arguments)
         TEST(test_snapshot_after_recovery),
         TEST(test_snapshot_after_failed_seal_and_shutdown),
         TEST(test_shutdown_after_failed_retention),
+        TEST(test_shutdown_after_deletion_during_failed_swap),
         TEST(test_move_keeps_producers_of_deleted_records),
         cmocka_unit_test(test_move_overtaken_by_deletion),
         COMPACTED_TEST(test_move_overtaken_by_compaction),

@@ -571,6 +571,10 @@ int64_t logs_moves_turn(struct logs *logs, int64_t now_ms)
     if (list_empty(&logs->replicas->moves)) return INT64_MAX;
     struct log_move *move = container_of(logs->replicas->moves.next, struct log_move, link);
     if (logs->stopping) { /* The next start continues the move. */
+        if (!move->busy && move->log->state == LOG_DELETED) { /* Its deletion waits for the move. */
+            log_move_end(move, LOG_MOVE_ENDED);
+            return now_ms;
+        }
         if (move->busy || move->log->state != LOG_FROZEN) return INT64_MAX;
         log_unfreeze(move->log);
         move->state = MOVE_COPYING;
