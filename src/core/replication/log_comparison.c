@@ -92,14 +92,17 @@ static bool is_rival(const struct log_comparison *c, const struct log_peer *peer
 
 enum verdict { PEER_LOSES, PEER_WINS, PEER_MAY_WIN };
 
-/* The last leader's tail can have been committed after a rival's epoch only if the metadata on its
- * disk has a still later one. If it was in sync then, its log has overruled the rival's. */
+/* If the metadata on the last leader's disk has a later epoch than a rival's, and it was in sync
+ * then, its log has overruled the rival's. Otherwise it was restored, or crashed before it stored
+ * its election. In the latter case it may have committed its tail alone, unless that needs a second
+ * replica, which would now be a witness. */
 static enum verdict judge(const struct log_comparison *c, const struct log_peer *peer)
 {
     if (peer->state != LOG_PEER_ANSWERED || !peer->electable) return PEER_LOSES;
     if (continues_own_log(c, peer) || has_more_committed(c, peer)) return PEER_WINS;
     if (!is_rival(c, peer)) return PEER_LOSES;
-    if (c->disk_leader_epoch <= peer->position.last_epoch) return PEER_WINS;
+    if (c->disk_leader_epoch <= peer->position.last_epoch)
+        return c->min_insync > 1 ? PEER_WINS : PEER_MAY_WIN;
     return c->disk_in_sync ? PEER_LOSES : PEER_MAY_WIN;
 }
 

@@ -59,7 +59,8 @@ struct log_comparison {
     bool trusted;             /* Its own disk shows that no silent peer can have more. */
     /* The latest leader epoch in the metadata on its disk at startup; INT32_MAX: unknown. */
     int32_t disk_leader_epoch;
-    bool disk_in_sync; /* Its log is known to have been in sync in that epoch. */
+    bool disk_in_sync;  /* Its log is known to have been in sync in that epoch. */
+    int32_t min_insync; /* min.insync.replicas */
     int64_t waited_ms;
     int64_t silent_wait_ms; /* How long a silent peer is awaited once a witness has answered. */
     const struct log_peer *peers;

@@ -15,6 +15,7 @@ static struct log_comparison with_peers(const struct log_peer *peers, uint32_t c
         .own_latest_epoch = 2,
         .disk_leader_epoch = 4,
         .disk_in_sync = true,
+        .min_insync = 2,
         .silent_wait_ms = GRACE_MS,
         .peers = peers,
         .peer_count = count
@@ -77,6 +78,18 @@ static void test_the_metadata_on_the_disk_decides_between_diverged_tails(void **
     assert_int_equal(choose(comparison), 2);
     comparison.own.high_watermark = 9;
     assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
+static void test_a_tail_that_may_have_been_committed_alone_is_kept(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){3, 10, 0}, 8);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.min_insync = 1;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    comparison.disk_leader_epoch = 3;
+    assert_int_equal(choose(comparison), UNDECIDED);
+    peer.position.high_watermark = 9;
+    assert_int_equal(choose(comparison), 2);
 }
 
 static void test_other_peers_decide_between_diverged_tails(void **state)
@@ -191,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
         cmocka_unit_test(test_the_metadata_on_the_disk_decides_between_diverged_tails),
+        cmocka_unit_test(test_a_tail_that_may_have_been_committed_alone_is_kept),
         cmocka_unit_test(test_other_peers_decide_between_diverged_tails),
         cmocka_unit_test(test_an_uncommitted_tail_does_not_replace_deleted_records),
         cmocka_unit_test(test_an_emptied_log_is_continued_only_from_committed_records),

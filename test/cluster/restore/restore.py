@@ -9,7 +9,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from dohle import DOHLE
 from nodes import wait_for
-from replicas import STEADY, Partition, records
+from replicas import STEADY, TOPIC, Partition, configure, records
 
 SETTINGS = {**STEADY, "broker.session.timeout.ms": 3000}
 OBSERVER = 4
@@ -184,7 +184,7 @@ def metadata_fetched_before_registering_is_not_trusted(cluster):
     cluster.wait_in_sync()
 
 
-def restore_a_diverged_tail(cluster, name):
+def restore_a_diverged_tail(cluster, name, min_insync=2):
     """Broker 1 gets back 4 records that it had truncated. Broker 2 has 2 others in their place, and no stored high watermark."""
     partition = Partition(cluster, name, [1, 2], {"min.insync.replicas": 2})
     write(partition, 1, 1)
@@ -199,6 +199,8 @@ def restore_a_diverged_tail(cluster, name):
     partition.wait_state(2, 2, {1, 2})
     write(partition, 2, 2)
     partition.lead(OBSERVER, 1)
+    if min_insync != 2:
+        configure(cluster[OBSERVER], TOPIC, name, {"min.insync.replicas": str(min_insync)})
     crash(partition, 2, 1)
     (cluster[2].directory / "replication-offset-checkpoint").unlink(missing_ok=True)
     restore(cluster[1], copy)
@@ -228,6 +230,16 @@ def diverged_logs_stay_offline_without_evidence(cluster):
     assert_waits(partition, 1, "stays offline: its logs on this broker and on broker 2 differ from offset 1")
     explained = subprocess.check_output([DOHLE, "explain", "partition", "undecided", "0", "--data", cluster[1].directory], text=True, timeout=60)
     assert "differs from the last leader's" in explained, explained
+    assert "broker 2" in elect(partition).stdout.splitlines()[-1]
+    assert_has_acknowledged_records(partition)
+
+
+def diverged_logs_stay_offline_if_one_replica_can_commit(cluster):
+    """The same disk could belong to a leader that committed its tail alone and crashed before it stored its election."""
+    partition = restore_a_diverged_tail(cluster, "lone", min_insync=1)
+    cluster[1].start()
+    cluster[2].start()
+    assert_waits(partition, 1, "stays offline: its logs on this broker and on broker 2 differ from offset 1")
     assert "broker 2" in elect(partition).stdout.splitlines()[-1]
     assert_has_acknowledged_records(partition)
 
