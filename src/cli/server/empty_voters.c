@@ -85,9 +85,11 @@ static void answer_probe(struct waiting *waiting, struct dial *link)
     if (dial_send(link, answer, limit_ms) != DIAL_OK ||
         dial_receive(link, received, 1, limit_ms, &size) != DIAL_OK)
         return;
-    for (uint32_t i = 0; i < waiting->peer_count; i++)
-        if (waiting->peers[i].voter.id == from)
-            waiting->peers[i].current = waiting->peers[i].informed = true;
+    for (uint32_t i = 0; i < waiting->peer_count; i++) {
+        if (waiting->peers[i].voter.id != from) continue;
+        waiting->peers[i].informed = true;
+        waiting->peers[i].current = true;
+    }
 }
 
 static void *answer_probes(void *argument)
@@ -232,7 +234,8 @@ static enum empty_voters_result probe_all(struct waiting *waiting,
             if (peer->formatted) continue;
             enum answer answer = probe_voter(waiting->options, &peer->voter);
             if (answer == ANSWER_RUNNING && peer->empty) {
-                peer->formatted = peer->informed = true;
+                peer->formatted = true;
+                peer->informed = true;
             } else if (answer == ANSWER_RUNNING || answer == ANSWER_OTHER_NODE) {
                 return report_refusal(waiting->options, &peer->voter, answer);
             }
