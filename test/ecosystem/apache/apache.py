@@ -1,0 +1,286 @@
+#!/usr/bin/env python3
+"""Runs Apache Kafka's integration tests against Dohle and compares the results with expected.tsv. See README.md."""
+import argparse
+import collections
+import dataclasses
+import fnmatch
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+import kafka
+from dohle import DOHLE, ROOT, build_lock
+
+HERE = Path(__file__).resolve().parent
+LIBS = ROOT / "build/apache-libs"
+BUILD = ROOT / "build/apache"
+SHARDS = {"main": 3, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
+KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechanismConsumer|PlaintextConsumer|SslConsumer|SslAdminIntegration)Test#")
+KINDS = ("wording", "difference", "internals", "plugin", "address", "release", "timing")
+JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+
+
+@dataclasses.dataclass(frozen=True)
+class Test:
+    jar: str
+    name: str  # CLASS#METHOD
+    flags: frozenset[str]  # See Catalog.java.
+
+    @property
+    def class_name(self) -> str:
+        return self.name.partition("#")[0]
+
+    def belongs_to(self, pass_name: str) -> bool:
+        if self.jar.startswith("kafka-streams"):
+            return pass_name == "streams"
+        if self.jar.startswith("connect"):
+            return pass_name == "connect"
+        return pass_name in (("kerberos",) if KERBEROS_CLASSES.search(self.name) else ("main", "one-shard"))
+
+
+@dataclasses.dataclass(frozen=True)
+class Expectation:
+    pattern: str
+    kind: str
+    outcome: str  # "not run", "fails", "varies", or "N assertions"
+    reason: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Result:
+    """The fields that Runner.java writes after the name."""
+    outcome: str
+    milliseconds: str
+    deferred: str
+    emulated: str
+    exits: str
+    message: str
+
+    def observed(self) -> str:
+        """In the terms of expected.tsv."""
+        if self.outcome == "passed" and self.deferred:
+            return f"{len(self.deferred.split(','))} assertions"
+        return {"failed": "fails", "passed": "passes"}.get(self.outcome, self.outcome)
+
+
+def read_rows(path: Path) -> list[list[str]]:
+    lines = path.read_text(errors="replace").split("\n")[:-1] if path.exists() else []  # Without a last line that was cut off.
+    return [line.split("\t") for line in lines if line and not line.startswith("#")]
+
+
+def class_path() -> str:
+    """Where a class is in both releases, the current one comes first."""
+    jars = sorted(LIBS.glob("*.jar"), key=lambda jar: ("integration-tests" in jar.name, jar.name))
+    return ":".join(map(str, [BUILD / "classes", *jars]))
+
+
+def build_shim() -> list[Test]:
+    """Compiles the shim, patches Kafka's classes and lists the tests, unless the inputs are unchanged."""
+    sources = sorted((HERE / "shim").glob("*.java"))
+    digest = hashlib.sha256(b"".join(path.read_bytes() for path in [*sources, HERE / "pom.xml"])).hexdigest()
+    stamp, classes, catalog = BUILD / "stamp", BUILD / "classes", BUILD / "catalog.tsv"
+    with build_lock("apache"):
+        if not stamp.exists() or stamp.read_text() != digest:
+            stamp.unlink(missing_ok=True)
+            shutil.rmtree(classes, ignore_errors=True)
+            classes.mkdir(parents=True)
+            test_jars = sorted(LIBS.glob("*-test.jar"), key=lambda jar: ("integration-tests" in jar.name, jar.name))
+            java = ["java", *JVM_OPTIONS, "-cp", class_path()]
+            subprocess.run(["javac", *(f"-J{option}" for option in JVM_OPTIONS), "-Xlint:all", "-Werror", "-proc:none",
+                            "-cp", class_path(), "-d", classes, *sources], check=True)
+            catalog.write_bytes(subprocess.run([*java, "shim.Catalog", *test_jars], stdout=subprocess.PIPE, check=True).stdout)
+            subprocess.run([*java, "shim.Patcher", classes, *test_jars, *LIBS.glob("*-test-fixtures.jar")], check=True)
+            stamp.write_text(digest)
+    return [Test(jar, name, frozenset(flags.split(","))) for jar, name, flags in read_rows(catalog)]
+
+
+def read_expectations(tests: list[Test]) -> dict[str, Expectation]:
+    """By test name. The first matching line applies. Exits if the list is malformed or out of date."""
+    found: dict[str, Expectation] = {}
+    names = [test.name for test in tests]
+    problems = []
+    for row in read_rows(HERE / "expected.tsv"):
+        if len(row) != 4 or row[1] not in KINDS or not re.fullmatch(r"not run|fails|varies|[1-9]\d* assertions", row[2]) or not row[3]:
+            problems.append(f"malformed line: {' | '.join(row)}")
+            continue
+        matches = [name for name in fnmatch.filter(names, row[0]) if name not in found]
+        found.update(dict.fromkeys(matches, Expectation(*row)))
+        if not matches:
+            problems.append(f"no test matches {row[0]}")
+    problems += [f"{test.name} has a fixed address and must be listed as not run" for test in tests
+                 if "address" in test.flags and (test.name not in found or found[test.name].outcome != "not run")]
+    if problems:
+        sys.exit("\n".join(f"expected.tsv: {problem}" for problem in problems))
+    return found
+
+
+def problem_of(result: Result | None, expectation: Expectation | None) -> str | None:
+    """Why this result fails the suite, or None."""
+    if result is None:
+        return "no result"
+    if result.exits:
+        return result.exits
+    allowed = ("passes", "disabled") if expectation is None else ("passes", "fails") if expectation.outcome == "varies" else (expectation.outcome,)
+    if result.observed() in allowed:
+        return None
+    listed = f", but is listed as \"{expectation.outcome}\"" if expectation else ""
+    return f"{result.observed()}{listed}: {result.deferred} {result.message}".rstrip(": ")
+
+
+def category_of(result: Result | None, expectation: Expectation | None) -> str:
+    if expectation is not None:
+        return f"{expectation.kind}, not run" if expectation.outcome == "not run" else expectation.kind
+    assert result is not None
+    return "disabled by Kafka" if result.outcome == "disabled" else "passed with emulation" if result.emulated else "passed"
+
+
+def namespace_command() -> list[str]:
+    """A prefix that runs a command with only a loopback interface, and ends all of its processes with it."""
+    user = [] if os.geteuid() == 0 else ["--map-root-user"]
+    return ["setpriv", "--pdeathsig", "KILL", "unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child",
+            "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+
+
+class Pass:
+    """One pass over some tests. Its results stay in build/apache/NAME, so that it can be resumed."""
+
+    def __init__(self, name: str, tests: list[Test], expectations: dict[str, Expectation], options: argparse.Namespace) -> None:
+        self.name = name
+        self.tests = tests
+        self.expectations = expectations
+        self.options = options
+        self.directory = BUILD / name
+
+    def results(self) -> dict[str, Result]:
+        """The newest result of each test."""
+        return {row[0]: Result(*row[1:]) for path in sorted(self.directory.glob("results-*.tsv")) for row in read_rows(path)}
+
+    def runs(self, test: Test) -> bool:
+        return test.name not in self.expectations or self.expectations[test.name].outcome != "not run"
+
+    def pending(self) -> list[Test]:
+        results = self.results()
+        return [test for test in self.tests if self.runs(test) and (
+            test.name not in results or self.options.retry and problem_of(results[test.name], self.expectations.get(test.name)))]
+
+    def jobs(self, tests: list[Test]) -> list[str]:
+        """Lines for Runner.java."""
+        grouped = collections.defaultdict(list)
+        for test in tests:
+            defers = test.name in self.expectations and self.expectations[test.name].outcome.endswith("assertions")
+            together = "" if "shared" in test.flags else test.name
+            grouped[test.class_name, "defer" if defers else "stop", together].append(test.name.partition("#")[2])
+        return ["\t".join([class_name, mode, *methods]) for (class_name, mode, _), methods in grouped.items()]
+
+    def start_jvm(self, jobs: list[str], alone: bool, scratch: Path) -> subprocess.Popen[bytes]:
+        scratch.mkdir()
+        (scratch / "jobs").write_text("".join(f"{job}\n" for job in jobs))
+        properties = {
+            "java.io.tmpdir": scratch, "log4j.configurationFile": HERE / "log4j2.properties", "shim.log.level": "info" if alone else "off",
+            "shim.dohle": Path(DOHLE).resolve(), "shim.shards": SHARDS[self.name], "shim.alone": str(alone).lower(),
+        }
+        return subprocess.Popen(
+            [*namespace_command(), "java", *JVM_OPTIONS, "-Xmx1g" if alone else "-Xmx3g", "-Xmn384m", "-XX:ReservedCodeCacheSize=128m",
+             "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED", *(f"-D{name}={value}" for name, value in properties.items()),
+             "-cp", class_path(), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
+             self.directory / "failures", "1" if alone else str(self.options.threads), str(self.options.limit)],
+            cwd=scratch, stdin=subprocess.DEVNULL)
+
+    def run(self) -> None:
+        if not (self.options.resume or self.options.retry):
+            shutil.rmtree(self.directory, ignore_errors=True)
+        (self.directory / "failures").mkdir(parents=True, exist_ok=True)
+        pending = self.pending()
+        for test in pending:
+            (self.directory / "failures" / f"{test.name}.txt").unlink(missing_ok=True)
+        alone = [test for test in pending if "alone" in test.flags or self.name in ("connect", "kerberos")]
+        serial = self.jobs(alone)
+        count = min(self.options.serial_jvms, 1 + len(serial) // 10)
+        lanes = [(self.jobs([test for test in pending if test not in alone]), False), *((serial[i::count], True) for i in range(count))]
+        with tempfile.TemporaryDirectory(prefix="dohle-apache-") as scratch:
+            jvms = [self.start_jvm(jobs, is_alone, Path(scratch, str(i))) for i, (jobs, is_alone) in enumerate(lanes) if jobs]
+            try:
+                for jvm in jvms:
+                    jvm.wait()  # If it fails, its tests have no result.
+            finally:
+                for jvm in jvms:
+                    jvm.kill()
+                    jvm.wait()
+
+    def report(self) -> tuple[int, int]:
+        """Prints the problems and the counts. Returns the numbers of tests that ran as expected and that did not."""
+        results = self.results()
+        counts: collections.Counter[str] = collections.Counter()
+        for test in self.tests:
+            result, expectation = results.get(test.name), self.expectations.get(test.name)
+            problem = problem_of(result, expectation) if self.runs(test) else None
+            if problem:
+                print(f"FAIL {test.name}: {problem}")
+            counts["unexpected" if problem else category_of(result, expectation)] += 1
+        print(f"{self.name}: {len(self.tests)} test methods; failures are described in {self.directory / 'failures'}")
+        for category, count in sorted(counts.items()):
+            print(f"{count:6}  {category}")
+        return sum(map(self.runs, self.tests)) - counts["unexpected"] - counts["disabled by Kafka"], counts["unexpected"]
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("patterns", nargs="*", metavar="CLASS[#METHOD]", help="run only these; the package is optional and * is a wildcard")
+    parser.add_argument("--pass", dest="passes", action="append", choices=SHARDS, help="may be repeated (default: main)")
+    parser.add_argument("--resume", action="store_true", help="keep earlier results, and run only the tests without one")
+    parser.add_argument("--retry", action="store_true", help="like --resume, and run the tests with an unexpected result again")
+    parser.add_argument("--report", action="store_true", help="run nothing; judge the earlier results")
+    parser.add_argument("--threads", type=int, default=12, help="tests that run at once in the shared JVM (default: %(default)s)")
+    parser.add_argument("--serial-jvms", type=int, default=2, help="JVMs for tests that must run one at a time (default: %(default)s)")
+    parser.add_argument("--limit", type=int, default=400, metavar="SECONDS", help="for one test (default: %(default)s)")
+    options = parser.parse_intermixed_args()
+    if min(options.threads, options.serial_jvms, options.limit) < 1:
+        parser.error("--threads, --serial-jvms and --limit must be at least 1")
+    return options
+
+
+def matches(test: Test, pattern: str) -> bool:
+    full = pattern if "#" in pattern else f"{pattern}#*"
+    return fnmatch.fnmatchcase(test.name, full) or fnmatch.fnmatchcase(test.name, f"*.{full}")
+
+
+def why_unavailable() -> str | None:
+    probe = subprocess.run([*namespace_command(), "true"], capture_output=True, text=True, check=False)
+    if probe.returncode != 0:
+        return f"no network namespace: {probe.stderr.strip()}"
+    reason: str | None = kafka.jars(HERE / "pom.xml", LIBS)
+    return reason
+
+
+def main() -> int:
+    options = parse_options()
+    if reason := why_unavailable():
+        print(f"SKIP apache: {reason}")
+        return 77
+    tests = build_shim()
+    expectations = read_expectations(tests)
+    passes = [Pass(name, [test for test in tests if test.belongs_to(name) and any(matches(test, p) for p in options.patterns or ["*"])],
+                   expectations, options) for name in options.passes or ["main"]]
+    for pattern in options.patterns:
+        if not any(matches(test, pattern) for selected in passes for test in selected.tests):
+            sys.exit(f"no test of the selected passes matches {pattern}; {BUILD / 'catalog.tsv'} lists all tests")
+    passed = failed = 0
+    for selected in passes:
+        if not options.report:
+            selected.run()
+        as_expected, unexpected = selected.report()
+        passed += as_expected
+        failed += unexpected
+    print(f"{passed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,219 @@
+package shim;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import javassist.CannotCompileException;
+import javassist.ClassPool;
+import javassist.CtClass;
+import javassist.CtConstructor;
+import javassist.CtMethod;
+import javassist.Modifier;
+import javassist.NotFoundException;
+import javassist.bytecode.AccessFlag;
+import javassist.expr.ExprEditor;
+import javassist.expr.MethodCall;
+
+/**
+ * Usage: Patcher DIRECTORY TEST_JAR...
+ *
+ * <p>Writes changed copies of some of Kafka's classes to DIRECTORY, which then precedes the jars on
+ * the class path.
+ */
+public final class Patcher {
+    private static final String SERVER_METHODS =
+        "startup|shutdown|awaitShutdown|socketServer|metadataCache|authorizerPlugin|raftManager|tokenCache|credentialProvider|quotaManagers|metrics";
+    private static final String BROKER_METHODS = SERVER_METHODS
+        + "|isShutdown|brokerState|remoteLogManagerOpt|lifecycleManager|dataPlaneRequestProcessor|groupCoordinator|logManager|replicaManager"
+        + "|transactionCoordinator|shareCoordinator|brokerTopicStats|kafkaScheduler|logDirFailureChannel|dataPlaneRequestHandlerPool"
+        + "|clientToControllerChannelManager|sharePartitionManager|groupConfigManager|tokenManager|clientMetricsManager"
+        + "|brokerMetadataPublisher|forwardingManager";
+    private static final String CONTROLLER_METHODS = SERVER_METHODS
+        + "|controller|registrationsPublisher|controllerApis|controllerApisHandlerPool|quorumControllerMetrics|featuresPublisher";
+    private static final String TEST_KIT = "org.apache.kafka.common.test.KafkaClusterTestKit";
+    private static final String EXIT = "org.apache.kafka.common.utils.internals.Exit";
+    private static final String EXTENSIONS = "org.apache.kafka.common.test.junit.ClusterTestExtensions";
+    private static final String METADATA_VERSION = "org.apache.kafka.server.common.MetadataVersion";
+    private static final String SKIP_METRICS = "shim.TestContext.emulate(\"a check of JVM metrics\");";
+
+    /** Classes that the tests of the previous release know under another name. */
+    private static final Map<String, String> MOVED = Map.of(
+        "org.apache.kafka.common.utils.LogContext", "org.apache.kafka.common.utils.internals.LogContext",
+        "org.apache.kafka.common.utils.Exit", EXIT,
+        "org.apache.kafka.common.utils.Exit$Procedure", EXIT + "$Procedure");
+
+    private final ClassPool pool = ClassPool.getDefault();
+    private final Set<CtClass> changed = new LinkedHashSet<>();
+
+    private Patcher() {
+    }
+
+    private CtClass edit(String className) throws NotFoundException {
+        CtClass type = pool.get(className);
+        changed.add(type);
+        return type;
+    }
+
+    /** The overload with this number of parameters. */
+    private CtMethod method(String className, String name, int parameters) throws NotFoundException {
+        for (CtMethod method : edit(className).getDeclaredMethods(name)) {
+            if (method.getParameterTypes().length == parameters) {
+                return method;
+            }
+        }
+        throw new NotFoundException(className + "." + name);
+    }
+
+    private CtMethod method(String className, String name) throws NotFoundException {
+        return edit(className).getDeclaredMethod(name);
+    }
+
+    private void redirect(String className, String names) throws NotFoundException, CannotCompileException {
+        for (CtMethod method : edit(className).getDeclaredMethods()) {
+            boolean bridge = (method.getMethodInfo().getAccessFlags() & AccessFlag.BRIDGE) != 0;
+            // A broker's shutdown() calls shutdown(timeout).
+            boolean delegates = className.endsWith("BrokerServer") && method.getName().equals("shutdown") && method.getSignature().startsWith("()");
+            if (method.getName().matches(names) && !Modifier.isStatic(method.getModifiers()) && !bridge && !delegates) {
+                method.setBody("return ($r) shim.Servers.call(this, \"" + method.getName() + "\", $type, $args);");
+            }
+        }
+    }
+
+    private void replaceServers() throws NotFoundException, CannotCompileException {
+        redirect("kafka.server.BrokerServer", BROKER_METHODS);
+        redirect("kafka.server.ControllerServer", CONTROLLER_METHODS);
+        redirect("kafka.server.SharedServer", "loader|raftManager");
+        for (String server : List.of("kafka.server.BrokerServer", "kafka.server.ControllerServer")) {
+            method(server, "config").insertBefore("shim.Servers.refreshConfig(this);");
+            for (CtConstructor constructor : edit(server).getConstructors()) {
+                constructor.insertAfter("shim.Servers.created(this, this.sharedServer, this.config);");
+            }
+        }
+        CtClass raftClient = edit("org.apache.kafka.raft.KafkaRaftClient");
+        raftClient.setModifiers(Modifier.clear(raftClient.getModifiers(), Modifier.FINAL));
+        method(TEST_KIT, "close").insertBefore("shim.Servers.closing(this.brokers, this.controllers);");
+    }
+
+    /** Tests default to a metadata.version that is not released, which Dohle does not have. */
+    private void useReleasedMetadataVersion() throws NotFoundException, CannotCompileException {
+        String released = METADATA_VERSION + ".LATEST_PRODUCTION";
+        method(METADATA_VERSION, "latestTesting").setBody("return " + released + ";");
+        method("org.apache.kafka.common.test.api.ClusterConfig$Builder", "setMetadataVersion")
+            .insertBefore("if ($1 != null && $1.isAtLeast(" + released + ")) $1 = " + released + ";");
+    }
+
+    /** Removes the global state and the checks for leaked threads that keep tests from running side by side. */
+    private void shareOneJvm() throws NotFoundException, CannotCompileException {
+        method(TEST_KIT, "waitForAllThreads").setBody("{}");
+        method(EXTENSIONS, "beforeEach").setBody("{}");
+        method(EXTENSIONS, "afterEach").setBody("{}");
+        method("kafka.server.QuorumTestHarness$", "verifyNoUnexpectedThreads").setBody("{}");
+        for (String name : List.of("init", "metricChange", "metricRemoval")) {
+            method("org.apache.kafka.common.metrics.JmxReporter", name).insertBefore("if (!Boolean.getBoolean(\"shim.alone\")) return;");
+        }
+        method("org.apache.kafka.common.test.JaasUtils", "refreshJavaLoginConfigParam").setBody("shim.TestContext.setJaasFile($1);");
+        method(EXIT, "exit", 2).setBody("shim.TestContext.exit($1, $2);");
+        method(EXIT, "halt", 2).setBody("shim.TestContext.halt($1, $2);");
+        method(EXIT, "setExitProcedure").setBody("shim.TestContext.setExit($1);");
+        method(EXIT, "setHaltProcedure").setBody("shim.TestContext.setHalt($1);");
+        method(EXIT, "resetExitProcedure").setBody("shim.TestContext.setExit(null);");
+        method(EXIT, "resetHaltProcedure").setBody("shim.TestContext.setHalt(null);");
+        method(EXIT, "addShutdownHook").setBody("{}");
+    }
+
+    private void saveProcessorTime() throws NotFoundException, CannotCompileException {
+        method(EXTENSIONS, "provideTestTemplateInvocationContexts").insertAfter("$_ = shim.TestContext.oneLayout($_);");
+        method("org.apache.kafka.common.config.AbstractConfig", "logAll").setBody("{}");
+        method("org.apache.kafka.test.TestSslUtils", "generateKeyPair").insertBefore("if ($1.equals(\"RSA\")) return shim.TestContext.nextRsaKey();");
+        method("org.apache.kafka.connect.runtime.WorkerConfig", "pluginDiscovery")
+            .setBody("return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
+        method(TEST_KIT + "$Builder", "build").instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals("createSslConfig")) {
+                    call.replace("if (shim.TestContext.usesTls(this.nodes)) $_ = $proceed($$); else $_ = new java.util.HashMap();");
+                }
+            }
+        });
+    }
+
+    private void lengthenDefaultWaits() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.test.TestUtils", "retryOnExceptionWithTimeout", 3).insertBefore("$1 = shim.TestContext.patience($1);");
+        method("org.apache.kafka.common.test.TestUtils", "waitForCondition", 3).insertBefore("$2 = shim.TestContext.patience($2);");
+        method("kafka.utils.TestUtils$", "waitUntilTrue").insertBefore("$3 = shim.TestContext.patience($3);");
+        method("kafka.utils.TestUtils$", "computeUntilTrue").insertBefore("$2 = shim.TestContext.patience($2);");
+    }
+
+    /** Tests that call these helpers are counted apart. */
+    private void skipChecksOfInternals() throws NotFoundException, CannotCompileException {
+        method("kafka.api.EndToEndAuthorizationTest", "confirmReauthenticationMetrics").setBody(SKIP_METRICS);
+        method("org.apache.kafka.clients.consumer.ShareConsumerTest", "verifyYammerMetricCount").setBody(SKIP_METRICS);
+        String elections = "org.apache.kafka.server.UncleanLeaderElectionTest";
+        method(elections, "getLeaderElectionCount").setBody("{" + SKIP_METRICS + " return Long.MIN_VALUE; }");
+        edit(elections).instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals("assertEquals") && call.getSignature().equals("(JJ)V")) {
+                    call.replace("if ($2 != Long.MIN_VALUE) $proceed($$);");
+                }
+            }
+        });
+        method("kafka.server.ControllerMutationQuotaTest", "waitUserQuota")
+            .setBody("{ shim.TestContext.emulate(\"a wait for a quota\"); Thread.sleep(2000L); }");
+    }
+
+    private void allowDeferredAssertions() throws NotFoundException, CannotCompileException {
+        method("org.junit.jupiter.api.AssertionFailureBuilder", "buildAndThrow")
+            .setBody("{ org.opentest4j.AssertionFailedError failure = build(); if (!shim.TestContext.defer(failure)) throw failure; }");
+    }
+
+    /** The previous release's share consumer tests call this after each test. It has moved, and has nothing to clear here. */
+    private void restoreMovedHelper() throws NotFoundException, CannotCompileException {
+        CtClass helpers = edit("kafka.utils.TestUtils");
+        helpers.addMethod(CtMethod.make("public static void clearYammerMetrics() {}", helpers));
+    }
+
+    private void adaptTestClass(String className) throws NotFoundException, CannotCompileException {
+        CtClass type = pool.get(className);
+        var references = type.getRefClasses();
+        for (var moved : MOVED.entrySet()) {
+            if (references.contains(moved.getKey())) {
+                edit(className).replaceClassName(moved.getKey(), moved.getValue());
+            }
+        }
+        if (references.contains("java.lang.System") && references.contains("java.io.PrintStream")) {
+            type.instrument(new ExprEditor() {
+                @Override
+                public void edit(MethodCall call) throws CannotCompileException {
+                    if (call.getClassName().equals("java.lang.System") && call.getMethodName().matches("setOut|setErr")) {
+                        call.replace("shim.TestContext." + call.getMethodName() + "($1);");
+                        changed.add(type);
+                    }
+                }
+            });
+        }
+    }
+
+    public static void main(String[] arguments) throws NotFoundException, CannotCompileException, IOException {
+        Patcher patcher = new Patcher();
+        patcher.replaceServers();
+        patcher.useReleasedMetadataVersion();
+        patcher.shareOneJvm();
+        patcher.saveProcessorTime();
+        patcher.lengthenDefaultWaits();
+        patcher.skipChecksOfInternals();
+        patcher.allowDeferredAssertions();
+        patcher.restoreMovedHelper();
+        for (String jar : List.of(arguments).subList(1, arguments.length)) {
+            for (String className : Catalog.classNames(Path.of(jar))) {
+                patcher.adaptTestClass(className);
+            }
+        }
+        for (CtClass type : patcher.changed) {
+            type.writeFile(arguments[0]);
+        }
+    }
+}
