@@ -208,6 +208,11 @@ int raft_batches_append(struct raft *raft, struct view bytes, struct log_append 
     struct log_appended appended;
     int result = control ? raft_read_control(raft, bytes, -1) : LOG_OK;
     if (result == LOG_OK) result = log_append(raft->log, &in, &appended);
+    if (result == LOG_E_FULL && raft->node->process->state < PROCESS_SERVING) {
+        /* A full disk ends the startup, so first find out which blocks the segment has. */
+        log_preallocate(raft->log, &raft->preallocation);
+        if (raft->preallocation.op.in_flight) result = LOG_E_BUSY;
+    }
     if (result != LOG_OK) {
         quorum_truncated(raft->quorum, batches->offset);
         raft_batches_free(raft, batches);
