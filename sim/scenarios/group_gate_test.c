@@ -471,7 +471,7 @@ static void offsets_without_describe(void **state)
             "{'name': 'foo', 'partitionIndexes': [0]}]}]}",
             "{'throttleTimeMs':0,'groups':["
             "{'groupId':'simple','topics':[" FOO "],'errorCode':0},"
-            "{'groupId':'classic','topics':[" NO_BAR "," FOO "],'errorCode':0}]}");
+            "{'groupId':'classic','topics':[" FOO "," NO_BAR "],'errorCode':0}]}");
     refuses(scene, "OffsetFetch 10",
             "{'groups': [{'groupId': 'simple', 'topics': ["
             "{'topicId': '#', 'partitionIndexes': [0]}]}]}",
