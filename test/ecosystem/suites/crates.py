@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import kafka
+from dohle import build_lock
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/test-suites"
@@ -53,12 +54,12 @@ def published(name, version):
 
 def copy(source, folder, ready):
     """Copy a folder, unless it was copied and `ready(copy)` done before."""
-    if (folder / "complete").exists():
-        return folder
-    shutil.rmtree(folder, ignore_errors=True)
-    shutil.copytree(source(), folder, ignore=shutil.ignore_patterns("rust-toolchain.toml"))
-    ready(folder)
-    (folder / "complete").touch()
+    with build_lock(f"copy-{folder.name}"):
+        if not (folder / "complete").exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            shutil.copytree(source(), folder, ignore=shutil.ignore_patterns("rust-toolchain.toml"))
+            ready(folder)
+            (folder / "complete").touch()
     return folder
 
 
