@@ -31,6 +31,7 @@ struct election {
     struct talk talk;
     struct view topic;
     int32_t partition;
+    int32_t wanted; /* The broker of --broker, or -1. */
     const struct metadata_response_metadata_response_partition *state; /* NULL: unknown. */
     struct candidate *candidates;
     int32_t candidate_count;
@@ -131,9 +132,10 @@ static bool examine_all(struct election *election)
         struct candidate *candidate = &election->candidates[i];
         candidate->id = election->state->replica_nodes.items[i];
         examine(election, candidate);
-        if (candidate->problem == NULL &&
-            (election->best == NULL ||
-             log_position_is_later(&candidate->position, &election->best->position)))
+        if (candidate->problem != NULL) continue;
+        if (election->wanted >= 0 && candidate->id != election->wanted) continue;
+        if (election->best == NULL ||
+            log_position_is_later(&candidate->position, &election->best->position))
             election->best = candidate;
     }
     return true;
@@ -154,7 +156,9 @@ static void print_table(const struct election *election)
             out_format(out, "%-12lld", (long long)candidate->position.end);
         else
             out_format(out, "%-12s", "-");
-        if (candidate == election->best) out_text(out, "the most complete available replica");
+        if (candidate == election->best)
+            out_text(out, election->wanted >= 0 ? "chosen with --broker"
+                                                : "the most complete available replica");
         if (candidate->problem != NULL) out_text(out, candidate->problem);
         out_trim(out);
         out_char(out, '\n');
@@ -319,6 +323,11 @@ static int run_election(struct election *election)
                                                       : CLI_FAILED;
     if (!examine_all(election)) return CLI_FAILED;
     if (!cli_has(cli, "json")) print_table(election);
+    if (election->best == NULL && election->wanted >= 0)
+        return cli_fail(cli, CLI_FAILED,
+                        "ELIGIBLE_LEADERS_NOT_AVAILABLE: broker %d has no available replica of "
+                        "%s-%d; start it, or choose another broker",
+                        election->wanted, cli->words[0], election->partition);
     if (election->best == NULL)
         return cli_fail(
             cli, CLI_FAILED,
@@ -337,8 +346,14 @@ static int run_elect(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "\"%s\" is not a partition number", cli->words[1]);
     if (cli_has(cli, "dry-run") && !cli_has(cli, "unclean"))
         return cli_fail(cli, CLI_USAGE, "--dry-run needs --unclean");
+    long long wanted = -1;
+    if (cli_integer(cli, "broker", (struct cli_range){0, INT32_MAX}, &wanted) != CLI_OK)
+        return CLI_USAGE;
+    if (wanted >= 0 && !cli_has(cli, "unclean"))
+        return cli_fail(cli, CLI_USAGE, "--broker needs --unclean");
     struct election election = {.topic = view_of_string(cli->words[0]),
-                                .partition = (int32_t)index};
+                                .partition = (int32_t)index,
+                                .wanted = (int32_t)wanted};
     int code = (int)talk_open(cli, &election.talk);
     if (code == CLI_OK) code = run_election(&election);
     talk_close(&election.talk);
@@ -347,6 +362,10 @@ static int run_elect(struct cli *cli)
 
 static const struct cli_option elect_options[] = {
     CLI_FLAG("unclean", 0, "If there is no leader, elect a replica that may lack records."),
+    CLI_OPTION("broker",
+               0,
+               "ID",
+               "With --unclean: elect this broker instead of the most complete replica."),
     CLI_FLAG("dry-run", 0, "With --unclean: only show the replicas and the choice."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
@@ -357,7 +376,7 @@ const struct cli_command command_cluster_elect = {
     .name = "cluster elect",
     .group = CLI_TALK,
     .summary = "elect a partition's leader",
-    .arguments = "TOPIC PARTITION [--unclean [--dry-run]] [-b HOST:PORT]",
+    .arguments = "TOPIC PARTITION [--unclean [--broker ID] [--dry-run]] [-b HOST:PORT]",
     .about =
         "Elects the preferred replica. With --unclean, it shows the last leader epoch and the end offset of each replica of an offline partition, and elects the most complete one that is available. Records that this replica had not fetched are lost.",
     .options = elect_options,

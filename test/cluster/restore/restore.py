@@ -244,6 +244,19 @@ def diverged_logs_stay_offline_if_one_replica_can_commit(cluster):
     assert_has_acknowledged_records(partition)
 
 
+def operator_elects_the_last_leader_of_diverged_logs(cluster):
+    partition = restore_a_diverged_tail(cluster, "named", min_insync=1)
+    cluster[1].start()
+    cluster[2].start()
+    assert_waits(partition, 1, "stays offline: its logs on this broker and on broker 2 differ from offset 1")
+    done = elect(partition, "--broker", "3")
+    assert done.returncode == 1 and "broker 3 has no available replica of named-0" in done.stderr, done
+    done = elect(partition, "--broker", "1")
+    assert done.returncode == 0 and "elected a leader: broker 1 for named-0" in done.stdout, done
+    cluster.wait_in_sync()
+    wait_for("the last leader's records", lambda: cluster.kcat("-Ceqt", partition.name) == b"record\n" + b"truncated\n" * 4)
+
+
 def operator_overrides_the_wait(cluster):
     partition = Partition(cluster, "override", [1, 2])
     write(partition, 1, 1)
