@@ -116,6 +116,8 @@ void actor_free_all(struct world *world);
 
 /* The kinds, each in the file of its name. */
 void actor_admin_add(struct world *world);
+/* Does nothing unless a broker reports a partition that only an operator can recover. */
+void actor_operator_call(struct world *world);
 void actor_storage_add(struct world *world);
 void actor_voters_add(struct world *world);
 enum actor_producer { ACTOR_IDEMPOTENT, ACTOR_ACKS_ALL, ACTOR_ACKS_1 };

@@ -15,6 +15,7 @@
 
 #define STORM_US       2000000 /* Twice as long in some seeds. */
 #define RECOVERY_US    30000000
+#define OPERATOR_US    15000000 /* The last part of that time, in which an operator may help. */
 #define TICK_US        5000
 #define TICK_TURNS_MAX 100000U
 
@@ -62,8 +63,10 @@ void world_await(struct world *world,
         sim_now_us(world->sim) + (world_is_single(world) ? SINGLE_RECOVERY_US : RECOVERY_US);
     if (!history_violated(&world->history)) world_trace(world, "phase: %s", phase);
     while (!history_violated(&world->history) &&
-           !condition(world, sim_now_us(world->sim) >= deadline_us))
+           !condition(world, sim_now_us(world->sim) >= deadline_us)) {
+        if (sim_now_us(world->sim) >= deadline_us - OPERATOR_US) actor_operator_call(world);
         world_tick(world);
+    }
 }
 
 static bool has_topic(struct world *world, bool required)

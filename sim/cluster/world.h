@@ -109,7 +109,8 @@ struct world {
     struct io *client_io; /* All clients share one machine, which reaches every node. */
     struct actor *actors[WORLD_ACTORS_MAX];
     uint32_t actor_count, producer_count;
-    uint32_t troubles_noted; /* Of the history, when the clients last ran. */
+    struct actor *operator_client; /* One of them, or NULL until it is needed. */
+    uint32_t troubles_noted;       /* Of the history, when the clients last ran. */
 
     struct keyed keyed;
     struct world_partition metadata;
