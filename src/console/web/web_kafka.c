@@ -15,7 +15,9 @@ static const char allowed[] =
     "IncrementalAlterConfigs,CreateTopics,DeleteTopics,ListOffsets,Produce,FindCoordinator,"
     "ListGroups,DescribeGroups,ConsumerGroupDescribe,ShareGroupDescribe,StreamsGroupDescribe,"
     "OffsetFetch,DescribeShareGroupOffsets,DeleteGroups,ListTransactions,DescribeTransactions,"
-    "DescribeAcls,CreateAcls,DeleteAcls";
+    "DescribeAcls,CreateAcls,DeleteAcls,DeleteRecords,OffsetCommit,OffsetDelete,"
+    "AlterShareGroupOffsets,DeleteShareGroupOffsets,DescribeClientQuotas,AlterClientQuotas,"
+    "ListPartitionReassignments";
 
 /* Without the keystore: the node's certificate would give the user the node's principal. */
 static bool open_tls(struct web_call *call)

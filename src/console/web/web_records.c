@@ -6,9 +6,10 @@
 #include "record/legacy.h"
 #include "record/murmur.h"
 #include "sys/clock.h"
+#include "text/json.h"
 
 #define FETCH_VERSION  12
-#define FIELD_BYTES    (256u * 1024u) /* More of a key or value is not sent. */
+#define FIELD_BYTES    (256u * 1024u) /* More of a key or value is sent only on request. */
 #define RESPONSE_BYTES (8u * 1024u * 1024u)
 #define HEADERS_MAX    1000
 
@@ -17,25 +18,27 @@ struct listing {
     struct compress_work work;
     int64_t next; /* The first offset that has not been covered. */
     int32_t count, limit;
+    bool whole; /* Neither fields nor the list of headers are truncated. */
 };
 
-static void put_field(struct out *out, const char *name, struct view bytes)
+static void put_field(const struct listing *listing, const char *name, struct view bytes)
 {
+    struct out *out = listing->out;
     out_format(out, "\"%s\":", name);
     if (bytes.null) {
         out_text(out, "null");
         return;
     }
     out_format(out, "{\"size\":%u,\"data\":\"", bytes.size);
-    out_base64(out, view_of(bytes.data, MIN(bytes.size, FIELD_BYTES)));
+    out_base64(out, listing->whole ? bytes : view_of(bytes.data, MIN(bytes.size, FIELD_BYTES)));
     out_text(out, "\"}");
 }
 
-static void put_pair(struct out *out, struct view key, struct view value)
+static void put_pair(const struct listing *listing, struct view key, struct view value)
 {
-    put_field(out, "key", key);
-    out_char(out, ',');
-    put_field(out, "value", value);
+    put_field(listing, "key", key);
+    out_char(listing->out, ',');
+    put_field(listing, "value", value);
 }
 
 static bool is_full(const struct listing *listing)
@@ -57,13 +60,12 @@ static void put_record(struct listing *listing, const struct record *record)
     listing->next = after(record->offset);
     out_format(out, "%s{\"offset\":%lld,\"time\":%lld,", listing->count++ > 0 ? "," : "",
                (long long)record->offset, (long long)record->timestamp_ms);
-    put_pair(out, record->key, record->value);
-    out_text(out, ",\"headers\":[");
-    for (int i = 0;
-         i < MIN(record->header_count, HEADERS_MAX) && record_header_next(record, &at, &header);
-         i++) {
+    put_pair(listing, record->key, record->value);
+    out_format(out, ",\"headerCount\":%d,\"headers\":[", record->header_count);
+    int32_t sent = listing->whole ? record->header_count : MIN(record->header_count, HEADERS_MAX);
+    for (int32_t i = 0; i < sent && record_header_next(record, &at, &header); i++) {
         out_text(out, i > 0 ? ",{" : "{");
-        put_pair(out, header.key, header.value);
+        put_pair(listing, header.key, header.value);
         out_char(out, '}');
     }
     out_text(out, "]}");
@@ -146,6 +148,7 @@ bool web_fetch(struct web_call *call)
         web_exchange(call, &wire_fetch_request, FETCH_VERSION, request);
     if (response == NULL) return false;
     struct listing listing = {.out = call->out, .limit = web_number(call->input, "limit")};
+    listing.whole = json_object_get_boolean(json_object_object_get(call->input, "whole"));
     const char *separator = "";
     compress_work_init(&listing.work, &call->http->mem);
     out_format(call->out, "{\"errorCode\":%d,\"partitions\":[", response->error_code);
@@ -164,6 +167,25 @@ bool web_fetch(struct web_call *call)
     return true;
 }
 
+/* A member that is text, null, or bytes in the form in which `fetch` returns them. */
+static bool read_field(struct web_call *call,
+                       struct json_object *object,
+                       const char *name,
+                       struct view *out)
+{
+    struct json_object *field = json_object_object_get(object, name);
+    *out = web_text(object, name);
+    if (!json_object_is_type(field, json_type_object)) return true;
+    struct view text = web_text(field, "data");
+    uint8_t *bytes = arena_get(&call->arena, (size_t)text.size + 3);
+    if (bytes == NULL) return console_fail(call->http, 500, "out of memory");
+    int64_t size = text.null ? -1 : json_base64((const char *)text.data, text.size, bytes);
+    if (size < 0 || size != web_number(field, "size"))
+        return console_fail(call->http, 400, "a %s is truncated or is not base64", name);
+    *out = view_of(bytes, (uint32_t)size);
+    return true;
+}
+
 bool web_batch(struct web_call *call)
 {
     struct json_object *list = json_object_object_get(call->input, "headers");
@@ -173,14 +195,17 @@ bool web_batch(struct web_call *call)
         return console_fail(call->http, 400, "more than %d headers", HEADERS_MAX);
     for (size_t i = 0; i < count; i++) {
         struct json_object *item = json_object_array_get_idx(list, i);
-        headers[i] = (struct record_header){web_text(item, "key"), web_text(item, "value")};
+        if (!read_field(call, item, "key", &headers[i].key) ||
+            !read_field(call, item, "value", &headers[i].value))
+            return false;
         if (headers[i].key.null) return console_fail(call->http, 400, "a header needs a key");
     }
     struct record_input record = {.timestamp_ms = clock_us(CLOCK_REALTIME) / 1000,
-                                  .key = web_text(call->input, "key"),
-                                  .value = web_text(call->input, "value"),
                                   .headers = headers,
                                   .header_count = (int32_t)count};
+    if (!read_field(call, call->input, "key", &record.key) ||
+        !read_field(call, call->input, "value", &record.value))
+        return false;
     struct batch_build build;
     struct sink sink;
     struct view batch;
