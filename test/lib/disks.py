@@ -36,6 +36,7 @@ class Disk:
     def __init__(self, path, mounted):
         self.path, self.mounted = path, mounted
         self.filler, self.delay = path / "filler", path.with_name(f"{path.name}.delay")
+        self.snapshot_delay = self.delay.with_suffix(".snapshot-delay")
         self.filling, self.healed = None, threading.Event()
 
     def take_free_space(self):
@@ -62,12 +63,17 @@ class Disk:
     def hang(self):
         self.slow(-1)
 
+    def block_snapshots(self):
+        """Writes of metadata snapshots hang, and nothing else does."""
+        self.snapshot_delay.symlink_to("-1")
+
     def heal(self):
         self.healed.set()
         if self.filling:
             self.filling.join()
         self.filler.unlink(missing_ok=True)
         self.delay.unlink(missing_ok=True)
+        self.snapshot_delay.unlink(missing_ok=True)
 
 
 class Disks:

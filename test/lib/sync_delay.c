@@ -1,11 +1,14 @@
 /* sync_delay.c - an LD_PRELOAD library for disks.py. A sync of a file below a directory named
  * "disk-*" first waits as the symbolic link "disk-*.delay" beside it says: for so many
- * milliseconds, or, if that is negative, until the link changes. */
+ * milliseconds, or, if that is negative, until the link changes. "disk-*.snapshot-delay" does the
+ * same for each write of a metadata snapshot. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 #define STEP_MS 10
@@ -16,18 +19,35 @@ static long delay_ms(const char *link)
     return readlink(link, target, sizeof(target) - 1) < 0 ? 0 : strtol(target, NULL, 10);
 }
 
-static int delayed(long call, int fd)
+static long now_ms(void)
 {
-    char link[PATH_MAX + 8], path[PATH_MAX] = "";
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* Wait as the link with this suffix says, if the path of `fd` contains `name`. */
+static void delay(int fd, const char *name, const char *suffix)
+{
+    char link[PATH_MAX + 16], path[PATH_MAX] = "";
     (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
     const char *disk = readlink(link, path, sizeof(path) - 1) < 0 ? NULL : strstr(path, "/disk-");
-    if (disk != NULL) {
-        int size = (int)(disk + 1 - path) + (int)strcspn(disk + 1, "/");
-        (void)snprintf(link, sizeof(link), "%.*s.delay", size, path);
-        for (long waited_ms = 0, ms = 0; (ms = delay_ms(link)) < 0 || waited_ms < ms;
-             waited_ms += STEP_MS)
-            (void)usleep(STEP_MS * 1000);
-    }
+    if (disk == NULL || strstr(disk, name) == NULL) return;
+    int size = (int)(disk + 1 - path) + (int)strcspn(disk + 1, "/");
+    (void)snprintf(link, sizeof(link), "%.*s%s", size, path, suffix);
+    for (long began_ms = now_ms(), ms = 0; (ms = delay_ms(link)) < 0 || now_ms() - began_ms < ms;)
+        (void)usleep(STEP_MS * 1000);
+}
+
+ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
+{
+    delay(fd, ".checkpoint.part", ".snapshot-delay");
+    return syscall(SYS_pwritev, fd, iovec, count, offset, 0L);
+}
+
+static int delayed(long call, int fd)
+{
+    delay(fd, "", ".delay");
     return (int)syscall(call, fd);
 }
 
