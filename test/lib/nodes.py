@@ -153,6 +153,10 @@ class Member:
         assert not self.running
         shutil.rmtree(self.directory)
 
+    def copy_directory(self, target):
+        """Copies the directory without the ballast, whose megabytes would slow down the syncs of other tests. Pause or stop the node first."""
+        return shutil.copytree(self.directory, target, ignore=shutil.ignore_patterns("*.sock", ".dohle-ballast*"))
+
     def connect(self, controller=False, seconds=30):
         port = self.controller_port if controller or not self.is_broker else self.port
         with contextlib.ExitStack() as cleanup:

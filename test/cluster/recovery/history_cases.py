@@ -202,7 +202,9 @@ def nodes_refuse_controllers_that_were_restored_from_a_backup():
         restored = [node for node in cluster.controllers if node is not survivor]
         quorum.wait_replicated(cluster)
         for node in restored:
-            shutil.copytree(node.directory, f"{node.directory}-backup", ignore=shutil.ignore_patterns("*.sock"))
+            node.pause()
+            node.copy_directory(f"{node.directory}-backup")
+            node.resume()
         start = view(survivor)["logEndOffset"]
         cluster.create_topic("t", replicas=1)
         cluster.kcat("-Pt", "t", data=b"kept\n")

@@ -120,7 +120,7 @@ def it_can_be_killed_at_any_point():
         subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", Path(__file__).with_name("kill_at.c"), "-o", library], check=True)
         with open(max((node.directory / METADATA).glob("*.log")), "ab") as segment:
             segment.write(b"\0" * 7 + b"torn write")
-        original = shutil.copytree(node.directory, cluster.directory / "original", ignore=shutil.ignore_patterns("*.sock"))
+        original = node.copy_directory(cluster.directory / "original")
         before, end = contents(original / METADATA), int(re.search(r"log end offset (\d+)", rewrite(node).stdout)[1])
         for options in (("--only-voter",), ("--addresses", "102@localhost:1")):
             results = set()

@@ -15,6 +15,7 @@ from replicas import BROKER, TOPIC, Partition, batches_of, configure, produced
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0}
 EXPIRING = {**COMPACTED, "delete.retention.ms": 0}
 TRANSACTIONAL = 0x10
+FETCH_MAX_BYTES = 1 << 20  # The default of replica.fetch.max.bytes.
 REFETCH = "fetching the whole log again"
 counter = itertools.count()
 
@@ -192,12 +193,12 @@ def short_absence_keeps_the_log(cluster, away, leader):
 
 
 def write_unacknowledged(partition, former, others, write):
-    """The first record may complete a fetch that was waiting when its follower paused."""
+    """The first record may complete a fetch that was waiting when its follower paused, and leaves no room in it for the next."""
     cluster = partition.cluster
     for node in others:
         cluster[node].pause()
     try:
-        partition.produce(former, keyed(b"filler", b"x" * 900000), acks=1)
+        partition.produce(former, keyed(b"filler", b"x" * (FETCH_MAX_BYTES - 100)), acks=1)
         write()
         wait_for("the append", lambda: b"ghost" in stored(partition, former))
         cluster[former].kill()

@@ -1,6 +1,6 @@
-"""All replicas of a partition stop, and one returns with an older copy of its disk. Broker 4 has no replica and stays up."""
+"""All replicas of a partition stop, and one returns with an older copy of its disk. Broker 4 has no replica of it and stays up."""
+import itertools
 import json
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -14,6 +14,7 @@ from replicas import STEADY, TOPIC, Partition, configure, records
 SETTINGS = {**STEADY, "broker.session.timeout.ms": 3000}
 OBSERVER = 4
 AWAITS = "stays offline until broker"
+numbers = itertools.count()
 
 
 def write(partition, leader, count):
@@ -22,7 +23,7 @@ def write(partition, leader, count):
 
 
 def copy_disk(node):
-    return shutil.copytree(node.directory, node.directory.with_suffix(".snapshot"), ignore=shutil.ignore_patterns("*.sock"))
+    return node.copy_directory(node.directory.with_suffix(".snapshot"))
 
 
 def snapshot(node):
@@ -54,14 +55,21 @@ def end(partition):
     return wait_for("a leader", latest)[1]
 
 
+def await_metadata(cluster):
+    """A broker is ready before the others know that. Returns when all have applied the changes so far."""
+    cluster.create_topic(f"marker-{next(numbers)}", assignment=[[OBSERVER]])
+
+
 def assert_waits(partition, last_leader, reason=AWAITS):
     def decided():
         return f"{partition.name}-0 {reason}" in partition.cluster[last_leader].output(10**6) or partition.state(OBSERVER)["LeaderId"] > 0
+    await_metadata(partition.cluster)
     wait_for("a decision", decided)
     assert partition.state(OBSERVER)["LeaderId"] == -1, partition.state(OBSERVER)
 
 
 def elect(partition, *options):
+    await_metadata(partition.cluster)
     command = [DOHLE, "cluster", "elect", partition.name, "0", "--unclean", *options, "-b", partition.cluster[OBSERVER].address]
     return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
 
