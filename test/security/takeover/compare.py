@@ -4,6 +4,7 @@ Each set-up is one listener, so that one Kafka process serves many."""
 import contextlib
 import os
 import re
+import socket
 import subprocess
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -13,6 +14,7 @@ from unittest.mock import patch
 import kafka
 from clients import Client
 from dohle import DOHLE, Node, Suite, free_port
+from nodes import wait_for
 
 Principals = dict[str, str | None]
 
@@ -72,6 +74,8 @@ class Comparison:
             Path(server.config.name).write_bytes(config.read_bytes())
             server.start(600)
             for setup in self.setups:
+                # Kafka opens its listeners one by one.
+                wait_for(setup.listener, lambda port=setup.port: socket.create_connection(("127.0.0.1", port))).close()  # type: ignore[no-untyped-call]
                 self.on_kafka[setup.name], self.checks[setup.name] = setup.log_in(), self.check([setup])
             with patch.dict(os.environ, KAFKA_OPTS=""):
                 self.checks["no options"] = self.check(self.setups[:1])
