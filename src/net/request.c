@@ -9,6 +9,7 @@
 
 #include "net/errand.h"
 #include "net/inside.h"
+#include "net/response_utf8.h"
 
 #include "gen/errors.h"
 #include "gen/request_header.h"
@@ -193,19 +194,19 @@ struct answer {
     struct response_header head;
 };
 
-/* False: too large for a frame. */
+/* False: too large for a frame, or out of memory. */
 static bool answer_measure(struct request *request, const void *response, struct answer *answer)
 {
     int16_t version = wire_response_header_version(request->api, request->version);
     answer->header = wire_form(&wire_response_header, version);
     answer->body = wire_form(request->api->response, request->version);
-    assert(answer->header != NULL);
-    assert(answer->body != NULL);
-    answer->response = response;
+    assert(answer->header != NULL && answer->body != NULL);
+    answer->response = response_utf8_repair(request, response);
+    if (answer->response == NULL) return false;
     answer->head =
         (struct response_header){.correlation_id = request->correlation_id, .tags = VIEW_EMPTY};
     answer->header_bytes = (uint32_t)wire_size(answer->header, &answer->head);
-    size_t body = wire_size_external(answer->body, response, &answer->external);
+    size_t body = wire_size_external(answer->body, answer->response, &answer->external);
     answer->own_bytes = (uint32_t)(4 + answer->header_bytes + body - answer->external.bytes);
     return body <= RESPONSE_MAX_BYTES;
 }

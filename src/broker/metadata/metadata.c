@@ -7,6 +7,7 @@
  * Large responses are built in slices (net/slice.h); each partition is described as it is in its
  * slice. */
 #include "broker/metadata/metadata.h"
+#include "base/utf8_repair.h"
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
@@ -233,7 +234,9 @@ static void metadata_topic_asked(struct request *request,
             metadata_topic_missing(request, in->name, &out->topic_authorized_operations);
     else
         metadata_topic_found(request, topic, out);
-    if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);
+    if (out->error_code == KAFKA_NONE) return;
+    out->name = utf8_repair(&request->arena, out->name, INT16_MAX);
+    request_error(request, out->error_code);
 }
 
 /* More partitions of the response's last topic. If it was deleted since the previous slice, it is

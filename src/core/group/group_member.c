@@ -2,6 +2,7 @@
 #include "core/consumer_group/consumer_group_internal.h"
 
 #include "base/reader.h"
+#include "base/utf8_repair.h"
 #include "base/uuid.h"
 #include "gen/join_group_request.h"
 
@@ -289,9 +290,11 @@ static void uuid_long(uint8_t *at, struct uuid id)
 struct view group_member_id_make(struct step *step, struct view prefix)
 {
     struct uuid id = step_uuid(step);
+    /* The leader decodes the id and sends it back in SyncGroup, so it must be valid UTF-8. */
+    prefix = utf8_repair(step->arena, prefix, INT16_MAX - 1 - UUID_TEXT_BYTES);
     uint32_t size = prefix.null ? UUID_BASE64_BYTES : prefix.size + 1 + UUID_TEXT_BYTES;
     uint8_t *text = step_get(step, size);
-    if (text == NULL) return VIEW_NULL;
+    if (text == NULL || step->arena->failed) return VIEW_NULL;
     if (prefix.null) {
         uuid_to_base64(id, text);
         return view_of(text, size);
