@@ -8,9 +8,12 @@
 With `megabytes`, each disk is a tmpfs in a private mount namespace, which needs root. Only such a disk can be filled.
 A hung or slow disk delays syncs (sync_delay.c); its reads and writes still work.
 """
+import collections
 import contextlib
 import ctypes
+import math
 import os
+import shutil
 import subprocess
 import threading
 from pathlib import Path
@@ -39,18 +42,24 @@ class Disk:
         self.snapshot_delay = self.delay.with_suffix(".snapshot-delay")
         self.filling, self.healed = None, threading.Event()
 
-    def take_free_space(self):
+    def take(self, size):
         assert self.mounted
         with open(self.filler, "ab", buffering=0) as file, contextlib.suppress(OSError):
-            while True:
-                file.write(bytes(1 << 20))
+            while size > 0:
+                size -= file.write(bytes(min(size, 1 << 20)))
 
     def fill(self):
-        """Like a program that goes on writing: it also takes the space that the node releases."""
+        """Like a program that goes on writing: it also takes the space that the node releases, once that has been free for 0.1 s.
+
+        A node frees its reserves for a moment when it renews them. Taking those would make a test's result depend on chance."""
         def keep_full():
+            free = collections.deque([0], maxlen=6)
             while not self.healed.wait(0.02):
-                self.take_free_space()
-        self.take_free_space()
+                free.append(shutil.disk_usage(self.path).free)
+                if size := min(free):
+                    self.take(size)
+                    free.append(0)
+        self.take(math.inf)
         self.healed.clear()
         self.filling = threading.Thread(target=keep_full, daemon=True)
         self.filling.start()

@@ -195,10 +195,11 @@ def short_absence_keeps_the_log(cluster, away, leader):
 def write_unacknowledged(partition, former, others, write):
     """The first record may complete a fetch that was waiting when its follower paused, and leaves no room in it for the next."""
     cluster = partition.cluster
+    filler = keyed(b"filler", b"x" * (FETCH_MAX_BYTES - 100))  # Its CRC is slow, and the pause must be shorter than a session.
     for node in others:
         cluster[node].pause()
     try:
-        partition.produce(former, keyed(b"filler", b"x" * (FETCH_MAX_BYTES - 100)), acks=1)
+        partition.produce(former, filler, acks=1)
         write()
         wait_for("the append", lambda: b"ghost" in stored(partition, former))
         cluster[former].kill()
@@ -303,6 +304,8 @@ def full_disk_keeps_the_last_copy(cluster, away, leader, disk):
     time.sleep(2.5)  # Previous copies are reviewed every second.
     assert b"kept" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
     cluster[leader].start()
+    wait_for("its files to be deleted", lambda: not list(copy.glob("*.log")))
+    disk.heal()  # The empty directory stays until a checkpoint can be written.
     wait_for("the previous copy to be deleted", lambda: not kept_copies(partition, away))
 
 
