@@ -33,6 +33,7 @@ SMALL = {
 }
 # For tests that wait for a failure to be detected.
 FAST_FAILOVER = {"broker.heartbeat.interval.ms": 300, "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 3000}
+READY_SECONDS = 240  # On a busy machine, a Kafka controller can take minutes to start.
 JVM = ("-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=WARN")
 
 
@@ -126,7 +127,7 @@ class Member:
         return any(broker["NodeId"] == self.id for broker in self.request("Metadata", 12, {"Topics": []})["Brokers"])
 
     def wait_ready(self):
-        wait_for(f"node {self.id} to be ready", self.ready, 240)
+        wait_for(f"node {self.id} to be ready", self.ready, READY_SECONDS)
 
     def start(self, kind=None):
         self.launch(kind)
@@ -192,7 +193,8 @@ class Cluster:
         self.settings = {
             **SMALL, "offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor,
             "transaction.state.log.min.isr": max(1, factor - 1), "share.coordinator.state.topic.replication.factor": factor,
-            "share.coordinator.state.topic.min.isr": max(1, factor - 1), "dohle.shards": os.environ.get("DOHLE_SHARDS")}
+            "share.coordinator.state.topic.min.isr": max(1, factor - 1), "dohle.shards": os.environ.get("DOHLE_SHARDS"),
+            "initial.broker.registration.timeout.ms": READY_SECONDS * 1000}
         if dynamic:
             self.settings["controller.quorum.bootstrap.servers"] = ",".join(n.controller_address for n in self.controllers)
         else:

@@ -23,7 +23,7 @@ LAYOUTS = {
 SETTINGS = {**FAST_FAILOVER, **FAST_DETECTION, "dohle.disk.recovery.ms": 30,
             "replica.socket.timeout.ms": 3000, "replica.fetch.backoff.ms": 200, "request.timeout.ms": 5000,
             "socket.connection.setup.timeout.ms": 2000, "socket.connection.setup.timeout.max.ms": 2000,
-            "initial.broker.registration.timeout.ms": 240000, "group.consumer.heartbeat.interval.ms": 1000,
+            "group.consumer.heartbeat.interval.ms": 1000,
             "group.consumer.min.heartbeat.interval.ms": 1000}
 
 
