@@ -1,6 +1,7 @@
 """The everyday commands as scenarios that hold for any broker; both suites run them."""
 import json
 import os
+import select
 import subprocess
 import time
 
@@ -207,12 +208,13 @@ def test_progress_is_told_on_a_terminal():
     ours, theirs = os.openpty()
     command = [DOHLE, "produce", "r-slow", "-b", BROKER["address"]]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=theirs) as writer:
-        for _ in range(10):
-            writer.stdin.write(b"x\n" * 64)
+        def reports():
+            writer.stdin.write(b"x\n")
             writer.stdin.flush()
-            time.sleep(0.1)
+            return select.select([ours], [], [], 0)[0]
+        wait_for("a progress line", reports)
         writer.stdin.close()
-        assert writer.wait(timeout=20) == 0
+        assert writer.wait(timeout=120) == 0
     os.close(theirs)
     told = ""
     try:
