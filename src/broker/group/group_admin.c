@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_share.h"
+#include "broker/group/group_timeline.h"
 #include "broker/group/hash_order.h"
 #include "broker/group/streams_topics.h"
 #include "broker/security/auth.h"
@@ -151,6 +152,19 @@ static void describe_fail(struct gather_part *part, enum kafka_error error)
     out->error_code = (int16_t)error;
 }
 
+/* False: out of memory. */
+static bool describe_group_or_timeline(struct request *request,
+                                       const struct groups *groups,
+                                       struct describe_groups_response_described_group *out)
+{
+    const struct describe_groups_request *in = request->message;
+    struct reader members;
+    if (!reader_find_tag(in->tags, GROUP_TIMELINE_TAG, &members))
+        return group_describe(groups, &request->arena, request->version, out);
+    out->tags = group_timeline_describe(request, groups, out->group_id, members);
+    return !out->tags.null;
+}
+
 static void describe_one(struct request *request, struct gather_part *item)
 {
     const struct describe_groups_request *in = request->message;
@@ -160,7 +174,7 @@ static void describe_one(struct request *request, struct gather_part *item)
     if (!auth_allows(request, AUTH_DESCRIBE, AUTH_GROUP, out->group_id))
         error = KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (error == KAFKA_NONE &&
-        !group_describe(group_coordinator_groups(part), &request->arena, request->version, out))
+        !describe_group_or_timeline(request, group_coordinator_groups(part), out))
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (error == KAFKA_NONE) {
         if (out->error_code != KAFKA_NONE)

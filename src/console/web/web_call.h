@@ -61,7 +61,7 @@ MUST_USE bool web_route(struct web_call *call, int32_t broker_id);
 /* Sets `login` from the session that the Authorization header names. */
 MUST_USE bool web_session_resume(struct web_call *call);
 
-/* Connects to the route's broker as the user. At most once in a call. */
+/* Connects to the route's broker as the user, and closes the call's previous connection. */
 MUST_USE bool web_connect(struct web_call *call);
 
 /* Connects and sends one request. The response is in the arena. */

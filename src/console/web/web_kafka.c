@@ -62,7 +62,10 @@ bool web_connect(struct web_call *call)
     struct dial *dial = &call->dial;
     struct dial_addresses addresses;
     struct api_versions_response versions;
-    if (call->route.tls && !open_tls(call)) return false;
+    console_watch(call->http, -1);
+    dial_close(dial);
+    *dial = (struct dial){.fd = -1, .mem = dial->mem, .security = dial->security};
+    if (call->route.tls && call->security.tls == NULL && !open_tls(call)) return false;
     if (call->route.sasl) call->security.login = &call->login;
     int resolved = dial_resolve(&call->route.address, &addresses), opened = 0;
     for (uint32_t i = 0; i < addresses.count && dial->fd < 0; i++)

@@ -1,19 +1,21 @@
-/* web_local.c - what no Kafka API reports: this node's traffic counters and heartbeat history.
+/* web_local.c - what Kafka's APIs do not report: traffic counters and heartbeat history.
  *
- * Each call first has a broker confirm, on the user's connection, the Describe permission. */
-#include "broker/group/group_coordinator.h"
-#include "broker/group/group_events.h"
+ * Before it reads this node's state, a call has a broker confirm the Describe permission on the
+ * user's connection. A group's history comes from its coordinator, which checks it. */
+#include "broker/group/group_timeline.h"
 #include "broker/monitoring/explain.h"
 #include "broker/security/auth.h"
 #include "console/web/web_call.h"
-#include "core/group/group_story.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
+#include "gen/describe_groups_request.h"
+#include "gen/describe_groups_response.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
 #include "sys/clock.h"
 
-#define LANES_MAX 200u /* Members or brokers in one timeline. Bounds the work on a shard. */
+/* Members or brokers in one timeline. Bounds the work on a shard. */
+#define LANES_MAX GROUP_TIMELINE_MEMBERS_MAX
 
 struct reading {
     struct web_call *call;
@@ -36,29 +38,18 @@ static bool may_describe_cluster(struct web_call *call)
            console_fail(call->http, 403, "Not authorized: this needs Describe on the cluster.");
 }
 
-static bool may_describe_group(struct web_call *call)
+static void read_ids(struct reading *reading)
 {
-    struct find_coordinator_request request;
-    wire_defaults(&wire_find_coordinator_request, &request);
-    request.key = web_text(call->input, "group");
-    if (request.key.null || request.key.size > INT16_MAX)
-        return console_fail(call->http, 400, "invalid group id");
-    const struct find_coordinator_response *response =
-        web_exchange(call, &wire_find_coordinator_request, 3, &request);
-    if (response == NULL) return false;
-    if (response->error_code == KAFKA_GROUP_AUTHORIZATION_FAILED)
-        return console_fail(call->http, 403, "Not authorized: this needs Describe on the group.");
-    return response->error_code == KAFKA_NONE ||
-           console_fail(call->http, 503, "the group coordinator is not available");
+    reading->ids = json_object_object_get(reading->call->input, "ids");
+    if (json_object_is_type(reading->ids, json_type_array))
+        reading->id_count = MIN(json_object_array_length(reading->ids), LANES_MAX);
 }
 
 /* Visits the shards until one sets `found`. */
 static bool read_shards(struct reading *reading, void (*fill)(struct shard *, void *))
 {
     struct web_call *call = reading->call;
-    reading->ids = json_object_object_get(call->input, "ids");
-    if (json_object_is_type(reading->ids, json_type_array))
-        reading->id_count = MIN(json_object_array_length(reading->ids), LANES_MAX);
+    read_ids(reading);
     out_format(call->out, "{\"now\":%lld", (long long)(clock_us(CLOCK_REALTIME) / 1000));
     for (uint32_t i = 0; i < call->route.shard_count && !reading->found; i++)
         if (!console_on_shard(call->http, i, fill, reading))
@@ -90,50 +81,71 @@ static struct view id_at(const struct reading *reading, size_t index)
     return view_of(json_object_get_string(id), (uint32_t)json_object_get_string_len(id));
 }
 
-static void put_event(struct out *out, const struct group_event *event)
+static bool check_group(struct web_call *call, int16_t error)
 {
-    bool removal = event->kind >= GROUP_EVENT_SILENT && event->kind <= GROUP_EVENT_REPLACED;
-    out_format(out, "{\"time\":%lld,\"contact\":%lld,\"removal\":%s", (long long)event->wall_ms,
-               (long long)event->contact_wall_ms, removal ? "true" : "false");
-    explain_json_text(out, "member", view_of(event->member, event->member_size));
-    out_text(out, ",\"what\":\"");
-    group_events_describe(out, event); /* Contains no client's text. */
-    out_text(out, "\"}");
+    if (error == KAFKA_GROUP_AUTHORIZATION_FAILED)
+        return console_fail(call->http, 403, "Not authorized: this needs Describe on the group.");
+    return error == KAFKA_NONE ||
+           console_fail(call->http, 503, "the group coordinator is not available (%s)",
+                        kafka_error_name(error));
 }
 
-static void fill_group(struct shard *shard, void *argument)
+/* The input's "broker" saves a connection. */
+static bool route_to_coordinator(struct web_call *call, struct view group)
 {
-    struct reading *reading = argument;
-    struct node *node = node_of(shard);
-    struct out *out = reading->call->out;
-    struct view id = web_text(reading->call->input, "group");
-    struct group_now now = {io_now_ms(node->io), io_wall_ms(node->io)};
-    struct coordinator_part *part;
-    struct group_explained of;
-    if (node->options.controller_only || group_coordinator_find(node, id, &part) != KAFKA_NONE)
-        return;
-    const struct groups *groups = group_coordinator_groups(part);
-    reading->found = true;
-    group_explain(groups, id, VIEW(""), now, &of);
-    out_text(out, ",\"events\":[");
-    for (uint32_t i = 0; of.known && i < of.event_count; i++) {
-        if (i > 0) out_char(out, ',');
-        put_event(out, group_event_at(groups, id, i));
+    int32_t broker = web_number(call->input, "broker");
+    if (broker >= 0) return web_route(call, broker);
+    struct find_coordinator_request request;
+    wire_defaults(&wire_find_coordinator_request, &request);
+    request.key = group;
+    const struct find_coordinator_response *response =
+        web_exchange(call, &wire_find_coordinator_request, 3, &request);
+    return response != NULL && check_group(call, response->error_code) &&
+           web_route(call, response->node_id);
+}
+
+/* Null: out of memory. */
+static struct view timeline_request_tags(struct web_call *call)
+{
+    struct reading reading = {.call = call};
+    struct out members;
+    read_ids(&reading);
+    out_init(&members, &call->http->mem);
+    for (size_t i = 0; i < reading.id_count; i++) {
+        struct view id = id_at(&reading, i);
+        uint8_t length[2];
+        if (id.size > INT16_MAX) id.size = 0; /* No member has such an id. */
+        store_be16(length, (uint16_t)id.size);
+        out_bytes(&members, length, sizeof(length));
+        out_view(&members, id);
     }
-    out_text(out, "],\"contacts\":[");
-    for (size_t i = 0; i < reading->id_count; i++) {
-        group_explain(groups, id, id_at(reading, i), now, &of);
-        out_format(out, "%s%lld", i > 0 ? "," : "",
-                   of.known && of.standing == GROUP_MEMBER ? (long long)of.contact_wall_ms : -1);
-    }
-    out_char(out, ']');
+    struct view tags =
+        members.failed ? VIEW_NULL : group_timeline_tags(&call->arena, out_so_far(&members));
+    out_free(&members);
+    return tags;
 }
 
 bool web_group_timeline(struct web_call *call)
 {
-    if (!may_describe_group(call) || !read_shards(&(struct reading){.call = call}, fill_group))
-        return false;
-    out_char(call->out, '}');
+    struct view group = web_text(call->input, "group");
+    struct describe_groups_request request = {
+        .groups.items = &group, .groups.count = 1, .tags = timeline_request_tags(call)};
+    struct reader timeline;
+    if (group.null || group.size > INT16_MAX)
+        return console_fail(call->http, 400, "invalid group id");
+    if (request.tags.null) return console_fail(call->http, 500, "out of memory");
+    if (!route_to_coordinator(call, group)) return false;
+    const struct describe_groups_response *response =
+        web_exchange(call, &wire_describe_groups_request, 5, &request);
+    if (response == NULL) return false;
+    if (response->groups.count != 1) return check_group(call, KAFKA_UNKNOWN_SERVER_ERROR);
+    if (!check_group(call, response->groups.items->error_code)) return false;
+    if (reader_find_tag(response->groups.items->tags, GROUP_TIMELINE_TAG, &timeline)) {
+        size_t size = reader_left(&timeline);
+        out_bytes(call->out, reader_take(&timeline, size), size);
+    } else {
+        out_format(call->out, "{\"now\":%lld}", (long long)clock_wall_ms());
+    }
     return true;
 }
 
