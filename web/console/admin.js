@@ -4,8 +4,9 @@ import { button, card, choice, deleteButton, dialog, field, form, h, heading, pi
 /** @import {Message} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 
+const CONFIG_RESOURCES = { Topic: 2, Broker: 4, Group: 32 };
 // Indexed by the protocol's codes.
-const SOURCES = ["Unknown", "Topic", "Broker", "Cluster", "File", "Default"];
+const SOURCES = ["Unknown", "Topic", "Broker", "Cluster", "File", "Default", "Logger", "Client metrics", "Group"];
 const RESOURCES = ["Unknown", "Any", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User"];
 const PATTERNS = ["Unknown", "Any", "Match", "Literal", "Prefixed"];
 const PERMISSIONS = ["Unknown", "Any", "Deny", "Allow"];
@@ -13,29 +14,47 @@ const OPERATIONS = ["Unknown", "Any", "All", "Read", "Write", "Create", "Delete"
   "DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit"];
 const ANY_ACL = { resourceType: 1, resourceName: null, patternType: 1, principal: null, host: null, operation: 1, permissionType: 1 };
 
-/** @param {Page} page @param {"Topic" | "Broker"} kind @param {string} resourceName */
+/** @param {number} code */
+const sourceName = (code) => SOURCES[code] ?? "Unknown";
+/** @param {Message} config @param {string | null} value */
+const shown = (config, value) => (config.isSensitive ? "(hidden)" : value ?? "–");
+
+/** The source, and the broker's setting if the value is inherited from one with another name. @param {Message} config */
+function sourceOf(config) {
+  const [source, origin] = [sourceName(config.configSource), config.synonyms[0]?.name ?? config.name];
+  return h("span", "", source === "Default" ? h("span", "muted", source) : pill(source, "warn"), origin === config.name ? "" : h("span", "muted", ` ${origin}`));
+}
+
+/** The values that apply in turn when an override is removed. @param {Message} config */
+function precedence(config) {
+  /** @type {Message[]} */
+  const synonyms = config.synonyms.map((/** @type {Message} */ synonym, /** @type {number} */ i) => ({ ...synonym, rank: i + 1 }));
+  return synonyms.length ? table(synonyms, [["Precedence", (s) => s.rank], ["Source", (s) => sourceName(s.source)], ["Name", (s) => s.name],
+    ["Value", (s) => shown(config, s.value)]], "") : "";
+}
+
+/** @param {Page} page @param {keyof typeof CONFIG_RESOURCES} kind @param {string} resourceName */
 export function configs(page, kind, resourceName) {
-  const resource = { resourceType: kind === "Topic" ? 2 : 4, resourceName };
+  const resource = { resourceType: CONFIG_RESOURCES[kind], resourceName };
   const broker = kind === "Broker" ? Number(resourceName) : undefined;
   /** @param {string[] | null} configurationKeys @returns {Promise<Message[]>} */
-  const describe = async (configurationKeys) =>
-    check((await kafka("DescribeConfigs", { resources: [{ ...resource, configurationKeys }], includeDocumentation: true }, broker)).results[0]).configs;
+  const describe = async (configurationKeys) => check((await kafka("DescribeConfigs",
+    { resources: [{ ...resource, configurationKeys }], includeSynonyms: true, includeDocumentation: true }, broker)).results[0]).configs;
   /** @param {Message} config */
-  const edit = (config) => dialog(config.name, h("p", "muted", config.documentation ?? ""), form([
+  const edit = (config) => dialog(config.name, h("p", "muted", config.documentation ?? ""), precedence(config), form([
     field("Value", "value", { value: config.value ?? "", type: config.isSensitive ? "password" : "text" }),
+    kind === "Broker" ? field("As the default of all brokers", "all", { type: "checkbox", checked: sourceName(config.configSource) === "Cluster" }) : "",
     field("Remove the override instead", "unset", { type: "checkbox" }),
-  ], "Save", async ({ value, unset }) => {
+  ], "Save", async ({ value, all, unset }) => {
     const change = { name: config.name, configOperation: unset ? 1 : 0, value: unset ? null : value };
-    check((await kafka("IncrementalAlterConfigs", { resources: [{ ...resource, configs: [change] }] }, broker)).responses[0]);
+    const resources = [{ ...resource, resourceName: all ? "" : resourceName, configs: [change] }];
+    check((await kafka("IncrementalAlterConfigs", { resources }, broker)).responses[0]);
     await propagated(async () => JSON.stringify(await describe([config.name])) !== JSON.stringify([config]));
     refresh();
   }));
-  /** @param {Message} config */
-  const source = (config) => SOURCES[config.configSource] ?? "Other";
   return section(page, "Settings", async () => table(await describe(null), [
-    ["Name", (c) => c.name, (c) => h("span", { title: c.documentation ?? "" }, c.name)], ["Value", (c) => (c.isSensitive ? "(hidden)" : c.value ?? "–")],
-    ["Source", source, (c) => (source(c) === "Default" ? h("span", "muted", "Default") : pill(source(c), "warn"))],
-    ["", () => NaN, (c) => (c.readOnly ? "" : button("Edit", () => edit(c)))],
+    ["Name", (c) => c.name, (c) => h("span", { title: c.documentation ?? "" }, c.name)], ["Value", (c) => shown(c, c.value)],
+    ["Source", (c) => sourceName(c.configSource), sourceOf], ["", () => NaN, (c) => (c.readOnly ? "" : button("Edit", () => edit(c)))],
   ], "No settings.", page));
 }
 

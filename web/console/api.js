@@ -1,7 +1,8 @@
 // Kafka requests through the node. Messages have the JSON form that `dohle wire` prints.
 
 /** @typedef {Record<string, any>} Message */
-/** @typedef {{topic: string, partitionIndex: number, leaderId: number, replicaNodes: number[], isrNodes: number[]}} Partition */
+/** @typedef {{topic: string, partitionIndex: number, leaderId: number, replicaNodes: number[], isrNodes: number[],
+ *   offlineReplicas: number[], adding?: number}} Partition */
 /** @typedef {{name: string, errorCode: number, isInternal: boolean, partitions: Partition[]}} Topic */
 /** @typedef {{clusterId: string, brokers: Message[], topics: Topic[]}} Metadata */
 
@@ -15,6 +16,8 @@ const VERSIONS = {
   CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5, DescribeGroups: 5,
   ConsumerGroupDescribe: 0, ShareGroupDescribe: 1, StreamsGroupDescribe: 0, OffsetFetch: 8, DescribeShareGroupOffsets: 1,
   DeleteGroups: 2, ListTransactions: 0, DescribeTransactions: 0, DescribeAcls: 3, CreateAcls: 3, DeleteAcls: 3,
+  DeleteRecords: 2, OffsetCommit: 8, OffsetDelete: 0, AlterShareGroupOffsets: 0, DeleteShareGroupOffsets: 0,
+  DescribeClientQuotas: 1, AlterClientQuotas: 1, ListPartitionReassignments: 0,
 };
 /** @typedef {keyof typeof VERSIONS} Api */
 
@@ -49,6 +52,9 @@ export function check(entry) {
   if (denied) throw new Error(`Not authorized: you lack a permission on the ${denied[1].toLowerCase()} (${name}).`);
   throw new Error(entry.errorMessage ? `${entry.errorMessage} (${name})` : `The broker returned ${name}.`);
 }
+
+/** @param {unknown} error */
+export const isDenied = (error) => error instanceof Error && error.message.startsWith("Not authorized");
 
 /** @param {Api} api @param {Message} request @returns {Promise<Message>} */
 export async function kafka(api, request = {}, broker = ANY_BROKER, version = VERSIONS[api]) {
@@ -122,6 +128,21 @@ export async function offsets(partitions, timestamp, isolationLevel = 0) {
     index.set(topic.name, known);
   }
   return (p) => index.get(p.topic)?.[p.partitionIndex] ?? NaN;
+}
+
+/**
+ * One result for each partition.
+ * @param {number} broker @param {string} topic @param {{partition: number, fetchOffset: number}[]} wanted
+ * @param {{limit: number, isolationLevel?: number, whole?: boolean}} options @returns {Promise<Message[]>}
+ */
+export async function fetchRecords(broker, topic, wanted, { isolationLevel = 0, ...options }) {
+  const partitions = wanted.map((p) => ({ ...p, partitionMaxBytes: 1 << 19 }));
+  const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 4 << 20, isolationLevel, topics: [{ topic, partitions }] };
+  const response = check(await call("fetch", { broker, ...options, request: JSON.stringify(request) }));
+  for (const { key, value } of response.partitions.flatMap((/** @type {Message} */ p) => p.records)) {
+    for (const field of [key, value]) if (field) field.schema = response.schemas?.[field.schemaId];
+  }
+  return response.partitions;
 }
 
 /** @param {string} base64 */

@@ -62,7 +62,7 @@ function drawLanes(marks, now, sampledSince) {
     }))));
   for (const lane of lanes) lane.style.setProperty("--unsampled", position(sampledSince));
   if (!lanes.length) return [empty("No heartbeats in the last five minutes.")];
-  return [...lanes, h("div", "lane muted", h("span"), h("div", "axis", time(start), "| heartbeat\u2003● change\u2003◆ removed or fenced\u2003▨ not sampled", time(now)))];
+  return [...lanes, h("div", "lane muted", h("span"), h("div", "axis", time(start), h("span", "", "| heartbeat\u2003● change\u2003◆ removed or fenced\u2003▨ not sampled"), time(now)))];
 }
 
 /**

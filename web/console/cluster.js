@@ -1,9 +1,10 @@
 // The overview, the brokers and the quorum.
 import { configs } from "./admin.js";
-import { LATEST, call, check, flatten, kafka, metadata, offsets, sum } from "./api.js";
+import { LATEST, call, check, flatten, kafka, offsets, sum } from "./api.js";
 import { ratePlot, timeline } from "./charts.js";
+import { healthOf, replication } from "./figures.js";
 import { healthCheck, loadDisks } from "./health.js";
-import { healthOf, partitionColumns } from "./topics.js";
+import { partitionColumns } from "./topics.js";
 import { Table, card, count, h, heading, link, notice, pill, poll, section, size, table, tiles, time } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Page} from "./ui.js" */
@@ -21,7 +22,7 @@ const REASONS = {
 
 async function loadCluster() {
   // Brokers before Kafka 4.0 cannot list fenced brokers.
-  const [cluster, described] = await Promise.all([metadata(),
+  const [cluster, described] = await Promise.all([replication(),
     kafka("DescribeCluster", { includeFencedBrokers: true }, undefined, 2).catch(() => kafka("DescribeCluster"))]);
   const partitions = cluster.topics.flatMap((topic) => topic.partitions);
   /** @type {Message[]} */
@@ -47,16 +48,26 @@ function verdict(cluster, problems) {
   return degraded ? pill("Degraded", "warn") : pill("Healthy", "good");
 }
 
-/** The checks take up to a few seconds, so the page does not wait for them. @param {HTMLElement} state @param {HTMLElement} alerts */
-function watchHealth(state, alerts) {
-  const checkHealth = healthCheck(loadQuorum);
+/**
+ * The checks take up to a few seconds, so the page does not wait for them. The controller is the quorum's leader; Metadata names any broker.
+ * @param {HTMLElement} state @param {HTMLElement} alerts @param {HTMLElement} controller
+ */
+function watchHealth(state, alerts, controller) {
+  let leader = "–";
+  const checkHealth = healthCheck(async () => {
+    const quorum = await loadQuorum();
+    controller.textContent = leader = `Node ${quorum.leaderId}`;
+    return quorum;
+  });
   const list = alerts.appendChild(h("div"));
   state.append(pill("Checking"));
   void poll(alerts, 5000, async () => {
     // The summary shows the error.
     const cluster = await loadCluster().catch(() => state.replaceChildren());
     if (!cluster) return;
+    leader = "–";
     const problems = await checkHealth(cluster.nodes.filter((b) => !b.isFenced).map((b) => b.brokerId), cluster.partitions);
+    controller.textContent = leader;
     state.replaceChildren(h("span", "muted", `Cluster ${cluster.clusterId}`), verdict(cluster, problems));
     list.replaceChildren(...problems.slice(0, PROBLEMS_SHOWN).map((problem) => notice(problem.text, problem.writesFail ? "bad" : "warn")));
     if (problems.length > PROBLEMS_SHOWN) list.append(notice(`And ${count(problems.length - PROBLEMS_SHOWN)} more; run dohle cluster health.`, "warn"));
@@ -74,13 +85,14 @@ export async function overview(page) {
   heading(page, "Overview", state);
   attention.hidden = true;
   page.root.append(alerts, h("div", "", summary), plots, card("Brokers", nodes.element), attention);
-  watchHealth(state, alerts);
+  const controller = h("span", "", "–");
+  watchHealth(state, alerts, controller);
   await poll(summary.parentElement ?? page.root, 5000, async () => {
     const cluster = await loadCluster();
     const unhealthy = cluster.partitions.filter((p) => healthOf([p]) !== "In sync");
     const offline = unhealthy.filter((p) => p.leaderId < 0).length;
     const active = cluster.nodes.filter((b) => !b.isFenced).length;
-    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length,
+    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Controller: controller, Topics: cluster.topics.length,
       Partitions: cluster.partitions.length, "Under-replicated": unhealthy.length - offline, Offline: offline }));
     nodes.show(cluster.nodes);
     problems.show(unhealthy);

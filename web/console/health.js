@@ -1,5 +1,5 @@
 // The checks of `dohle cluster health` that Metadata cannot answer: disks, the quorum, and whether leaders commit.
-import { LATEST, byLeader, bytesOf, errorNames, flatten, groupBy, kafka, sleep } from "./api.js";
+import { LATEST, byLeader, bytesOf, errorNames, flatten, groupBy, isDenied, kafka, sleep } from "./api.js";
 /** @import {Message, Partition} from "./api.js" */
 
 /** @typedef {{text: string, writesFail: boolean}} Problem */
@@ -16,8 +16,6 @@ const OFFSET_NOT_AVAILABLE = 78;
 
 /** @template T @param {Promise<T>} response */
 const inTime = (response) => Promise.race([response, sleep(RESPONSE_MS).then(() => Promise.reject(new Error("The request timed out.")))]);
-/** @param {unknown} error */
-const isDenied = (error) => error instanceof Error && error.message.startsWith("Not authorized");
 
 /** Takes samples until one is good enough or the time is up. @template T @param {() => Promise<T>} take @param {(sample: T) => boolean} good */
 async function observe(take, good) {

@@ -1,73 +1,25 @@
 // The record browser.
-import { EARLIEST, LATEST, TIMEOUT_MS, byLeader, bytesOf, call, check, kafka, metadata, offsets } from "./api.js";
-import { Table, area, button, card, choice, count, dialog, field, form, go, h, hex, notice, pairs, poll, size, time, url } from "./ui.js";
+import { EARLIEST, LATEST, byLeader, bytesOf, check, fetchRecords, metadata, offsets } from "./api.js";
+import { beginning, filtersOf, preview, textOf, viewer, weightOf } from "./fields.js";
+import { download, resendDialog, whole } from "./produce.js";
+import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, taskButton, time, url } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
+/** @import {Item} from "./fields.js" */
 /** @import {Page} from "./ui.js" */
-/** @typedef {{size: number, data: string} | null} Field `data` is base64, and may be truncated. */
-/** @typedef {{key: Field, value: Field}} Pair */
-/** @typedef {Pair & {partition: number, offset: number, time: number, headers: Pair[]}} Item */
 
 const KEPT_RECORDS = 5000;
 const KEPT_BYTES = 64e6;
 const SCAN_MS = 3000;
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** @param {Field} content */
-const textOf = (content) => (content ? decoder.decode(bytesOf(content.data)) : "");
-/** @param {Field} content */
-const beginning = (content) => textOf(content && { ...content, data: content.data.slice(0, 400) });
-/** @param {string} text */
-const isBinary = (text) => /[^\P{Cc}\t\r\n]|\uFFFD./su.test(text);
-
-/** @param {Field} content */
-function preview(content) {
-  if (!content) return h("i", "muted", "null");
-  const text = beginning(content);
-  return h("code", "", isBinary(text) ? [...bytesOf(content.data.slice(0, 64))].map(hex).join(" ") : text);
-}
-
-/** Indents the tokens as they are, since parsing would round long numbers. @param {string} text @returns {string | null} */
-function indentJson(text) {
-  try {
-    JSON.parse(text);
-  } catch {
-    return null;
-  }
-  let depth = 0;
-  const newline = () => `\n${"  ".repeat(Math.min(depth, 40))}`;
-  return text.replace(/"(?:[^"\\]|\\.)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
-    if (token === "{" || token === "[") depth++;
-    if (token === "}" || token === "]") depth--;
-    if (["{", "[", ","].includes(token)) return token + newline();
-    if (["}", "]"].includes(token)) return newline() + token;
-    return token === ":" ? ": " : token.trim();
-  });
-}
-
-/** @param {Uint8Array} bytes */
-const hexDump = (bytes) => Array.from({ length: Math.ceil(bytes.length / 16) }, (_, row) => {
-  const line = [...bytes.subarray(row * 16, row * 16 + 16)];
-  return `${hex(row * 16).padStart(6, "0")}  ${line.map(hex).join(" ").padEnd(47)}  ${String.fromCharCode(...line).replace(/[^ -~]/g, ".")}`;
-}).join("\n");
-
-/** @param {string} title @param {Field} content */
-function viewer(title, content) {
-  if (!content) return card(`${title}: null`);
-  const [bytes, text, output] = [bytesOf(content.data), textOf(content), h("pre", { tabIndex: 0 })];
-  const json = indentJson(text);
-  const formats = { JSON: () => json ?? "This is not valid JSON.", Text: () => text, Hex: () => hexDump(bytes) };
-  const buttons = Object.entries(formats).map(([name, format]) => button(name, () => {
-    output.textContent = format();
-    for (const other of buttons) other.ariaPressed = String(other.textContent === name);
-  }));
-  buttons[json ? 0 : 1 + Number(isBinary(text))].click();
-  const extent = bytes.length < content.size ? `first ${size(bytes.length)} of ${size(content.size)}` : size(content.size);
-  return card(title, h("div", "toolbar", ...buttons, h("span", "muted", extent)), output);
-}
-
-/** @param {Item} item */
-const inspect = (item) => dialog(`Partition ${item.partition}, offset ${item.offset}`, h("p", "muted", time(item.time)),
+/** @param {string} topic @param {Item} item */
+function inspect(topic, item) {
+  const status = h("div");
+  const saveValue = async () => save(`${topic}-${item.partition}-${item.offset}.bin`, [bytesOf((await whole(topic, item)).value?.data ?? "")]);
+  dialog(`Partition ${item.partition}, offset ${item.offset}`, h("p", "toolbar", h("span", "muted", time(item.time)),
+    taskButton("Download record", status, () => download(topic, [item])), item.value ? taskButton("Download value", status, saveValue) : "",
+    button("Resend", () => resendDialog(topic, [item]))), status,
   viewer("Key", item.key), viewer("Value", item.value), ...item.headers.map((header) => viewer(`Header ${textOf(header.key)}`, header.value)));
+}
 
 /** A consumer without a group. */
 class Reader {
@@ -89,16 +41,14 @@ class Reader {
     this.topic = topic;
     this.query = query;
     this.partitions = partitions;
-    this.needle = (query.contains ?? "").toLowerCase();
+    this.filters = filtersOf(query);
     this.isolationLevel = Number(query.isolation === "read_committed");
-    this.limit = Math.ceil((this.needle ? 5000 : 200) / partitions.length);
+    this.limit = Math.ceil((this.filters.length ? 5000 : 200) / partitions.length);
   }
 
   /** @param {string} from @param {string} at */
   async seek(from, at) {
-    const target = /^\d+$/.test(at) ? Number(at) : Date.parse(/^\d{4}-\d\d-\d\d$/.test(at) ? `${at}T00:00` : at);
-    if (from === "Offset" && !/^\d+$/.test(at)) throw new Error("Enter an offset of 0 or more.");
-    if (from === "Time" && !(target >= 0)) throw new Error("Enter a time such as 2026-03-01 14:30, or milliseconds since 1970.");
+    const target = from === "Time" ? parseTime(at) : parseInteger(from === "Offset" ? at : "0", "an offset of 0 or more");
     const [earliest, end] = await Promise.all([offsets(this.partitions, EARLIEST), offsets(this.partitions, LATEST, this.isolationLevel)]);
     const start = from === "Time" ? await offsets(this.partitions, target) : earliest;
     this.start = earliest;
@@ -131,7 +81,7 @@ class Reader {
       }
       this.matched += found.length;
       let bytes = 0;
-      this.items = [...found, ...this.items].slice(0, KEPT_RECORDS).filter((item) => (bytes += item.value?.data.length ?? 0) < KEPT_BYTES);
+      this.items = [...found, ...this.items].slice(0, KEPT_RECORDS).filter((item) => (bytes += weightOf(item)) < KEPT_BYTES);
     }
   }
 
@@ -152,7 +102,7 @@ class Reader {
     for (const record of check(result).records) {
       if (record.offset < this.positions[result.partition]) continue; // The tail and "Read more" may overlap.
       this.scanned++;
-      if (this.needle && ![record, ...record.headers].some((pair) => `${textOf(pair.key)}\n${textOf(pair.value)}`.toLowerCase().includes(this.needle))) continue;
+      if (!this.filters.every((passes) => passes(record))) continue;
       this.matched++;
       this.items.push({ ...record, partition: result.partition });
     }
@@ -165,44 +115,56 @@ class Reader {
     const [goal, deadline] = [this.matched + wanted, Date.now() + SCAN_MS];
     while (this.pending.length && this.matched < goal && Date.now() < deadline) {
       await Promise.all(byLeader(this.pending).map(async ([broker, led]) => {
-        const partitions = led.map((p) => ({ partition: p.partitionIndex, fetchOffset: this.positions[p.partitionIndex], partitionMaxBytes: 1 << 19 }));
-        const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 4 << 20, isolationLevel: this.isolationLevel, topics: [{ topic: this.topic, partitions }] };
+        const partitions = led.map((p) => ({ partition: p.partitionIndex, fetchOffset: this.positions[p.partitionIndex] }));
         const limit = Math.max(this.limit, Math.ceil(Math.min(wanted, KEPT_RECORDS) / this.partitions.length));
-        for (const result of check(await call("fetch", { broker, limit, request: JSON.stringify(request) })).partitions) this.accept(result);
+        for (const result of await fetchRecords(broker, this.topic, partitions, { limit, isolationLevel: this.isolationLevel })) this.accept(result);
       }));
       let bytes = 0;
-      this.items = this.items.slice(-KEPT_RECORDS).reverse().filter((item) => (bytes += item.value?.data.length ?? 0) < KEPT_BYTES).reverse();
+      this.items = this.items.slice(-KEPT_RECORDS).reverse().filter((item) => (bytes += weightOf(item)) < KEPT_BYTES).reverse();
     }
   }
+}
+
+/** @param {string} id @param {Record<string, string>} query */
+function searchForm(id, query) {
+  const { from = "Newest", at = "" } = query;
+  /** @param {string} label @param {string} name @param {string} placeholder */
+  const filter = (label, name, placeholder) => field(label, name, { value: query[name] ?? "", placeholder, autocapitalize: "none" });
+  return h("div", "card inline", form([
+    choice("From", "from", ["Newest", "Oldest", "Offset", "Time"], from), field("Offset or time", "at", { value: at }),
+    field("Partition", "partition", { value: query.partition ?? "", type: "number", min: "0", placeholder: "All" }),
+    choice("Isolation", "isolation", ["read_uncommitted", "read_committed"], query.isolation), h("hr"),
+    filter("Contains", "contains", "Any text"), filter("Key", "key", "The whole key"), filter("Header", "header", "name=value"),
+    filter("JSON field", "field", "customer.id=42"),
+  ], "Show", (values) => {
+    if (values.at && values.at !== at && !["Offset", "Time"].includes(values.from)) values.from = /^\d+$/.test(values.at.trim()) ? "Offset" : "Time";
+    go(url("topic", { id, ...Object.fromEntries(Object.entries(values).filter(([, value]) => value)) }));
+  }));
 }
 
 /** @param {Page} page @param {string} id @param {Partition[]} partitions */
 export async function records(page, id, partitions) {
   const query = Object.fromEntries(page.query);
-  const { from = "Newest", at = "", partition = "", contains = "" } = query;
-  page.root.append(h("div", "card inline", form([
-    choice("From", "from", ["Newest", "Oldest", "Offset", "Time"], from), field("Offset or time", "at", { value: at }),
-    field("Partition", "partition", { value: partition, type: "number", min: "0", placeholder: "All" }), field("Contains", "contains", { value: contains }),
-    choice("Isolation", "isolation", ["read_uncommitted", "read_committed"], query.isolation),
-  ], "Show", (values) => {
-    if (values.at && values.at !== at && !["Offset", "Time"].includes(values.from)) values.from = /^\d+$/.test(values.at.trim()) ? "Offset" : "Time";
-    go(url("topic", { id, ...values }));
-  })));
+  const { from = "Newest", at = "", partition = "" } = query;
+  page.root.append(searchForm(id, query));
   const reader = new Reader(id, partitions.filter((p) => !partition || p.partitionIndex === Number(partition)), query);
   if (!reader.partitions.length) throw new Error(`The topic has no partition ${partition}.`);
   await reader.seek(from, at.trim());
+  const filtered = reader.filters.length > 0;
   /** @type {Table<Item>} */
   const list = new Table([
     ["Time", (r) => r.time, (r) => time(r.time)], ["Partition", (r) => r.partition], ["Offset", (r) => r.offset, (r) => String(r.offset)],
     ["Key", (r) => beginning(r.key), (r) => preview(r.key)], ["Value", (r) => beginning(r.value), (r) => preview(r.value)],
-    ["", () => 0, (r) => button("Open", () => inspect(r))],
-  ], contains ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
+    ["", () => 0, (r) => button("Open", () => inspect(id, r))],
+  ], filtered ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
   const [progress, failure] = [h("span", "muted"), h("div")];
   const more = button("Read more", () => load(reader.read(100)));
   const older = button("Read older", () => {
     older.disabled = true;
     return load(reader.readOlder(100)).finally(() => { older.disabled = false; });
   });
+  const exports = h("span", "toolbar end", taskButton("Download", failure, () => download(id, reader.items)),
+    button("Resend all", () => resendDialog(id, reader.items)));
   const tail = button("Live tail", () => {
     tail.ariaPressed = String(tail.ariaPressed !== "true");
     list.order = { column: 0, direction: -1 };
@@ -214,32 +176,16 @@ export async function records(page, id, partitions) {
     const unavailable = reader.partitions.filter((p) => Number.isNaN(reader.end(p) + reader.positions[p.partitionIndex])).length;
     if (unavailable) failure.append(notice(`Partitions that are not available: ${unavailable}.`, "warn"));
     list.show(reader.items);
+    exports.hidden = !reader.items.length;
     more.hidden = !reader.pending.length;
     older.hidden = !reader.withOlder.length;
     progress.textContent = `${count(reader.items.length)} shown of ${count(reader.scanned)} read`;
   }
   // Most partitions may be empty, so the newest records of each need not fill a page.
-  await load(from === "Newest" ? reader.read(KEPT_RECORDS).then(() => reader.readOlder(contains ? 0 : 50 - reader.matched)) : reader.read(100));
-  await poll(page.root.appendChild(card("", h("div", "toolbar", tail, more, older, progress), failure, list.element)), 1000, async () => {
+  await load(from === "Newest" ? reader.read(KEPT_RECORDS).then(() => reader.readOlder(filtered ? 0 : 50 - reader.matched)) : reader.read(100));
+  await poll(page.root.appendChild(card("", h("div", "toolbar", tail, more, older, progress, exports), failure, list.element)), 1000, async () => {
     if (tail.ariaPressed !== "true") return;
     await reader.extend();
     if (reader.pending.length) await load(reader.read(KEPT_RECORDS));
   });
-}
-
-/** @param {string} name */
-export function produceDialog(name) {
-  dialog("Produce a record", form([
-    field("Key", "key", { placeholder: "null" }), area("Value", "value"), field("Null value (tombstone)", "tombstone", { type: "checkbox" }),
-    area("Headers, one NAME=VALUE per line", "headers"), field("Partition", "partition", { type: "number", min: "0", placeholder: "By key, as the Java producer" }),
-  ], "Produce", async (values) => {
-    if (values.tombstone && values.value) throw new Error("A tombstone has no value.");
-    const batch = await call("batch", { key: values.key || null, value: values.tombstone ? null : values.value, headers: pairs(values.headers) });
-    const { partitions } = check((await metadata([name])).topics[0]);
-    const index = Number(values.partition || (values.key ? batch.hash : Date.now()) % partitions.length);
-    if (!(partitions[index]?.leaderId >= 0)) throw new Error(`Partition ${index} does not exist or has no leader.`);
-    const request = { transactionalId: null, acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name, partitionData: [{ index, records: batch.records }] }] };
-    const result = check((await kafka("Produce", request, partitions[index].leaderId)).responses[0].partitionResponses[0]);
-    go(url("topic", { id: name, from: "Offset", at: result.baseOffset, partition: String(index) }));
-  }));
 }

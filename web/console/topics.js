@@ -1,18 +1,16 @@
 // The list of topics, and one topic.
 import { configs } from "./admin.js";
 import { EARLIEST, LATEST, TIMEOUT_MS, check, kafka, metadata, offsets, propagated, sum } from "./api.js";
-import { produceDialog, records } from "./records.js";
-import { area, button, card, deleteButton, dialog, field, form, go, h, heading, link, pairs, pill, table, url } from "./ui.js";
-/** @import {Partition} from "./api.js" */
+import { healthOf, replication, sizes } from "./figures.js";
+import { consumers } from "./groups.js";
+import { deleteRecordsDialog } from "./offsets.js";
+import { produceDialog } from "./produce.js";
+import { records } from "./records.js";
+import { area, button, card, deleteButton, dialog, field, form, go, h, heading, link, pairs, pill, size, table, tabs, tiles, url } from "./ui.js";
+/** @import {Partition, Topic} from "./api.js" */
 /** @import {Column, Page} from "./ui.js" */
 
 const TONES = { Offline: "bad", "Under-replicated": "warn", "In sync": "good" };
-
-/** @param {Partition[]} partitions */
-export function healthOf(partitions) {
-  if (partitions.some((p) => p.leaderId < 0)) return "Offline";
-  return partitions.some((p) => p.isrNodes.length < p.replicaNodes.length) ? "Under-replicated" : "In sync";
-}
 
 /** @param {Partition[]} partitions */
 const healthPill = (partitions) => pill(healthOf(partitions), TONES[healthOf(partitions)]);
@@ -45,7 +43,7 @@ function createDialog() {
 /** @param {Page} page */
 export async function topics(page) {
   heading(page, "Topics", button("Create topic", createDialog, "primary"));
-  const cluster = await metadata();
+  const cluster = await replication();
   const [start, end] = await bounds(cluster.topics.flatMap((t) => t.partitions));
   page.root.append(card("", table(cluster.topics, [
     ["Topic", (t) => t.name, (t) => h("span", "", link("topic", t.name), " ", t.isInternal ? pill("internal") : "")],
@@ -54,23 +52,30 @@ export async function topics(page) {
   ], "There are no topics that you may describe. Create one to get started.", page)));
 }
 
+/** @param {Page} page @param {Topic} entry */
+async function partitionsTab(page, entry) {
+  const [[start, end], bytes] = await Promise.all([bounds(entry.partitions), sizes(entry)]);
+  page.root.append(tiles({ Partitions: entry.partitions.length, "Records (at most)": sum(entry.partitions.map((p) => end(p) - start(p))),
+    Size: size(sum(entry.partitions.map(bytes.leader))), "Size with replicas": size(sum(entry.partitions.map(bytes.total))) }),
+  card("", table(entry.partitions, [...partitionColumns, ["Start offset", start], ["End offset", end],
+    ["Size", bytes.leader, (p) => size(bytes.leader(p))]], "No partitions.", page)));
+}
+
 /** @param {Page} page */
 export async function topic(page) {
   const id = page.query.get("id") ?? "";
   const tab = page.query.get("tab") ?? "Records";
   const actions = h("div", "toolbar");
   heading(page, id, actions);
-  const { partitions } = check((await metadata([id])).topics[0]);
-  actions.append(button("Produce a record", () => produceDialog(id), "primary"),
+  const entry = check((await (tab === "Partitions" ? replication : metadata)([id])).topics[0]);
+  actions.append(button("Produce a record", () => produceDialog(id), "primary"), button("Delete records", () => deleteRecordsDialog(id), "danger"),
     deleteButton("topic", `All records of ${id} will be deleted. This cannot be undone.`, id, async () => {
       check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
       await propagated(async () => !(await exists(id)));
       go("#/topics");
     }));
-  page.root.append(h("nav", "tabs", ...["Records", "Partitions", "Settings"].map((name) =>
-    h("a", { href: url("topic", { id, tab: name }), ariaCurrent: name === tab ? "page" : null }, name))));
+  page.root.append(tabs("topic", id, ["Records", "Partitions", "Consumers", "Settings"], tab));
   if (tab === "Settings") return configs(page, "Topic", id);
-  if (tab !== "Partitions") return records(page, id, partitions);
-  const [start, end] = await bounds(partitions);
-  return page.root.append(card("", table(partitions, [...partitionColumns, ["Start offset", start], ["End offset", end]], "No partitions.", page)));
+  if (tab === "Consumers") return consumers(page, id);
+  return tab === "Partitions" ? partitionsTab(page, entry) : records(page, id, entry.partitions);
 }

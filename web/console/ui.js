@@ -1,5 +1,5 @@
 // Building blocks of the pages. Strings always become text nodes; nothing is parsed as HTML.
-import { sleep } from "./api.js";
+import { isDenied, sleep } from "./api.js";
 
 /** @typedef {Node | string} Child */
 /** @typedef {{root: HTMLElement, query: URLSearchParams, node: number}} Page `root` is detached when the user leaves. */
@@ -61,7 +61,7 @@ export const notice = (error, tone = "bad") =>
 export const card = (title, ...children) => h("section", "card", title && h("h2", "", title), ...children);
 /** @param {string} text @param {() => unknown} onclick */
 export const button = (text, onclick, className = "") => h("button", { type: "button", onclick, className }, text);
-/** @param {Record<string, string | number>} figures */
+/** @param {Record<string, Child | number>} figures */
 export const tiles = (figures) => h("dl", "tiles", ...Object.entries(figures).map(([name, value]) =>
   h("div", "", h("dt", "", name), h("dd", "", typeof value === "number" ? count(value) : value))));
 export const refresh = () => dispatchEvent(new Event("refresh"));
@@ -78,6 +78,10 @@ export function heading(page, title, ...actions) {
   page.root.prepend(h("header", "", h("h1", "", title), ...actions));
 }
 
+/** @param {string} path @param {string} id @param {string[]} names @param {string} current */
+export const tabs = (path, id, names, current) => h("nav", "tabs", ...names.map((tab) =>
+  h("a", { href: url(path, { id, tab }), ariaCurrent: tab === current ? "page" : null }, tab)));
+
 /** A card whose failure leaves the rest of the page usable. @param {Page} page @param {string} title @param {() => Promise<Child>} load */
 export async function section(page, title, load) {
   page.root.appendChild(card(title)).append(await load().catch((error) => notice(error, "warn")));
@@ -91,7 +95,7 @@ export async function poll(element, ms, update) {
   const status = element.appendChild(h("div"));
   let denied = false; // Each further attempt would add a line to the audit log.
   const once = () => update().then(() => status.replaceChildren(), (error) => {
-    denied = error.message.startsWith("Not authorized");
+    denied = isDenied(error);
     status.replaceChildren(notice(error, "warn"));
   });
   await once();
@@ -122,7 +126,7 @@ export class Table {
       this.render(0);
     })));
     this.pager.hidden = true;
-    this.element = h("div", "", h("div", "overflow", h("table", "rows", h("thead", "", h("tr", "", ...this.heads)), this.body)), this.pager);
+    this.element = h("div", "", h("div", "overflow", h("table", "rows stacked", h("thead", "", h("tr", "", ...this.heads)), this.body)), this.pager);
   }
 
   /** @param {T[]} rows */
@@ -142,10 +146,12 @@ export class Table {
     if (direction < 0) rows.reverse();
     this.start = start;
     this.heads.forEach((head, i) => { head.ariaSort = i === column ? ["descending", "ascending"][Number(direction > 0)] : null; });
-    const body = h("tbody", "", ...rows.slice(start, start + PAGE_ROWS).map(({ row }) => h("tr", "", ...this.columns.map(([, valueOf, show], i) => {
+    const body = h("tbody", "", ...rows.slice(start, start + PAGE_ROWS).map(({ row }) => h("tr", "", ...this.columns.map(([title, valueOf, show], i) => {
       const value = valueOf(row);
       this.heads[i].className = i > 0 && typeof value === "number" ? "number" : "";
-      return h("td", this.heads[i].className, show?.(row) ?? (typeof value === "number" ? count(value) : value));
+      const cell = h("td", this.heads[i].className, show?.(row) ?? (typeof value === "number" ? count(value) : value));
+      cell.dataset.label = title; // Shown on a narrow screen, where each row is a block.
+      return cell;
     }))));
     if (!rows.length) body.append(h("tr", "", h("td", { colSpan: this.columns.length }, empty(this.filter ? "Nothing matches the filter." : this.emptyText))));
     if (!body.isEqualNode(this.body)) this.body.replaceChildren(...body.children); // A poll must not take the focus away.
@@ -208,12 +214,64 @@ export function dialog(title, ...children) {
   document.querySelector("main")?.appendChild(element).showModal();
 }
 
-/** Deletes after the user has typed `word`. @param {string} kind @param {string} consequence @param {string} word @param {() => Promise<unknown>} remove */
+/** Runs the action after the user has typed `word`, if there is one. @param {string} word @param {string} action @param {() => Promise<unknown>} run */
+export const confirmation = (word, action, run) => form(word ? [field(`Type ${word} to confirm`, "word", { autocomplete: "off", autocapitalize: "none" })] : [], action, (values) => {
+  if (word && values.word !== word) throw new Error("The text does not match. Nothing was deleted.");
+  return run();
+});
+
+/** @param {string} kind @param {string} consequence @param {string} word @param {() => Promise<unknown>} remove */
 export const deleteButton = (kind, consequence, word, remove) => button(`Delete ${kind}`, () =>
-  dialog(`Delete ${kind}`, h("p", "", consequence), form([field(`Type ${word} to confirm`, "word", { autocomplete: "off" })], "Delete", (values) => {
-    if (values.word !== word) throw new Error("The text does not match. Nothing was deleted.");
-    return remove();
-  })), "danger");
+  dialog(`Delete ${kind}`, h("p", "", consequence), confirmation(word, "Delete", remove)), "danger");
+
+/**
+ * `plan` returns a preview with its confirmation. Changing a field withdraws it, so that only what is shown can be confirmed.
+ * @param {string} title @param {Child[]} fields @param {(values: Record<string, string>) => Promise<Child[]>} plan
+ */
+export function previewDialog(title, fields, plan) {
+  let preview = h("div");
+  const withdraw = () => {
+    const next = h("div", "preview");
+    preview.replaceWith(next);
+    return (preview = next);
+  };
+  const inputs = form(fields, "Preview", async (values) => withdraw().append(...await plan(values)));
+  inputs.oninput = withdraw;
+  dialog(title, inputs, preview);
+}
+
+/** Offers a file for download. @param {string} name @param {BlobPart[]} parts */
+export function save(name, parts) {
+  const href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
+  h("a", { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60000);
+}
+
+/** A button that is disabled while it works, and shows its error in `status`. @param {string} text @param {HTMLElement} status @param {() => Promise<unknown>} run */
+export function taskButton(text, status, run) {
+  const element = button(text, async () => {
+    element.disabled = true;
+    status.replaceChildren();
+    await run().catch((error) => status.append(notice(error)));
+    element.disabled = false;
+  });
+  return element;
+}
+
+/** @param {string} text @param {string} expected Completes "Enter ...". */
+export function parseInteger(text, expected, signed = false) {
+  if (!(signed ? /^[+-]?\d+$/ : /^\d+$/).test(text.trim()) || !Number.isSafeInteger(Number(text))) throw new Error(`Enter ${expected}.`);
+  return Number(text);
+}
+
+/** Milliseconds since 1970, or ISO 8601, which is local without a zone. Date.parse alone accepts nearly any text. @param {string} text */
+export function parseTime(text) {
+  const [, day, clock = "00:00", zone = ""] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/.exec(text.trim()) ?? [];
+  const exists = new Date(`${day}T00:00Z`).toJSON()?.startsWith(day);
+  const ms = /^\d{1,15}$/.test(text.trim()) ? Number(text) : Date.parse(exists ? `${day}T${clock}${zone}` : "");
+  if (!(ms >= 0)) throw new Error("Enter a time such as 2026-03-01 14:30, or milliseconds since 1970.");
+  return ms;
+}
 
 /** Parses lines of NAME=VALUE. @param {string} text */
 export const pairs = (text) => text.split(/\r?\n/).filter((line) => line.trim()).map((line) => {

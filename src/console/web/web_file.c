@@ -20,6 +20,11 @@
     X(admin, "admin.js") \
     X(charts, "charts.js") \
     X(protocol, "protocol.js") \
+    X(figures, "figures.js") \
+    X(fields, "fields.js") \
+    X(produce, "produce.js") \
+    X(offsets, "offsets.js") \
+    X(quotas, "quotas.js") \
     X(plot, "vendor/uPlot.iife.min.js") \
     X(plot_style, "vendor/uPlot.min.css") \
     X(plot_license, "vendor/LICENSE")

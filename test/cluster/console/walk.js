@@ -1,38 +1,13 @@
 // Uses every page of the console. run-interop prepares the cluster.
 import assert from "node:assert/strict";
 import { symlinkSync, unlinkSync } from "node:fs";
-import { browser, options, page } from "./browser.js";
+import { options, page } from "./browser.js";
+import { click, column, open, see, shot, submit, walk } from "./steps.js";
 
 const { markup } = options;
-const problems = [];
-page.on("pageerror", (error) => problems.push(error.stack));
-page.on("dialog", (dialog) => { problems.push("markup was executed"); return dialog.dismiss(); });
-page.on("console", (message) => /Content.Security.Policy|Trusted/.test(message.text()) && problems.push(message.text()));
 
-const loaded = () => page.locator("main[aria-busy=false]:not([data-left])").waitFor();
-const see = (text, selector = "main") => page.locator(selector).filter({ hasText: text }).first().waitFor();
-const click = (name) => page.getByRole("button", { name, exact: true }).first().click();
-const column = (index) => page.locator(`tbody td:nth-child(${index})`).allTextContents();
-
-async function open(path, query = {}, address = options.controller) {
-  const url = `http://${address}/#/${path}?${new URLSearchParams(query)}`;
-  await page.locator("main").evaluateAll((all) => all.forEach((main) => { main.dataset.left = ""; }));
-  await (page.url() === url ? page.reload() : page.goto(url));
-  await loaded();
-}
-
-async function submit(values, action) {
-  for (const [name, value] of Object.entries(values)) await page.locator(`[name=${name}]`).last().fill(value);
-  await click(action);
-}
-
-async function shot(name) {
-  assert.equal(await page.locator("main img").count(), 0);
-  await page.screenshot({ path: `${options.screenshots}/${name}.png`, fullPage: name === "group", caret: "initial" });
-}
-
-async function login(user, address) {
-  await open("", {}, address);
+async function login(user) {
+  await open("");
   await submit({ user, password: options.password }, "Log in");
   await see("3 of 3");
 }
@@ -144,10 +119,8 @@ async function groups() {
   await see(markup, "td");
   assert.ok(!(await column(1)).includes("unused"));
   await shot("groups");
-  if (options.coordinator !== options.controller) await login("admin", options.coordinator);
-  await open("groups", {}, options.coordinator);
   await page.getByRole("link", { name: markup }).click();
-  await see("Lag42", ".tiles");
+  await see("Total lag42", ".tiles");
   await see("orders: 0, 1");
   await see(/removed.*4000 ms/, "td");
   await page.locator(".track .beat").nth(4).waitFor();
@@ -226,19 +199,10 @@ async function brokerFailure() {
   await see("fenced: no heartbeat within the session timeout");
   await see("Fenced", ".pill");
   await shot("brokers");
-  await page.setViewportSize({ width: 390, height: 900 });
   await open("");
   await see("Degraded");
   await see("Under-replicated", ".pill");
-  await shot("narrow");
+  await shot("degraded");
 }
 
-for (const step of [cluster, records, topics, groups, transactionsAndAcls, protocol, withoutPermissions, hungDisk, brokerFailure]) {
-  await step().catch(async (error) => {
-    console.error(error.stack, (await page.locator("main").innerText()).slice(0, 600));
-    problems.push(`${step.name} failed`);
-  });
-}
-await browser.close();
-for (const problem of problems) console.error(problem);
-process.exitCode = Number(problems.length > 0);
+await walk(cluster, records, topics, groups, transactionsAndAcls, protocol, withoutPermissions, hungDisk, brokerFailure);

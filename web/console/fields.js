@@ -1,0 +1,127 @@
+// Keys, values and headers: how they are shown and filtered.
+import { bytesOf } from "./api.js";
+import { button, card, h, hex, notice, size } from "./ui.js";
+/**
+ * `data` is base64, and may be truncated. `decoded` is JSON text; `error` says why there is none.
+ * @typedef {{size: number, data: string, decoded?: string, format?: string, schemaId?: number, schemaName?: string, schema?: string,
+ *   error?: string, warning?: string} | null} Field
+ */
+/** @typedef {{key: Field, value: Field}} Pair */
+/** @typedef {Pair & {partition: number, offset: number, time: number, headerCount: number, headers: Pair[]}} Item */
+
+/** @type {Record<string, string>} */
+const FORMATS = { avro: "Avro", protobuf: "Protobuf", json: "JSON Schema", internal: "Internal" };
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** @param {Field} content */
+export const textOf = (content) => (content ? decoder.decode(bytesOf(content.data)) : "");
+/** What filters match. @param {Field} content */
+const readable = (content) => content?.decoded ?? textOf(content);
+/** Roughly the memory that a record takes. @param {Item} item */
+export const weightOf = (item) => [item, ...item.headers].flatMap((pair) => [pair.key, pair.value])
+  .reduce((bytes, content) => bytes + (content?.data.length ?? 0) + (content?.decoded?.length ?? 0), 0);
+/** @param {Field} content */
+export const isTruncated = (content) => content !== null && content.data.replace(/=+$/, "").length * 3 < content.size * 4;
+/** @param {Field} content */
+export const beginning = (content) => content?.decoded?.slice(0, 300) ?? textOf(content && { ...content, data: content.data.slice(0, 400) });
+/** @param {string} text */
+const isBinary = (text) => /[^\P{Cc}\t\r\n]|\uFFFD./su.test(text);
+
+/** Such as "Avro shop.Order, schema 7". @param {NonNullable<Field>} content */
+const schemaOf = ({ format = "", schemaName, schemaId }) =>
+  [[FORMATS[format] ?? format, schemaName].filter(Boolean).join(" "), schemaId === undefined ? "" : `schema ${schemaId}`].filter(Boolean).join(", ");
+/** @param {NonNullable<Field>} content @param {string} text */
+const showsHex = (content, text) => content.decoded === undefined && (content.error !== undefined || isBinary(text));
+
+/** @param {Field} content */
+export function preview(content) {
+  if (!content) return h("i", "muted", "null");
+  const text = beginning(content);
+  const code = h("code", "", showsHex(content, text) ? [...bytesOf(content.data.slice(0, 64))].map(hex).join(" ") : text);
+  const note = [schemaOf(content), content.error && `not decoded: ${content.error}`].filter(Boolean).join("; ");
+  return note ? h("span", "", code, h("small", { className: "muted note", title: note }, note)) : code;
+}
+
+/** @param {string} text */
+function isJson(text) {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Indents the tokens as they are, since parsing would round long numbers. @param {string} text @returns {string | null} */
+function indentJson(text) {
+  if (!isJson(text)) return null;
+  let depth = 0;
+  const newline = () => `\n${"  ".repeat(Math.min(depth, 40))}`;
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+    if (token === "{" || token === "[") depth++;
+    if (token === "}" || token === "]") depth--;
+    if (["{", "[", ","].includes(token)) return token + newline();
+    if (["}", "]"].includes(token)) return newline() + token;
+    return token === ":" ? ": " : token.trim();
+  });
+}
+
+/** @param {Uint8Array} bytes */
+const hexDump = (bytes) => Array.from({ length: Math.ceil(bytes.length / 16) }, (_, row) => {
+  const line = [...bytes.subarray(row * 16, row * 16 + 16)];
+  return `${hex(row * 16).padStart(6, "0")}  ${line.map(hex).join(" ").padEnd(47)}  ${String.fromCharCode(...line).replace(/[^ -~]/g, ".")}`;
+}).join("\n");
+
+/** @param {string} title @param {Field} content */
+export function viewer(title, content) {
+  if (!content) return card(`${title}: null`);
+  const [bytes, text, output] = [bytesOf(content.data), textOf(content), h("pre", { tabIndex: 0 })];
+  const json = indentJson(content.decoded ?? text);
+  /** @type {Record<string, () => string>} */
+  const formats = { JSON: () => json ?? "This is not valid JSON.", Text: () => text, Hex: () => hexDump(bytes) };
+  const { schema, error, warning } = content;
+  if (schema !== undefined) formats.Schema = () => indentJson(schema) ?? schema;
+  const buttons = Object.entries(formats).map(([name, format]) => button(name, () => {
+    output.textContent = format();
+    for (const other of buttons) other.ariaPressed = String(other.textContent === name);
+  }));
+  buttons[json && !error ? 0 : 1 + Number(showsHex(content, text))].click();
+  const extent = bytes.length < content.size ? `first ${size(bytes.length)} of ${size(content.size)}` : size(content.size);
+  return card(title, h("div", "toolbar", ...buttons, h("span", "muted", extent), h("span", "muted", schemaOf(content))),
+    error ? notice(`Not decoded: ${error}`, "warn") : "", warning ? notice(warning, "warn") : "", output);
+}
+
+/** A member of the object, or of each element of the array. @param {any} value @param {string} name @returns {unknown[]} */
+function membersOf(value, name) {
+  if (Array.isArray(value) && !/^\d+$/.test(name)) return value.flatMap((element) => (Array.isArray(element) ? [] : membersOf(element, name)));
+  return value && typeof value === "object" && Object.hasOwn(value, name) ? [value[name]] : [];
+}
+
+/** The values at a path. Numbers stay text, since parsing would round long ones. @param {string} text @param {string[]} path */
+function valuesAt(text, path) {
+  if (!isJson(text)) return [];
+  const root = JSON.parse(text.replace(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g, (token) => (token[0] === '"' ? token : `"${token}"`)));
+  return path.reduce((/** @type {unknown[]} */ values, name) => values.flatMap((value) => membersOf(value, name)), [root]);
+}
+
+/** @param {string} text @returns {(item: Item) => boolean} */
+function fieldFilter(text) {
+  const [name, ...rest] = text.split("=");
+  const wanted = rest.length ? rest.join("=") : undefined;
+  const path = name.trim().replace(/\[(\d+)\]/g, ".$1").replace(/^\$?\./, "").split(".");
+  if (path.includes("")) throw new Error("Enter a JSON field as PATH or PATH=VALUE, such as customer.id=42 or items[0].");
+  /** @param {unknown} value */
+  const equal = (value) => (value === null || typeof value !== "object") && String(value) === wanted;
+  return (item) => valuesAt(readable(item.value), path).some((value) => wanted === undefined || [value].flat().some(equal));
+}
+
+/** The filters of the URL; a record must pass all. @param {Record<string, string>} query @returns {((item: Item) => boolean)[]} */
+export function filtersOf({ contains = "", key = "", header = "", field = "" }) {
+  const needle = contains.toLowerCase();
+  /** @type {((item: Item) => boolean)[]} */
+  const filters = [];
+  if (key) filters.push((item) => readable(item.key) === key || item.key?.decoded === JSON.stringify(key));
+  if (header) filters.push((item) => item.headers.some((pair) => textOf(pair.key) === header || (pair.value && `${textOf(pair.key)}=${textOf(pair.value)}` === header)));
+  if (needle) filters.push((item) => [item, ...item.headers].some((pair) => `${readable(pair.key)}\n${readable(pair.value)}`.toLowerCase().includes(needle)));
+  return field ? [...filters, fieldFilter(field)] : filters;
+}
