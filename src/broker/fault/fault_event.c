@@ -65,7 +65,7 @@ static void run_on_coordinator(struct node *node, struct fault_call *call, struc
         error = transaction_coordinator_check_abort(node, key, &part);
     } else {
         error = group_coordinator_find(node, key, &part);
-        if (error == KAFKA_NONE)
+        if (error == KAFKA_NONE && kind != FAULT_CHECK_GROUP)
             error = kind == FAULT_REBALANCE ? rebalance(part, key) : expire_members(part, call);
     }
     call->hold.done = on_committed;
@@ -131,6 +131,7 @@ static void run(void *shard, struct letter *letter)
         return;
     }
     switch (call->event.kind) {
+    case FAULT_CHECK_GROUP:
     case FAULT_EXPIRE_MEMBERS:
     case FAULT_REBALANCE: run_on_coordinator(node, call, VIEW(GROUP_OFFSETS_TOPIC)); break;
     case FAULT_EXPIRE_TRANSACTION:

@@ -8,12 +8,13 @@
 struct process;
 
 enum fault_event_kind {
-    /* These three and the next fail with NOT_COORDINATOR or another retriable error on a node that
+    /* These five fail with NOT_COORDINATOR or another retriable error on a node that
      * cannot do them now, and with UNKNOWN_TOPIC_OR_PARTITION if it has no coordinator topic. */
     FAULT_EXPIRE_MEMBERS,     /* GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID. Sets `count`. */
     FAULT_REBALANCE,          /* GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID: it is empty. */
     FAULT_EXPIRE_TRANSACTION, /* TRANSACTIONAL_ID_NOT_FOUND, INVALID_TXN_STATE: none is open. */
     FAULT_CHECK_ABORT,        /* CONCURRENT_TRANSACTIONS until the markers are written. */
+    FAULT_CHECK_GROUP,        /* Succeeds if the node has loaded the group's partition. */
 
     /* These set `partition`, `leader` and the replicas, or fail with UNKNOWN_TOPIC_OR_PARTITION. */
     FAULT_FIND_GROUP,

@@ -166,6 +166,12 @@ static const char *launch(struct start_cluster *cluster, struct start_member *me
     return NULL;
 }
 
+static bool is_crash(int number)
+{
+    return number == SIGABRT || number == SIGSEGV || number == SIGBUS || number == SIGFPE ||
+           number == SIGILL || number == SIGTRAP;
+}
+
 /* Returns the wait status. */
 static int end_member(struct start_member *member)
 {
@@ -173,6 +179,7 @@ static int end_member(struct start_member *member)
     if (member->pid == 0) return 0;
     (void)kill(member->pid, SIGKILL);
     (void)waitpid(member->pid, &status, 0);
+    if (WIFSIGNALED(status) && is_crash(WTERMSIG(status))) member->crash_signal = WTERMSIG(status);
     close(member->output);
     close(member->link);
     member->pid = 0;
@@ -407,7 +414,12 @@ enum cli_exit start_cluster_run(struct start_cluster *cluster)
     client_security_close(&cluster->security);
     for (int i = 0; i < cluster->count; i++) /* All at once, so that none logs the others' end. */
         if (cluster->members[i].pid != 0) (void)kill(cluster->members[i].pid, SIGSTOP);
-    for (int i = 0; i < cluster->count; i++)
-        (void)end_member(&cluster->members[i]);
+    for (int i = 0; i < cluster->count; i++) {
+        struct start_member *member = &cluster->members[i];
+        (void)end_member(member);
+        if (member->crash_signal != 0)
+            code = (enum cli_exit)cli_fail(cli, CLI_FAILED, "node %d crashed: %s", member->id,
+                                           strsignal(member->crash_signal));
+    }
     return code;
 }

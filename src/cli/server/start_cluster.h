@@ -18,6 +18,7 @@ struct start_member {
     pid_t pid; /* 0: not running. */
     bool paused;
     bool starting;       /* Its ready line has not been read. */
+    int crash_signal;    /* Of its last crash, even if it was started again; 0: none. */
     int link;            /* For control_link_ask(). */
     int output;          /* Its standard output, which ends when it exits. */
     uint16_t ports[3];   /* Of the broker, the controller and the HTTP listener. */

@@ -8,6 +8,7 @@
 #include "gen/create_topics_response.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
+#include "gen/errors.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
 #include "gen/metadata_request.h"
@@ -102,7 +103,7 @@ static const char *create_topics(struct admin *admin, const struct goal *all_bro
 }
 
 /* Put the node first among the replicas. */
-static const char *make_preferred(struct admin *admin, const struct goal *goal)
+static const char *make_preferred(struct admin *admin, const struct goal *goal, bool *retriable)
 {
     struct metadata_response metadata;
     int32_t replicas[START_NODES_MAX + 1] = {goal->leader}, count = 1;
@@ -125,9 +126,11 @@ static const char *make_preferred(struct admin *admin, const struct goal *goal)
         .timeout_ms = REQUEST_MS, .topics = {&topic, 1}
     };
     struct alter_partition_reassignments_response out;
-    if (!admin_request(admin, API_ALTER_PARTITION_REASSIGNMENTS, &in, &out) || out.error_code != 0)
-        return "the controller did not accept the reassignment";
-    return NULL;
+    bool answered = admin_request(admin, API_ALTER_PARTITION_REASSIGNMENTS, &in, &out);
+    if (answered && out.error_code == KAFKA_NONE) return NULL;
+    *retriable = !answered || out.error_code == KAFKA_NOT_CONTROLLER ||
+                 out.error_code == KAFKA_REQUEST_TIMED_OUT;
+    return "the controller did not accept the reassignment";
 }
 
 static const char *move_leader(struct admin *admin, const struct goal *goal)
@@ -141,11 +144,18 @@ static const char *move_leader(struct admin *admin, const struct goal *goal)
           .timeout_ms = REQUEST_MS
     };
     struct elect_leaders_response out;
-    const char *error = make_preferred(admin, goal);
+    const char *error;
+    bool retriable;
+    do { /* The controller may be failing over. */
+        retriable = false;
+        error = make_preferred(admin, goal, &retriable);
+    } while (retriable && start_cluster_retry(admin->cluster));
     if (error != NULL) return error;
     do { /* The election fails until the node is in the ISR. */
-        if (!admin_request(admin, API_ELECT_LEADERS, &in, &out) ||
-            !start_cluster_retry(admin->cluster))
+        if (!admin_request(admin, API_ELECT_LEADERS, &in, &out) &&
+            !admin_connect(admin, goal->leader))
+            return "could not connect to the node";
+        if (!start_cluster_retry(admin->cluster))
             return "timed out waiting for the node to be in sync";
     } while (!is_reached(admin, goal));
     return await_everywhere(admin, goal);

@@ -188,12 +188,13 @@ def cluster_events():
             member.expect("assign")
             moved = server("move-coordinator group=g")["node"]
             assert moved != 2 and coordinator("g", 0) == moved
+            assert server.connect(moved).ask("OffsetFetch", 7, {"GroupId": "g", "Topics": None})["ErrorCode"] == 0
             wait_for("a heartbeat there", lambda: member.consumer.poll(0) or server.requests(f"api=Heartbeat node={moved}"))
             member.commit(0)
             assert server("expire-member group=g")["members"] == 1
             member.expect("lost", "assign")
 
-        producer = Producer(config(server, transactional_id="x"))
+        producer = Producer(config(server, transactional_id="x", transaction_timeout_ms=600000))
         producer.init_transactions(120)
         producer.begin_transaction()
         assert send(producer, b"first") == [0]
@@ -215,7 +216,8 @@ def cluster_events():
         producer.commit_transaction(120)
         server("start 1")
         server("leader t 0 1")
-        assert read_all(server) == [b"first", b"fenced", b"failover"]
+        # The commit markers follow the response to EndTxn, and a new leader's high watermark may lag.
+        assert wait_for("the commit marker", lambda: read_all(server)) == [b"first", b"fenced", b"failover"]
 
         followers = server.add("api=Fetch from=nodes topic=t error=KAFKA_STORAGE_ERROR times=2")
         assert send(Producer(config(server))) == [0]

@@ -177,8 +177,13 @@ void control_move_coordinator(struct control_command *command)
         control_fail(command, "no other replica of the coordinator's partition is running");
         return;
     }
-    move_leader(command, group ? VIEW(GROUP_OFFSETS_TOPIC) : VIEW(TRANSACTION_TOPIC),
-                found.partition, to);
+    struct view topic = group ? VIEW(GROUP_OFFSETS_TOPIC) : VIEW(TRANSACTION_TOPIC);
+    event.kind = group ? FAULT_CHECK_GROUP : FAULT_CHECK_ABORT;
+    do
+        move_leader(command, topic, found.partition, to);
+    while (!control_failed(command) &&
+           !is_final(ask(command, (int)(to - command->cluster->members), &event).error) &&
+           retry(command, "the coordinator to load"));
     out_format(command->reply, ",\"node\":%d", to->id);
 }
 

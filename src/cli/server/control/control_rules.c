@@ -1,4 +1,5 @@
 /* control_rules.c - the commands that add, show and remove rules. */
+#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -90,6 +91,33 @@ struct fault_match control_match(struct control_command *command)
 
 /* ---- actions and counts ---------------------------------------------------------------------- */
 
+/* How many leading letters agree, whatever their case and the underscores between them. */
+static uint32_t common_letters(struct view given, const char *name)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < given.size; i++) {
+        if (given.data[i] == '_') continue;
+        if (*name == '_') name++;
+        if (*name == '\0' || toupper(given.data[i]) != *name++) break;
+        count++;
+    }
+    return count;
+}
+
+/* Clients have names of their own, such as NOT_LEADER_FOR_PARTITION or NotCoordinatorException. */
+static const char *error_that_begins_alike(struct view given)
+{
+    const char *best = NULL;
+    uint32_t longest = 7; /* A first word such as INVALID or UNKNOWN says too little. */
+    for (uint32_t i = 0; i < kafka_error_count; i++) {
+        uint32_t count = common_letters(given, kafka_errors[i].name);
+        if (count <= longest) continue;
+        longest = count;
+        best = kafka_errors[i].name;
+    }
+    return best;
+}
+
 static int16_t read_error(struct control_command *command)
 {
     struct view name = control_value(command, "error");
@@ -104,7 +132,8 @@ static int16_t read_error(struct control_command *command)
         if (row->code == KAFKA_NONE) control_fail(command, "NONE is not an error");
         return row->code;
     }
-    control_fail_unknown(command, "error", name, nearest.best,
+    control_fail_unknown(command, "error", name,
+                         nearest.best != NULL ? nearest.best : error_that_begins_alike(name),
                          "use Kafka's name or code, such as NOT_COORDINATOR or 16");
     return KAFKA_NONE;
 }
