@@ -122,7 +122,7 @@ func findProgram() (string, error) {
 }
 
 func (o Options) arguments() []string {
-	words := []string{"start", "--test"}
+	words := []string{"start", "--test", "--strict"}
 	if o.Nodes != 0 {
 		words = append(words, "--nodes", strconv.Itoa(o.Nodes))
 	}

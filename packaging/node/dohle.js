@@ -15,8 +15,10 @@ const EXIT_MS = 30000;
 function startArguments({ nodes, topics = {}, settings = {}, secure = false, arguments: more = [], ...rest }) {
   const [unknown] = Object.keys(rest);
   if (unknown) throw new DohleError(`unknown option "${unknown}"; use nodes, topics, settings, secure or arguments`);
+  if (typeof topics !== "object" || Array.isArray(topics)) throw new DohleError("topics must map names to partition counts, such as { orders: 1 }");
+  if (!Array.isArray(more)) throw new DohleError('arguments must be an array, such as ["--log-level", "warn"]');
   return [
-    "start", "--test",
+    "start", "--test", "--strict",
     ...(nodes === undefined ? [] : ["--nodes", String(nodes)]),
     ...Object.entries(topics).flatMap(([name, partitions]) => ["--topic", `${name}:${partitions}`]),
     ...Object.entries({ "group.initial.rebalance.delay.ms": 0, ...settings }).flatMap(([name, value]) => ["--set", `${name}=${value}`]),
@@ -36,7 +38,7 @@ function openLog() {
 /** @implements {api.Dohle} */
 class Dohle {
   #child;
-  #log = openLog();
+  #log;
   /** @type {string | undefined} */
   #finalLog;
   /** @type {Promise<unknown>} Its exit code, its signal, or the reason why it could not run. */
@@ -53,6 +55,8 @@ class Dohle {
 
   /** @param {string} program @param {string[]} words */
   constructor(program, words) {
+    if (!Array.isArray(words)) throw new DohleError("use `await Dohle.start(options)` instead of `new Dohle`");
+    this.#log = openLog();
     const child = spawn(program, words, { stdio: ["pipe", "pipe", this.#log] });
     this.#child = /** @type {typeof child & Record<"stdin" | "stdout", import("node:net").Socket>} */ (child);
     this.#exited = new Promise((resolve) => child.on("error", resolve).on("exit", (code, signal) => resolve(code ?? signal)));
@@ -179,6 +183,7 @@ class Dohle {
 
 /** @type {typeof api.withDohle} */
 async function withDohle(options, body) {
+  if (typeof body !== "function") throw new DohleError("expected withDohle(options, body); the options may be {}");
   const dohle = await Dohle.start(options);
   let result;
   try {

@@ -44,7 +44,7 @@ export interface Fault extends Matchers {
   skip?: number;
   probability?: number;
   seed?: number;
-  error?: string;
+  error?: string | number;
   disconnect?: boolean;
   loseResponse?: boolean;
   delayMs?: number;

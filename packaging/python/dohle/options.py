@@ -1,4 +1,6 @@
 """The types of keyword arguments. docs/faults.md describes each key; `from_` is the protocol's `from`."""
+from __future__ import annotations
+
 from typing import Literal, TypedDict
 
 
@@ -17,7 +19,7 @@ class Fault(Matchers, total=False):
     skip: int
     probability: float
     seed: int
-    error: str
+    error: str | int
     disconnect: bool
     lose_response: bool
     delay_ms: int

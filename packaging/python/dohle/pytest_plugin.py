@@ -31,4 +31,4 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     if report.failed:
         for name, value in (getattr(item, "funcargs", None) or {}).items():
             if isinstance(value, Dohle):
-                report.sections.append((f"Dohle log ({name})", value.log()))
+                report.sections.append((f"Dohle log ({name})", value.log() or "The server has logged nothing."))

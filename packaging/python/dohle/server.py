@@ -53,7 +53,7 @@ class Dohle:
     nodes:     1 to 9 nodes that can be killed, paused and restarted. By default, one node that cannot.
     topics:    The partition count of each topic to create.
     settings:  Broker settings.
-    secure:    Require SASL_SSL and check ACLs; `security` then has the credentials.
+    secure:    Require SASL_SSL and check ACLs; `security` and client_config() then have the credentials.
     arguments: More arguments for `dohle start`.
 
     The environment variable DOHLE names a program to run instead of the bundled one.
@@ -62,7 +62,11 @@ class Dohle:
     def __init__(self, *, nodes: int | None = None, topics: Mapping[str, int] | None = None,
                  settings: Mapping[str, str | int | float | bool] | None = None, secure: bool = False,
                  arguments: Sequence[str] = ()) -> None:
-        command = [os.environ.get("DOHLE") or bundled_program(), "start", "--test"]
+        if not isinstance(topics or {}, Mapping):
+            raise TypeError('topics must map names to partition counts, such as {"orders": 1}')
+        if isinstance(arguments, str):
+            raise TypeError('arguments must be a list, such as ["--log-level", "warn"]')
+        command = [os.environ.get("DOHLE") or bundled_program(), "start", "--test", "--strict"]
         if nodes is not None:
             command += ["--nodes", str(nodes)]
         for name, partitions in (topics or {}).items():
@@ -86,6 +90,14 @@ class Dohle:
             raise
         self.bootstrap: str = self.ready["bootstrap"]
         self.security: Security | None = self.ready.get("security")
+
+    def client_config(self) -> dict[str, str]:
+        """A new dict of what confluent-kafka needs to connect: the address, and the credentials of a secure server."""
+        config = {"bootstrap.servers": self.bootstrap}
+        if security := self.security:
+            config |= {"security.protocol": security["protocol"], "ssl.ca.location": security["ca"], "sasl.mechanism": security["mechanism"],
+                       "sasl.username": security["username"], "sasl.password": security["password"]}
+        return config
 
     def log(self) -> str:
         """What the server has logged so far."""

@@ -79,25 +79,26 @@ void settings_fault(struct settings *settings, const char *name, const char *for
 
 /* ---- names and values ------------------------------------------------------------------------ */
 
-static void report_unknown(struct settings *settings, const struct property *property)
+static void report_unknown(struct settings *settings, const struct property *property, bool strict)
 {
     const struct config_def *nearest = config_nearest(CONFIG_BROKER, property->name);
+    enum say_level level = strict ? SAY_ERROR : SAY_WARN;
+    const char *problem = strict ? "unknown setting" : "unknown setting, ignored";
     if (nearest == NULL)
-        settings_report(settings, SAY_WARN, property, "unknown setting, ignored");
+        settings_report(settings, level, property, "%s", problem);
     else
-        settings_report(settings, SAY_WARN, property, "unknown setting, ignored; did you mean %s?",
-                        nearest->name);
+        settings_report(settings, level, property, "%s; did you mean %s?", problem, nearest->name);
 }
 
 /* Validate a property and replace its value with the normalized, NUL-terminated form. */
-static void parse_property(struct settings *settings, struct property *property)
+static void parse_property(struct settings *settings, struct property *property, bool strict)
 {
     if (property->replaced_line != 0 && property->line != 0)
         settings_report(settings, SAY_WARN, property, "overrides the value on line %u",
                         property->replaced_line);
     const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
     if (def == NULL) {
-        if (!providers_setting(property->name)) report_unknown(settings, property);
+        if (!providers_setting(property->name)) report_unknown(settings, property, strict);
         return;
     }
     if (def->type != CONFIG_PASSWORD && !utf8_is_valid(property->value)) {
@@ -326,7 +327,7 @@ bool settings_load(struct settings *settings,
         return false;
     }
     for (uint32_t i = 0; i < settings->given.count; i++)
-        parse_property(settings, &settings->given.items[i]);
+        parse_property(settings, &settings->given.items[i], source->strict);
     if (settings->wrong) return false; /* What follows rests on values that parse. */
     check_ids(settings);
     check_roles(settings);

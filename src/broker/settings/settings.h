@@ -20,6 +20,7 @@ struct settings_source {
     const char *const *set; /* --set: "name=value" each. */
     uint32_t set_count;
     bool skip_java_options; /* Do not warn about them: the caller reports them. */
+    bool strict;            /* An unknown setting is an error instead of a warning. */
 };
 
 struct settings {

@@ -121,7 +121,8 @@ static enum cli_exit load_settings(struct start *start)
                                                                  : cli_value(cli, "config"),
                                      .data = cli_value(cli, "data"),
                                      .set = start->set,
-                                     .set_count = start->set_count};
+                                     .set_count = start->set_count,
+                                     .strict = cli_has(cli, "strict")};
     if (start->test.on) source.data = start->test.directory;
     return start_load_settings(cli, source, &start->settings, &start->config, &start->say);
 }
@@ -511,6 +512,7 @@ static const struct cli_option options[] = {
     {"data",            'd', "DIR",             NULL,
      "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                      },
     {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"         },
+    {"strict",          0,   NULL,              NULL,                    "refuse an unknown setting instead of warning about it"     },
     {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"},
     {"form-cluster",    0,   NULL,              NULL,
      "an empty static voter waits for the others, and is formatted if they are all empty"                                            },

@@ -34,6 +34,14 @@ test("errors", async (t) => {
   await assert.rejects(Dohle.start({ settings: { "num.partitions": "many" } }), /did not start.*num.partitions/s);
   // @ts-expect-error The types refuse it too.
   await assert.rejects(Dohle.start({ node: 3 }), /unknown option "node"/);
+  // @ts-expect-error As above.
+  await assert.rejects(Dohle.start({ topics: ["words"] }), /partition counts/);
+  // @ts-expect-error As above.
+  await assert.rejects(Dohle.start({ arguments: "--secure" }), /must be an array/);
+  // @ts-expect-error As above.
+  await assert.rejects(withDohle(() => {}), /withDohle\(options, body\)/);
+  // @ts-expect-error As above.
+  assert.throws(() => new Dohle({}), /Dohle.start/);
   const dohle = await Dohle.start({ secure: true });
   assert.equal(dohle.security?.protocol, "SASL_SSL");
   await assert.rejects(dohle.fault("Prodcue", { disconnect: true }), /did you mean Produce/);

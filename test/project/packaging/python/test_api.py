@@ -36,9 +36,8 @@ def test_commands(monkeypatch):
 
 @pytest.mark.dohle(topics={"own": 2}, secure=True)
 def test_the_closest_marker_wins_and_security_works(dohle):
-    security = dohle.security
-    admin = AdminClient({"bootstrap.servers": dohle.bootstrap, "security.protocol": security["protocol"], "ssl.ca.location": security["ca"],
-                         "sasl.mechanism": security["mechanism"], "sasl.username": security["username"], "sasl.password": security["password"]})
+    assert dohle.security["protocol"] == "SASL_SSL"
+    admin = AdminClient(dohle.client_config())
     assert list(admin.list_topics(timeout=60).topics) == ["own"]
 
 
@@ -49,6 +48,11 @@ def test_errors(dohle):
         dohle.command("reset\nreset")
     with pytest.raises(DohleError, match="(?s)did not start.*num.partitions"):
         Dohle(settings={"num.partitions": "many"})
+    with pytest.raises(DohleError, match="unknown setting; did you mean num.partitions"):
+        Dohle(settings={"num.partition": 2})
+    for mistake in ({"topics": ["orders"]}, {"arguments": "--log-level warn"}):
+        with pytest.raises(TypeError, match="such as"):
+            Dohle(**mistake)
     dohle.close()
     with pytest.raises(DohleError, match="closed"):
         dohle.reset()

@@ -38,7 +38,7 @@ public final class Options {
     }
 
     List<String> command(String program) {
-        List<String> command = new ArrayList<>(List.of(program, "start", "--test"));
+        List<String> command = new ArrayList<>(List.of(program, "start", "--test", "--strict"));
         settings.forEach((name, value) -> command.addAll(List.of("--set", name + "=" + value)));
         command.addAll(words);
         return command;
