@@ -1,5 +1,6 @@
 """What the pytest fixture adds to a test run: the wall time of pytest on one empty test, with and without it."""
 import argparse
+import os
 import statistics
 import subprocess
 import sys
@@ -8,6 +9,8 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+# Measure the wheel's own program, and let Python cache its bytecode as it does for users.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if name not in ("DOHLE", "PYTHONDONTWRITEBYTECODE")}
 WITH_FIXTURE = "import pytest\n@pytest.mark.dohle({}topics={{'words': 3}})\ndef test(dohle): pass\n"
 # The test, pytest's options, and the target in ms.
 CASES: dict[str, tuple[str, list[str], int | None]] = {
@@ -22,25 +25,27 @@ CASES: dict[str, tuple[str, list[str], int | None]] = {
 def install(work: Path) -> None:
     subprocess.run([ROOT / "packaging/package", "wheel", "--objects", ROOT / "build", "--out", work], check=True)
     subprocess.run([sys.executable, "-m", "venv", work / "venv"], check=True)
-    subprocess.run([work / "venv/bin/pip", "install", "-q", "--disable-pip-version-check", *work.glob("*.whl"),
-                    "-r", ROOT / "examples/pytest/requirements.txt"], check=True)
+    subprocess.run([work / "venv/bin/pip", "install", "-q", "--disable-pip-version-check", *work.glob("*.whl"), "pytest",
+                    "--constraint", ROOT / "examples/pytest/requirements.txt"], check=True)
 
 
 def run_ms(work: Path, number: int, options: list[str]) -> float:
     started = time.monotonic()
-    subprocess.run([work / "venv/bin/pytest", "-q", *options, f"test_{number}.py"], cwd=work, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([work / "venv/bin/pytest", "-q", *options, f"test_{number}.py"], cwd=work, check=True, stdout=subprocess.DEVNULL,
+                   env=ENVIRONMENT)
     return (time.monotonic() - started) * 1000
 
 
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench fixture", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=21, help="each runs every case once (default: 21)")
+    parser.add_argument("--rounds", type=int, default=15, help="each runs every case once (default: 15)")
     rounds = parser.parse_args(words).rounds
     if rounds < 2:
         parser.error("--rounds must be at least 2")
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder)
         install(work)
+        print(f"{rounds} rounds of {len(CASES)} pytest runs", file=sys.stderr)
         for number, (source, _, _) in enumerate(CASES.values()):
             (work / f"test_{number}.py").write_text(source)
         # The first round compiles the Python files and fills the page cache.
