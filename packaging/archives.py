@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write the language packages: archives.py KIND[,KIND]... VERSION OUT [BUNDLE]...
+"""Write the language packages and the Helm chart: archives.py KIND[,KIND]... VERSION OUT [BUNDLE]...
 
 Each BUNDLE was made by bundle.py. There is a wheel and a tar file for each; the npm and Maven packages hold them all.
 File times are fixed, so the same input gives the same bytes.
@@ -9,6 +9,7 @@ import gzip
 import hashlib
 import io
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -121,8 +122,14 @@ def tar(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
         yield write_tar(out / f"dohle-{version}-linux-{platform(bundle)[0]}.tar.gz", read(bundle, "dohle/"))
 
 
+def helm(version: str, out: Path, bundles: list[Path]) -> Iterator[Path]:
+    files = read(HERE / "helm/dohle", "dohle/") | terms("dohle/")
+    files["dohle/Chart.yaml"] = re.sub(rb"(?m)^version: .*", f'version: {version}\nappVersion: "{version}"'.encode(), files["dohle/Chart.yaml"])
+    yield write_tar(out / f"dohle-chart-{version}.tgz", files)
+
+
 def main(kinds: str, version: str, out: str, *bundles: str) -> None:
-    writers = {writer.__name__: writer for writer in (wheel, npm, maven, go, tar)}
+    writers = {writer.__name__: writer for writer in (wheel, npm, maven, go, tar, helm)}
     for kind in kinds.split(","):
         for path in writers[kind](version, Path(out), [Path(bundle) for bundle in bundles]):
             print(f"package: {path}, {path.stat().st_size} bytes", file=sys.stderr)
