@@ -17,8 +17,9 @@ from pathlib import Path
 
 from sysroot import PACKAGE_FORMAT, ROOT, read_list
 
-# glibc, and the libgcc that glibc itself depends on.
-SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|resolv|gcc_s)|ld-linux-[\w-]+)\.so\.\d+")
+# glibc, the libgcc that glibc itself depends on, and libstdc++, as manylinux allows. Only the libraries for
+# Avro and Protobuf load libstdc++, and a copy of Debian's would need glibc 2.36.
+SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|resolv|gcc_s|stdc\+\+)|ld-linux-[\w-]+)\.so\.\d+")
 CPUS = {62: "x86_64", 183: "aarch64"}  # By the ELF header's e_machine.
 LICENSES_HEAD = """Dohle is licensed under Apache-2.0: see LICENSE and NOTICE.
 
