@@ -52,7 +52,7 @@ SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omi
 $(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
 ifndef FUZZ
 # So do the layers that no test spends much time in.
-$(patsubst %,$(B)/src/%/%.o,broker check cli client console core security): private OPT = -O0 -g1
+$(patsubst %,$(B)/src/%/%.o,broker check cli client console core security serde): private OPT = -O0 -g1
 # Over a hundred test programs are linked, and mold takes a quarter of the time. glibc rejects the
 # packed relocations of mold 1.10, so sanitized builds have none.
 LDFLAGS += $(if $(shell command -v mold),-fuse-ld=mold -Xlinker --no-fork)
@@ -80,13 +80,13 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(SAN),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
-FOLDERS  = base wire core record text sys io log security net client broker console check
+FOLDERS  = base wire core record text sys io log security net client broker serde console check
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)
 SOURCES := $(filter-out %_test.c $(NOT_LINKED),$(call below,$(FOLDERS:%=src/%),*.c))
-# The one piece of C++: a shim around RE2.
-SHIMS   := $(call below,src,*.cc)
+# The C++: a shim around RE2. That around libprotobuf is a shared object of its own.
+SHIMS   := $(filter-out src/serde/%,$(call below,src,*.cc))
 CLI     := $(filter-out %_test.c,$(call below,src/cli,*.c))
 SIM     := $(filter-out %_test.c sim/seeds.c,$(call below,sim,*.c))
 TESTS   := $(call below,src sim,*_test.c)
@@ -142,8 +142,18 @@ $(B)/%.o: %.cc | $(GEN_STAMP)
 # It holds these files as they are.
 $(B)/src/text/page_assets.o: web/wire.css web/wire.js
 $(B)/src/console/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
+$(B)/src/serde/protobuf.o: $(B)/src/serde/protobuf_adapter.so
+$(B)/src/serde/protobuf.o: private CFLAGS += -Wa,-I$(B)/src/serde
 # In its depend mode, ccache does not notice that an embedded file has changed.
-$(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o: private export CCACHE_DISABLE = 1
+$(B)/src/serde/protobuf.o $(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o: private export CCACHE_DISABLE = 1
+
+# The same in every kind of build: libprotobuf is not instrumented, and it throws exceptions.
+$(B)/src/serde/protobuf_adapter.pic: src/serde/protobuf_adapter.cc src/serde/protobuf_adapter.h
+	@mkdir -p $(@D)
+	$(CXX) -Isrc -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden -c $< -o $@
+
+$(B)/src/serde/protobuf_adapter.so: $(B)/src/serde/protobuf_adapter.pic
+	$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $< -lprotobuf -o $@
 
 $(B)/libdohle.a: $(SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o)
 	@rm -f $@

@@ -15,7 +15,7 @@
 /* clang-format off */
 static const char *const ignored[] = {
     "*.serializer", "*.deserializer", "auto.include.jmx.reporter", "basic.auth.*", "buffer.memory",
-    "client.dns.lookup", "default.api.timeout.ms", "enable.metrics.push", "exclude.internal.topics",
+    "bearer.auth.*", "client.dns.lookup", "default.api.timeout.ms", "enable.metrics.push", "exclude.internal.topics",
     "group.protocol", "group.remote.assignor", "interceptor.classes", "max.block.ms",
     "max.poll.records", "metadata.max.idle.ms", "metadata.recovery.*", "metric.reporters",
     "metrics.*", "partitioner.adaptive.*", "partitioner.availability.*", "receive.buffer.bytes",

@@ -1,8 +1,7 @@
 /* log_dump_record.c - keys and values of Kafka's own topics, decoded by the schema's tables.
  *
  *   __consumer_offsets, __transaction_state, __share_group_state
- *       key: i16 type, message; value: i16 version, message. The types are those of one family of
- *       messages each, named XKey and XValue.
+ *       see serde/internal_topics.h
  *   __cluster_metadata
  *       value: uvarint frame version 1, uvarint type, uvarint version, message
  *   control records
@@ -10,37 +9,8 @@
 #include "base/reader.h"
 #include "cli/log/log_dump.h"
 #include "record/control.h"
+#include "serde/internal_topics.h"
 #include "text/json.h"
-
-/* Does this key message belong to the topic? */
-static bool of_topic(const struct wire_message *message, const char *topic)
-{
-    if (message->kind != WIRE_COORDINATOR_KEY) return false;
-    bool txn = strcmp(message->name, "TransactionLogKey") == 0;
-    bool share = strcmp(message->name, "ShareSnapshotKey") == 0 ||
-                 strcmp(message->name, "ShareUpdateKey") == 0;
-    if (strcmp(topic, "__transaction_state") == 0) return txn;
-    if (strcmp(topic, "__share_group_state") == 0) return share;
-    return strcmp(topic, "__consumer_offsets") == 0 && !txn && !share;
-}
-
-static const struct wire_message *key_message(const char *topic, int16_t type)
-{
-    uint32_t count;
-    const struct wire_message *const *messages = wire_messages(&count);
-    for (uint32_t i = 0; i < count; i++)
-        if (messages[i]->api_key == type && of_topic(messages[i], topic)) return messages[i];
-    return NULL;
-}
-
-/* The value's message of a key's: XKey -> XValue. */
-static const struct wire_message *value_message(const struct wire_message *key)
-{
-    char name[128];
-    size_t stem = strlen(key->name) - strlen("Key");
-    (void)snprintf(name, sizeof(name), "%.*sValue", (int)stem, key->name);
-    return wire_message_by_name(view_of_string(name));
-}
 
 /* "name: Message v1 {...}", or the bytes if they are not such. */
 static void print_message(struct dump *dump,
@@ -75,9 +45,8 @@ static struct view behind(struct view bytes, uint32_t size)
 
 static bool print_coordinator(struct dump *dump, const char *topic, const struct record *record)
 {
-    if (record->key.null || record->key.size < 2) return false;
-    int16_t type = (int16_t)load_be16(record->key.data);
-    const struct wire_message *message = key_message(topic, type);
+    const struct wire_message *message =
+        serde_internal_key_message(view_of_string(topic), record->key);
     if (message == NULL) return false;
     print_message(dump, "key", message, message->version_max, behind(record->key, 2));
     if (record->value.null || record->value.size < 2) {
@@ -85,7 +54,8 @@ static bool print_coordinator(struct dump *dump, const char *topic, const struct
         return true;
     }
     int16_t version = (int16_t)load_be16(record->value.data);
-    print_message(dump, "payload", value_message(message), version, behind(record->value, 2));
+    print_message(dump, "payload", serde_internal_value_message(message), version,
+                  behind(record->value, 2));
     return true;
 }
 

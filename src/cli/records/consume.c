@@ -188,6 +188,14 @@ static enum cli_exit open_consumer(struct consume *consume,
     return client_open(cli, RD_KAFKA_CONSUMER, settings, &consume->client);
 }
 
+static enum cli_exit open_schemas(struct consume *consume)
+{
+    enum cli_exit code = schemas_open(&consume->client.talk, NULL, &consume->printer.schemas);
+    if (consume->printer.schemas.serde != NULL && consume->printer.format == CONSUME_HEX)
+        cli_warn(consume->client.cli, "--format hex prints the bytes without decoding them");
+    return code;
+}
+
 static enum cli_exit choose_partitions(struct consume *consume)
 {
     struct talk *talk = &consume->client.talk;
@@ -218,6 +226,7 @@ static enum cli_exit read_topics(struct consume *consume,
     client_progress_end(&consume->progress);
     if (code == CLI_OK) code = cli_flush(cli);
     report_open_transactions(consume);
+    if (!consume_decode_report(&consume->printer)) code = CLI_FAILED;
     return offsets_report(&consume->client.talk, &consume->rows) ? code : CLI_FAILED;
 }
 
@@ -242,10 +251,12 @@ static int run(struct cli *cli)
     enum cli_exit code = read_options(&consume, cli, &from, &until);
     if (code != CLI_OK) return (int)code;
     code = open_consumer(&consume, cli, from.where);
+    if (code == CLI_OK) code = open_schemas(&consume);
     if (code == CLI_OK) code = choose_partitions(&consume);
     if (code == CLI_OK) code = read_topics(&consume, &from, &until);
     int result = client_limit_shutdown(&consume.client, (int)code);
     stop_reading(&consume);
+    schemas_close(&consume.printer.schemas);
     client_close(&consume.client);
     return result;
 }
@@ -284,6 +295,9 @@ static const struct cli_option options[] = {
         "TEMPLATE",
         "Output template: %k key, %v value, %h headers, %t topic, %p partition, %o offset, %T "
         "timestamp, %K %V sizes; \\n, \\r, \\t, \\0."),
+    CLI_FLAG("decode", 0, "Decode with the registry that schema.registry.url of -F or -X names."),
+    SCHEMAS_OPTIONS(
+        "Decode values with this .avsc, .proto or .json file, or this id or SUBJECT[:VERSION] of the registry, instead of the schema that each names."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -295,13 +309,15 @@ const struct cli_command command_consume = {
     .summary = "read records from an offset or a time, or follow a topic",
     .arguments =
         "TOPIC... [--from WHERE | --tail N] [--until WHERE] [--follow] [--count N] [--group GROUP] [--json] [-b HOST:PORT]",
-    .about = "Reads all partitions and commits nothing, or with --group reads the assigned "
-             "partitions. Stops at the end offsets seen at startup, unless --follow is given. "
-             "If partitions are unavailable, it prints the others, names them and exits with 1. "
-             "`dohle produce --format json` reads the --json output. Progress is shown on the "
-             "terminal when the output is redirected.\n\n"
-             "    dohle consume words --tail 10 --format full\n    dohle consume words --from @-1h "
-             "--follow\n    dohle consume words --print '%p:%o %k=%v\\n'",
+    .about =
+        "Reads all partitions and commits nothing, or with --group reads the assigned "
+        "partitions. Stops at the end offsets seen at startup, unless --follow is given. "
+        "If partitions are unavailable, it prints the others, names them and exits with 1. "
+        "`dohle produce --format json` reads the --json output. Progress is shown on the "
+        "terminal when the output is redirected.\n\n"
+        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are always decoded.\n\n"
+        "    dohle consume words --tail 10 --format full\n    dohle consume words --from @-1h "
+        "--follow\n    dohle consume words --print '%p:%o %k=%v\\n'",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

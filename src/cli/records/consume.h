@@ -5,6 +5,7 @@
 
 #include "cli/client/client.h"
 #include "cli/client/offsets.h"
+#include "cli/records/schemas.h"
 #include "record/record.h"
 
 /* ---- where to begin and end (consume_where.c)
@@ -31,6 +32,13 @@ MUST_USE bool consume_where(struct talk *talk,
 
 enum consume_format { CONSUME_VALUE, CONSUME_FULL, CONSUME_JSON, CONSUME_HEX, CONSUME_TEMPLATE };
 
+/* The key or the value of the current record. */
+struct consume_field {
+    struct view bytes;
+    struct view json; /* Null: not decoded. */
+    struct serde_decoded decoded;
+};
+
 struct consume_printer {
     struct client *client;
     enum consume_format format;
@@ -39,7 +47,18 @@ struct consume_printer {
     struct record_header *headers; /* Of the current record, in the client's arena. */
     size_t header_count, header_capacity;
     struct consume_refetch *refetch; /* NULL until it is needed. */
+    struct schemas schemas;
+    struct consume_field key, value;
+    uint64_t undecoded_count;
+    int32_t schema_id; /* The first that was printed as bytes, or 0. */
+    bool schemas_unavailable;
 };
+
+/* Decodes the `bytes` of the fields that are printed (consume_decode.c). False: an error was
+ * printed, and the record must not be. */
+MUST_USE bool consume_decode(struct consume_printer *printer, const rd_kafka_message_t *message);
+/* Prints a summary. False: a registry or a library was unavailable. */
+MUST_USE bool consume_decode_report(struct consume_printer *printer);
 
 /* Sets `headers`, which are valid until the next call or the message's end. Errors are printed. */
 MUST_USE bool consume_headers_load(struct consume_printer *printer,

@@ -61,6 +61,45 @@ static void put_literal(struct out *out, struct view bytes)
     }
 }
 
+/* Prints JSON, or hex with the reason. False: neither applies, and nothing was printed. */
+static bool put_decoded(const struct consume_printer *printer, const struct consume_field *field)
+{
+    struct out *out = &printer->client->cli->out;
+    const struct serde_decoded *decoded = &field->decoded;
+    const char *problem = decoded->problem.text;
+    if (!field->json.null) {
+        out_view(out, field->json);
+        return true;
+    }
+    if (*problem == '\0' && printer->schemas.serde != NULL) {
+        if (decoded->schema_id != 0)
+            problem = "no schema registry was given";
+        else if (!out_is_utf8(field->bytes) || (field->bytes.size > 0 && field->bytes.data[0] == 0))
+            problem = "no schema id";
+    }
+    if (*problem == '\0') return false;
+    out_hex(out, field->bytes);
+    out_text(out, " (");
+    if (decoded->schema_id != 0) out_format(out, "schema id %d: ", decoded->schema_id);
+    out_escaped(out, view_of_string(problem));
+    out_char(out, ')');
+    return true;
+}
+
+static void put_field(const struct consume_printer *printer, const struct consume_field *field)
+{
+    if (!put_decoded(printer, field)) out_view(&printer->client->cli->out, field->bytes);
+}
+
+static void put_quoted_field(const struct consume_printer *printer,
+                             const struct consume_field *field)
+{
+    struct out *out = &printer->client->cli->out;
+    if (put_decoded(printer, field)) return;
+    put_literal(out, field->bytes);
+    if (field->decoded.schema_id != 0) out_format(out, " (schema id %d)", field->decoded.schema_id);
+}
+
 /* words-0@12  2026-11-30T10:00:00.000Z  "key" = "value"  trace="1" */
 static void put_full(struct consume_printer *printer, const rd_kafka_message_t *message)
 {
@@ -70,9 +109,9 @@ static void put_full(struct consume_printer *printer, const rd_kafka_message_t *
     out_format(out, "%s-%d@%" PRId64 "  ", printer->topic, message->partition, message->offset);
     put_time(out, time_of(printer, message));
     out_text(out, "  ");
-    put_literal(out, key_of(message));
+    put_quoted_field(printer, &printer->key);
     out_text(out, " = ");
-    put_literal(out, value_of(message));
+    put_quoted_field(printer, &printer->value);
     for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
         out_text(out, "  ");
         out_escaped(out, name);
@@ -97,6 +136,15 @@ static void json_bytes(struct out *out, const char *name, struct view bytes)
     }
 }
 
+static void json_field(struct out *out, const char *name, const struct consume_field *field)
+{
+    json_bytes(out, name, field->bytes);
+    serde_write_members(out, name, &field->decoded);
+    if (field->json.null) return;
+    out_format(out, ",\"%sDecoded\":", name);
+    out_view(out, field->json);
+}
+
 static void put_json(struct consume_printer *printer, const rd_kafka_message_t *message)
 {
     struct out *out = &printer->client->cli->out;
@@ -106,9 +154,9 @@ static void put_json(struct consume_printer *printer, const rd_kafka_message_t *
     out_quoted(out, view_of_string(printer->topic));
     out_format(out, ",\"partition\":%d,\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",",
                message->partition, message->offset, time_of(printer, message));
-    json_bytes(out, "key", key_of(message));
+    json_field(out, "key", &printer->key);
     out_char(out, ',');
-    json_bytes(out, "value", value_of(message));
+    json_field(out, "value", &printer->value);
     for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
         out_text(out, i == 0 ? ",\"headers\":[{\"name\":" : ",{\"name\":");
         out_quoted(out, name);
@@ -160,8 +208,8 @@ static void put_part(struct consume_printer *printer, const rd_kafka_message_t *
     case 'p': out_format(out, "%d", message->partition); break;
     case 'o': out_format(out, "%" PRId64, message->offset); break;
     case 'T': out_format(out, "%" PRId64, time_of(printer, message)); break;
-    case 'k': out_bytes(out, message->key, message->key == NULL ? 0 : message->key_len); break;
-    case 'v': out_bytes(out, message->payload, message->payload == NULL ? 0 : message->len); break;
+    case 'k': put_field(printer, &printer->key); break;
+    case 'v': put_field(printer, &printer->value); break;
     case 'K': out_format(out, "%zd", message->key == NULL ? -1 : (ssize_t)message->key_len); break;
     case 'V': out_format(out, "%zd", message->payload == NULL ? -1 : (ssize_t)message->len); break;
     case 'h': put_headers(printer); break;
@@ -193,9 +241,12 @@ bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *me
         printer->format == CONSUME_FULL || printer->format == CONSUME_JSON ||
         (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);
     if (with_headers && !consume_headers_load(printer, message)) return false;
+    printer->key.bytes = key_of(message);
+    printer->value.bytes = value_of(message);
+    if (!consume_decode(printer, message)) return false;
     switch (printer->format) {
     case CONSUME_VALUE:
-        if (message->payload != NULL) out_bytes(out, message->payload, message->len);
+        put_field(printer, &printer->value);
         out_char(out, '\n');
         break;
     case CONSUME_HEX:

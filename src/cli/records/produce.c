@@ -148,9 +148,34 @@ static bool enqueue(struct produce *produce, const struct produce_record *record
     }
 }
 
+/* Null stays null, so that a tombstone remains one. */
+static bool encode(struct produce *produce,
+                   struct schemas_field *field,
+                   struct produce_bytes *bytes)
+{
+    struct serde_error error;
+    char where[64];
+    if (field->choice.schema == NULL || bytes->ptr == NULL) return true;
+    bool encoded = serde_encode(&field->choice, produce_view(*bytes), &field->buffer, &error);
+    *bytes = (struct produce_bytes){field->buffer.text != NULL ? field->buffer.text : "",
+                                    field->buffer.size_bytes};
+    if (error.text[0] == '\0') return encoded;
+    (void)snprintf(where, sizeof(where), "the %s of line %" PRIu64,
+                   field == &produce->schemas.key ? "key" : "value", MAX(produce->line_number, 1));
+    if (encoded)
+        schemas_warn(&produce->schemas, produce->client.cli, where, error.text);
+    else
+        cli_fail(produce->client.cli, CLI_FAILED, "%s does not fit its schema: %s", where,
+                 error.text);
+    return encoded;
+}
+
 bool produce_send(struct produce *produce, struct produce_record *record)
 {
     if (produce->null_empty && record->value.size == 0) record->value.ptr = NULL;
+    if (!encode(produce, &produce->schemas.key, &record->key) ||
+        !encode(produce, &produce->schemas.value, &record->value))
+        return false;
     if (produce->direct == NULL && record->has_timestamp && record->timestamp_ms == 0) {
         drain(produce);
         if (produce->failed > 0 || !produce_direct_open(produce)) return false;
@@ -248,6 +273,8 @@ static bool take_line(struct produce *produce, struct produce_bytes line)
     }
     if (!trim_line(produce, &line)) return false;
     if (produce->format == PRODUCE_JSON) return produce_json(produce, line);
+    bool blank = strspn(line.ptr, " \t\r") == line.size;
+    if (blank && produce->schemas.value.choice.schema != NULL && !produce->null_empty) return true;
     warn_about_line(produce, line);
     split_line(produce, line, &record);
     return produce_send(produce, &record);
@@ -592,6 +619,7 @@ static int run(struct cli *cli)
     code = open_producer(&produce, cli);
     if (code == CLI_OK) code = read_headers(&produce);
     if (code == CLI_OK) code = open_topic(&produce);
+    if (code == CLI_OK) code = schemas_open(&produce.client.talk, produce.topic, &produce.schemas);
     int result = (int)code;
     if (code == CLI_OK) {
         sigaction(SIGINT, &stop, NULL);
@@ -604,6 +632,7 @@ static int run(struct cli *cli)
     }
     result = client_limit_shutdown(&produce.client, result);
     produce_direct_close(produce.direct);
+    schemas_close(&produce.schemas);
     if (produce.handle != NULL) produce.client.rd.topic_destroy(produce.handle);
     client_close(&produce.client);
     return result;
@@ -638,6 +667,8 @@ static const struct cli_option options[] = {
                "Compression type (default: none)."),
     CLI_CHOICE("acks", 0, "ACKS", "all|-1|1|0", "Required acknowledgments (default: all)."),
     CLI_FLAG("create", 0, "Let the broker auto-create the topic."),
+    SCHEMAS_OPTIONS(
+        "Encode values from JSON with this id or SUBJECT[:VERSION] of the registry, or with this .avsc, .proto or .json file. With only --schema-registry: TOPIC-value."),
     CLIENT_CONFIG_OPTIONS,
     CLI_OPTION(
         "timeout",
@@ -656,7 +687,7 @@ const struct cli_command command_produce = {
     .arguments = "TOPIC [FILE] [--format lines|json|whole] [--key-separator TEXT] [-b HOST:PORT]",
     .about =
         "Reads FILE or standard input and prints the number of acknowledged records. The exit code is 1 if a record failed or the input was not read completely.\n\n"
-        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data.\n\n"
+        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data. With a schema, \"keyDecoded\" and \"valueDecoded\" take precedence.\n\n"
         "    dohle produce words /usr/share/dict/words\n"
         "    printf 'de:Dohle\\ncs:kavka\\n' | dohle produce words -K :\n"
         "    dohle consume words --json | dohle produce copy --format json",

@@ -3,6 +3,7 @@
 
 #include "cli/client/client.h"
 #include "cli/client/offsets.h"
+#include "cli/records/schemas.h"
 #include "record/record.h"
 
 enum produce_format { PRODUCE_LINES, PRODUCE_JSON, PRODUCE_WHOLE };
@@ -51,6 +52,7 @@ struct produce {
     struct offset_rows rows; /* The partitions that the topic had at the start, with errors. */
     rd_kafka_resp_err_t first_error;
     struct client_progress progress;
+    struct schemas schemas;
 };
 
 /* Appends to `headers`; the bytes are borrowed. False: out of memory. */
@@ -62,8 +64,9 @@ void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t si
 /* Notes that records for this partition were not acknowledged. */
 void produce_note_unavailable(struct produce *produce, int32_t partition);
 
-/* Apply --null-empty and queue the record; its bytes are copied. Waits while the queue is full.
- * False: it was refused for good, and is counted in `failed`. */
+/* Apply --null-empty and the schemas, and queue the record; its bytes are copied. Waits while the
+ * queue is full. False: it does not fit a schema, which was printed, or it was refused for good,
+ * and is counted in `failed`. */
 MUST_USE bool produce_send(struct produce *produce, struct produce_record *record);
 
 /* Make a record of a line of JSON and send it. False: it is none, which was said with its number,

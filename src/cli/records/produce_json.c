@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cli/records/json_scan.h"
 #include "cli/records/produce.h"
 #include "cli/timestamp.h"
+#include "serde/json_scan.h"
 #include "sys/clock.h"
 #include "text/json.h"
 
@@ -23,12 +23,14 @@ enum field {
     TIMESTAMP,
     TOPIC,
     OFFSET,
+    KEY_DECODED,
+    VALUE_DECODED,
     FIELD_COUNT
 };
 
 static const char *const field_names[FIELD_COUNT] = {
-    "name",    "nameBase64", "value",     "valueBase64", "key",   "keyBase64",
-    "headers", "partition",  "timestamp", "topic",       "offset"};
+    "name",      "nameBase64", "value", "valueBase64", "key",        "keyBase64",   "headers",
+    "partition", "timestamp",  "topic", "offset",      "keyDecoded", "valueDecoded"};
 
 struct fields {
     struct json_scan_value values[FIELD_COUNT];
@@ -39,6 +41,7 @@ struct json_record {
     struct produce *produce;
     struct json_scan scan;
     struct produce_record record;
+    struct out quoted[2]; /* A value and a key that are strings for a schema. */
     char message[160];
 };
 
@@ -50,12 +53,27 @@ static bool fail_field(struct json_record *r, const char *name, const char *prob
 
 static bool read_headers(struct json_record *r);
 
+/* What `consume` prints about the decoding of a key or value. */
+static bool is_annotation(struct view name)
+{
+    static const char *const names[] = {
+        "keySchemaId",   "keyFormat",   "keySchemaName",   "keyError",   "keyWarning",
+        "valueSchemaId", "valueFormat", "valueSchemaName", "valueError", "valueWarning"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (view_is(name, names[i])) return true;
+    return false;
+}
+
 static bool read_object(struct json_record *r, int first, int last, struct fields *out)
 {
     struct json_scan_value name;
     if (!json_scan_take(&r->scan, '{')) return json_scan_fail(&r->scan, "expected a JSON object");
     for (size_t i = 0; json_scan_next(&r->scan, '}', i); i++) {
         if (!json_scan_name(&r->scan, &name)) return false;
+        if (first == VALUE && is_annotation(view_of(name.text, (uint32_t)name.size))) {
+            if (!json_scan_value(&r->scan, &name)) return false;
+            continue;
+        }
         int field = first;
         while (field <= last &&
                !view_is(view_of(name.text, (uint32_t)name.size), field_names[field]))
@@ -87,6 +105,37 @@ static bool take_bytes(struct json_record *r,
     if (size < 0) return fail_field(r, field_names[field + 1], "is not valid base64");
     *out = (struct produce_bytes){base64->text, (size_t)size};
     return true;
+}
+
+/* With a schema, the bytes are the JSON to encode. A string in "key" or "value" that holds an
+ * object or an array is JSON text, as `consume` prints it for a topic of JSON. */
+static bool take_field(struct json_record *r,
+                       const struct fields *fields,
+                       enum field field,
+                       struct produce_bytes *out)
+{
+    const struct schemas *schemas = &r->produce->schemas;
+    bool has_schema = (field == KEY ? schemas->key : schemas->value).choice.schema != NULL;
+    enum field decoded = field == KEY ? KEY_DECODED : VALUE_DECODED;
+    bool as_bytes = fields->present[field] || fields->present[field + 1];
+    if (!has_schema && fields->present[decoded] && !as_bytes)
+        return fail_field(r, field_names[decoded], "needs a schema");
+    if (!take_bytes(r, fields, field, out)) return false;
+    if (!has_schema) return true;
+    bool exact = fields->present[decoded];
+    const struct json_scan_value *value = &fields->values[exact ? decoded : field];
+    if (exact)
+        *out = value->text != NULL ? (struct produce_bytes){value->text, value->size}
+                                   : (struct produce_bytes){"null", strlen("null")};
+    if (!value->string) return true;
+    char first = value->text[strspn(value->text, " \t\r\n")];
+    if (!exact && (first == '{' || first == '[')) return true;
+    if (!exact && value->size == 0 && field == VALUE && r->produce->null_empty) return true;
+    struct out *quoted = &r->quoted[field == KEY];
+    if (!out_is_utf8(produce_view(*out))) return fail_field(r, field_names[field], "is not UTF-8");
+    out_quoted(quoted, produce_view(*out));
+    *out = (struct produce_bytes){quoted->text, quoted->size_bytes};
+    return !quoted->failed || json_scan_fail(&r->scan, "out of memory");
 }
 
 static bool read_headers(struct json_record *r)
@@ -142,7 +191,7 @@ static bool read_record(struct json_record *r)
 {
     struct fields fields = {0};
     int64_t partition = r->produce->partition;
-    if (!read_object(r, VALUE, OFFSET, &fields)) return false;
+    if (!read_object(r, VALUE, VALUE_DECODED, &fields)) return false;
     r->scan.at += strspn(r->scan.at, " \t\r");
     if (r->scan.at != r->scan.end)
         return json_scan_fail(&r->scan, "unexpected text after the JSON object");
@@ -150,8 +199,8 @@ static bool read_record(struct json_record *r)
         !parse_integer(&fields.values[PARTITION], -1, INT32_MAX, &partition))
         return fail_field(r, "partition", "must be an integer from 0 to 2147483647");
     r->record.partition = (int32_t)partition;
-    return take_bytes(r, &fields, KEY, &r->record.key) &&
-           take_bytes(r, &fields, VALUE, &r->record.value) &&
+    return take_field(r, &fields, KEY, &r->record.key) &&
+           take_field(r, &fields, VALUE, &r->record.value) &&
            take_timestamp(r, &fields.values[TIMESTAMP]);
 }
 
@@ -163,6 +212,8 @@ bool produce_json(struct produce *produce, struct produce_bytes line)
     r.record = (struct produce_record){.key = produce->key};
     int32_t common_headers = produce->header_count;
     if (strspn(line.ptr, " \t\r") == line.size) return true;
+    out_init(&r.quoted[0], cli->mem);
+    out_init(&r.quoted[1], cli->mem);
     bool valid = read_record(&r);
     if (!valid) {
         cli_fail(cli, CLI_FAILED, "line %llu: %s (column %td)",
@@ -172,6 +223,8 @@ bool produce_json(struct produce *produce, struct produce_bytes line)
             "each line is one object with key, value, headers [{name, value}], partition and timestamp; to store each line as the value, use --format lines");
     }
     valid = valid && produce_send(produce, &r.record);
+    out_free(&r.quoted[0]);
+    out_free(&r.quoted[1]);
     produce->header_count = common_headers;
     return valid;
 }

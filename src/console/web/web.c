@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "console/web/web_call.h"
+#include "console/web/web_schemas.h"
 #include "core/config.h"
 #include "net/listener.h"
 #include "sys/file.h"
@@ -138,6 +139,7 @@ bool web_configure(struct settings *settings, struct console_options *options)
     }
     *web = (struct web){.settings = settings, .lock = PTHREAD_MUTEX_INITIALIZER};
     options->app = (struct console_app){web_file, post, web};
+    if (!web_schemas_configure(web)) return false;
     struct view address = settings_value(settings, "dohle.console.https.listener");
     if (address.size == 0) return true;
     options->tls_address = (const char *)address.data;
@@ -148,6 +150,7 @@ void web_free(struct web *web)
 {
     if (web == NULL) return;
     tls_context_release(web->tls);
+    serde_free(web->serde);
     free(web->sessions);
     free(web);
 }

@@ -16,6 +16,7 @@
 
 struct web {
     struct settings *settings;
+    struct serde *serde;          /* NULL: there is no schema registry. */
     _Atomic int login_count;      /* In progress. */
     pthread_mutex_t lock;         /* For the rest, which is created on first use. */
     struct web_session *sessions; /* WEB_SESSIONS_MAX of them. */

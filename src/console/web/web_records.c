@@ -1,5 +1,6 @@
 /* web_records.c - record batches to JSON and back, so that the browser needs no codec. */
 #include "console/web/web_call.h"
+#include "console/web/web_schemas.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "record/batch_build.h"
@@ -16,12 +17,14 @@
 struct listing {
     struct out *out;
     struct compress_work work;
+    struct web_schemas schemas;
     int64_t next; /* The first offset that has not been covered. */
     int32_t count, limit;
     bool whole; /* Neither fields nor the list of headers are truncated. */
 };
 
-static void put_field(const struct listing *listing, const char *name, struct view bytes)
+/* Leaves the object of a field that is not null open. */
+static void begin_field(const struct listing *listing, const char *name, struct view bytes)
 {
     struct out *out = listing->out;
     out_format(out, "\"%s\":", name);
@@ -31,14 +34,17 @@ static void put_field(const struct listing *listing, const char *name, struct vi
     }
     out_format(out, "{\"size\":%u,\"data\":\"", bytes.size);
     out_base64(out, listing->whole ? bytes : view_of(bytes.data, MIN(bytes.size, FIELD_BYTES)));
-    out_text(out, "\"}");
+    out_char(out, '"');
 }
 
-static void put_pair(const struct listing *listing, struct view key, struct view value)
+static void put_pair(struct listing *listing, struct view key, struct view value, bool decode)
 {
-    put_field(listing, "key", key);
-    out_char(listing->out, ',');
-    put_field(listing, "value", value);
+    begin_field(listing, "key", key);
+    if (decode) web_schemas_decode(&listing->schemas, key, NULL, listing->out);
+    out_text(listing->out, key.null ? "," : "},");
+    begin_field(listing, "value", value);
+    if (decode) web_schemas_decode(&listing->schemas, key, &value, listing->out);
+    if (!value.null) out_char(listing->out, '}');
 }
 
 static bool is_full(const struct listing *listing)
@@ -60,12 +66,12 @@ static void put_record(struct listing *listing, const struct record *record)
     listing->next = after(record->offset);
     out_format(out, "%s{\"offset\":%lld,\"time\":%lld,", listing->count++ > 0 ? "," : "",
                (long long)record->offset, (long long)record->timestamp_ms);
-    put_pair(listing, record->key, record->value);
+    put_pair(listing, record->key, record->value, true);
     out_format(out, ",\"headerCount\":%d,\"headers\":[", record->header_count);
     int32_t sent = listing->whole ? record->header_count : MIN(record->header_count, HEADERS_MAX);
     for (int32_t i = 0; i < sent && record_header_next(record, &at, &header); i++) {
         out_text(out, i > 0 ? ",{" : "{");
-        put_pair(listing, header.key, header.value);
+        put_pair(listing, header.key, header.value, false);
         out_char(out, '}');
     }
     out_text(out, "]}");
@@ -151,6 +157,7 @@ bool web_fetch(struct web_call *call)
     listing.whole = json_object_get_boolean(json_object_object_get(call->input, "whole"));
     const char *separator = "";
     compress_work_init(&listing.work, &call->http->mem);
+    web_schemas_begin(&listing.schemas, call, request->topics.items[0].topic);
     out_format(call->out, "{\"errorCode\":%d,\"partitions\":[", response->error_code);
     for (int32_t t = 0; t < response->responses.count; t++) {
         struct fetch_response_fetchable_topic_response *topic = &response->responses.items[t];
@@ -162,7 +169,9 @@ bool web_fetch(struct web_call *call)
             separator = ",";
         }
     }
-    out_text(call->out, "]}");
+    out_char(call->out, ']');
+    web_schemas_end(&listing.schemas, call->out);
+    out_char(call->out, '}');
     compress_work_free(&listing.work);
     return true;
 }

@@ -1,4 +1,4 @@
-/* endpoint.c - reads the JWKS and token endpoints, with libcurl unless they are files. */
+/* endpoint.c - reads OAuth endpoints and schema registries, with libcurl unless they are files. */
 #define CURL_DISABLE_TYPECHECK
 #define CURL_DISABLE_DEPRECATION /* CURLOPT_REDIR_PROTOCOLS_STR needs libcurl 7.85. */
 #include <curl/curl.h>
@@ -28,15 +28,22 @@ struct functions {
     FUNCTIONS(LIBRARY_POINTER)
 };
 
-static bool load_curl(struct sasl_settings *settings, const char *name, struct endpoint *out)
+const char *endpoint_load(struct endpoint *endpoint, struct arena *arena)
 {
     static const struct library_symbol symbols[] = {FUNCTIONS(LIBRARY_SYMBOL)};
-    struct functions *lib = arena_get(settings->arena, sizeof(*lib));
-    if (lib == NULL) return false;
-    const char *error = library_load("libcurl.so.4", symbols, ARRAY_SIZE(symbols), lib);
-    if (error == NULL && lib->curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
-        error = "it could not be initialized";
-    out->curl = lib;
+    struct functions lib;
+    const char *error = library_load("libcurl.so.4", symbols, ARRAY_SIZE(symbols), &lib);
+    if (error != NULL) return error;
+    if (lib.curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) return "it could not be initialized";
+    void *kept = arena_get(arena, sizeof(lib));
+    if (kept == NULL) return "out of memory";
+    endpoint->curl = memcpy(kept, &lib, sizeof(lib));
+    return NULL;
+}
+
+static bool load_curl(struct sasl_settings *settings, const char *name, struct endpoint *out)
+{
+    const char *error = endpoint_load(out, settings->arena);
     return error == NULL ||
            sasl_settings_fail(settings, "%s needs the package libcurl4: %s", name, error);
 }
@@ -62,21 +69,22 @@ static bool export_part(const struct tls_context *context,
 }
 
 /* libcurl reads only PEM. */
-static bool convert_stores(struct sasl_settings *settings,
-                           const struct tls_settings *tls,
-                           struct endpoint *out)
+bool endpoint_set_stores(struct endpoint *endpoint,
+                         const struct tls_settings *tls,
+                         struct arena *arena,
+                         struct tls_error *error)
 {
-    struct tls_error error;
-    struct tls_context *context = tls_context_new(tls, &error);
-    if (context == NULL) return sasl_settings_fail(settings, "OAuth endpoint: %s", error.text);
-    bool converted = export_part(context, TLS_PART_TRUST, settings->arena, &out->ca) &&
-                     export_part(context, TLS_PART_KEY, settings->arena, &out->key) &&
-                     export_part(context, TLS_PART_CHAIN, settings->arena, &out->chain);
+    struct tls_context *context = tls_context_new(tls, error);
+    if (context == NULL) return false;
+    bool converted = export_part(context, TLS_PART_TRUST, arena, &endpoint->ca) &&
+                     export_part(context, TLS_PART_KEY, arena, &endpoint->key) &&
+                     export_part(context, TLS_PART_CHAIN, arena, &endpoint->chain);
     (void)tls_context_release(context);
-    if (!converted)
-        return sasl_settings_fail(settings, "OAuth endpoint: could not convert the stores to PEM");
-    return !out->ca.null || !has_trust_store(tls) ||
-           sasl_settings_fail(settings, "OAuth endpoint: the truststore has no certificate");
+    if (converted && (!endpoint->ca.null || !has_trust_store(tls))) return true;
+    (void)snprintf(error->text, sizeof(error->text), "%s",
+                   converted ? "the truststore has no certificate"
+                             : "could not convert the stores to PEM");
+    return false;
 }
 
 /* Kafka takes the stores for these endpoints from the JAAS options, or else from the JVM. Options
@@ -97,7 +105,9 @@ static bool read_stores(struct sasl_settings *settings, struct endpoint *out)
     out->crl_path = tls.values[TLS_CRL_LOCATION];
     if (!tls_settings_apply_java(&tls, settings->arena, &error))
         return sasl_settings_fail(settings, "OAuth endpoint: %s as a JAAS option", error.text);
-    return !(any || has_trust_store(&tls)) || convert_stores(settings, &tls, out);
+    return !(any || has_trust_store(&tls)) ||
+           endpoint_set_stores(out, &tls, settings->arena, &error) ||
+           sasl_settings_fail(settings, "OAuth endpoint: %s", error.text);
 }
 
 static long timeout_of(struct sasl_settings *settings, const char *name)
@@ -142,7 +152,7 @@ static CURLcode set_pem(const struct functions *lib, CURL *curl, CURLoption opti
     return lib->curl_easy_setopt(curl, option, &blob);
 }
 
-static CURLcode post(const struct endpoint *endpoint, CURL *curl)
+static CURLcode perform_with_headers(const struct endpoint *endpoint, CURL *curl)
 {
     const struct functions *lib = endpoint->curl;
     struct curl_slist *headers = lib->curl_slist_append(NULL, "Accept: application/json");
@@ -151,7 +161,8 @@ static CURLcode post(const struct endpoint *endpoint, CURL *curl)
         (endpoint->authorization.size == 0 ||
          lib->curl_slist_append(headers, sasl_string(endpoint->authorization)) != NULL) &&
         lib->curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
-        lib->curl_easy_setopt(curl, CURLOPT_POSTFIELDS, sasl_string(endpoint->form)) == CURLE_OK)
+        (endpoint->form.size == 0 ||
+         lib->curl_easy_setopt(curl, CURLOPT_POSTFIELDS, sasl_string(endpoint->form)) == CURLE_OK))
         code = lib->curl_easy_perform(curl);
     lib->curl_slist_free_all(headers);
     return code;
@@ -188,7 +199,8 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out 
     if (endpoint->key.size > 0 && (set_pem(lib, curl, CURLOPT_SSLCERT_BLOB, endpoint->chain) ||
                                    set_pem(lib, curl, CURLOPT_SSLKEY_BLOB, endpoint->key)))
         return CURLE_SSL_CERTPROBLEM;
-    return endpoint->form.size == 0 ? lib->curl_easy_perform(curl) : post(endpoint, curl);
+    bool plain = endpoint->form.size == 0 && endpoint->authorization.size == 0;
+    return plain ? lib->curl_easy_perform(curl) : perform_with_headers(endpoint, curl);
 }
 
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body)
@@ -206,6 +218,7 @@ const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, 
     CURLcode code = perform(endpoint, curl, &out);
     (void)lib->curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     lib->curl_easy_cleanup(curl);
+    if (endpoint->status != NULL) *endpoint->status = status;
     *body = sasl_copy(arena, out_so_far(&out));
     out_free(&out);
     if (code == CURLE_WRITE_ERROR) return "the response exceeds 1 MiB or the available memory";

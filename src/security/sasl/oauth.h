@@ -5,30 +5,14 @@
 
 #include <json-c/json.h>
 
+#include "security/sasl/endpoint.h"
 #include "security/sasl/inside.h"
 #include "security/sasl/refresher.h"
 
 /* ---- endpoint.c: a file: or http(s): URL ---- */
 
-struct endpoint {
-    struct view path; /* Of a file: URL; else null. */
-    struct view url;
-    struct view ca;            /* PEM; null: the system's trust store. */
-    struct view key, chain;    /* PEM; empty: no client certificate. */
-    struct view crl_path;      /* Empty: revocation is not checked. */
-    struct view form;          /* The body of a POST; empty: a GET. */
-    struct view authorization; /* A header line of the POST, or empty. */
-    long connect_timeout_ms, timeout_ms;
-    bool https;
-    const atomic_bool *cancelled; /* Ends a request within a second; may be NULL. */
-    const void *curl;
-};
-
 /* For the URL in the setting `name`. */
 MUST_USE bool endpoint_open(struct sasl_settings *settings, const char *name, struct endpoint *out);
-const char *endpoint_read(const struct endpoint *endpoint,
-                          struct arena *arena,
-                          struct view *body); /* Blocks. */
 
 /* ---- jwt.c ---- */
 

@@ -1,9 +1,9 @@
 /* control_words.c - the words of a command; see control_command.h. */
 #include <stdarg.h>
 
-#include "cli/records/json_scan.h"
 #include "cli/server/control/control_command.h"
 #include "core/config.h"
+#include "serde/json_scan.h"
 #include "text/nearest.h"
 
 #define SPACE       " \t\r"

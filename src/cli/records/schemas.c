@@ -1,0 +1,128 @@
+/* schemas.c - see schemas.h. */
+#include "cli/records/schemas.h"
+
+#include <stdlib.h>
+
+#define DECODED_MAX_BYTES (256u << 20)
+#define NAME_BYTES        1024
+#define PREFIX            "schema.registry."
+
+static const char *property(void *context, const char *name)
+{
+    const struct talk *talk = context;
+    char prefixed[128];
+    if (strcmp(name, "url") == 0 && cli_has(talk->cli, "schema-registry"))
+        return cli_value(talk->cli, "schema-registry");
+    (void)snprintf(prefixed, sizeof(prefixed), PREFIX "%s", name);
+    const char *value = client_config_get(&talk->config, prefixed);
+    /* Without the prefix, ssl.* is for the brokers. */
+    bool login = strstr(name, ".auth.") != NULL;
+    return value == NULL && login ? client_config_get(&talk->config, name) : value;
+}
+
+static bool parse_positive(const char *text, int32_t *out)
+{
+    long long number = strtoll(text, NULL, 10);
+    if (text[strspn(text, "0123456789")] != '\0' || number < 1 || number > INT32_MAX) return false;
+    *out = (int32_t)number;
+    return true;
+}
+
+/* ID, SUBJECT or SUBJECT:VERSION. A subject in a context has colons of its own. */
+static struct serde_schema *from_registry(struct serde *serde,
+                                          const char *name,
+                                          struct serde_error *error)
+{
+    char subject[NAME_BYTES];
+    int32_t number = -1;
+    if (parse_positive(name, &number)) return serde_schema_by_id(serde, number, error);
+    (void)snprintf(subject, sizeof(subject), "%s", name);
+    char *colon = strrchr(subject, ':');
+    if (colon != NULL && (parse_positive(colon + 1, &number) || strcmp(colon, ":latest") == 0))
+        *colon = '\0';
+    return serde_schema_by_subject(serde, subject, number, error);
+}
+
+static enum cli_exit open_field(struct cli *cli,
+                                struct serde *serde,
+                                const char *name,
+                                const char *message_option,
+                                struct serde_choice *out)
+{
+    const char *directories[CLI_GIVEN_MAX + 1];
+    struct serde_error error = {0};
+    out->message = cli_value(cli, message_option);
+    if (name == NULL && out->message != NULL)
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s needs --%.*s-schema", message_option,
+                                       (int)strcspn(message_option, "-"), message_option);
+    if (name == NULL) return CLI_OK;
+    if (serde_is_schema_file(name)) {
+        int at = 0, count = 0;
+        while ((directories[count] = cli_next(cli, "proto-path", &at)) != NULL)
+            count++;
+        out->schema = serde_schema_from_file(serde, name, directories, &error);
+    } else if (serde_has_registry(serde) && *name != '\0' && strlen(name) < NAME_BYTES) {
+        out->schema = from_registry(serde, name, &error);
+    } else {
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "a schema is an .avsc, .proto or .json file, or with --schema-registry an id or a subject; not \"%.200s\"",
+            name);
+    }
+    if (out->schema != NULL && serde_choice_check(out, &error)) return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "schema \"%s\": %s", name, error.text);
+}
+
+static bool is_file(const char *name)
+{
+    return name != NULL && serde_is_schema_file(name);
+}
+
+enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out)
+{
+    struct cli *cli = talk->cli;
+    const char *key = cli_value(cli, "key-schema"), *value = cli_value(cli, "value-schema");
+    bool url = cli_has(cli, "schema-registry");
+    bool registry = url || (topic == NULL && cli_has(cli, "decode"));
+    char subject[NAME_BYTES];
+    struct serde_error error = {0};
+    out_init(&out->key.buffer, cli->mem);
+    out_init(&out->value.buffer, cli->mem);
+    if (cli_has(cli, "proto-path") && !is_file(key) && !is_file(value))
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--proto-path needs a .proto file");
+    if (topic != NULL && url && key == NULL && value == NULL) {
+        (void)snprintf(subject, sizeof(subject), "%s-value", topic);
+        value = subject;
+    }
+    if (topic != NULL && url && (key == NULL || is_file(key)) && (value == NULL || is_file(value)))
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "a schema file is not registered, and its records have no schema id; give a subject or an id, or omit --schema-registry");
+    struct serde_options options = {property, talk, PREFIX, talk->timeout_ms, DECODED_MAX_BYTES};
+    if (registry || key != NULL || value != NULL) {
+        out->serde = serde_new(&options, &error);
+        if (out->serde == NULL) return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s", error.text);
+    }
+    if (registry && !serde_has_registry(out->serde))
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE, "give --schema-registry URL, or " PREFIX "url with -F or -X");
+    enum cli_exit code = open_field(cli, out->serde, key, "key-message", &out->key.choice);
+    return code != CLI_OK ? code
+                          : open_field(cli, out->serde, value, "value-message", &out->value.choice);
+}
+
+void schemas_close(struct schemas *schemas)
+{
+    serde_schema_release(schemas->key.choice.schema);
+    serde_schema_release(schemas->value.choice.schema);
+    serde_free(schemas->serde);
+    if (schemas->key.buffer.mem == NULL) return;
+    out_free(&schemas->key.buffer);
+    out_free(&schemas->value.buffer);
+}
+
+void schemas_warn(struct schemas *schemas, struct cli *cli, const char *where, const char *text)
+{
+    if (!schemas->warned) cli_warn(cli, "%s: %s", where, text);
+    schemas->warned = true;
+}

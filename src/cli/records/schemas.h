@@ -1,0 +1,36 @@
+/* schemas.h - the options with which `consume` decodes and `produce` encodes keys and values. */
+#pragma once
+
+#include "cli/client/talk.h"
+#include "serde/serde.h"
+
+/* clang-format off */
+#define SCHEMAS_OPTIONS(about) \
+    CLI_OPTION("schema-registry", 0, "URL", \
+               "The schema registry. Its login and TLS are schema.registry.* and basic.auth.* " \
+               "properties of -F or -X."), \
+    CLI_OPTION("value-schema", 0, "SCHEMA", about), \
+    CLI_OPTION("key-schema", 0, "SCHEMA", "As --value-schema, for keys."), \
+    CLI_OPTION("value-message", 0, "NAME", "The Protobuf message, if it is not the schema's first."), \
+    CLI_OPTION("key-message", 0, "NAME", "As --value-message, for keys."), \
+    CLI_OPTION("proto-path", 0, "DIR", "Where the imports of a .proto file are; may be repeated.")
+/* clang-format on */
+
+struct schemas_field {
+    struct serde_choice choice;
+    struct out buffer; /* The current record's converted key or value. */
+};
+
+struct schemas {
+    struct serde *serde; /* NULL: no option asks for a schema. */
+    struct schemas_field key, value;
+    bool warned;
+};
+
+/* Without other options, `produce` gives its topic, whose latest value schema is then used, and
+ * `consume` gives NULL. Errors are printed. Close it in either case. */
+MUST_USE enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out);
+void schemas_close(struct schemas *schemas);
+
+/* Prints the first warning of a run. */
+void schemas_warn(struct schemas *schemas, struct cli *cli, const char *where, const char *text);

@@ -1,0 +1,34 @@
+/* endpoint.h - reads a file: or http(s): URL. A returned string is an error; NULL is success. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "base/arena.h"
+#include "security/tls/tls.h"
+
+struct endpoint {
+    struct view path; /* Of a file: URL; else null. */
+    struct view url;
+    struct view ca;            /* PEM; null: the system's trust store. */
+    struct view key, chain;    /* PEM; empty: no client certificate. */
+    struct view crl_path;      /* Empty: revocation is not checked. */
+    struct view form;          /* The body of a POST; empty: a GET. */
+    struct view authorization; /* A header line, or empty. */
+    long connect_timeout_ms, timeout_ms;
+    bool https;
+    const atomic_bool *cancelled; /* Ends a request within a second; may be NULL. */
+    long *status;                 /* Receives the HTTP status, or 0 without one; may be NULL. */
+    const void *curl;
+};
+
+/* Loads libcurl and sets `curl`, which is in the arena. */
+MUST_USE const char *endpoint_load(struct endpoint *endpoint, struct arena *arena);
+
+/* Sets `ca`, `key` and `chain`, in the arena, from the stores that are configured. */
+MUST_USE bool endpoint_set_stores(struct endpoint *endpoint,
+                                  const struct tls_settings *tls,
+                                  struct arena *arena,
+                                  struct tls_error *error);
+
+/* Blocks. `body` is also set with an HTTP error status. */
+const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body);

@@ -1,0 +1,232 @@
+/* avro_decode.c - Avro's binary encoding to JSON.
+ *
+ * libavro's reader is not used: it trusts lengths and counts, and recurses without a limit. Every
+ * value adds to the output, so the limit on the output also bounds the work. */
+#include <math.h>
+#include <openssl/bn.h>
+#include <openssl/crypto.h>
+#include <stdlib.h>
+
+#include "base/utf8.h"
+#include "serde/avro_type.h"
+
+struct decoder {
+    const struct serde_job *job;
+    struct reader in;
+    struct out *out;
+    int depth;
+};
+
+static bool decode(struct decoder *d, const struct avro_node *node, const struct json_path *path);
+
+static bool fail(struct decoder *d, const struct json_path *path, const char *problem)
+{
+    return json_text_fail(d->job->error, path, "%s",
+                          d->in.fault == READER_OK ? problem : "the data is truncated or corrupt");
+}
+
+static struct view take(struct decoder *d, int64_t size)
+{
+    const uint8_t *data = reader_take(&d->in, size < 0 ? SIZE_MAX : (size_t)size);
+    return d->in.fault == READER_OK ? view_of(data, (uint32_t)size) : VIEW_EMPTY;
+}
+
+static void write_real(struct out *out, double value, bool single)
+{
+    char text[40];
+    if (!isfinite(value)) {
+        out_double(out, value);
+        return;
+    }
+    for (int digits = single ? 6 : 15; digits <= 17; digits++) {
+        (void)snprintf(text, sizeof(text), "%.*g", digits, value);
+        if ((single ? strtof(text, NULL) : strtod(text, NULL)) == value) break;
+    }
+    out_text(out, text);
+    if (strpbrk(text, ".e") == NULL) out_text(out, ".0");
+}
+
+static void decode_real(struct decoder *d, bool single)
+{
+    float narrow;
+    double wide;
+    if (single) {
+        uint32_t bits = __builtin_bswap32(reader_be32(&d->in));
+        memcpy(&narrow, &bits, sizeof(narrow));
+        wide = narrow;
+    } else {
+        uint64_t bits = __builtin_bswap64(reader_be64(&d->in));
+        memcpy(&wide, &bits, sizeof(wide));
+    }
+    write_real(d->out, wide, single);
+}
+
+/* The bytes are the unscaled value in big-endian two's complement. */
+static bool write_decimal(struct out *out, struct view bytes, size_t scale)
+{
+    uint8_t magnitude[AVRO_DECIMAL_BYTES];
+    bool negative = bytes.size > 0 && bytes.data[0] >= 0x80;
+    for (uint32_t i = 0; i < bytes.size; i++)
+        magnitude[i] = negative ? (uint8_t)~bytes.data[i] : bytes.data[i];
+    BIGNUM *number = BN_bin2bn(magnitude, (int)bytes.size, NULL);
+    char *digits = number != NULL && BN_add_word(number, negative) ? BN_bn2dec(number) : NULL;
+    BN_free(number);
+    if (digits == NULL) return false;
+    size_t count = strlen(digits), whole = count > scale ? count - scale : 0;
+    if (negative) out_char(out, '-');
+    out_bytes(out, whole > 0 ? digits : "0", MAX(whole, 1));
+    if (scale > 0) out_char(out, '.');
+    out_repeat(out, '0', scale - (count - whole));
+    out_text(out, digits + whole);
+    OPENSSL_free(digits);
+    return true;
+}
+
+/* As in Avro's JSON encoding, each byte is the character of that number. */
+static void write_bytes(struct out *out, struct view bytes)
+{
+    out_char(out, '"');
+    for (uint32_t i = 0; i < bytes.size; i++) {
+        uint8_t c = bytes.data[i];
+        if (c >= ' ' && c <= '~' && c != '"' && c != '\\') {
+            out_char(out, (char)c);
+        } else {
+            out_text(out, "\\u00");
+            out_hex(out, view_of(&c, 1));
+        }
+    }
+    out_char(out, '"');
+}
+
+static bool decode_bytes(struct decoder *d, const struct avro_node *node)
+{
+    struct view bytes =
+        take(d, node->type == AVRO_FIXED ? (int64_t)node->count : reader_varlong(&d->in));
+    if (node->precision > 0 && bytes.size <= AVRO_DECIMAL_BYTES)
+        return write_decimal(d->out, bytes, (size_t)node->scale) || fail(d, NULL, "out of memory");
+    write_bytes(d->out, bytes);
+    return true;
+}
+
+static bool decode_string(struct decoder *d, const struct json_path *path)
+{
+    struct view text = take(d, reader_varlong(&d->in));
+    out_quoted(d->out, text);
+    return utf8_is_valid(text) || fail(d, path, "a string is not UTF-8");
+}
+
+static bool decode_record(struct decoder *d,
+                          const struct avro_node *node,
+                          const struct json_path *path)
+{
+    out_char(d->out, '{');
+    for (size_t i = 0; i < node->count; i++) {
+        const struct avro_member *field = &node->members[i];
+        if (i > 0) out_char(d->out, ',');
+        out_quoted(d->out, view_of_string(field->name));
+        out_char(d->out, ':');
+        if (!decode(d, field->type, &(struct json_path){path, field->name, 0})) return false;
+    }
+    out_char(d->out, '}');
+    return true;
+}
+
+/* An array or a map. A negative count is followed by the size of its block. */
+static bool decode_blocks(struct decoder *d,
+                          const struct avro_node *node,
+                          const struct json_path *path)
+{
+    bool map = node->type == AVRO_MAP;
+    struct json_path item = {.parent = path};
+    out_char(d->out, map ? '{' : '[');
+    for (int64_t count = reader_varlong(&d->in); count != 0; count = reader_varlong(&d->in)) {
+        uint64_t left = count < 0 ? 0 - (uint64_t)count : (uint64_t)count;
+        if (count < 0) (void)reader_varlong(&d->in);
+        if (left > d->job->output_max_bytes) return fail(d, path, "the item count is too large");
+        for (; left > 0; left--, item.index++) {
+            if (item.index > 0) out_char(d->out, ',');
+            if (map && !decode_string(d, &item)) return false;
+            if (map) out_char(d->out, ':');
+            if (!decode(d, node->members[0].type, &item)) return false;
+        }
+    }
+    out_char(d->out, map ? '}' : ']');
+    return true;
+}
+
+/* An enum or a union. */
+static bool decode_choice(struct decoder *d,
+                          const struct avro_node *node,
+                          const struct json_path *path)
+{
+    uint64_t index = (uint64_t)reader_varlong(&d->in);
+    if (index >= node->count)
+        return fail(d, path, node->type == AVRO_ENUM ? "no such symbol" : "no such union branch");
+    const struct avro_member *chosen = &node->members[index];
+    if (node->type == AVRO_ENUM) {
+        out_quoted(d->out, view_of_string(chosen->name));
+        return true;
+    }
+    if (avro_is_optional(node) || chosen->type->type == AVRO_NULL)
+        return decode(d, chosen->type, path);
+    out_char(d->out, '{');
+    out_quoted(d->out, view_of_string(chosen->type->name));
+    out_char(d->out, ':');
+    if (!decode(d, chosen->type, path)) return false;
+    out_char(d->out, '}');
+    return true;
+}
+
+static bool decode_value(struct decoder *d,
+                         const struct avro_node *node,
+                         const struct json_path *path)
+{
+    int64_t number;
+    switch (node->type) {
+    case AVRO_BOOLEAN:
+        number = reader_u8(&d->in);
+        out_text(d->out, number == 1 ? "true" : "false");
+        return number <= 1 || fail(d, path, "a boolean is neither 0 nor 1");
+    case AVRO_INT32:
+    case AVRO_INT64:
+        number = reader_varlong(&d->in);
+        out_format(d->out, "%lld", (long long)number);
+        return node->type == AVRO_INT64 || number == (int32_t)number ||
+               fail(d, path, "an int is out of range");
+    case AVRO_FLOAT:
+    case AVRO_DOUBLE: decode_real(d, node->type == AVRO_FLOAT); return true;
+    case AVRO_STRING: return decode_string(d, path);
+    case AVRO_BYTES:
+    case AVRO_FIXED: return decode_bytes(d, node);
+    case AVRO_RECORD: return decode_record(d, node, path);
+    case AVRO_ARRAY:
+    case AVRO_MAP: return decode_blocks(d, node, path);
+    case AVRO_ENUM:
+    case AVRO_UNION: return decode_choice(d, node, path);
+    default: out_text(d->out, "null"); return true;
+    }
+}
+
+static bool decode(struct decoder *d, const struct avro_node *node, const struct json_path *path)
+{
+    if (d->out->failed) return fail(d, NULL, "out of memory");
+    if (d->out->size_bytes > d->job->output_max_bytes)
+        return serde_fail(d->job->error, "its JSON is larger than %zu bytes",
+                          d->job->output_max_bytes);
+    if (d->depth == SERDE_VALUE_DEPTH_MAX)
+        return serde_fail(d->job->error, "it is nested more than %d levels deep", d->depth);
+    d->depth++;
+    bool decoded = decode_value(d, node, path);
+    d->depth--;
+    return decoded && (d->in.fault == READER_OK || fail(d, path, ""));
+}
+
+bool serde_avro_decode(const struct serde_job *job)
+{
+    const struct avro_member *root = job->schema->parsed;
+    struct decoder d = {.job = job, .in = reader_of(job->input), .out = job->output};
+    (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s", root->type->name);
+    return decode(&d, root->type, NULL) &&
+           (reader_left(&d.in) == 0 ||
+            serde_fail(job->error, "%zu bytes follow the value", reader_left(&d.in)));
+}

@@ -1,0 +1,215 @@
+/* avro_schema.c - libavro checks a schema and resolves its names. It drops defaults and logical
+ * types, so those are taken from the schema's JSON, which has the same shape. */
+#include <avro/errors.h>
+#include <avro/schema.h>
+#include <json-c/linkhash.h>
+
+#include "security/sasl/text.h"
+#include "serde/avro_type.h"
+#include "sys/library.h"
+
+#define NAME_BYTES 255 /* libavro copies a namespace into each type. */
+
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(avro_schema_from_json_length) X(avro_schema_decref) X(avro_strerror) \
+    X(avro_schema_namespace) X(avro_schema_type_name) X(avro_schema_link_target) \
+    X(avro_schema_record_field_get_by_index) X(avro_schema_union_branch) \
+    X(avro_schema_array_items) X(avro_schema_map_values) X(avro_schema_fixed_size)
+/* clang-format on */
+
+struct functions {
+    FUNCTIONS(LIBRARY_POINTER)
+};
+
+struct conversion {
+    const struct functions *lib;
+    struct arena *arena;
+    struct lh_table *named; /* From libavro's types to nodes. */
+    struct serde_error *error;
+};
+
+static const struct avro_node *convert(struct conversion *c,
+                                       avro_schema_t type,
+                                       struct json_object *json);
+
+static void read_decimal(struct avro_node *node, struct json_object *json)
+{
+    const char *logical = json_text_member(json, "logicalType");
+    int precision = json_object_get_int(json_object_object_get(json, "precision"));
+    int scale = json_object_get_int(json_object_object_get(json, "scale"));
+    /* The specification says to ignore an invalid logical type. */
+    if (logical == NULL || strcmp(logical, "decimal") != 0 || precision < 1 || scale < 0 ||
+        scale > MIN(precision, AVRO_DECIMAL_DIGITS) ||
+        (node->type == AVRO_FIXED && node->count > AVRO_DECIMAL_BYTES))
+        return;
+    node->precision = MIN(precision, AVRO_DECIMAL_DIGITS);
+    node->scale = scale;
+}
+
+static bool convert_member(struct conversion *c,
+                           avro_schema_t parent,
+                           int index,
+                           struct json_object *json,
+                           struct avro_member *out)
+{
+    avro_schema_t type;
+    switch (avro_typeof(parent)) {
+    case AVRO_ENUM: out->name = json_object_get_string(json); return true;
+    case AVRO_UNION: type = c->lib->avro_schema_union_branch(parent, index); break;
+    case AVRO_ARRAY: type = c->lib->avro_schema_array_items(parent); break;
+    case AVRO_MAP: type = c->lib->avro_schema_map_values(parent); break;
+    default:
+        out->name = json_text_member(json, "name");
+        out->has_default = json_object_object_get_ex(json, "default", &out->default_value);
+        type = c->lib->avro_schema_record_field_get_by_index(parent, index);
+        json = json_object_object_get(json, "type");
+    }
+    out->type = convert(c, type, json);
+    return out->type != NULL;
+}
+
+static bool convert_members(struct conversion *c,
+                            avro_schema_t type,
+                            struct json_object *json,
+                            struct avro_node *node)
+{
+    bool single = node->type == AVRO_ARRAY || node->type == AVRO_MAP;
+    switch (node->type) {
+    case AVRO_RECORD: json = json_object_object_get(json, "fields"); break;
+    case AVRO_ENUM: json = json_object_object_get(json, "symbols"); break;
+    case AVRO_ARRAY: json = json_object_object_get(json, "items"); break;
+    case AVRO_MAP: json = json_object_object_get(json, "values"); break;
+    case AVRO_UNION: break;
+    default: return true;
+    }
+    node->count = single ? 1 : json_object_array_length(json);
+    node->members = arena_get(c->arena, (node->count + 1) * sizeof(*node->members));
+    if (node->members == NULL) return false;
+    for (size_t i = 0; i < node->count; i++)
+        if (!convert_member(c, type, (int)i, single ? json : json_object_array_get_idx(json, i),
+                            &node->members[i]))
+            return false;
+    return true;
+}
+
+static const struct avro_node *convert(struct conversion *c,
+                                       avro_schema_t type,
+                                       struct json_object *json)
+{
+    void *known = NULL;
+    if (is_avro_link(type)) {
+        (void)lh_table_lookup_ex(c->named, c->lib->avro_schema_link_target(type), &known);
+        return known;
+    }
+    struct avro_node *node = arena_get(c->arena, sizeof(*node));
+    if (node == NULL) return NULL;
+    node->type = avro_typeof(type);
+    node->name = c->lib->avro_schema_type_name(type); /* A constant, unless the type is named. */
+    if (is_avro_named_type(type)) {
+        const char *space = c->lib->avro_schema_namespace(type);
+        node->name = sasl_string(sasl_format(c->arena, "%s%s%s", space != NULL ? space : "",
+                                             space != NULL ? "." : "", node->name));
+        if (c->arena->failed || lh_table_insert(c->named, type, node) != 0) return NULL;
+    }
+    if (node->type == AVRO_FIXED) {
+        int64_t size = c->lib->avro_schema_fixed_size(type);
+        if (size < 0 || size > INT32_MAX) {
+            serde_fail(c->error, "%s has an invalid size", node->name);
+            return NULL;
+        }
+        node->count = (size_t)size;
+    }
+    if (node->type == AVRO_FIXED || node->type == AVRO_BYTES) read_decimal(node, json);
+    return convert_members(c, type, json, node) ? node : NULL;
+}
+
+/* Copies what libavro reads. The rest can have what its JSON parser rejects, such as the usual
+ * default of a decimal, "\u0000". */
+static bool write_structure(struct out *out, struct json_object *json, struct serde_error *error)
+{
+    static const char *const keys[] = {"type",    "name",  "namespace", "fields",
+                                       "symbols", "items", "values",    "size"};
+    bool valid = true;
+    if (json_object_is_type(json, json_type_array)) {
+        out_char(out, '[');
+        for (size_t i = 0; valid && i < json_object_array_length(json); i++) {
+            if (i > 0) out_char(out, ',');
+            valid = write_structure(out, json_object_array_get_idx(json, i), error);
+        }
+        out_char(out, ']');
+    } else if (json_object_is_type(json, json_type_object)) {
+        const char *separator = "";
+        out_char(out, '{');
+        for (size_t i = 0; valid && i < ARRAY_SIZE(keys); i++) {
+            struct json_object *member = json_object_object_get(json, keys[i]);
+            if (member == NULL) continue;
+            out_format(out, "%s\"%s\":", separator, keys[i]);
+            separator = ",";
+            valid = write_structure(out, member, error);
+        }
+        out_char(out, '}');
+    } else if (json_object_get_string_len(json) > NAME_BYTES) {
+        return serde_fail(error, "a name is longer than %d bytes", NAME_BYTES);
+    } else {
+        out_text(out, json_object_to_json_string(json));
+    }
+    return valid;
+}
+
+static bool load(struct serde *serde, struct serde_error *error)
+{
+    static const struct library_symbol symbols[] = {FUNCTIONS(LIBRARY_SYMBOL)};
+    struct functions lib;
+    if (serde->avro != NULL) return true;
+    const char *problem = library_load("libavro.so.23", symbols, ARRAY_SIZE(symbols), &lib);
+    error->unavailable = problem != NULL;
+    if (problem != NULL) return serde_fail(error, "Avro needs the package libavro23: %s", problem);
+    void *kept = arena_get(&serde->arena, sizeof(lib));
+    if (kept == NULL) return serde_fail(error, "out of memory");
+    serde->avro = memcpy(kept, &lib, sizeof(lib));
+    return true;
+}
+
+static bool parse_structure(const struct functions *lib,
+                            struct serde_schema *schema,
+                            const struct out *text,
+                            struct serde_error *error)
+{
+    avro_schema_t all = NULL;
+    if (lib->avro_schema_from_json_length(text->text, text->size_bytes, &all) != 0)
+        return serde_fail(error, "%s", lib->avro_strerror());
+    struct conversion c = {lib, &schema->arena, lh_kptr_table_new(16, NULL), error};
+    error->text[0] = '\0';
+    const struct avro_node *root = c.named != NULL ? convert(&c, all, schema->document) : NULL;
+    if (c.named != NULL) lh_table_free(c.named);
+    (void)lib->avro_schema_decref(all);
+    if (root == NULL) return error->text[0] == '\0' && serde_fail(error, "out of memory");
+    schema->parsed = &root->members[schema->reference_count];
+    return true;
+}
+
+/* libavro has no references, so they become the first branches of a union. */
+static bool parse(struct serde *serde, struct serde_schema *schema, struct serde_error *error)
+{
+    struct out text;
+    out_init(&text, &serde->mem);
+    bool parsed = serde_schema_parse_json(schema, error) &&
+                  write_structure(&text, schema->document, error) &&
+                  (!text.failed || serde_fail(error, "out of memory"));
+    /* libavro's error text and the reference counts of its primitive types are global. */
+    pthread_mutex_lock(&serde->lock);
+    parsed = parsed && load(serde, error) && parse_structure(serde->avro, schema, &text, error);
+    pthread_mutex_unlock(&serde->lock);
+    out_free(&text);
+    return parsed;
+}
+
+const struct serde_format serde_avro = {
+    .name = "avro",
+    .registry_name = "AVRO",
+    .extension = ".avsc",
+    .parse = parse,
+    .decode = serde_avro_decode,
+    .encode = serde_avro_encode,
+};

@@ -1,0 +1,34 @@
+/* avro_type.h - a parsed Avro schema. Named types may form cycles. */
+#pragma once
+
+#include <avro/basics.h>
+
+#include "serde/schema.h"
+
+#define AVRO_DECIMAL_BYTES  128 /* A longer decimal is shown as bytes. */
+#define AVRO_DECIMAL_DIGITS 300 /* The greatest scale and precision; they fit in those bytes. */
+
+struct avro_member {
+    const char *name;             /* Of a field or a symbol. */
+    const struct avro_node *type; /* Of a field, a branch, or the items of an array or map. */
+    bool has_default;
+    struct json_object *default_value;
+};
+
+struct avro_node {
+    avro_type_t type; /* Never AVRO_LINK. */
+    const char *name; /* The full name, or else that of the type. */
+    struct avro_member *members;
+    size_t count;         /* Of `members`; for AVRO_FIXED, of bytes. */
+    int precision, scale; /* Precision 0: not a decimal. */
+};
+
+/* Whether a union has at most one branch besides null, so that JSON need not name the branch. */
+static inline bool avro_is_optional(const struct avro_node *node)
+{
+    return node->count == 1 || (node->count == 2 && (node->members[0].type->type == AVRO_NULL ||
+                                                     node->members[1].type->type == AVRO_NULL));
+}
+
+bool serde_avro_decode(const struct serde_job *job);
+bool serde_avro_encode(const struct serde_job *job);

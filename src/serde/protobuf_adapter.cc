@@ -1,0 +1,425 @@
+// protobuf_adapter.cc - libprotobuf behind a C interface, with limits on what it leaves unbounded.
+#include <google/protobuf/compiler/parser.h>
+#include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/dynamic_message.h>
+#include <google/protobuf/io/tokenizer.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+#include <google/protobuf/stubs/strutil.h>
+#include <google/protobuf/util/json_util.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <stdexcept>
+
+#include "serde/protobuf_adapter.h"
+
+namespace pb = google::protobuf;
+
+struct protobuf_file {
+    pb::DescriptorPool pool;
+    pb::DynamicMessageFactory factory;
+    const pb::FileDescriptor *descriptor = nullptr;
+    int range_count = 0;
+};
+
+namespace
+{
+
+constexpr size_t NAME_BYTES = 255;
+constexpr int RANGES_MAX = 2000;    // libprotobuf compares each reserved range with all the others.
+constexpr int VALUE_DEPTH_MAX = 60; // Below the limit of libprotobuf's JSON printer.
+constexpr size_t MEMORY_PER_OUTPUT_BYTE = 8;
+
+[[noreturn]] void fail(const std::string &text)
+{
+    throw std::runtime_error(text);
+}
+
+bool report(char *error, const std::exception &exception)
+{
+    (void)snprintf(error, PROTOBUF_ERROR_BYTES, "%s", exception.what());
+    return false;
+}
+
+// ---- schemas ----
+
+// Keeps the first error.
+struct errors : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
+    std::string first;
+
+    void AddError(int line, int, const std::string &text) override
+    {
+        if (first.empty()) first = "line " + std::to_string(line + 1) + ": " + text;
+    }
+
+    void AddError(const std::string &,
+                  const std::string &element,
+                  const pb::Message *,
+                  ErrorLocation,
+                  const std::string &text) override
+    {
+        if (first.empty()) first = element + ": " + text;
+    }
+};
+
+// The parser recurses without a limit.
+void check_tokens(protobuf_text text)
+{
+    errors found;
+    pb::io::ArrayInputStream input(text.data, static_cast<int>(text.size));
+    pb::io::Tokenizer tokens(&input, &found);
+    std::string open; // The closing brackets that are expected.
+    while (tokens.Next()) {
+        const std::string &token = tokens.current().text;
+        if (token == "{" || token == "<") open += token == "{" ? '}' : '>';
+        if (!open.empty() && token.size() == 1 && token[0] == open.back()) open.pop_back();
+        if (open.size() >= PROTOBUF_DEPTH_MAX) fail("declarations are nested too deeply");
+    }
+    if (!found.first.empty()) fail(found.first);
+}
+
+void check_name(const std::string &name)
+{
+    if (name.size() > NAME_BYTES) fail("a name is longer than 255 bytes");
+}
+
+void count_ranges(protobuf_file &file, int count)
+{
+    file.range_count += count;
+    if (file.range_count > RANGES_MAX)
+        fail("there are more than 2000 reserved or extension ranges");
+}
+
+void check_enum(protobuf_file &file, const pb::EnumDescriptorProto &type)
+{
+    check_name(type.name());
+    count_ranges(file, type.reserved_range_size());
+}
+
+// A registry's message indexes do not count the types that the parser makes for map fields.
+void prepare_message(protobuf_file &file, pb::DescriptorProto &type, size_t name_bytes, bool source)
+{
+    name_bytes += type.name().size() + 1;
+    if (name_bytes > NAME_BYTES) fail("a name is longer than 255 bytes");
+    count_ranges(file, type.reserved_range_size() + type.extension_range_size());
+    for (const auto &nested : type.enum_type())
+        check_enum(file, nested);
+    auto &types = *type.mutable_nested_type();
+    for (int i = 0, declared = 0; i < types.size(); i++) {
+        prepare_message(file, types[i], name_bytes, source);
+        if (source && !types[i].options().map_entry()) types.SwapElements(i, declared++);
+    }
+}
+
+void parse_text(protobuf_file &file, protobuf_text text, pb::FileDescriptorProto &out)
+{
+    std::string binary;
+    bool source = text.size == 0 ||
+                  !pb::Base64Unescape(pb::StringPiece(text.data, text.size), &binary) ||
+                  binary.empty() || !out.ParseFromString(binary);
+    if (source) {
+        check_tokens(text);
+        errors found;
+        pb::io::ArrayInputStream input(text.data, static_cast<int>(text.size));
+        pb::io::Tokenizer tokens(&input, &found);
+        pb::compiler::Parser parser;
+        parser.RecordErrorsTo(&found);
+        out.Clear();
+        if (!parser.Parse(&tokens, &out)) fail(found.first);
+    }
+    out.clear_source_code_info();
+    check_name(out.package());
+    for (const auto &type : out.enum_type())
+        check_enum(file, type);
+    for (const auto &service : out.service())
+        check_name(service.name());
+    for (auto &type : *out.mutable_message_type())
+        prepare_message(file, type, 0, source);
+}
+
+// Options with extensions do not affect the data, and the text format in them has no depth limit.
+void drop_custom_options(pb::Message &message)
+{
+    const pb::Reflection &reflection = *message.GetReflection();
+    std::vector<const pb::FieldDescriptor *> fields;
+    reflection.ListFields(message, &fields);
+    for (const pb::FieldDescriptor *field : fields) {
+        if (field->message_type() == nullptr) continue;
+        if (!field->is_repeated()) {
+            drop_custom_options(*reflection.MutableMessage(&message, field));
+            continue;
+        }
+        for (int i = reflection.FieldSize(message, field) - 1; i >= 0; i--) {
+            pb::Message &item = *reflection.MutableRepeatedMessage(&message, field, i);
+            const auto *option = pb::DynamicCastToGenerated<pb::UninterpretedOption>(&item);
+            if (option == nullptr) {
+                drop_custom_options(item);
+            } else if (option->name_size() > 0 && option->name(0).is_extension()) {
+                reflection.SwapElements(&message, field, i,
+                                        reflection.FieldSize(message, field) - 1);
+                reflection.RemoveLast(&message, field);
+            }
+        }
+    }
+}
+
+const pb::FileDescriptor *build(protobuf_file &file,
+                                pb::FileDescriptorProto &proto,
+                                const protobuf_imports &imports,
+                                int depth);
+
+void import(protobuf_file &file,
+            const std::string &name,
+            const protobuf_imports &imports,
+            int depth)
+{
+    if (file.pool.FindFileByName(name) != nullptr) return;
+    if (depth == PROTOBUF_DEPTH_MAX) fail("imports are nested too deeply, or form a cycle");
+    pb::FileDescriptorProto proto;
+    protobuf_text text;
+    char error[PROTOBUF_ERROR_BYTES] = "";
+    try {
+        // The JSON printer relies on the fields of the well-known types.
+        if (const auto *known = pb::DescriptorPool::generated_pool()->FindFileByName(name))
+            known->CopyTo(&proto);
+        else if (imports.find(imports.context, name.c_str(), &text, error))
+            parse_text(file, text, proto);
+        else
+            fail(error);
+    } catch (const std::runtime_error &problem) {
+        fail("import \"" + name + "\": " + problem.what());
+    }
+    proto.set_name(name);
+    build(file, proto, imports, depth + 1);
+}
+
+const pb::FileDescriptor *build(protobuf_file &file,
+                                pb::FileDescriptorProto &proto,
+                                const protobuf_imports &imports,
+                                int depth)
+{
+    for (const std::string &name : proto.dependency())
+        import(file, name, imports, depth);
+    if (proto.package() == "google.protobuf" &&
+        pb::DescriptorPool::generated_pool()->FindFileByName(proto.name()) == nullptr)
+        fail("the package google.protobuf is reserved");
+    drop_custom_options(proto);
+    errors found;
+    const pb::FileDescriptor *built = file.pool.BuildFileCollectingErrors(proto, &found);
+    if (built == nullptr) fail(found.first);
+    return built;
+}
+
+protobuf_file *parse(protobuf_text text, const protobuf_imports *imports, char *error)
+{
+    try {
+        static pb::LogHandler *const previous = pb::SetLogHandler(nullptr);
+        (void)previous;
+        auto file = std::make_unique<protobuf_file>();
+        pb::FileDescriptorProto proto;
+        parse_text(*file, text, proto);
+        proto.set_name("(schema)");
+        file->descriptor = build(*file, proto, *imports, 0);
+        return file.release();
+    } catch (const std::exception &exception) {
+        report(error, exception);
+        return nullptr;
+    }
+}
+
+void free_file(protobuf_file *file)
+{
+    delete file;
+}
+
+const protobuf_message *to_handle(const pb::Descriptor *type)
+{
+    return reinterpret_cast<const protobuf_message *>(type);
+}
+
+const pb::Descriptor *to_type(const protobuf_message *message)
+{
+    return reinterpret_cast<const pb::Descriptor *>(message);
+}
+
+const protobuf_message *by_name(const protobuf_file *file, const char *name)
+{
+    const pb::Descriptor *type =
+        file->pool.FindMessageTypeByName(file->descriptor->package() + "." + name);
+    return to_handle(type != nullptr ? type : file->pool.FindMessageTypeByName(name));
+}
+
+const protobuf_message *by_indexes(const protobuf_file *file, const protobuf_indexes *indexes)
+{
+    const pb::Descriptor *type = nullptr;
+    for (int i = 0; i < indexes->count; i++) {
+        int index = indexes->items[i];
+        int count = i == 0 ? file->descriptor->message_type_count() : type->nested_type_count();
+        if (index < 0 || index >= count) return nullptr;
+        type = i == 0 ? file->descriptor->message_type(index) : type->nested_type(index);
+    }
+    return to_handle(type);
+}
+
+bool indexes_of(const protobuf_file *file, const protobuf_message *message, protobuf_indexes *out)
+{
+    const pb::Descriptor *type = to_type(message);
+    for (out->count = 0; type != nullptr && out->count < PROTOBUF_DEPTH_MAX;
+         type = type->containing_type())
+        out->items[out->count++] = type->index();
+    std::reverse(out->items, out->items + out->count);
+    return type == nullptr && to_type(message)->file() == file->descriptor;
+}
+
+const char *name_of(const protobuf_message *message)
+{
+    return to_type(message)->full_name().c_str();
+}
+
+// ---- values ----
+
+// Two bytes of a record can make an object of any size. The arena's allocator takes no context.
+thread_local size_t memory_left_bytes;
+
+void *allocate_block(size_t size)
+{
+    if (size > memory_left_bytes) fail("it needs too much memory");
+    memory_left_bytes -= size;
+    return ::operator new(size);
+}
+
+void free_block(void *block, size_t)
+{
+    ::operator delete(block);
+}
+
+pb::ArenaOptions limited_arena(const protobuf_output &output)
+{
+    pb::ArenaOptions options;
+    options.block_alloc = allocate_block;
+    options.block_dealloc = free_block;
+    memory_left_bytes = output.max_bytes * MEMORY_PER_OUTPUT_BYTE;
+    return options;
+}
+
+// Bounds the work of the JSON printer, which does not count its depth across an Any.
+struct inspection {
+    protobuf_file &file;
+    pb::Arena &arena;
+    size_t max_bytes;
+    size_t cost = 0;
+    int omitted_count = 0;
+
+    void charge(size_t amount)
+    {
+        cost += amount;
+        if (cost > max_bytes)
+            fail("its JSON is larger than " + std::to_string(max_bytes) + " bytes");
+    }
+
+    pb::Message &read(const pb::Descriptor *type, protobuf_text bytes, int depth)
+    {
+        pb::Message &message = *file.factory.GetPrototype(type)->New(&arena);
+        if (!message.ParsePartialFromArray(bytes.data, static_cast<int>(bytes.size)))
+            fail("the data is not a valid " + type->full_name());
+        visit(message, depth);
+        if (!message.IsInitialized()) fail(type->full_name() + " lacks a required field");
+        return message;
+    }
+
+    void visit_any(const pb::Message &any, int depth)
+    {
+        const pb::Descriptor *descriptor = any.GetDescriptor();
+        std::string url = any.GetReflection()->GetString(any, descriptor->field(0));
+        std::string value = any.GetReflection()->GetString(any, descriptor->field(1));
+        if (value.empty()) return;
+        const pb::Descriptor *type =
+            file.pool.FindMessageTypeByName(url.substr(url.rfind('/') + 1));
+        if (type == nullptr) fail("an Any holds \"" + url + "\", which the schema does not import");
+        charge(value.size());
+        read(type, {value.data(), value.size()}, depth + 1);
+    }
+
+    void visit_field(const pb::Message &message, const pb::FieldDescriptor *field, int depth)
+    {
+        const pb::Reflection &reflection = *message.GetReflection();
+        bool repeated = field->is_repeated();
+        int count = repeated ? reflection.FieldSize(message, field) : 1;
+        // The printer searches the lists of fields and of enum values.
+        charge(field->json_name().size() + message.GetDescriptor()->field_count() / 64);
+        omitted_count += field->is_extension() || field->type() == pb::FieldDescriptor::TYPE_GROUP;
+        for (int i = 0; i < count && field->enum_type() != nullptr; i++) {
+            const pb::EnumValueDescriptor *value = field->enum_type()->FindValueByNumber(
+                repeated ? reflection.GetRepeatedEnumValue(message, field, i)
+                         : reflection.GetEnumValue(message, field));
+            charge((value != nullptr ? value->name().size() : 1) +
+                   field->enum_type()->value_count() / 64);
+        }
+        for (int i = 0; i < count && field->message_type() != nullptr; i++)
+            visit(repeated ? reflection.GetRepeatedMessage(message, field, i)
+                           : reflection.GetMessage(message, field),
+                  depth + 1);
+    }
+
+    void visit(const pb::Message &message, int depth)
+    {
+        if (depth > VALUE_DEPTH_MAX) fail("it is nested more than 60 levels deep");
+        std::vector<const pb::FieldDescriptor *> fields;
+        message.GetReflection()->ListFields(message, &fields);
+        omitted_count += message.GetReflection()->GetUnknownFields(message).field_count();
+        if (message.GetDescriptor()->full_name() == "google.protobuf.Any")
+            visit_any(message, depth);
+        for (const pb::FieldDescriptor *field : fields)
+            visit_field(message, field, depth);
+    }
+};
+
+bool decode(protobuf_file *file,
+            const protobuf_message *type,
+            protobuf_text bytes,
+            const protobuf_output *output)
+{
+    try {
+        pb::Arena arena(limited_arena(*output));
+        inspection inspect{*file, arena, output->max_bytes};
+        const pb::Message &message = inspect.read(to_type(type), bytes, 0);
+        std::string json;
+        pb::util::Status status = pb::util::MessageToJsonString(message, &json);
+        if (!status.ok()) fail(status.message().ToString());
+        output->append(output->context, {json.data(), json.size()});
+        if (inspect.omitted_count > 0)
+            (void)snprintf(output->error, PROTOBUF_ERROR_BYTES,
+                           "%d unknown, group or extension fields are not shown",
+                           inspect.omitted_count);
+        return true;
+    } catch (const std::exception &exception) {
+        return report(output->error, exception);
+    }
+}
+
+bool encode(protobuf_file *file,
+            const protobuf_message *type,
+            protobuf_text json,
+            const protobuf_output *output)
+{
+    try {
+        pb::Arena arena(limited_arena(*output));
+        pb::Message &message = *file->factory.GetPrototype(to_type(type))->New(&arena);
+        pb::util::Status status =
+            pb::util::JsonStringToMessage(pb::StringPiece(json.data, json.size), &message);
+        if (!status.ok()) {
+            std::string text = status.message().ToString();
+            fail(text.substr(std::min(text.find_first_not_of(": "), text.size())));
+        }
+        std::string bytes = message.SerializeAsString();
+        output->append(output->context, {bytes.data(), bytes.size()});
+        return true;
+    } catch (const std::exception &exception) {
+        return report(output->error, exception);
+    }
+}
+
+} // namespace
+
+extern "C" __attribute__((visibility("default"))) const protobuf_adapter dohle_protobuf_adapter = {
+    parse, free_file, by_name, by_indexes, indexes_of, name_of, decode, encode};

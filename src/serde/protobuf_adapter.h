@@ -1,0 +1,61 @@
+/* protobuf_adapter.h - the C interface of protobuf_adapter.cc, a shared object of its own. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define PROTOBUF_ERROR_BYTES 512
+#define PROTOBUF_DEPTH_MAX   32 /* Of declarations, and of imports. */
+
+struct protobuf_file;
+struct protobuf_message; /* A message type. It lives as long as its file. */
+
+struct protobuf_text {
+    const char *data;
+    size_t size;
+};
+
+struct protobuf_imports {
+    /* The text lives until parse() returns. False: it is missing, or `error` was set. */
+    bool (*find)(void *context, const char *name, struct protobuf_text *out, char *error);
+    void *context;
+};
+
+struct protobuf_output {
+    void (*append)(void *context, struct protobuf_text text);
+    void *context;
+    size_t max_bytes;
+    char *error; /* After success, empty or a warning. */
+};
+
+/* The position of a message: its index in the file, then that in each enclosing message. */
+struct protobuf_indexes {
+    int32_t count, items[PROTOBUF_DEPTH_MAX];
+};
+
+/* Each `error` has PROTOBUF_ERROR_BYTES. A parsed file may be shared by threads. */
+struct protobuf_adapter {
+    /* A text is .proto source, or a FileDescriptorProto in base64. NULL: see `error`. */
+    struct protobuf_file *(*parse)(struct protobuf_text text,
+                                   const struct protobuf_imports *imports,
+                                   char *error);
+    void (*free)(struct protobuf_file *file);
+    /* NULL: there is none. A name may omit the file's package. */
+    const struct protobuf_message *(*by_name)(const struct protobuf_file *file, const char *name);
+    const struct protobuf_message *(*by_indexes)(const struct protobuf_file *file,
+                                                 const struct protobuf_indexes *indexes);
+    /* False: the message is from an imported file. */
+    bool (*indexes)(const struct protobuf_file *file,
+                    const struct protobuf_message *message,
+                    struct protobuf_indexes *out);
+    const char *(*name)(const struct protobuf_message *message);
+    bool (*decode)(struct protobuf_file *file,
+                   const struct protobuf_message *message,
+                   struct protobuf_text bytes,
+                   const struct protobuf_output *output);
+    bool (*encode)(struct protobuf_file *file,
+                   const struct protobuf_message *message,
+                   struct protobuf_text json,
+                   const struct protobuf_output *output);
+};

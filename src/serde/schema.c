@@ -1,0 +1,133 @@
+/* schema.c - the life of a schema, and schemas from files. */
+#include "serde/schema.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "sys/file.h"
+
+static const struct serde_format *const formats[] = {&serde_avro, &serde_protobuf,
+                                                     &serde_json_schema};
+
+const struct serde_format *serde_format_named(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(formats); i++)
+        if (strcmp(name, formats[i]->registry_name) == 0) return formats[i];
+    return NULL;
+}
+
+static const struct serde_format *format_of_file(const char *path)
+{
+    const char *extension = strrchr(path, '.');
+    for (size_t i = 0; extension != NULL && i < ARRAY_SIZE(formats); i++)
+        if (strcasecmp(extension, formats[i]->extension) == 0) return formats[i];
+    return NULL;
+}
+
+bool serde_is_schema_file(const char *path)
+{
+    return format_of_file(path) != NULL;
+}
+
+struct serde_schema *serde_schema_new(struct serde *serde, struct serde_error *error)
+{
+    struct serde_schema *schema = calloc(1, sizeof(*schema));
+    if (schema == NULL) {
+        serde_fail(error, "out of memory");
+        return NULL;
+    }
+    atomic_init(&schema->holders, 1);
+    arena_init(&schema->arena, &serde->mem, 0);
+    return schema;
+}
+
+void serde_schema_release(struct serde_schema *schema)
+{
+    if (schema == NULL || atomic_fetch_sub(&schema->holders, 1) > 1) return;
+    if (schema->format == &serde_protobuf) protobuf_free(schema);
+    json_object_put(schema->document);
+    arena_free(&schema->arena);
+    free(schema);
+}
+
+struct view serde_schema_text(const struct serde_schema *schema)
+{
+    return schema->source.text;
+}
+
+static bool count_text(struct serde_schema *schema, size_t size_bytes, struct serde_error *error)
+{
+    schema->size_bytes += size_bytes;
+    return schema->size_bytes <= SERDE_SCHEMA_BYTES ||
+           serde_fail(error, "the schema is larger than %u MiB with its references",
+                      SERDE_SCHEMA_BYTES >> 20);
+}
+
+bool serde_schema_keep(struct serde_schema *schema,
+                       struct view text,
+                       struct view *out,
+                       struct serde_error *error)
+{
+    if (!count_text(schema, text.size, error)) return false;
+    char *copy = arena_get(&schema->arena, (size_t)text.size + 1);
+    if (copy == NULL) return serde_fail(error, "out of memory");
+    if (text.size > 0) memcpy(copy, text.data, text.size);
+    *out = view_of(copy, text.size);
+    return true;
+}
+
+int serde_schema_read(struct serde_schema *schema,
+                      const char *path,
+                      struct view *out,
+                      struct serde_error *error)
+{
+    int result = file_read_all(path, SERDE_SCHEMA_BYTES, &schema->arena, out);
+    if (result != 0 && result != -EFBIG) {
+        serde_fail(error, "%s", result == -ENXIO ? "not a regular file" : strerror(-result));
+        return result == -ENOENT ? result : -EINVAL;
+    }
+    if (!count_text(schema, result == 0 ? out->size : SERDE_SCHEMA_BYTES + 1, error))
+        return -EINVAL;
+    if (out->size >= 3 && memcmp(out->data, "\xef\xbb\xbf", 3) == 0)
+        *out = view_of(out->data + 3, out->size - 3);
+    if (out->size == 0 || memchr(out->data, '\0', out->size) == NULL) return 0;
+    serde_fail(error, "the file is UTF-16 or binary; save it as UTF-8");
+    return -EINVAL;
+}
+
+bool serde_schema_parse_json(struct serde_schema *schema, struct serde_error *error)
+{
+    schema->document = json_object_new_array();
+    if (schema->document == NULL) return serde_fail(error, "out of memory");
+    for (uint32_t i = 0; i <= schema->reference_count; i++) {
+        struct view text =
+            i < schema->reference_count ? schema->references[i].text : schema->source.text;
+        struct json_object *json;
+        if (!json_text_parse(text, SERDE_SCHEMA_DEPTH_MAX, &json, error)) return false;
+        if (json_object_array_add(schema->document, json) == 0) continue;
+        json_object_put(json);
+        return serde_fail(error, "out of memory");
+    }
+    return true;
+}
+
+struct serde_schema *serde_schema_from_file(struct serde *serde,
+                                            const char *path,
+                                            const char *const *directories,
+                                            struct serde_error *error)
+{
+    struct serde_schema *schema = serde_schema_new(serde, error);
+    if (schema == NULL) return NULL;
+    schema->format = format_of_file(path);
+    assert(schema->format != NULL);
+    schema->source.name = path;
+    schema->directories = directories;
+    bool parsed = serde_schema_read(schema, path, &schema->source.text, error) == 0 &&
+                  schema->format->parse(serde, schema, error);
+    schema->source.name = NULL;
+    schema->directories = NULL;
+    if (parsed) return schema;
+    serde_schema_release(schema);
+    return NULL;
+}
