@@ -21,6 +21,8 @@ from nodes import wait_for  # noqa: E402
 VERSION = re.search(r'DOHLE_VERSION +"(.*)"', (ROOT / "src/cli/version.h").read_text())[1]
 CPU = os.uname().machine
 TOOLS = ROOT / "build/packaging-tools"
+SCHEMAS = (("libavro", '{"id":1,"item":"tea","note":null}', ["order.avsc"]),
+           ("libprotobuf", '{"orderId":7}', ["order.proto", "--value-message", "Refund"]))
 # Without DOHLE, so that the packages run their own program.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "DOHLE"} | {
     "SUITE": str(HERE), "PIP_DISABLE_PIP_VERSION_CHECK": "1", "npm_config_audit": "false", "npm_config_fund": "false",
@@ -89,7 +91,7 @@ def maven_tests(project):
 
 
 def check_program(*program):
-    """The console, the client commands and the reader of captures work, which each load a library."""
+    """The console, the client commands, Avro, Protobuf and the reader of captures work, which each load a library."""
     http, tap = f"127.0.0.1:{free_port()}", f"/tmp/packaging-{os.getpid()}.pcap"
     with subprocess.Popen([*map(str, program), "start", "--test", "--log-level", "warn", "--set", f"dohle.http.listener={http}", "--tap", tap],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
@@ -99,6 +101,11 @@ def check_program(*program):
         run(*program, "topic", "create", "birds", "-b", address)
         subprocess.run([*program, "produce", "birds", "-b", address], input=b"jackdaw\n", check=True, timeout=120)
         assert run(*program, "consume", "birds", "-b", address) == "jackdaw\n"
+        for library, record, schema in SCHEMAS:
+            options = [library, "-b", address, "--value-schema", ROOT / "examples/schemas" / schema[0], *schema[1:]]
+            subprocess.run([*program, "produce", "--create", *options], input=f"{record}\n".encode(), check=True, timeout=120)
+            trace = run(*program, "consume", *options, LD_DEBUG="libs")
+            assert record in trace and f"/bin/../lib/{library}.so" in "".join(re.findall("calling init: .*", trace)), trace[-2000:]
     try:
         assert server.returncode == 0 and "CreateTopics" in run(*program, "wire", "decode", "--pcap", tap, "--port", address.split(":")[1])
     finally:
