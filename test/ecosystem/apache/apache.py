@@ -25,6 +25,9 @@ SHARDS = {"main": 3, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
 KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechanismConsumer|PlaintextConsumer|SslConsumer|SslAdminIntegration)Test#")
 KINDS = ("wording", "difference", "internals", "plugin", "address", "release", "timing")
 JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+# The tests that run alone spend their time in TLS and SCRAM, whose intrinsics only the C2 compiler has.
+FAST_CRYPTOGRAPHY = ("-XX:TieredStopAtLevel=4", "-XX:+UnlockDiagnosticVMOptions", "-XX:-DisplayVMOutput",
+                     f"-XX:CompilerDirectivesFile={HERE / 'compiler-directives.json'}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -185,10 +188,12 @@ class Pass:
         properties = {
             "java.io.tmpdir": scratch, "log4j.configurationFile": HERE / "log4j2.properties", "shim.log.level": "info" if alone else "off",
             "shim.dohle": Path(DOHLE).resolve(), "shim.shards": SHARDS[self.name], "shim.alone": str(alone).lower(),
+            "org.bouncycastle.rsa.max_mr_tests": 0,  # Or it tests the key again for each certificate that it signs.
         }
         return subprocess.Popen(
-            [*namespace_command(), "java", *JVM_OPTIONS, "-Xmx1g" if alone else "-Xmx3g", "-Xmn384m", "-XX:ReservedCodeCacheSize=128m",
-             "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED", *(f"-D{name}={value}" for name, value in properties.items()),
+            [*namespace_command(), "java", *JVM_OPTIONS, *(FAST_CRYPTOGRAPHY if alone else ()), "-Xmx1g" if alone else "-Xmx3g", "-Xmn384m",
+             "-XX:ReservedCodeCacheSize=128m", "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
+             *(f"-D{name}={value}" for name, value in properties.items()),
              "-cp", class_path(), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
              self.directory / "failures", "1" if alone else str(self.options.threads), str(self.options.limit)],
             cwd=scratch, stdin=subprocess.DEVNULL)
@@ -200,7 +205,7 @@ class Pass:
         pending = self.pending()
         for test in pending:
             (self.directory / "failures" / f"{test.name}.txt").unlink(missing_ok=True)
-        alone = [test for test in pending if "alone" in test.flags or self.name in ("connect", "kerberos")]
+        alone = [test for test in pending if "alone" in test.flags or ".Ssl" in test.class_name or self.name in ("connect", "kerberos")]
         serial = self.jobs(alone)
         count = min(self.options.serial_jvms, 1 + len(serial) // 10)
         lanes = [(self.jobs([test for test in pending if test not in alone]), False), *((serial[i::count], True) for i in range(count))]

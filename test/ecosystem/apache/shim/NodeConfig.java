@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Properties;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.config.types.Password;
@@ -19,6 +20,10 @@ final class NodeConfig {
     private static final String PRINCIPAL_BUILDER = "principal.builder.class";
     /** Brokers cannot log in through the relay, so they get a listener of their own. */
     private static final String RELAY_INTER_BROKER = "SHIMINTER";
+    /** These tests expect several requests to fit into one assignment interval, whose default is 1 s. */
+    private static final Pattern NEEDS_LONG_ASSIGNMENT_INTERVAL = Pattern.compile(
+        ".*\\.(ConsumerProtocolMigrationTest#testOnlineMigrationWith(Eager|Cooperative).*"
+            + "|ShareGroupHeartbeatRequestTest#test(ShareGroupHeartbeatIsAccessibleWhen.*|PartitionAssignmentWithChangingTopics))");
 
     private final Node node;
     private final KafkaConfig config;
@@ -46,6 +51,10 @@ final class NodeConfig {
     /** Also opens the node's relay if the test has a principal builder. */
     Properties build() throws Exception {
         replaceSharePersister();
+        if (NEEDS_LONG_ASSIGNMENT_INTERVAL.matcher(node.context.name).matches()) {
+            properties.putIfAbsent("group.consumer.assignment.interval.ms", "10000");
+            properties.putIfAbsent("group.share.assignment.interval.ms", "10000");
+        }
         assignPorts();
         KafkaPrincipalBuilder principalBuilder = takePrincipalBuilder();
         if (!properties.getProperty(AUTHORIZER, "").matches("|.*\\.StandardAuthorizer")) {
@@ -166,9 +175,7 @@ final class NodeConfig {
         List<String> advertised = new ArrayList<>();
         for (var listener : listeners.entrySet()) {
             bound.add(address(listener.getKey(), node.relay.open(builder, listener.getKey(), listener.getValue())));
-            if (!controllerListeners.contains(listener.getKey())) {
-                advertised.add(address(listener.getKey(), listener.getValue()));
-            }
+            advertised.add(address(listener.getKey(), listener.getValue()));
         }
         String self = PrincipalRelay.principal(builder, withBroker ? config.interBrokerListenerName().value() : controllerListeners.get(0));
         if (withBroker) {

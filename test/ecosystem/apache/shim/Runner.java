@@ -80,7 +80,7 @@ public final class Runner {
         Job(String line) {
             String[] fields = line.split("\t");
             className = fields[0];
-            context = new TestContext(fields[1].equals("defer"));
+            context = new TestContext(className + "#" + fields[2], fields[1].equals("defer"));
             Stream.of(fields).skip(2).forEach(method -> methods.put(method, new Result()));
             setDaemon(true);
         }

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.extension.TestTemplateInvocationContext;
  */
 public final class TestContext {
     private static final InheritableThreadLocal<TestContext> CURRENT = new InheritableThreadLocal<>();
-    private static final TestContext OUTSIDE_TESTS = new TestContext(false);
+    private static final TestContext OUTSIDE_TESTS = new TestContext("", false);
     private static final Pattern RETRYING_METHOD =
         Pattern.compile("(?i).*(retry|waitFor|waitUntil|untilTrue|assertThrows|tryUntil|assertAll).*");
     private static final int DEFERRED_MAX = 200;
@@ -36,6 +36,8 @@ public final class TestContext {
     static final PrintStream OUT = router(false);
     static final PrintStream ERR = router(true);
 
+    /** CLASS#METHOD; the first method, if several share a cluster. */
+    final String name;
     final List<Node> nodes = new CopyOnWriteArrayList<>();
     /** What the shim did in place of Dohle, or skipped. */
     final Set<String> emulated = new ConcurrentSkipListSet<>();
@@ -53,7 +55,8 @@ public final class TestContext {
     private volatile Exit.Procedure exit;
     private volatile Exit.Procedure halt;
 
-    TestContext(boolean defersAssertions) {
+    TestContext(String name, boolean defersAssertions) {
+        this.name = name;
         this.defersAssertions = defersAssertions;
     }
 
