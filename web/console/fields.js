@@ -20,6 +20,8 @@ const readable = (content) => content?.decoded ?? textOf(content);
 /** Roughly the memory that a record takes. @param {Item} item */
 export const weightOf = (item) => [item, ...item.headers].flatMap((pair) => [pair.key, pair.value])
   .reduce((bytes, content) => bytes + (content?.data.length ?? 0) + (content?.decoded?.length ?? 0), 0);
+/** It has a schema id, or is of an internal topic. @param {Field} content */
+export const isUndecoded = (content) => content?.decoded === undefined && (content?.error ?? content?.schemaId) !== undefined;
 /** @param {Field} content */
 export const isTruncated = (content) => content !== null && content.data.replace(/=+$/, "").length * 3 < content.size * 4;
 /** @param {Field} content */
@@ -31,7 +33,7 @@ const isBinary = (text) => /[^\P{Cc}\t\r\n]|\uFFFD./su.test(text);
 const schemaOf = ({ format = "", schemaName, schemaId }) =>
   [[FORMATS[format] ?? format, schemaName].filter(Boolean).join(" "), schemaId === undefined ? "" : `schema ${schemaId}`].filter(Boolean).join(", ");
 /** @param {NonNullable<Field>} content @param {string} text */
-const showsHex = (content, text) => content.decoded === undefined && (content.error !== undefined || isBinary(text));
+const showsHex = (content, text) => isUndecoded(content) || (content.decoded === undefined && isBinary(text));
 
 /** @param {Field} content */
 export function preview(content) {

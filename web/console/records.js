@@ -1,6 +1,6 @@
 // The record browser.
 import { EARLIEST, LATEST, byLeader, bytesOf, check, fetchRecords, metadata, offsets } from "./api.js";
-import { beginning, filtersOf, preview, textOf, viewer, weightOf } from "./fields.js";
+import { beginning, filtersOf, isUndecoded, preview, textOf, viewer, weightOf } from "./fields.js";
 import { download, resendDialog, whole } from "./produce.js";
 import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, taskButton, time, url } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
@@ -35,6 +35,8 @@ class Reader {
   end = () => NaN;
   scanned = 0;
   matched = 0;
+  /** Records that failed a filter, but might pass it once decoded. */
+  undecoded = 0;
 
   /** @param {string} topic @param {Partition[]} partitions @param {Record<string, string>} query */
   constructor(topic, partitions, query) {
@@ -80,6 +82,7 @@ class Reader {
         this.firsts[p.partitionIndex] = firsts[p.partitionIndex];
       }
       this.matched += found.length;
+      this.undecoded += step.undecoded;
       let bytes = 0;
       this.items = [...found, ...this.items].slice(0, KEPT_RECORDS).filter((item) => (bytes += weightOf(item)) < KEPT_BYTES);
     }
@@ -102,7 +105,10 @@ class Reader {
     for (const record of check(result).records) {
       if (record.offset < this.positions[result.partition]) continue; // The tail and "Read more" may overlap.
       this.scanned++;
-      if (!this.filters.every((passes) => passes(record))) continue;
+      if (!this.filters.every((passes) => passes(record))) {
+        if (isUndecoded(record.key) || isUndecoded(record.value)) this.undecoded++;
+        continue;
+      }
       this.matched++;
       this.items.push({ ...record, partition: result.partition });
     }
@@ -175,6 +181,7 @@ export async function records(page, id, partitions) {
     await reading.then(() => failure.replaceChildren(), (error) => failure.replaceChildren(notice(error)));
     const unavailable = reader.partitions.filter((p) => Number.isNaN(reader.end(p) + reader.positions[p.partitionIndex])).length;
     if (unavailable) failure.append(notice(`Partitions that are not available: ${unavailable}.`, "warn"));
+    if (reader.undecoded) failure.append(notice(`Records that were filtered out without being decoded: ${count(reader.undecoded)}.`, "warn"));
     list.show(reader.items);
     exports.hidden = !reader.items.length;
     more.hidden = !reader.pending.length;

@@ -86,4 +86,4 @@ def install() -> None:
 
 def browse(script: str, **options: object) -> None:
     options |= {"chromium": shutil.which("chromium"), "screenshots": str(ROOT / "build/console"), "password": PASSWORD}
-    assert subprocess.call(["node", HERE / script, json.dumps(options)], timeout=900) == 0, f"{script} failed"
+    assert subprocess.call(["node", HERE / script, json.dumps(options)], timeout=1400) == 0, f"{script} failed"

@@ -44,7 +44,7 @@ export async function shot(name) {
     await page.waitForFunction((root) => [root, ...root.querySelectorAll("dialog, .overflow:has(.stacked)")]
       .every((box) => box.scrollWidth <= box.clientWidth), html, { polling: 100 });
   } finally {
-    await page.screenshot({ path: `${options.screenshots}/${name}-phone.png`, caret: "initial" });
+    await page.screenshot({ path: `${options.screenshots}/${name}-phone.png`, fullPage: ["lag", "decoded"].includes(name), caret: "initial" });
     await page.setViewportSize(desktop);
   }
 }
