@@ -100,6 +100,24 @@ async function filters() {
   await shot("filters");
 }
 
+const decoding = () => eventually(async () => {
+  await open("topic", { id: "typed", from: "Oldest" });
+  const [avro, json, truncated, unknown] = await column(5);
+  assert.ok(avro.startsWith(`{"note":${JSON.stringify(markup)},"id":9007199254740993}Avro`), avro);
+  assert.ok(json.includes(JSON.stringify(markup)) && json.endsWith("schema 3"), json);
+  assert.match(truncated, /^00 00 00 00 02 .*schema 2; not decoded: ./);
+  assert.match(unknown, /^00 00 00 00 63 .*schema 99; not decoded: ./);
+  await shot("decoded");
+  await open("topic", { id: "typed", key: markup, field: "id=9007199254740993" });
+  assert.deepEqual(await column(3), ["0"]);
+  await see("without being decoded: 2.");
+  await click("Open");
+  await see('"id": 9007199254740993', "pre");
+  await click("Schema", "dialog .card:has(h2:text-is('Value'))");
+  await see(`"doc": ${JSON.stringify(markup)}`, "pre");
+  await shot("schema");
+});
+
 async function saved(action) {
   const [download] = await Promise.all([page.waitForEvent("download"), click(action)]);
   return readFileSync(await download.path());
@@ -242,4 +260,4 @@ async function denied() {
 }
 
 await login("admin");
-await walk(clusterFigures, groupFigures, filters, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords, configs, quotas, denied);
+await walk(clusterFigures, groupFigures, filters, decoding, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords, configs, quotas, denied);
