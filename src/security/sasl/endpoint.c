@@ -155,6 +155,8 @@ static CURLcode set_pem(const struct functions *lib, CURL *curl, CURLoption opti
 static CURLcode perform_with_headers(const struct endpoint *endpoint, CURL *curl)
 {
     const struct functions *lib = endpoint->curl;
+    if (endpoint->form.size == 0 && endpoint->authorization.size == 0)
+        return lib->curl_easy_perform(curl);
     struct curl_slist *headers = lib->curl_slist_append(NULL, "Accept: application/json");
     CURLcode code = CURLE_OUT_OF_MEMORY;
     if (headers != NULL &&
@@ -199,8 +201,7 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out 
     if (endpoint->key.size > 0 && (set_pem(lib, curl, CURLOPT_SSLCERT_BLOB, endpoint->chain) ||
                                    set_pem(lib, curl, CURLOPT_SSLKEY_BLOB, endpoint->key)))
         return CURLE_SSL_CERTPROBLEM;
-    bool plain = endpoint->form.size == 0 && endpoint->authorization.size == 0;
-    return plain ? lib->curl_easy_perform(curl) : perform_with_headers(endpoint, curl);
+    return perform_with_headers(endpoint, curl);
 }
 
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body)
