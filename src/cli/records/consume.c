@@ -295,7 +295,10 @@ static const struct cli_option options[] = {
         "TEMPLATE",
         "Output template: %k key, %v value, %h headers, %t topic, %p partition, %o offset, %T "
         "timestamp, %K %V sizes; \\n, \\r, \\t, \\0."),
-    CLI_FLAG("decode", 0, "Decode with the registry that schema.registry.url of -F or -X names."),
+    CLI_FLAG(
+        "decode",
+        0,
+        "Decode internal topics, and others with the registry that schema.registry.url of -F or -X names."),
     SCHEMAS_OPTIONS(
         "Decode values with this .avsc, .proto or .json file, or this id or SUBJECT[:VERSION] of the registry, instead of the schema that each names."),
     TALK_OPTIONS,
@@ -315,7 +318,7 @@ const struct cli_command command_consume = {
         "If partitions are unavailable, it prints the others, names them and exits with 1. "
         "`dohle produce --format json` reads the --json output. Progress is shown on the "
         "terminal when the output is redirected.\n\n"
-        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are always decoded.\n\n"
+        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full.\n\n"
         "    dohle consume words --tail 10 --format full\n    dohle consume words --from @-1h "
         "--follow\n    dohle consume words --print '%p:%o %k=%v\\n'",
     .options = options,

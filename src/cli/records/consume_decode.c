@@ -12,9 +12,10 @@ static bool decode_field(struct consume_printer *printer,
     struct schemas_field *own = is_key ? &schemas->key : &schemas->value;
     struct view topic = view_of_string(printer->topic);
     const struct serde_error *problem = &field->decoded.problem;
-    /* A template prints bytes unless an option asks for decoding. */
+    /* Scripts read these formats, so they print bytes unless an option asks for decoding. */
+    bool plain = printer->format == CONSUME_VALUE || printer->format == CONSUME_TEMPLATE;
     if (own->choice.schema == NULL && serde_is_internal_topic(topic) &&
-        (printer->format != CONSUME_TEMPLATE || schemas->serde != NULL))
+        (!plain || schemas->serde != NULL || cli_has(cli, "decode")))
         serde_decode_internal(topic, printer->key.bytes, is_key ? NULL : &field->bytes,
                               &own->buffer, &field->decoded);
     else

@@ -1,6 +1,8 @@
 /* schemas.c - see schemas.h. */
 #include "cli/records/schemas.h"
 
+#include "serde/internal_topics.h"
+
 #include <stdlib.h>
 
 #define DECODED_MAX_BYTES (256u << 20)
@@ -78,12 +80,20 @@ static bool is_file(const char *name)
     return name != NULL && serde_is_schema_file(name);
 }
 
+static bool reads_only_internal_topics(const struct cli *cli)
+{
+    for (int i = 0; i < cli->word_count; i++)
+        if (!serde_is_internal_topic(view_of_string(cli->words[i]))) return false;
+    return true;
+}
+
 enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out)
 {
     struct cli *cli = talk->cli;
     const char *key = cli_value(cli, "key-schema"), *value = cli_value(cli, "value-schema");
     bool url = cli_has(cli, "schema-registry");
-    bool registry = url || (topic == NULL && cli_has(cli, "decode"));
+    bool registry =
+        url || (topic == NULL && cli_has(cli, "decode") && !reads_only_internal_topics(cli));
     char subject[NAME_BYTES];
     struct serde_error error = {0};
     out_init(&out->key.buffer, cli->mem);
