@@ -12,16 +12,17 @@
 
 static const char *property(void *context, const char *name)
 {
-    static const char *const names[] = {"url",
-                                        "basic.auth.user.info",
-                                        "bearer.auth.token",
-                                        "ssl.ca.location",
-                                        "ssl.certificate.location",
-                                        "ssl.key.location"};
-    char setting[128];
-    (void)snprintf(setting, sizeof(setting), PREFIX "%s", name);
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (strcmp(name, names[i]) == 0) return (const char *)settings_value(context, setting).data;
+    static const char *const settings[] = {
+        "dohle.console.schema.registry.url",
+        "dohle.console.schema.registry.basic.auth.user.info",
+        "dohle.console.schema.registry.bearer.auth.token",
+        "dohle.console.schema.registry.ssl.ca.location",
+        "dohle.console.schema.registry.ssl.certificate.location",
+        "dohle.console.schema.registry.ssl.key.location",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+        if (strcmp(name, settings[i] + strlen(PREFIX)) == 0)
+            return (const char *)settings_value(context, settings[i]).data;
     return NULL;
 }
 
