@@ -15,6 +15,7 @@
 #include "gen/produce_response.h"
 #include "record/batch_build.h"
 #include "sim/clients/actor.h"
+#include "sim/cluster/inspect.h"
 
 #define TRANSACTION_TIMEOUT_MS 1200
 #define VALUE_BYTES_MAX        120U
@@ -33,6 +34,8 @@ struct producer {
     uint32_t pause_ms;    /* The longest, between batches. */
     uint32_t writes_left; /* In the transaction. */
     bool commit, sent_large_batch;
+    int64_t added_at;  /* The metadata offset when the batch's partition was added. */
+    bool stale_leader; /* The last Produce went to a broker that had not applied it. */
     struct batch_plan {
         uint32_t partition, count;
         struct chance content; /* A retry draws the same records from it. */
@@ -128,6 +131,7 @@ static void send_batch(struct producer *self)
                                       .timeout_ms = ACTOR_TIMEOUT_MS,
                                       .topic_data.items = &topic,
                                       .topic_data.count = 1};
+    self->stale_leader = !inspect_has_applied(actor->world, leader, self->added_at);
     actor_send(actor, leader, API_PRODUCE, 11, &request);
     sink_free(&sink);
     if (self->type == KEYED_PLAIN) self->state = CHOOSE;
@@ -205,14 +209,18 @@ static void step(struct actor *actor)
 }
 
 /* A timeout ends the producer's epoch. A leader that has deleted the producer's batches accepts any
- * sequence, also that of a delayed retry, and then rejects the next one. */
+ * sequence, also that of a delayed retry, and then rejects the next one. A leader with old metadata
+ * may verify the batch with a former coordinator, which does not know that the partition was added.
+ */
 static bool succeeded(struct producer *self, int16_t error)
 {
     bool fenced = error == KAFKA_PRODUCER_FENCED || error == KAFKA_INVALID_PRODUCER_EPOCH ||
                   error == KAFKA_INVALID_TXN_STATE || error == KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    bool unverified =
+        error == KAFKA_TRANSACTION_ABORTABLE && self->state == PRODUCE && self->stale_leader;
     bool forgotten = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
                      keyed_partition(self->actor.world, self->batch.partition)->start > 0;
-    if (!(fenced && self->type == KEYED_TRANSACTIONAL) && !forgotten)
+    if (!((fenced || unverified) && self->type == KEYED_TRANSACTIONAL) && !forgotten)
         return actor_succeeded(&self->actor, error);
     world_trace(self->actor.world, "%s: restarts after %s", self->actor.name,
                 kafka_error_name(error));
@@ -237,8 +245,9 @@ static void on_add_partition(struct producer *self, const struct add_partitions_
     assert(in->results_by_topic_v3_and_below.count == 1);
     const struct add_partitions_to_txn_response_add_partitions_to_txn_topic_result *topic =
         in->results_by_topic_v3_and_below.items;
-    if (succeeded(self, topic->results_by_partition.items[0].partition_error_code))
-        self->state = PRODUCE;
+    if (!succeeded(self, topic->results_by_partition.items[0].partition_error_code)) return;
+    self->added_at = self->actor.world->metadata.ledger.end;
+    self->state = PRODUCE;
 }
 
 /* If the ledger is not there yet, it must get there by the end of the run. */
