@@ -178,12 +178,22 @@ static void test_failed_creation_leaves_no_directory(void **state)
 
 static void test_jump_waits_for_sync(void **state)
 {
-    struct jobs *jobs = *state;
-    jobs_fill(jobs, 1);
-    jobs_roll(jobs);
-    jobs_append(jobs, (struct entry){.gap = FAR});
-    jobs_await(jobs, jobs->log->written > 1);
-    assert_true(log_end_durable(jobs->log) >= 1);
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct jobs *jobs = jobs_new(seed, LOG_ACK_SYNC, false);
+        sim_node_fault(jobs->node,
+                       &(struct sim_fault){.kind = SIM_FAULT_STALL,
+                                           .calls = SIM_CALL_SYNC | SIM_CALL_WRITE,
+                                           .under = "/tmp/d/t-0/00000000000000000000.log",
+                                           .for_good = true,
+                                           .stall_ms = 100});
+        jobs_fill(jobs, 1);
+        jobs_roll(jobs);
+        jobs_append(jobs, (struct entry){.gap = FAR});
+        jobs_await(jobs, jobs->log->written > 1);
+        assert_true(jobs->log->flushed >= 1);
+        jobs_free(jobs);
+    }
 }
 
 static void test_jump_inside_one_append(void **state)
@@ -379,11 +389,17 @@ static void test_truncation_after_failed_seal(void **state)
     transact(jobs, TRANSACTIONAL);
     transact(jobs, ABORT);
     jobs_check(jobs);
-    fail_next(jobs, SIM_CALL_OPEN, "/tmp/d/t-0/00000000000000000000.index");
+    sim_node_fault(jobs->node, &(struct sim_fault){.calls = SIM_CALL_OPEN,
+                                                   .under = "/tmp/d/t-0/00000000000000000000.index",
+                                                   .for_good = true,
+                                                   .error = -ENOSPC});
     jobs_roll(jobs);
-    jobs_await(jobs, !jobs->log->segments[0]->sealing && !jobs->log->directory->full);
     jobs_fill(jobs, 4);
-    jobs_change(jobs, log_truncate, 6);
+    jobs_change_begin(jobs, log_truncate, 6);
+    jobs_await(jobs, jobs->log->state == LOG_LOADING);
+    sim_node_heal(jobs->node);
+    jobs_await(jobs, jobs->task.result != LOG_LATER);
+    assert_int_equal(jobs->task.result, LOG_OK);
     jobs_check(jobs);
 }
 
