@@ -12,7 +12,7 @@
 
 #define APP_BODY_BYTES   (2u * 1024 * 1024)
 #define APP_MEMORY_BYTES (128u * 1024 * 1024)
-#define APP_STACK_BYTES  (1024u * 1024)
+#define APP_STACK_BYTES  (4u << 20) /* See TYPES_MAX in serde/protobuf_adapter.cc. */
 
 /* The hash is of the theme script in page_html_head(). Only the reference has style attributes. */
 #define POLICY                                                                                     \

@@ -20,6 +20,7 @@ struct protobuf_file {
     pb::DynamicMessageFactory factory;
     const pb::FileDescriptor *descriptor = nullptr;
     int range_count = 0;
+    int type_count = 0;
 };
 
 namespace
@@ -28,6 +29,8 @@ namespace
 constexpr size_t NAME_BYTES = 255;
 constexpr int RANGES_MAX = 2000;    // libprotobuf compares each reserved range with all the others.
 constexpr int VALUE_DEPTH_MAX = 60; // Below the limit of libprotobuf's JSON printer.
+// GetPrototype() recurses through the types of fields, with up to 512 bytes of stack for each.
+constexpr int TYPES_MAX = 4000;
 constexpr size_t MEMORY_PER_OUTPUT_BYTE = 8;
 
 [[noreturn]] void fail(const std::string &text)
@@ -101,6 +104,7 @@ void prepare_message(protobuf_file &file, pb::DescriptorProto &type, size_t name
 {
     name_bytes += type.name().size() + 1;
     if (name_bytes > NAME_BYTES) fail("a name is longer than 255 bytes");
+    if (++file.type_count > TYPES_MAX) fail("there are more than 4000 message types");
     count_ranges(file, type.reserved_range_size() + type.extension_range_size());
     for (const auto &nested : type.enum_type())
         check_enum(file, nested);
