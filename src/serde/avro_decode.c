@@ -100,8 +100,9 @@ static void write_bytes(struct out *out, struct view bytes)
 
 static bool decode_bytes(struct decoder *d, const struct avro_node *node)
 {
-    struct view bytes =
-        take(d, node->type == AVRO_FIXED ? (int64_t)node->count : reader_varlong(&d->in));
+    struct view bytes = take(d, node->type == AVRO_FIXED        ? (int64_t)node->count
+                                : avro_has_length(d->job, node) ? reader_varlong(&d->in)
+                                                                : (int64_t)reader_left(&d->in));
     if (node->precision > 0 && bytes.size <= AVRO_DECIMAL_BYTES)
         return write_decimal(d->out, bytes, (size_t)node->scale) || fail(d, NULL, "out of memory");
     write_bytes(d->out, bytes);

@@ -145,7 +145,7 @@ static bool encode_decimal(struct encoder *e, const struct avro_node *node, stru
     if (!converted) return json_text_fail(e->error, value.path, "out of range for %s", node->name);
     for (int i = 0; negative && i < size; i++)
         bytes[i] = (uint8_t)~bytes[i];
-    if (node->type == AVRO_BYTES) write_long(e->out, size);
+    if (avro_has_length(e->job, node)) write_long(e->out, size);
     out_bytes(e->out, bytes, (size_t)size);
     return true;
 }
@@ -157,9 +157,8 @@ static bool encode_bytes(struct encoder *e, const struct avro_node *node, struct
     if (!is(value, json_type_string)) return mismatch(e, node, value);
     struct view text = string_of(value);
     size_t count = out_width(text);
-    if (node->type == AVRO_BYTES)
-        write_long(e->out, (int64_t)count);
-    else if (count != node->count)
+    if (avro_has_length(e->job, node)) write_long(e->out, (int64_t)count);
+    if (node->type == AVRO_FIXED && count != node->count)
         return json_text_fail(e->error, value.path, "%s takes %zu bytes, not %zu", node->name,
                               node->count, count);
     for (uint32_t at = 0; at < text.size;) {

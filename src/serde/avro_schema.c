@@ -124,9 +124,21 @@ static const struct avro_node *convert(struct conversion *c,
     return convert_members(c, type, json, node) ? node : NULL;
 }
 
+/* libavro accepts only ASCII identifiers, while serializers also write fields such as "größe" and
+ * "user-id". It gets the name in hex; the node takes the real one from the JSON. */
+static void write_field_name(struct out *out, struct json_object *name)
+{
+    out_text(out, "\"f");
+    out_hex(out, view_of_string(json_object_get_string(name)));
+    out_char(out, '"');
+}
+
 /* Copies what libavro reads. The rest can have what its JSON parser rejects, such as the usual
- * default of a decimal, "\u0000". */
-static bool write_structure(struct out *out, struct json_object *json, struct serde_error *error)
+ * default of a decimal, "\u0000". `field`: `json` is a field, the list of them, or its name. */
+static bool write_structure(struct out *out,
+                            struct json_object *json,
+                            bool field,
+                            struct serde_error *error)
 {
     static const char *const keys[] = {"type",    "name",  "namespace", "fields",
                                        "symbols", "items", "values",    "size"};
@@ -135,7 +147,7 @@ static bool write_structure(struct out *out, struct json_object *json, struct se
         out_char(out, '[');
         for (size_t i = 0; valid && i < json_object_array_length(json); i++) {
             if (i > 0) out_char(out, ',');
-            valid = write_structure(out, json_object_array_get_idx(json, i), error);
+            valid = write_structure(out, json_object_array_get_idx(json, i), field, error);
         }
         out_char(out, ']');
     } else if (json_object_is_type(json, json_type_object)) {
@@ -146,11 +158,15 @@ static bool write_structure(struct out *out, struct json_object *json, struct se
             if (member == NULL) continue;
             out_format(out, "%s\"%s\":", separator, keys[i]);
             separator = ",";
-            valid = write_structure(out, member, error);
+            bool of_field =
+                strcmp(keys[i], "fields") == 0 || (field && strcmp(keys[i], "name") == 0);
+            valid = write_structure(out, member, of_field, error);
         }
         out_char(out, '}');
     } else if (json_object_get_string_len(json) > NAME_BYTES) {
         return serde_fail(error, "a name is longer than %d bytes", NAME_BYTES);
+    } else if (field && json_object_is_type(json, json_type_string)) {
+        write_field_name(out, json);
     } else {
         out_text(out, json_object_to_json_string(json));
     }
@@ -195,7 +211,7 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
     struct out text;
     out_init(&text, &serde->mem);
     bool parsed = serde_schema_parse_json(schema, error) &&
-                  write_structure(&text, schema->document, error) &&
+                  write_structure(&text, schema->document, false, error) &&
                   (!text.failed || serde_fail(error, "out of memory"));
     /* libavro's error text and the reference counts of its primitive types are global. */
     pthread_mutex_lock(&serde->lock);

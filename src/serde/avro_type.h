@@ -32,3 +32,10 @@ static inline bool avro_is_optional(const struct avro_node *node)
 
 bool serde_avro_decode(const struct serde_job *job);
 bool serde_avro_encode(const struct serde_job *job);
+
+/* Confluent's serializers omit the length of `bytes` that are the whole key or value. */
+static inline bool avro_has_length(const struct serde_job *job, const struct avro_node *node)
+{
+    const struct avro_member *root = job->schema->parsed;
+    return node->type == AVRO_BYTES && !(job->framed && node == root->type);
+}

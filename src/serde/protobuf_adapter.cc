@@ -214,6 +214,21 @@ const pb::FileDescriptor *build(protobuf_file &file,
     return built;
 }
 
+// A serializer registers the file of a well-known type when that type is the whole key or value.
+// The library's own definition replaces it, as for an import.
+bool replace_well_known(pb::FileDescriptorProto &proto)
+{
+    if (proto.package() != "google.protobuf" || proto.message_type_size() == 0) return false;
+    const pb::Descriptor *first = pb::DescriptorPool::generated_pool()->FindMessageTypeByName(
+        "google.protobuf." + proto.message_type(0).name());
+    if (first == nullptr || first != first->file()->message_type(0) ||
+        first->field_count() != proto.message_type(0).field_size())
+        return false;
+    proto.Clear();
+    first->file()->CopyTo(&proto);
+    return true;
+}
+
 protobuf_file *parse(protobuf_text text, const protobuf_imports *imports, char *error)
 {
     try {
@@ -222,7 +237,7 @@ protobuf_file *parse(protobuf_text text, const protobuf_imports *imports, char *
         auto file = std::make_unique<protobuf_file>();
         pb::FileDescriptorProto proto;
         parse_text(*file, text, proto);
-        proto.set_name("(schema)");
+        if (!replace_well_known(proto)) proto.set_name("(schema)");
         file->descriptor = build(*file, proto, *imports, 0);
         return file.release();
     } catch (const std::exception &exception) {
@@ -378,6 +393,24 @@ struct inspection {
     }
 };
 
+// The printer escapes < and > for HTML, so a search for them would miss the record.
+void unescape_angle_brackets(std::string &json)
+{
+    size_t size = 0;
+    for (size_t at = 0; at < json.size(); at++) {
+        if (json[at] != '\\') {
+            json[size++] = json[at];
+        } else if (json.compare(at, 6, "\\u003c") == 0 || json.compare(at, 6, "\\u003e") == 0) {
+            at += 5;
+            json[size++] = json[at] == 'c' ? '<' : '>';
+        } else {
+            json[size++] = json[at++];
+            json[size++] = json[at];
+        }
+    }
+    json.resize(size);
+}
+
 bool decode(protobuf_file *file,
             const protobuf_message *type,
             protobuf_text bytes,
@@ -390,6 +423,7 @@ bool decode(protobuf_file *file,
         std::string json;
         pb::util::Status status = pb::util::MessageToJsonString(message, &json);
         if (!status.ok()) fail(status.message().ToString());
+        unescape_angle_brackets(json);
         output->append(output->context, {json.data(), json.size()});
         if (inspect.omitted_count > 0)
             (void)snprintf(output->error, PROTOBUF_ERROR_BYTES,

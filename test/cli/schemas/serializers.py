@@ -1,16 +1,19 @@
 """What confluent-kafka's serializers write, `consume` reads; what `produce` writes, its deserializers read."""
+import importlib
 import json
+import pkgutil
 import sys
 from decimal import Decimal
 from pathlib import Path
 
+import google.type
 import jsonschema
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, text_format, timestamp_pb2
+from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, struct_pb2, text_format, timestamp_pb2, wrappers_pb2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from dohle import Node, Suite
@@ -72,6 +75,49 @@ def test_avro_keys():
     assert (dohle.stored(topic, "key"), dohle.stored(topic)) == ([key], [b"v"])
 
 
+def test_avro_bytes_as_the_whole_value():
+    lines = both_ways("bytes", AvroSerializer(client, '"bytes"', conf=BY_TOPIC), AvroDeserializer(client, conf=BY_TOPIC), [b"abc", b"\x02a"])
+    assert lines == ['"abc"', '"\\u0002a"']
+
+
+def test_a_well_known_type_as_the_whole_value():
+    for value in (wrappers_pb2.StringValue(value="k"), timestamp_pb2.Timestamp(seconds=5), struct_pb2.Struct(fields={"a": {"bool_value": True}})):
+        kind = type(value)
+        (line,) = both_ways(kind.__name__, ProtobufSerializer(kind, client, BY_TOPIC), ProtobufDeserializer(kind, BY_TOPIC), [value],
+                            "--value-message", kind.__name__)
+        assert json.loads(line) == json_format.MessageToDict(value)
+
+
+def fill(message):
+    """Sets each field; of a oneof, the last."""
+    for field in message.DESCRIPTOR.fields:
+        value = field.name if field.type == field.TYPE_STRING else field.number
+        if field.message_type:
+            fill(getattr(message, field.name))
+        elif field.is_repeated:
+            getattr(message, field.name).append(value)
+        else:
+            setattr(message, field.name, value)
+    return message
+
+
+def test_google_types_need_no_reference():
+    files = [importlib.import_module(f"google.type.{module.name}").DESCRIPTOR for module in pkgutil.iter_modules(google.type.__path__)]
+    source = descriptor_pb2.FileDescriptorProto(name="common.proto", syntax="proto3", dependency=[file.name for file in files])
+    fields, expected = source.message_type.add(name="Common").field, {}
+    for file in files:
+        for kind in file.message_types_by_name.values():
+            fields.add(name=kind.name.lower(), number=len(fields) + 1, type_name=kind.full_name)
+            expected[kind.name.lower()] = json_format.MessageToDict(fill(message_factory.GetMessageClass(kind)()))
+        for kind in file.enum_types_by_name.values():
+            fields.add(name=kind.name.lower(), number=len(fields) + 1, type_name=kind.full_name, label="LABEL_REPEATED")
+            expected[kind.name.lower()] = [value.name for value in kind.values]
+    descriptor_pool.Default().Add(source)
+    kind = message_factory.GetMessageClass(descriptor_pool.Default().FindMessageTypeByName("Common"))
+    (line,) = both_ways("common", ProtobufSerializer(kind, client, BY_TOPIC), ProtobufDeserializer(kind, BY_TOPIC), [json_format.ParseDict(expected, kind())])
+    assert json.loads(line) == expected
+
+
 def test_protobuf():
     pool = descriptor_pool.Default()
     for text in (
@@ -127,5 +173,6 @@ def test_validation_agrees_with_jsonschema():
 with Registry() as registry, Node() as node:
     dohle, client, USE = Commands(node), SchemaRegistryClient({"url": registry.url, "timeout": 120}), ("--schema-registry", registry.url)
     suite = Suite()
-    suite.run(test_avro, test_avro_keys, test_protobuf, test_json_schema, test_validation_agrees_with_jsonschema)
+    suite.run(test_avro, test_avro_keys, test_avro_bytes_as_the_whole_value, test_a_well_known_type_as_the_whole_value,
+              test_google_types_need_no_reference, test_protobuf, test_json_schema, test_validation_agrees_with_jsonschema)
 suite.end()
