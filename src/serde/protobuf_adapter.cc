@@ -6,10 +6,15 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/stubs/strutil.h>
 #include <google/protobuf/util/json_util.h>
+#include <google/protobuf/wrappers.pb.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
+#include <cstdlib>
+#include <set>
 #include <stdexcept>
+#include <string_view>
 
 #include "serde/protobuf_adapter.h"
 
@@ -321,6 +326,15 @@ pb::ArenaOptions limited_arena(const protobuf_output &output)
     return options;
 }
 
+// The JSON printer misses this case, and prints the nanoseconds as an unsigned number.
+void check_duration(const pb::Message &duration)
+{
+    const pb::Descriptor *type = duration.GetDescriptor();
+    if (duration.GetReflection()->GetInt64(duration, type->field(0)) > 0 &&
+        duration.GetReflection()->GetInt32(duration, type->field(1)) < 0)
+        fail("a Duration has positive seconds and negative nanos");
+}
+
 // Bounds the work of the JSON printer, which does not count its depth across an Any.
 struct inspection {
     protobuf_file &file;
@@ -388,6 +402,8 @@ struct inspection {
         omitted_count += message.GetReflection()->GetUnknownFields(message).field_count();
         if (message.GetDescriptor()->full_name() == "google.protobuf.Any")
             visit_any(message, depth);
+        if (message.GetDescriptor()->full_name() == "google.protobuf.Duration")
+            check_duration(message);
         for (const pb::FieldDescriptor *field : fields)
             visit_field(message, field, depth);
     }
@@ -435,6 +451,196 @@ bool decode(protobuf_file *file,
     }
 }
 
+// ---- JSON input ----
+
+// libprotobuf's JSON parser flattens nested arrays, drops nulls in them, merges repeated names,
+// reads "yes" as true and rounds integers. These checks refuse such input. They run after the
+// parser, on JSON that is valid, has no white space and is within the parser's depth limit.
+using json_view = std::string_view;
+
+// Removes the first value or name from `rest`, with the separator after it.
+json_view take_token(json_view &rest)
+{
+    size_t size = 0;
+    bool quoted = false;
+    for (int depth = 0; size < rest.size(); size++) {
+        char c = rest[size];
+        if (c == '\\') size++;
+        if (c == '"') quoted = !quoted;
+        if (quoted) continue;
+        if (depth == 0 && (c == ',' || c == ':')) break;
+        depth += (c == '[' || c == '{') - (c == ']' || c == '}');
+    }
+    json_view token = rest.substr(0, size);
+    rest.remove_prefix(std::min(size + 1, rest.size()));
+    return token;
+}
+
+// Without its brackets or quotes.
+json_view inside(json_view json)
+{
+    return json.substr(1, json.size() - 2);
+}
+
+std::string unquote(json_view json)
+{
+    if (json.find('\\') == json_view::npos) return std::string(inside(json));
+    pb::StringValue text;
+    if (!pb::util::JsonStringToMessage(std::string(json), &text).ok()) fail("invalid string");
+    return text.value();
+}
+
+void expect(bool valid, const std::string &name, const char *what)
+{
+    if (!valid) fail(name + ": expected " + what);
+}
+
+// The parser reads a number as a double unless it has only digits and fits in 64 bits.
+bool is_exact_integer(const std::string &number)
+{
+    constexpr size_t DOUBLE_DIGITS = 15;
+    constexpr double DOUBLE_INTEGER_LIMIT = 0x1p53;
+    if (number.find_first_of(".eE") == std::string::npos) {
+        errno = 0;
+        if (number[0] == '-')
+            (void)strtoll(number.c_str(), nullptr, 10);
+        else
+            (void)strtoull(number.c_str(), nullptr, 10);
+        return errno == 0;
+    }
+    std::string digits = number.substr(0, number.find_first_of("eE"));
+    digits.erase(std::remove(digits.begin(), digits.end(), '.'), digits.end());
+    size_t first = digits.find_first_not_of("-0");
+    if (first == std::string::npos) return true;
+    double size = std::abs(strtod(number.c_str(), nullptr));
+    return digits.find_last_not_of('0') - first < DOUBLE_DIGITS && size >= 1 &&
+           size < DOUBLE_INTEGER_LIMIT;
+}
+
+void check_scalar(const pb::FieldDescriptor *field, const std::string &name, json_view json)
+{
+    expect(json[0] != '[' && json[0] != '{', name, "a single value");
+    switch (field->cpp_type()) {
+    case pb::FieldDescriptor::CPPTYPE_BOOL:
+        expect(json == "true" || json == "false" || json == "\"true\"" || json == "\"false\"", name,
+               "true or false");
+        break;
+    case pb::FieldDescriptor::CPPTYPE_STRING:
+    case pb::FieldDescriptor::CPPTYPE_FLOAT:
+    case pb::FieldDescriptor::CPPTYPE_DOUBLE: break;
+    default:
+        expect(json[0] == '"' || json == "null" || is_exact_integer(std::string(json)), name,
+               "an integer in range; write a large one without a fraction or exponent");
+    }
+}
+
+const pb::FieldDescriptor *find_field(const pb::Descriptor *type, const std::string &name)
+{
+    const pb::FieldDescriptor *field = type->FindFieldByCamelcaseName(name);
+    if (field != nullptr && field->json_name() == name) return field;
+    for (int i = 0; i < type->field_count(); i++)
+        if (type->field(i)->json_name() == name) return type->field(i);
+    return type->FindFieldByName(name);
+}
+
+// The value of an object's member, or an empty view.
+json_view find_member(json_view object, const char *name)
+{
+    for (json_view rest = inside(object); !rest.empty();) {
+        bool found = unquote(take_token(rest)) == name;
+        json_view value = take_token(rest);
+        if (found) return value;
+    }
+    return {};
+}
+
+void check_message(const pb::Descriptor *type, const std::string &name, json_view json);
+
+// A singular field, an array element or a map value.
+void check_element(const pb::FieldDescriptor *field, const std::string &name, json_view json)
+{
+    const pb::Descriptor *type = field->message_type();
+    bool nullable = type != nullptr
+                        ? type->full_name() == "google.protobuf.Value"
+                        : field->enum_type() != nullptr &&
+                              field->enum_type()->full_name() == "google.protobuf.NullValue";
+    expect(json != "null" || nullable, name, "a value, not null");
+    if (type != nullptr)
+        check_message(type, name, json);
+    else
+        check_scalar(field, name, json);
+}
+
+void check_field(const pb::FieldDescriptor *field, const std::string &name, json_view json)
+{
+    if (json == "null") return;
+    if (field->is_map()) {
+        expect(json[0] == '{', name, "an object");
+        for (json_view rest = inside(json); !rest.empty();) {
+            check_scalar(field->message_type()->field(0), name, take_token(rest));
+            check_element(field->message_type()->field(1), name, take_token(rest));
+        }
+    } else if (field->is_repeated()) {
+        expect(json[0] == '[', name, "an array");
+        for (json_view rest = inside(json); !rest.empty();)
+            check_element(field, name, take_token(rest));
+    } else {
+        check_element(field, name, json);
+    }
+}
+
+// `in_any`: the object also has the member "@type".
+void check_fields(const pb::Descriptor *type, json_view object, bool in_any)
+{
+    std::set<const pb::FieldDescriptor *> seen;
+    for (json_view rest = inside(object); !rest.empty();) {
+        std::string name = unquote(take_token(rest));
+        json_view value = take_token(rest);
+        if (in_any && name == "@type") continue;
+        const pb::FieldDescriptor *field = find_field(type, name);
+        if (field == nullptr) fail(type->full_name() + " has no field \"" + name + "\"");
+        if (!seen.insert(field).second) fail(name + ": the field is given twice");
+        check_field(field, name, value);
+    }
+}
+
+void check_any(const pb::DescriptorPool &pool, const std::string &name, json_view object)
+{
+    if (object == "{}") return;
+    json_view quoted = find_member(object, "@type");
+    expect(!quoted.empty() && quoted[0] == '"', name, "a member \"@type\"");
+    std::string url = unquote(quoted);
+    const pb::Descriptor *type = pool.FindMessageTypeByName(url.substr(url.rfind('/') + 1));
+    expect(type != nullptr, name, "a \"@type\" that the schema imports");
+    if (type->well_known_type() == pb::Descriptor::WELLKNOWNTYPE_UNSPECIFIED) {
+        check_fields(type, object, true);
+        return;
+    }
+    json_view value = find_member(object, "value");
+    if (!value.empty() && value != "null") check_message(type, name, value);
+}
+
+void check_message(const pb::Descriptor *type, const std::string &name, json_view json)
+{
+    switch (type->well_known_type()) {
+    case pb::Descriptor::WELLKNOWNTYPE_VALUE: return;
+    case pb::Descriptor::WELLKNOWNTYPE_LISTVALUE: expect(json[0] == '[', name, "an array"); return;
+    case pb::Descriptor::WELLKNOWNTYPE_STRUCT: expect(json[0] == '{', name, "an object"); return;
+    case pb::Descriptor::WELLKNOWNTYPE_ANY:
+        expect(json[0] == '{', name, "an object");
+        check_any(*type->file()->pool(), name, json);
+        return;
+    case pb::Descriptor::WELLKNOWNTYPE_UNSPECIFIED:
+        expect(json[0] == '{', name, "an object");
+        break;
+    default: break; // A wrapper, or a type that is written as a string.
+    }
+    if (json[0] == '{')
+        check_fields(type, json, false);
+    else
+        check_scalar(type->field(0), name, json);
+}
+
 bool encode(protobuf_file *file,
             const protobuf_message *type,
             protobuf_text json,
@@ -449,6 +655,7 @@ bool encode(protobuf_file *file,
             std::string text = status.message().ToString();
             fail(text.substr(std::min(text.find_first_not_of(": "), text.size())));
         }
+        check_message(to_type(type), to_type(type)->full_name(), {json.data, json.size});
         std::string bytes = message.SerializeAsString();
         output->append(output->context, {bytes.data(), bytes.size()});
         return true;
