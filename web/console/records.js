@@ -179,10 +179,12 @@ export async function records(page, id, partitions) {
   /** @param {Promise<void>} reading */
   async function load(reading) {
     await reading.then(() => failure.replaceChildren(), (error) => failure.replaceChildren(notice(error)));
+    const failed = failure.hasChildNodes();
     const unavailable = reader.partitions.filter((p) => Number.isNaN(reader.end(p) + reader.positions[p.partitionIndex])).length;
     if (unavailable) failure.append(notice(`Partitions that are not available: ${unavailable}.`, "warn"));
     if (reader.undecoded) failure.append(notice(`Records that were filtered out without being decoded: ${count(reader.undecoded)}.`, "warn"));
     list.show(reader.items);
+    list.element.hidden = failed && !reader.items.length;
     exports.hidden = !reader.items.length;
     more.hidden = !reader.pending.length;
     older.hidden = !reader.withOlder.length;
