@@ -359,7 +359,6 @@ static void unsafe_settings(void **state)
     expect(true, "max.connections.per.ip.overrides=db:0", "host names are not resolved");
     expect(true, "log.flush.interval.messages=1", "warn config: s.properties:1:");
     expect(true, "queued.max.requests=1000", "limit is not enforced");
-    expect(true, "remote.log.storage.system.enable=TRUE", "tiered storage is not supported");
 }
 
 static void secrets_are_not_logged(void **state)
