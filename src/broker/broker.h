@@ -50,6 +50,8 @@ struct node {
     struct fetches *fetches;               /* fetch/ */
     struct coordinator *coordinator;       /* coordinator/ */
     struct client_metrics *client_metrics; /* telemetry/ */
+    struct tier *tier;                     /* tier/; NULL: no tiered storage. */
+    struct tier_reads *tier_reads;         /* tier/tier_read.h */
 };
 
 /* The cluster's id as text; lives as long as the node. */
