@@ -41,6 +41,7 @@ enum log_result {
     LOG_E_MEMORY,             /* Out of memory; retriable, and nothing has changed. */
     LOG_E_DAMAGED,            /* Flushed data is corrupt or missing. */
     LOG_E_DELETED,            /* The replica has been deleted; drop the pointer. */
+    LOG_E_REMOTE,             /* The offset is only in remote storage (log_remote.h). */
 };
 
 /* ---- append ---------------------------------------------------------------------------------- */
@@ -202,6 +203,7 @@ struct log_range {
  *
  * - LOG_OK: `out` is set, and may be empty.
  * - LOG_E_OUT_OF_RANGE: the offset is below the log start or above the log end offset.
+ * - LOG_E_REMOTE: it is below the local log start offset.
  * - LOG_LATER: an index or a page must be read first.
  * - LOG_E_DAMAGED: the batch at this offset is corrupt.
  * - LOG_E_DELETED, LOG_E_MEMORY.
@@ -244,7 +246,7 @@ struct log_query {
 #define LOG_MAX_TIMESTAMP (-3) /* The first record that holds the largest timestamp. */
 
 /* Start the query. The caller sets `log`, `timestamp_ms` and `done`. It searches all written
- * records from the log start offset, so the caller must compare the result with the high
+ * records from the local log start offset, so the caller must compare the result with the high
  * watermark. */
 void log_query_start(struct log_query *query);
 

@@ -13,11 +13,18 @@
 /* No limit, for retention_bytes and retention_ms. */
 #define LOG_RETENTION_UNLIMITED (-1)
 
+/* For local_retention_bytes and local_retention_ms: the same as the total retention. */
+#define LOG_RETENTION_TOTAL (-2)
+
 struct log_config {
     int64_t segment_ms;                  /* segment.ms */
     int64_t segment_jitter_ms;           /* segment.jitter.ms */
     int64_t retention_ms;                /* retention.ms; < 0: unlimited */
     int64_t retention_bytes;             /* retention.bytes; < 0: unlimited */
+    int64_t local_retention_ms;          /* local.retention.ms; -1: unlimited */
+    int64_t local_retention_bytes;       /* local.retention.bytes; -1: unlimited */
+    int64_t remote_copy_lag_ms;          /* remote.copy.lag.ms; -1: the local retention */
+    int64_t remote_copy_lag_bytes;       /* remote.copy.lag.bytes; -1: the local retention */
     int64_t delete_retention_ms;         /* delete.retention.ms: how long a tombstone is kept */
     int64_t file_delete_delay_ms;        /* file.delete.delay.ms */
     int64_t min_compaction_lag_ms;       /* min.compaction.lag.ms */
@@ -40,6 +47,8 @@ struct log_config {
     bool cleanup_delete;                 /* cleanup.policy has `delete` */
     bool header_only;                    /* dohle.produce.validation=header */
     bool preallocate;                    /* preallocate: blocks are reserved, the size is not */
+    bool remote_storage;                 /* remote.storage.enable, and the topic may be tiered */
+    bool remote_copy_disabled;           /* remote.log.copy.disable */
 };
 
 #define LOG_CONFIG_DEFAULT                                                                         \
@@ -48,6 +57,9 @@ struct log_config {
         .segment_jitter_ms = 0,                                                                    \
         .retention_ms = INT64_C(604800000),                                                        \
         .retention_bytes = LOG_RETENTION_UNLIMITED,                                                \
+        .local_retention_ms = LOG_RETENTION_TOTAL,                                                 \
+        .local_retention_bytes = LOG_RETENTION_TOTAL,                                              \
+        .remote_copy_lag_bytes = -1,                                                               \
         .delete_retention_ms = INT64_C(86400000),                                                  \
         .file_delete_delay_ms = INT64_C(60000),                                                    \
         .min_compaction_lag_ms = 0,                                                                \
@@ -70,3 +82,9 @@ struct log_config {
         .header_only = false,                                                                      \
         .preallocate = false,                                                                      \
     })
+
+/* The limit that a local_retention_* value stands for, given the total one; < 0: unlimited. */
+static inline int64_t log_local_retention(int64_t local, int64_t total)
+{
+    return local == LOG_RETENTION_TOTAL ? total : local;
+}

@@ -1,0 +1,103 @@
+/* log_remote.h - the local side of a log whose older records are in remote storage (KIP-405).
+ *
+ * With log_config.remote_storage, the offsets from log_start() to below log_local_start() exist
+ * only in remote storage, and log_read() answers LOG_E_REMOTE for them. The log keeps their leader
+ * epochs. It applies the local retention, and only to segments below log_remote_end(). The caller
+ * applies the total retention with log_delete_records(). Switching remote_storage off raises the
+ * log start offset to the local one.
+ *
+ * Unless stated, each function needs an open log. Memory: the node's. Thread: the shard's. */
+#pragma once
+
+#include "log/log.h"
+
+/* log_config.remote_storage. The log need not be open. */
+bool log_is_tiered(const struct log *log);
+
+/* The local log start offset: at least log_start(). */
+int64_t log_local_start(const struct log *log);
+
+/* Confirm that every record from the log start offset to below `end` is in a finished remote
+ * segment of this log's leader epochs, so that its local copy may be deleted. `end` is the highest
+ * remote offset plus one, and may be lower than before. It is not stored: it is 0 after a restart,
+ * a truncation, and whenever the log is not tiered. Leaders and followers must both set it. */
+void log_set_remote_end(struct log *log, int64_t end);
+int64_t log_remote_end(const struct log *log);
+
+/* ---- leader epochs --------------------------------------------------------------------------- */
+
+struct log_epoch {
+    int32_t epoch;
+    int64_t start; /* Its first offset. */
+};
+
+/* The leader epoch cache, oldest first. Epochs and offsets rise strictly. The last epoch may start
+ * at the log end offset. The first starts at the log start offset, unless the oldest records have
+ * no epoch or leader-epoch-checkpoint was lost: then remote segments cannot be judged by it. */
+uint32_t log_epoch_count(const struct log *log);
+struct log_epoch log_epoch_get(const struct log *log, uint32_t index);
+
+/* ---- copying segments ------------------------------------------------------------------------ */
+
+struct log_segment_info {
+    int64_t base;
+    int64_t end;         /* The next segment's base offset, or the log end offset. */
+    int64_t largest_ms;  /* Its largest timestamp; without timestamps, its modification time. */
+    uint32_t size_bytes; /* May be 0 for a segment that is not active, after compaction. */
+    bool active;
+    bool sealed; /* It is complete on disk, so log_export_start() accepts it. */
+};
+
+/* Describe local segment `index`, counted from the oldest and below log_segments(). LOG_OK;
+ * LOG_LATER while the log or its timestamps are loaded; LOG_E_MEMORY; or a result of log_open().
+ * The log need not be open. After one LOG_OK, all calls in the same turn succeed. */
+MUST_USE int log_segment_describe(struct log *log, uint32_t index, struct log_segment_info *out);
+
+/* Everything that is uploaded for one segment. The caller embeds it. */
+struct log_export {
+    /* Set by the caller. */
+    struct log *log;
+    int64_t base;                            /* Of a sealed segment. */
+    void (*done)(struct log_export *export); /* Called once, from io_turn() or logs_turn(). */
+
+    /* LOG_OK; LOG_NOT_FOUND: the log no longer has that sealed segment; LOG_E_DAMAGED: a batch is
+     * corrupt; LOG_E_BUSY: try again later; LOG_E_MEMORY; LOG_E_DELETED; -errno. */
+    int result;
+
+    /* For LOG_OK, valid until log_export_release(), even if the segment or the log is deleted. A
+     * truncation of the log may shorten the file, so stop when the replica stops leading. */
+    struct log_segment_info info;
+    struct io_file *file; /* The .log file, for io_read(): `info.size_bytes` from position 0. */
+    struct view offset_index;
+    struct view time_index;
+    struct view txn_index;         /* Empty if the segment has no abort marker. */
+    struct view producer_snapshot; /* At `info.end`; rebuilt if its file is missing or corrupt. */
+    struct view leader_epochs;     /* Checkpoint text: from the log start offset to `info.end`. */
+
+    void *work; /* Private to the log. */
+};
+
+/* Collect the files of a segment, and verify its batches and indexes, in short jobs. It cannot be
+ * cancelled: the caller keeps `export` until `done`. The log need not be open. */
+void log_export_start(struct log_export *export);
+
+/* Free what a completed export holds, whatever its result. Must precede logs_close(). */
+void log_export_release(struct log_export *export);
+
+/* ---- starting from remote storage ------------------------------------------------------------ */
+
+/* The state of a log at the end of a remote segment. */
+struct log_remote_state {
+    int64_t start;                 /* The log start offset; at most `end`. */
+    int64_t end;                   /* One past the segment's last offset. */
+    struct view producer_snapshot; /* The segment's, as uploaded. */
+    struct view leader_epochs;     /* Likewise. */
+};
+
+/* As log_restart() at `state->end`, but with that log start offset, producer state and leader
+ * epochs. `state` and its bytes are borrowed until `task` is done. Its result is LOG_E_INVALID,
+ * with nothing changed, if either file is invalid or the log is not tiered. A crash leaves a prefix
+ * of the old log, an empty log at the log start offset, or the new state. */
+void log_restart_from_remote(struct log *log,
+                             const struct log_remote_state *state,
+                             struct log_task *task);
