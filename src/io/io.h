@@ -172,6 +172,7 @@ enum io_compute_lane {
     IO_COMPUTE_METADATA,
     IO_COMPUTE_COMMIT,
     IO_COMPUTE_READ,
+    IO_COMPUTE_REMOTE,
     IO_COMPUTE_LANES
 };
 
@@ -181,7 +182,8 @@ enum io_compute_lane {
  * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
  * another server, with a timeout. METADATA and COMMIT are for disk work that the quorum waits for:
  * the jobs of the metadata log, and the directory syncs of commits. READ only fills the page cache,
- * so that no append waits behind a cold read. Each disk has its own COMMIT and READ. */
+ * so that no append waits behind a cold read. Each disk has its own COMMIT and READ. REMOTE
+ * decrypts and decompresses what was downloaded from tiered storage. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,
