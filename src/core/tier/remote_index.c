@@ -1,0 +1,276 @@
+/* remote_index.c - see remote_index.h. */
+#include "core/tier/remote_index.h"
+
+struct remote_entry {
+    struct remote_segment segment; /* Owns the bytes of its custom metadata. */
+    struct map_node by_id;
+    uint32_t finish_order;
+    bool condemned;
+    struct remote_epoch epochs[];
+};
+
+static size_t entry_bytes(uint32_t epoch_count)
+{
+    return sizeof(struct remote_entry) + epoch_count * sizeof(struct remote_epoch);
+}
+
+static const struct remote_entry *entry_of(const struct remote_segment *segment)
+{
+    return (const struct remote_entry *)segment;
+}
+
+static struct remote_entry *entry_find(const struct remote_index *index, struct uuid id)
+{
+    struct map_node *node = map_find(&index->by_id, view_of(id.bytes, sizeof(id.bytes)));
+    return node == NULL ? NULL : container_of(node, struct remote_entry, by_id);
+}
+
+static void entry_free_custom(struct mem *mem, struct remote_entry *entry)
+{
+    struct view custom = entry->segment.custom_metadata;
+    if (custom.size > 0) mem_put(mem, (void *)(uintptr_t)custom.data, custom.size);
+}
+
+static bool entry_set_custom(struct mem *mem, struct remote_entry *entry, struct view custom)
+{
+    if (view_equal(entry->segment.custom_metadata, custom)) return true;
+    uint8_t *copy = custom.size > 0 ? mem_take(mem, custom.size) : NULL;
+    if (custom.size > 0 && copy == NULL) return false;
+    if (copy != NULL) memcpy(copy, custom.data, custom.size);
+    entry_free_custom(mem, entry);
+    entry->segment.custom_metadata = custom;
+    entry->segment.custom_metadata.data = copy;
+    return true;
+}
+
+static void entry_free(struct mem *mem, struct remote_entry *entry)
+{
+    entry_free_custom(mem, entry);
+    mem_put(mem, entry, entry_bytes(entry->segment.epoch_count));
+}
+
+void remote_index_init(struct remote_index *index, struct mem *mem, uint64_t seed)
+{
+    *index = (struct remote_index){0};
+    map_init(&index->by_id, mem, seed);
+}
+
+void remote_index_free(struct remote_index *index)
+{
+    struct mem *mem = index->by_id.mem;
+    for (uint32_t i = 0; i < remote_index_count(index); i++)
+        entry_free(mem, index->slots[index->first + i]);
+    mem_put(mem, (void *)index->slots, index->capacity * sizeof(void *));
+    uint64_t seed = index->by_id.seed;
+    map_free(&index->by_id);
+    remote_index_init(index, mem, seed);
+}
+
+const struct remote_segment *remote_index_at(const struct remote_index *index, uint32_t position)
+{
+    assert(position < remote_index_count(index));
+    return &index->slots[index->first + position]->segment;
+}
+
+const struct remote_segment *remote_index_get(const struct remote_index *index, struct uuid id)
+{
+    const struct remote_entry *entry = entry_find(index, id);
+    return entry == NULL ? NULL : &entry->segment;
+}
+
+/* The position of the first segment that starts above `offset`. */
+static uint32_t position_above(const struct remote_index *index, int64_t offset)
+{
+    uint32_t low = 0;
+    uint32_t high = remote_index_count(index);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (remote_index_at(index, middle)->offset_first <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+static bool reserve_slot(struct remote_index *index)
+{
+    uint32_t count = remote_index_count(index);
+    if (index->first + count < index->capacity) return true;
+    uint32_t capacity = count + count / 2 + 4;
+    void *slots = mem_take(index->by_id.mem, capacity * sizeof(void *));
+    if (slots == NULL) return false;
+    if (count > 0) memcpy(slots, (void *)(index->slots + index->first), count * sizeof(void *));
+    mem_put(index->by_id.mem, (void *)index->slots, index->capacity * sizeof(void *));
+    index->slots = (struct remote_entry **)slots;
+    index->capacity = capacity;
+    index->first = 0;
+    return true;
+}
+
+static bool add(struct remote_index *index, const struct remote_segment *segment)
+{
+    struct mem *mem = index->by_id.mem;
+    assert(segment->epoch_count > 0 && segment->offset_end > segment->offset_first);
+    if (!reserve_slot(index)) return false;
+    struct remote_entry *entry = mem_get(mem, entry_bytes(segment->epoch_count));
+    if (entry == NULL) return false;
+    memcpy(entry->epochs, segment->epochs, segment->epoch_count * sizeof(*entry->epochs));
+    entry->segment = *segment;
+    entry->segment.epochs = entry->epochs;
+    entry->segment.custom_metadata = VIEW_NULL;
+    entry->by_id.key = view_of(entry->segment.id.bytes, sizeof(entry->segment.id.bytes));
+    uint32_t position = position_above(index, segment->offset_first);
+    uint32_t later = remote_index_count(index) - position;
+    if (!entry_set_custom(mem, entry, segment->custom_metadata) ||
+        !map_insert(&index->by_id, &entry->by_id)) {
+        entry_free(mem, entry);
+        return false;
+    }
+    struct remote_entry **slot = index->slots + index->first + position;
+    memmove((void *)(slot + 1), (void *)slot, later * sizeof(void *));
+    *slot = entry;
+    index->span_max = MAX(index->span_max, segment->offset_end - segment->offset_first);
+    return true;
+}
+
+/* Closes the gap from the nearer end: retention removes the oldest segments. */
+static void drop(struct remote_index *index, struct remote_entry *entry)
+{
+    struct remote_entry **slots = index->slots + index->first;
+    uint32_t position = position_above(index, entry->segment.offset_first - 1);
+    while (slots[position] != entry)
+        position++;
+    uint32_t later = remote_index_count(index) - position - 1;
+    if (position < later) {
+        memmove((void *)(slots + 1), (void *)slots, position * sizeof(void *));
+        index->first++;
+    } else {
+        memmove((void *)(slots + position), (void *)(slots + position + 1), later * sizeof(void *));
+    }
+    map_remove(&index->by_id, &entry->by_id);
+    entry_free(index->by_id.mem, entry);
+    if (remote_index_count(index) == 0) remote_index_free(index);
+}
+
+bool remote_index_apply(struct remote_index *index, const struct remote_segment *segment)
+{
+    struct remote_entry *entry = entry_find(index, segment->id);
+    if (entry == NULL) return segment->state != REMOTE_COPY_STARTED || add(index, segment);
+    uint8_t before = entry->segment.state;
+    if (segment->state == REMOTE_DELETE_FINISHED) {
+        if (before == REMOTE_DELETE_STARTED) drop(index, entry);
+        return true;
+    }
+    if (segment->state < before) return true;
+    if (!entry_set_custom(index->by_id.mem, entry, segment->custom_metadata)) return false;
+    if (segment->state == before) return true;
+    entry->segment.state = segment->state;
+    if (segment->state == REMOTE_COPY_FINISHED) {
+        entry->finish_order = ++index->finish_count;
+        index->finished_bytes += entry->segment.size_bytes;
+        index->finished_segments++;
+    } else if (before == REMOTE_COPY_FINISHED) {
+        index->finished_bytes -= entry->segment.size_bytes;
+        index->finished_segments--;
+    }
+    return true;
+}
+
+void remote_index_condemn(struct remote_index *index, struct uuid id)
+{
+    struct remote_entry *entry = entry_find(index, id);
+    if (entry != NULL) entry->condemned = true;
+}
+
+/* ---- lookups --------------------------------------------------------------------------------- */
+
+bool remote_index_condemned(const struct remote_segment *segment)
+{
+    return entry_of(segment)->condemned;
+}
+
+bool remote_index_readable(const struct remote_segment *segment)
+{
+    return segment->state == REMOTE_COPY_FINISHED && !remote_index_condemned(segment);
+}
+
+int64_t remote_index_usable_end(const struct remote_segment *segment,
+                                const struct remote_lineage *lineage)
+{
+    int64_t known = lineage->epoch_count > 0 ? lineage->epochs[0].start : lineage->log_end;
+    int64_t common_end = remote_segment_common_end(segment, lineage);
+    return MAX(common_end, MIN(segment->offset_end, known));
+}
+
+/* The next readable segment below `*position` that contains `offset`, or NULL. */
+static const struct remote_segment *containing(const struct remote_index *index,
+                                               int64_t offset,
+                                               uint32_t *position)
+{
+    while (*position > 0) {
+        const struct remote_segment *segment = remote_index_at(index, --*position);
+        if (offset - segment->offset_first >= index->span_max) break;
+        if (segment->offset_end > offset && remote_index_readable(segment)) return segment;
+    }
+    return NULL;
+}
+
+static bool finished_later(const struct remote_segment *a, const struct remote_segment *b)
+{
+    return b == NULL || entry_of(a)->finish_order > entry_of(b)->finish_order;
+}
+
+const struct remote_segment *remote_index_find(const struct remote_index *index,
+                                               const struct remote_lineage *lineage,
+                                               int64_t offset,
+                                               int64_t *end)
+{
+    uint32_t above = position_above(index, offset);
+    const struct remote_segment *best = NULL;
+    const struct remote_segment *segment;
+    *end = offset;
+    for (uint32_t position = above; (segment = containing(index, offset, &position)) != NULL;) {
+        int64_t usable = remote_index_usable_end(segment, lineage);
+        if (usable <= offset || usable < *end) continue;
+        if (usable == *end && !finished_later(segment, best)) continue;
+        best = segment;
+        *end = usable;
+    }
+    for (; best == NULL && above < remote_index_count(index); above++) {
+        segment = remote_index_at(index, above);
+        if (!remote_index_readable(segment)) continue;
+        *end = remote_index_usable_end(segment, lineage);
+        if (*end > segment->offset_first) best = segment;
+    }
+    return best;
+}
+
+const struct remote_segment *remote_index_find_epoch(const struct remote_index *index,
+                                                     int32_t epoch,
+                                                     int64_t offset)
+{
+    uint32_t position = position_above(index, offset);
+    const struct remote_segment *best = NULL;
+    for (const struct remote_segment *segment;
+         (segment = containing(index, offset, &position)) != NULL;)
+        if (remote_segment_epoch_at(segment, offset) == epoch && finished_later(segment, best))
+            best = segment;
+    return best;
+}
+
+int64_t remote_index_covered_end(const struct remote_index *index,
+                                 const struct remote_lineage *lineage,
+                                 int64_t offset)
+{
+    for (int64_t end = offset;; offset = end) {
+        uint32_t position = position_above(index, offset);
+        for (const struct remote_segment *segment;
+             (segment = containing(index, offset, &position)) != NULL;)
+            if (remote_segment_common_end(segment, lineage) == segment->offset_end)
+                end = MAX(end, segment->offset_end);
+        if (end == offset) return end;
+    }
+}

@@ -1,0 +1,73 @@
+/* remote_index.h - the remote segments of one partition, built from its metadata records.
+ *
+ * Segments may overlap, because replicas roll at different offsets and because of unclean
+ * elections. None displaces another: each stays until its deletion is finished, and lookups choose
+ * among them by leader epoch. A returned segment is valid until the index changes.
+ *
+ * Pure. Memory: the struct mem of remote_index_init(), about 150 bytes per segment. */
+#pragma once
+
+#include "base/map.h"
+#include "core/tier/remote_segment.h"
+
+struct remote_entry;
+
+struct remote_index {
+    struct map by_id;
+    struct remote_entry **slots; /* From `first` on, by_id.count of them, by first offset. */
+    uint32_t first, capacity;
+    uint32_t finish_count; /* Copies that have finished so far, which orders them. */
+    int64_t span_max;      /* No segment has more offsets. */
+    uint64_t finished_bytes;
+    uint32_t finished_segments;
+};
+
+void remote_index_init(struct remote_index *index, struct mem *mem, uint64_t seed);
+
+/* The index is empty afterwards, and may be used again. */
+void remote_index_free(struct remote_index *index);
+
+/* Apply a record's segment, which is copied. As in Kafka, an invalid change of state and an update
+ * of an unknown segment are skipped. False: no memory, and nothing has changed. */
+MUST_USE bool remote_index_apply(struct remote_index *index, const struct remote_segment *segment);
+
+/* This broker is about to record that the segment's deletion starts. That write may take effect
+ * even if it fails, so no lookup returns the segment from now on. */
+void remote_index_condemn(struct remote_index *index, struct uuid id);
+
+/* Whether the copy of a segment of an index is finished, and the segment is not condemned. */
+bool remote_index_readable(const struct remote_segment *segment);
+bool remote_index_condemned(const struct remote_segment *segment);
+
+static inline uint32_t remote_index_count(const struct remote_index *index)
+{
+    return index->by_id.count;
+}
+
+/* Segments in any state: by position in the order of first offsets, or by id (NULL: none). O(1). */
+const struct remote_segment *remote_index_at(const struct remote_index *index, uint32_t position);
+const struct remote_segment *remote_index_get(const struct remote_index *index, struct uuid id);
+
+/* As remote_segment_common_end(), but offsets below the lineage's first epoch, which it cannot
+ * judge, count as common. They are above the log start only if the epoch checkpoint was lost. */
+int64_t remote_index_usable_end(const struct remote_segment *segment,
+                                const struct remote_lineage *lineage);
+
+/* The readable segment whose usable part reaches furthest from `offset`, or else the next one above
+ * `offset` that has a usable part. `*end` is the end of that part. NULL: none. O(log n). */
+const struct remote_segment *remote_index_find(const struct remote_index *index,
+                                               const struct remote_lineage *lineage,
+                                               int64_t offset,
+                                               int64_t *end);
+
+/* The most recently finished readable segment that has `epoch` at `offset`, or NULL. O(log n). */
+const struct remote_segment *remote_index_find_epoch(const struct remote_index *index,
+                                                     int32_t epoch,
+                                                     int64_t offset);
+
+/* How far the offsets from `offset` on are covered without a gap by readable segments that belong
+ * to the lineage entirely; `offset` if it is not covered. A segment that ends in an abandoned
+ * branch does not count, since a new follower could not start from its producer snapshot. */
+int64_t remote_index_covered_end(const struct remote_index *index,
+                                 const struct remote_lineage *lineage,
+                                 int64_t offset);

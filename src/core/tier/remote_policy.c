@@ -1,0 +1,98 @@
+/* remote_policy.c - see remote_policy.h. */
+#include "core/tier/remote_policy.h"
+
+enum remote_copy remote_policy_copy(const struct remote_candidate *candidate,
+                                    struct remote_limits lag,
+                                    int64_t wall_ms)
+{
+    if (candidate->offset_end > candidate->last_stable) return REMOTE_COPY_UNSTABLE;
+    if (lag.ms == 0 || lag.bytes == 0) return REMOTE_COPY_NOW;
+    /* A timestamp in the future must not keep a segment local until then. */
+    bool old = lag.ms > 0 && (candidate->max_timestamp_ms > wall_ms ||
+                              candidate->max_timestamp_ms <= wall_ms - lag.ms);
+    bool behind = lag.bytes > 0 && candidate->later_bytes >= (uint64_t)lag.bytes;
+    return old || behind ? REMOTE_COPY_NOW : REMOTE_COPY_DELAYED;
+}
+
+uint64_t remote_policy_bytes_from(uint64_t size_bytes, int64_t first, int64_t end, int64_t from)
+{
+    if (from <= first) return size_bytes;
+    if (from >= end) return 0;
+    return (uint64_t)((double)size_bytes * (double)(end - from) / (double)(end - first));
+}
+
+/* A walk over the remote records of the log, from its start to copied_end. */
+struct walk {
+    int64_t offset; /* The end of the present step. */
+    const struct remote_segment *segment;
+    uint64_t bytes; /* Of the step's offsets. */
+};
+
+static bool walk_next(const struct remote_log *log, struct walk *walk)
+{
+    int64_t end = 0;
+    if (walk->offset >= log->copied_end) return false;
+    const struct remote_segment *segment =
+        remote_index_find(log->index, &log->lineage, walk->offset, &end);
+    if (segment == NULL || segment->offset_first >= log->copied_end) return false;
+    end = MIN(end, log->copied_end);
+    int64_t first = segment->offset_first;
+    walk->bytes =
+        remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, walk->offset) -
+        remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, end);
+    walk->segment = segment;
+    walk->offset = end;
+    return true;
+}
+
+int64_t remote_policy_log_start(const struct remote_log *log,
+                                struct remote_limits retention,
+                                uint64_t uncopied_bytes)
+{
+    assert(log->log_start <= log->local_start && log->local_start <= log->copied_end);
+    struct walk walk = {.offset = log->log_start};
+    int64_t start = log->local_start;
+    if (walk_next(log, &walk)) start = MAX(log->log_start, MIN(start, walk.segment->offset_first));
+    uint64_t total = uncopied_bytes;
+    for (walk.offset = start; retention.bytes >= 0 && walk_next(log, &walk);)
+        total += walk.bytes;
+    for (walk.offset = start; walk_next(log, &walk); start = walk.offset) {
+        bool old =
+            retention.ms >= 0 && walk.segment->max_timestamp_ms < log->wall_ms - retention.ms;
+        bool excess = retention.bytes >= 0 && total - walk.bytes >= (uint64_t)retention.bytes;
+        if (!old && !excess) break;
+        if (retention.bytes >= 0) total -= walk.bytes;
+    }
+    return start;
+}
+
+static bool is_garbage(const struct remote_log *log,
+                       const struct remote_segment *segment,
+                       int64_t common_start)
+{
+    if (segment->state == REMOTE_DELETE_STARTED || remote_index_condemned(segment)) return true;
+    /* A later epoch means that this leader has been replaced and does not know it yet. */
+    int32_t last_epoch = segment->epochs[segment->epoch_count - 1].epoch;
+    if (last_epoch > log->leader_epoch) return false;
+    int64_t end = remote_index_usable_end(segment, &log->lineage);
+    bool abandoned = end == segment->offset_first;
+    /* A former leader may still finish this copy, and replicas would then rely on it. So it goes
+     * only when other segments have its records. */
+    if (segment->state == REMOTE_COPY_STARTED) return abandoned || end <= log->copied_end;
+    if (!abandoned) return end <= common_start;
+    /* Another unclean election can bring a branch back, so it stays until retention passes it. */
+    return segment->offset_first < common_start ||
+           (log->lineage.epoch_count > 0 && last_epoch < log->lineage.epochs[0].epoch &&
+            log->lineage.epochs[0].start <= common_start);
+}
+
+const struct remote_segment *remote_policy_garbage(const struct remote_log *log,
+                                                   int64_t common_start)
+{
+    assert(common_start <= log->log_start);
+    for (uint32_t i = 0; i < remote_index_count(log->index); i++) {
+        const struct remote_segment *segment = remote_index_at(log->index, i);
+        if (is_garbage(log, segment, common_start)) return segment;
+    }
+    return NULL;
+}
