@@ -22,6 +22,9 @@ NAMES = ("ApiKey", "Name", "TopicName", "Topic", "TopicId", "Index", "PartitionI
 RANDOM = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}|(?<![\w-])[\w-]{22}(?![\w-])")
 DAY_MS = 86400000
 SAYS = ("ErrorMessage", "BatchIndexErrorMessage")  # Words are each one's own; that there are some is compared.
+# Kafka's controller responds to these before its broker has applied the records.
+METADATA_CHANGES = {"AlterClientQuotas", "AlterConfigs", "AlterPartitionReassignments", "AlterUserScramCredentials", "CreateAcls", "CreatePartitions",
+                    "CreateTopics", "DeleteAcls", "DeleteTopics", "ElectLeaders", "IncrementalAlterConfigs", "UnregisterBroker", "UpdateFeatures"}
 
 
 def batches_of(data):
@@ -57,6 +60,7 @@ class Side:
         self.ids = {}
         self.topics = {}
         self.pids = {}
+        self.broker_may_lag = False
 
     # ---- asking
 
@@ -70,6 +74,9 @@ class Side:
             self.connections.pop(on).close()
 
     def close(self):
+        if self.broker_may_lag:
+            self.wait_for_broker()
+            self.broker_may_lag = False
         for on in list(self.connections):
             self.drop(on)
 
@@ -79,10 +86,31 @@ class Side:
         self.server.stop()
         self.server.start()
 
+    def wait_for_broker(self):
+        """Wait until the broker has applied all that the controller has committed, by setting and removing a client quota. The broker shows a
+        change before all its components have applied it, but applies the removal only after that."""
+        user = {"EntityType": "user", "EntityName": "transcripts-marker"}
+        with kmsg.Connection(self.port, seconds=60) as connection:
+            for remove in (False, True):
+                answer = connection.ask("AlterClientQuotas", 1, {"Entries": [{"Entity": [user], "Ops": [
+                    {"Key": "producer_byte_rate", "Value": 1e6, "Remove": remove}]}]})
+                assert answer["Entries"][0]["ErrorCode"] == 0, answer
+                limit = time.monotonic() + 60
+                while bool(connection.ask("DescribeClientQuotas", 1, {"Components": [
+                        {"EntityType": "user", "MatchType": 0, "Match": user["EntityName"]}]})["Entries"]) == remove:
+                    assert time.monotonic() < limit, "the broker does not follow its controller"
+                    time.sleep(0.005)
+
     def send(self, api, version, values, on="a"):
+        only_the_controller_reads = api in METADATA_CHANGES and not api.endswith("AlterConfigs")
+        if self.broker_may_lag and not only_the_controller_reads:
+            self.wait_for_broker()
+            self.broker_may_lag = False
         self.connection(on).send(api, version, values)
 
     def receive(self, api, version, values, on="a", quiet=False):
+        if self.name == "Kafka" and api in METADATA_CHANGES and not (values.get("ValidateOnly") or values.get("validateOnly")):
+            self.broker_may_lag = True
         try:
             answer = self.connection(on).receive()
         except (EOFError, ConnectionError):
