@@ -100,9 +100,12 @@ void controller_forward(struct request *request,
 /* Periodic work and what the turn gathered. Returns when it wants to be called next. */
 int64_t controller_turn(struct node *node);
 
-/* The committed image has changed: say what became of a broker. */
+/* The committed image has changed: say what became of a broker, count unclean elections. */
 struct image_change;
 void controller_follow(struct node *node, const struct image_change *change);
+
+/* Unclean leader elections that were committed while this node was the active controller. */
+uint64_t controller_unclean_elections(const struct node *node);
 
 /* What the controller knows of a broker: soft state (core/controller/cluster.h). False: never heard
  * of. */

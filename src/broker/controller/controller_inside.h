@@ -24,6 +24,7 @@ struct controller {
     uint32_t refused;             /* Steps whose records were not taken, since one was. */
     int refused_for;              /* LOG_E_FULL or LOG_E_MEMORY. */
     struct controller_self *self; /* Registering itself; NULL: it does not. */
+    uint64_t unclean_elections;   /* Committed while this controller was active. */
 };
 
 static inline struct controller *controller_of(const struct node *node)

@@ -1,5 +1,5 @@
 /* controller_watch.c - one log line for each change in a broker's life, with its reason, as it is
- * committed; and the words for both. */
+ * committed; and the words for both. Also counts unclean leader elections. */
 #include <stdio.h>
 
 #include "broker/controller/controller_inside.h"
@@ -82,10 +82,29 @@ static void say_changed(struct controller *c,
     }
 }
 
+/* As in Kafka, an election is unclean if it marks the partition as recovering. */
+static bool is_unclean_election(const struct image_change *change)
+{
+    const struct image_partition *before = (const struct image_partition *)change->before;
+    const struct image_partition *now = (const struct image_partition *)change->now;
+    return before != NULL && now != NULL && before->recovery == IMAGE_RECOVERED &&
+           now->recovery == IMAGE_RECOVERING;
+}
+
+uint64_t controller_unclean_elections(const struct node *node)
+{
+    return controller_of(node)->unclean_elections;
+}
+
 void controller_follow(struct node *node, const struct image_change *change)
 {
-    if (change->kind != IMAGE_BROKER || node->index != 0 || !controller_active(node)) return;
+    if (change->kind != IMAGE_BROKER && change->kind != IMAGE_PARTITION) return;
+    if (node->index != 0 || !controller_active(node)) return;
     struct controller *c = controller_of(node);
+    if (change->kind == IMAGE_PARTITION) {
+        c->unclean_elections += is_unclean_election(change);
+        return;
+    }
     const struct image_node *before = (const struct image_node *)change->before;
     const struct image_node *now = (const struct image_node *)change->now;
     int32_t id = now != NULL ? now->id : before->id;

@@ -50,6 +50,8 @@ static void collect_cluster(struct scrape *scrape, const struct node *node)
         scrape_add(scrape, COLLECTED_CLUSTER_IMBALANCED_PARTITIONS, count_imbalanced(image));
     scrape_add(scrape, COLLECTED_CONTROLLER_ACTIVE,
                node->process->controller != NULL && controller_active(node));
+    if (node->process->controller != NULL)
+        scrape_add(scrape, COLLECTED_UNCLEAN_LEADER_ELECTIONS, controller_unclean_elections(node));
     scrape_add(scrape, COLLECTED_CLUSTER_TOPICS, image_count(image, IMAGE_TOPIC));
     scrape_add(scrape, COLLECTED_CLUSTER_PARTITIONS, image_count(image, IMAGE_PARTITION));
     scrape_add(scrape, COLLECTED_CLUSTER_OFFLINE_PARTITIONS, image_leaderless(image));

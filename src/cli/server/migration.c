@@ -273,6 +273,10 @@ static int check(struct migration *m, const char *file)
         REPORT(
             m, INFO,
             "acks=all will wait for the disk; dohle.ack.durability=replicated keeps Kafka's behaviour");
+    REPORT(m, INFO,
+           "there is no JMX: scrape /metrics/kafka of dohle.http.listener, which has the names of "
+           "the JMX exporter. Alerts on the JVM, request queues and latency percentiles will stay "
+           "silent, and Cruise Control gets no samples; see docs/monitoring.md");
     bool migrating = false;
     struct view zookeeper = settings_given(settings, VIEW("zookeeper.metadata.migration.enable"));
     if (!zookeeper.null && config_parse_bool(zookeeper, &migrating) && migrating)
