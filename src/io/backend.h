@@ -6,6 +6,9 @@
 #include "io/io.h"
 #include "io/resolve.h"
 
+struct io_object_config;
+struct io_object_store;
+
 struct io_backend {
     int64_t (*now_ms)(struct io *io);
     int64_t (*now_us)(struct io *io);
@@ -87,6 +90,11 @@ struct io_backend {
     void (*close_stream)(struct io *io, struct io_stream *stream);
     void (*give_stream)(struct io *io, struct io_stream *stream);
     void (*take_stream)(struct io *io, struct io_stream *stream);
+
+    int (*object_open)(struct io *io,
+                       const struct io_object_config *config,
+                       struct io_object_store **out,
+                       char *error);
 };
 
 struct io {

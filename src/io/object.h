@@ -71,6 +71,7 @@ struct io_object_op {
     bool more;                             /* After a listing: there may be further pages. */
     char error[IO_OBJECT_ERROR_BYTES];     /* The cause, without the key and without secrets. */
     /* The store's: */
+    struct list link;
     struct io_op completion;
     struct io_object_call *call;
 };

@@ -20,6 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "io/posix/object/pool.h"
+
 #define POSIX_EVENTS_PER_TURN 256
 
 /* A job may run a decompressor or sort a directory; sanitizers widen every frame. */
@@ -119,7 +121,7 @@ static void posix_wake(struct io *io)
     if (atomic_exchange(&p->loop, POSIX_LOOP_WOKEN) == POSIX_LOOP_WAITING) signal_eventfd(p);
 }
 
-static void lane_finish(struct posix *p, struct io_op *op)
+void posix_finish(struct posix *p, struct io_op *op)
 {
     pthread_mutex_lock(&p->lock);
     list_append(&p->finished, &op->link);
@@ -146,7 +148,7 @@ static void lane_run(struct lane *lane, struct io_op *op)
     }
     op->took_us = MAX(clock_us(CLOCK_MONOTONIC) - began_us, 1);
     atomic_store_explicit(&lane->began_us, 0, memory_order_relaxed);
-    lane_finish(p, op);
+    posix_finish(p, op);
 }
 
 static void *lane_main(void *argument)
@@ -543,6 +545,7 @@ const struct io_backend posix_backend = {
     .close_stream = posix_close_stream,
     .give_stream = posix_give_stream,
     .take_stream = posix_take_stream,
+    .object_open = object_pool_open,
 };
 
 void posix_set_log(struct io *io, const struct say *say)

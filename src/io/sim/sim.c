@@ -193,6 +193,7 @@ static void advance(struct sim_world *world, int64_t to_us)
         case SIM_EVENT_OP: sim_op_due(event.shard, event.op); break;
         case SIM_EVENT_OP_DONE: sim_op_done(event.shard, event.op); break;
         case SIM_EVENT_NET: sim_packet_arrives(world, event.packet); break;
+        case SIM_EVENT_OBJECT: sim_object_due(event.object_call); break;
         }
     }
     if (++world->advances % REAP_INTERVAL == 0) sim_connections_reap(world);
@@ -374,6 +375,7 @@ const struct io_backend sim_backend = {
     .wake = sim_wake,
     .submit = sim_submit,
     .free = sim_shard_end,
+    .object_open = sim_object_open,
     .open = sim_open,
     .close = sim_close,
     .files_max = sim_files_max,
@@ -449,6 +451,7 @@ void sim_world_free(struct sim_world *world)
         if (world->heap[--world->event_count].kind == SIM_EVENT_NET)
             free(world->heap[world->event_count].packet);
     sim_connections_free(world);
+    sim_object_free_all(world);
     free(world->heap);
     free(world);
 }

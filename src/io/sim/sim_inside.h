@@ -25,6 +25,7 @@ enum sim_site {
     SIM_SITE_LAST_BYTES,
     SIM_SITE_TURN,
     SIM_SITE_CLOCK,
+    SIM_SITE_OBJECT,
     SIM_SITES
 };
 
@@ -223,10 +224,11 @@ struct sim_shard {
     void *tag;
 };
 
-enum sim_event_kind { SIM_EVENT_OP, SIM_EVENT_OP_DONE, SIM_EVENT_NET };
+enum sim_event_kind { SIM_EVENT_OP, SIM_EVENT_OP_DONE, SIM_EVENT_NET, SIM_EVENT_OBJECT };
 
 struct sim_op;
 struct sim_packet;
+struct io_object_call;
 
 struct sim_event {
     int64_t at_us;
@@ -236,6 +238,7 @@ struct sim_event {
     union {
         struct sim_op *op;
         struct sim_packet *packet;
+        struct io_object_call *object_call;
     };
 };
 
@@ -254,6 +257,7 @@ struct sim_world {
     struct list connections;
     uint64_t connection_number;
     struct sim_rng turn_order;
+    struct sim_objects *objects; /* Created on first use. */
 };
 
 /* sim.c */
@@ -327,9 +331,20 @@ void sim_submit(struct io *io, struct io_op *op);
 void sim_op_due(struct sim_shard *shard, struct sim_op *held);  /* Runs it unless its disk hangs. */
 void sim_op_run(struct sim_shard *shard, struct sim_op *held);  /* It takes effect. */
 void sim_op_done(struct sim_shard *shard, struct sim_op *held); /* It is there to be delivered. */
+/* Queues `op`, which was never submitted, for delivery in the next turn. */
+void sim_op_complete(struct sim_shard *shard, struct io_op *op);
 uint32_t sim_ops_deliver(struct sim_shard *shard);
 void sim_ops_drop(struct sim_shard *shard);
 void sim_ops_finish(struct sim_shard *shard); /* Run what is in flight, deliver nothing. */
+
+/* sim_object.c */
+int sim_object_open(struct io *io,
+                    const struct io_object_config *config,
+                    struct io_object_store **out,
+                    char *error);
+void sim_object_due(struct io_object_call *call);
+void sim_object_drop_shard(struct sim_shard *shard); /* After sim_ops_drop(). */
+void sim_object_free_all(struct sim_world *world);
 
 /* sim_dns.c */
 int sim_resolve(struct io *io, const char *host, struct io_lookup **out);

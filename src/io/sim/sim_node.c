@@ -151,6 +151,7 @@ static void shard_drop(struct sim_shard *shard, bool peers_told)
 {
     sim_streams_drop(shard, peers_told);
     sim_ops_drop(shard);
+    sim_object_drop_shard(shard);
     sim_forget_shard(shard->node->world, shard);
     struct list *file;
     while (!list_empty(&shard->files)) {

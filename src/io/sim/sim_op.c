@@ -232,6 +232,16 @@ void sim_op_done(struct sim_shard *shard, struct sim_op *held)
     shard->ready = true;
 }
 
+void sim_op_complete(struct sim_shard *shard, struct io_op *op)
+{
+    struct sim_op *held = sim_heap(sizeof(*held));
+    *held = (struct sim_op){.op = op, .ran = true};
+    list_init(&held->link);
+    op->kind = IO_JOB;
+    op->job.lane = IO_COMPUTE_NETWORK;
+    sim_op_done(shard, held);
+}
+
 /* ---- completion ------------------------------------------------------------------------------ */
 
 static bool is_garbage(const uint8_t *bytes, size_t size)
