@@ -9,6 +9,7 @@
 #define NODE_NAME_BYTES    64u
 
 struct properties;
+struct tier_options;
 
 /* One entry of `listeners`, with what the other listener settings say of it. */
 struct node_listener {
@@ -63,6 +64,7 @@ struct node_options {
     struct view (*setting)(void *context, struct view name);
     void *setting_context;
     const struct properties *file_settings; /* All that `setting` returns; may be NULL. */
+    const struct tier_options *tier;        /* See tier_options.h; NULL: no tiered storage. */
     struct fault_state *faults;             /* See fault/fault.h; NULL: no fault injection. */
     uint32_t fault_index;                   /* Of this node in `faults->nodes`. */
 };

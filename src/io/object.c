@@ -3,6 +3,9 @@
 
 #include "io/backend.h"
 
+#define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+#define ENDPOINT_BYTES_MAX 400u
+
 const char *io_object_key_error(const char *key, bool is_prefix)
 {
     if (strlen(key) >= IO_OBJECT_KEY_BYTES) return "the key is longer than 1024 bytes";
@@ -15,6 +18,26 @@ const char *io_object_key_error(const char *key, bool is_prefix)
         if (last) return NULL;
         part += size + 1;
     }
+}
+
+const char *io_object_endpoint_error(const char *url)
+{
+    size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
+    if (scheme == 0) return "must start with https:// or http://";
+    const char *host = url + scheme;
+    size_t host_size = strspn(host, LETTERS_AND_DIGITS ".-_:[]");
+    const char *path = host + host_size;
+    if (host_size == 0 || host[0] == ':' || strlen(url) > ENDPOINT_BYTES_MAX ||
+        strchr("/", path[0]) == NULL || path[strspn(path, LETTERS_AND_DIGITS ".-_~/")] != '\0')
+        return "must have only a host, a port and a path, such as https://minio.internal:9000";
+    return NULL;
+}
+
+const char *io_object_region_error(const char *region)
+{
+    size_t size = strspn(region, LETTERS_AND_DIGITS "-_");
+    return size > 0 && size < 64 && region[size] == '\0' ? NULL
+                                                         : "must be a name such as eu-west-1";
 }
 
 int io_object_open(struct io *io,

@@ -31,6 +31,16 @@ struct io_object_upload;
 
 enum io_object_backend { IO_OBJECT_NONE, IO_OBJECT_FOLDER, IO_OBJECT_S3 };
 
+/* Where S3 credentials come from if the config has none, in the order in which they are tried. */
+enum io_s3_source {
+    IO_S3_SOURCE_ANY,
+    IO_S3_SOURCE_ENVIRONMENT,
+    IO_S3_SOURCE_WEB_IDENTITY,
+    IO_S3_SOURCE_PROFILE,
+    IO_S3_SOURCE_CONTAINER,
+    IO_S3_SOURCE_INSTANCE,
+};
+
 /* NULL stands for "not given" throughout. */
 struct io_s3_config {
     const char *bucket;
@@ -42,9 +52,10 @@ struct io_s3_config {
     bool skip_certificate_check;
     const char *access_key_id, *secret_access_key, *session_token;
     const char *credentials_file; /* Properties with those three; read again when it changes. */
-    bool instance_metadata;       /* The EC2 instance metadata service may be asked. */
-    uint32_t call_timeout_ms;     /* For one operation with its retries. 0: none. */
-    uint32_t attempt_timeout_ms;  /* For one request. 0: only 30 s without progress end it. */
+    enum io_s3_source source;
+    bool instance_metadata;      /* The EC2 instance metadata service may be asked. */
+    uint32_t call_timeout_ms;    /* For one operation with its retries. 0: none. */
+    uint32_t attempt_timeout_ms; /* For one request. 0: only 30 s without progress end it. */
 };
 
 struct io_object_config {
@@ -75,6 +86,11 @@ struct io_object_op {
     struct io_op completion;
     struct io_object_call *call;
 };
+
+/* Why a key or a prefix of keys, an S3 endpoint or a region is invalid; NULL if it is valid. */
+const char *io_object_key_error(const char *key, bool is_prefix);
+const char *io_object_endpoint_error(const char *url);
+const char *io_object_region_error(const char *region);
 
 /* Does not wait for the store, which may be unreachable. `config` and its strings are borrowed
  * until the store is closed. 0, or -errno with a sentence in `error`: -ENOMEM, or -ENOTSUP if a

@@ -39,6 +39,3 @@ struct io_object_upload {
     struct io_object_store *store;
     bool ended; /* Its last part was submitted. */
 };
-
-/* Why the key, or the prefix of a listing, is not allowed; NULL if it is. */
-const char *io_object_key_error(const char *key, bool is_prefix);

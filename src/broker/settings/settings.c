@@ -98,7 +98,9 @@ static void parse_property(struct settings *settings, struct property *property,
                         property->replaced_line);
     const struct config_def *def = config_resolve(CONFIG_BROKER, property->name);
     if (def == NULL) {
-        if (!providers_setting(property->name)) report_unknown(settings, property, strict);
+        if (!providers_setting(property->name) &&
+            !settings_is_tier_property(settings, property->name))
+            report_unknown(settings, property, strict);
         return;
     }
     if (def->type != CONFIG_PASSWORD && !utf8_is_valid(property->value)) {
@@ -204,13 +206,12 @@ static void check_limits(struct settings *settings)
                        "can be 0 only if max.connections.per.ip.overrides is set");
 }
 
-/* The path made absolute, in the arena. */
-static const char *absolute(struct settings *settings, struct view path)
+const char *settings_absolute_path(struct settings *settings, const char *name, struct view path)
 {
     char folder[PATH_MAX] = "";
     bool relative = path.size == 0 || path.data[0] != '/';
     if (relative && getcwd(folder, sizeof(folder)) == NULL) {
-        settings_fault(settings, "log.dirs", "the working directory does not exist");
+        settings_fault(settings, name, "the working directory does not exist");
         return "";
     }
     size_t room = strlen(folder) + 1 + path.size + 1;
@@ -219,7 +220,7 @@ static const char *absolute(struct settings *settings, struct view path)
     (void)snprintf(text, room, "%s%s%.*s", folder, relative ? "/" : "", (int)path.size,
                    (const char *)path.data);
     if (!utf8_is_valid(view_of_string(text))) /* DescribeLogDirs sends it as a string. */
-        settings_fault(settings, "log.dirs", "the path must be UTF-8; use a symbolic link to it");
+        settings_fault(settings, name, "the path must be UTF-8; use a symbolic link to it");
     return text;
 }
 
@@ -246,7 +247,7 @@ static void read_log_dirs(struct settings *settings, const struct settings_sourc
             settings_fault(settings, name, "more than %u directories", LOG_DIRS_MAX);
             return;
         }
-        const char *path = absolute(settings, item);
+        const char *path = settings_absolute_path(settings, "log.dirs", item);
         for (uint32_t i = 0; i < settings->log_dir_count; i++)
             if (same_path(settings->log_dirs[i], path))
                 settings_fault(settings, name, "duplicate directory %s", path);
@@ -261,7 +262,7 @@ static void read_metadata_dir(struct settings *settings, const struct settings_s
     static const char name[] = "metadata.log.dir";
     struct view given = settings_given(settings, view_of_string(name));
     if (given.size == 0 || settings->log_dir_count == 0) return;
-    const char *path = absolute(settings, given);
+    const char *path = settings_absolute_path(settings, name, given);
     uint32_t index = 0;
     while (index < settings->log_dir_count && !same_path(path, settings->log_dirs[index]))
         index++;
@@ -338,6 +339,7 @@ bool settings_load(struct settings *settings,
     read_metadata_dir(settings, source);
     settings_check_quorum(settings);
     settings_check_authorizer(settings);
+    settings_tier(settings, source->strict);
     settings_check_unsupported(settings);
     if (settings->secured && !source->skip_java_options) java_options_check(config, say, SAY_WARN);
     return !settings->wrong && !config->failed;

@@ -40,7 +40,9 @@ struct settings {
     bool loopback;                      /* `listeners` is not given. */
     const char *log_dirs[LOG_DIRS_MAX]; /* Absolute. */
     uint32_t log_dir_count;
-    uint32_t metadata_dir; /* As in struct node_options. */
+    uint32_t metadata_dir;             /* As in struct node_options. */
+    const struct tier_options *tier;   /* Likewise. */
+    struct tier_keyring *tier_keyring; /* On the heap, if tiered storage is encrypted. */
 };
 
 /* Read and check. False: an error was said (or there was no memory, which is said too). */
@@ -48,6 +50,9 @@ MUST_USE bool settings_load(struct settings *settings,
                             const struct settings_source *source,
                             struct arena *config,
                             const struct say *say);
+
+/* Frees what is not in the arena, also after settings_load() has failed. */
+void settings_close(struct settings *settings);
 
 /* The value of a broker setting: as given, else its default, else null. NUL follows the bytes. */
 struct view settings_value(const struct settings *settings, const char *name);
@@ -74,6 +79,16 @@ void settings_report(struct settings *settings,
 /* settings_unsupported.c: refuse or report every setting that would have no effect. Needs the
  * listeners. */
 void settings_check_unsupported(struct settings *settings);
+
+/* settings_tier.c: validate the settings of tiered storage, and set `tier`. Needs the roles and
+ * the log directories. With `strict`, an unknown property of a plugin is an error. */
+void settings_tier(struct settings *settings, bool strict);
+
+/* Whether the name has the prefix of a tiered storage plugin's properties. */
+bool settings_is_tier_property(const struct settings *settings, struct view name);
+
+/* `path` made absolute, in the settings' arena. `name` is the setting to blame for an error. */
+const char *settings_absolute_path(struct settings *settings, const char *name, struct view path);
 
 /* Replace dohle.shards=auto with a number, and log it. Needs the roles. */
 void settings_resolve_shards(struct settings *settings);

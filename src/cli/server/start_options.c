@@ -116,6 +116,7 @@ enum cli_exit start_options(struct cli *cli,
         .setting = settings_given,
         .setting_context = settings,
         .file_settings = &settings->given,
+        .tier = settings->tier,
     };
     memcpy(out->listeners, settings->listeners, sizeof(out->listeners));
     settings->node_id = out->node_id;
