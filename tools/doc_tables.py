@@ -100,7 +100,10 @@ def metrics() -> str:
 
 
 def exported_metrics() -> str:
-    rows = [[f"`{metric['exporter']}`", metric_row(metric)[0]] for metric in load(SCHEMA / "metrics.json")["collected"] if "exporter" in metric]
+    rows = []
+    for metric in load(SCHEMA / "metrics.json")["collected"]:
+        series = metric.get("exporter", [])
+        rows += [[f"`{name}`", metric_row(metric)[0]] for name in ([series] if isinstance(series, str) else series)]
     return table(["Series", "From"], sorted(rows))
 
 

@@ -8,6 +8,7 @@
  */
 #include <ctype.h>
 #include <json-c/json.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,21 +49,31 @@ static void write_collected(FILE *out, struct json_object *metrics)
     }
 }
 
+static void write_series(FILE *out, struct json_object *entry, const char *series)
+{
+    int length = (int)strcspn(series, "{");
+    bool counter = length > 6 && strncmp(series + length - 6, "_total", 6) == 0;
+    struct json_object *labels = json_object_new_string(series + length);
+    fputs("EXPORTED(", out);
+    write_upper(out, text_of(entry, "name"));
+    fprintf(out, ", \"%.*s\", %s, \"%s\", %d)\n", length, series,
+            json_object_to_json_string(labels), counter ? "counter" : "gauge",
+            json_object_object_get_ex(entry, "labels", NULL));
+    json_object_put(labels);
+}
+
 static void write_exported(FILE *out, struct json_object *metrics)
 {
     fputs("/* Made by tools/metricc from schema/metrics.json. */\n", out);
     for (size_t i = 0; i < json_object_array_length(metrics); i++) {
-        struct json_object *entry = json_object_array_get_idx(metrics, i);
-        if (!json_object_object_get_ex(entry, "exporter", NULL)) continue;
-        const char *series = text_of(entry, "exporter");
-        int length = (int)strcspn(series, "{");
-        struct json_object *labels = json_object_new_string(series + length);
-        fputs("EXPORTED(", out);
-        write_upper(out, text_of(entry, "name"));
-        fprintf(out, ", \"%.*s\", %s, \"%s\", %d)\n", length, series,
-                json_object_to_json_string(labels), strstr(series, "_total") ? "counter" : "gauge",
-                json_object_object_get_ex(entry, "labels", NULL));
-        json_object_put(labels);
+        struct json_object *entry = json_object_array_get_idx(metrics, i), *series = NULL;
+        if (!json_object_object_get_ex(entry, "exporter", &series)) continue;
+        if (!json_object_is_type(series, json_type_array))
+            write_series(out, entry, json_object_get_string(series));
+        else
+            for (size_t k = 0; k < json_object_array_length(series); k++)
+                write_series(out, entry,
+                             json_object_get_string(json_object_array_get_idx(series, k)));
     }
 }
 

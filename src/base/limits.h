@@ -176,9 +176,19 @@
  * the heap shrinks and grows again in every turn, at a tenth of a small request's cost. */
 #define NET_SPARE_CHUNKS 256u
 
-/* Produce requests, or Heartbeats, of one connection in process at once: five times what clients
- * send (max.in.flight.requests.per.connection=5), and a bound for those who send more. */
-#define NET_PIPELINE_MAX 25u
+/* Produce requests, or Heartbeats, that one connection may always have in flight: five times the
+ * Java client's max.in.flight.requests.per.connection. */
+#define NET_PIPELINE_MIN 25u
+
+/* Further Produce requests start within these limits (net/connection/pipeline.c). They cover a
+ * commit of a second with one request for each of some thousand partitions. With quotas, the
+ * requests in flight are no larger together than one request of a client with default settings. */
+#define NET_PIPELINE_MAX         4096u
+#define NET_PIPELINE_BYTES       (16u * 1024u * 1024u)
+#define NET_PIPELINE_QUOTA_BYTES (1024u * 1024u)
+
+/* About what a small request in flight takes beside its frame: its struct and its arena. */
+#define NET_REQUEST_OVERHEAD_BYTES 4096u
 
 /* Frames handled of one connection in one turn, so that a flood is fair to the others. */
 #define NET_FRAMES_PER_TURN 64u

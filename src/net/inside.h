@@ -12,6 +12,7 @@
 #include "net/request.h"
 #include "net/shard.h"
 #include "net/transport/transport.h"
+#include "net/utilization.h"
 
 #define SHARD_HANDLERS_MAX 128 /* API keys are below. */
 
@@ -183,6 +184,7 @@ struct shard_state {
     struct buffer_pool buffers;
     struct buf *copies; /* Short file ranges during a send; NULL until the first. */
     struct latency latency;
+    struct utilization utilization;
     uint64_t budget_used_bytes;
     struct connection *favoured_peer; /* As `favoured`, for cluster traffic. */
     bool peer_waits;                  /* Another connection waits to become that. */
@@ -270,6 +272,11 @@ void request_free_spares(struct shard *shard);
 
 /* connection_tls.c: starts TLS if the listener uses it. Closes the connection on failure. */
 void connection_start_tls(struct connection *connection, const struct io_stream_events *events);
+
+/* pipeline.c */
+/* Whether this frame may start now. The connection has requests in flight. */
+bool pipeline_admits(const struct connection *connection, struct view frame);
+void pipeline_append(struct connection *connection, struct request *request);
 
 /* hangup.c */
 void hangup_end_of_file(struct connection *connection);

@@ -61,6 +61,7 @@ static void work_done(struct io_op *op)
     struct request *request = job->work.request;
     assert(request->offloaded);
     request->offloaded = false;
+    request->local_ms += io_now_ms(job->shard->io) - request->paused_ms;
     if (job->shard->state->charging == SHARD_CHARGE_TIME) request->cpu_ns += op->result;
     if (request->connection != NULL) connection_resume(request->connection);
     slice_begin(job->shard);
@@ -78,6 +79,7 @@ bool offload_request(struct request *request,
     struct offload *job = mem_get(request->shard->mem, sizeof(*job));
     if (job == NULL) return false;
     request->offloaded = true;
+    request->paused_ms = io_now_ms(request->shard->io);
     job->work.request = request;
     job->work.run = run;
     job->work.resume = resume;

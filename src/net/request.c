@@ -168,7 +168,7 @@ static void account(struct request *request)
     if (!request->errors_counted) request_error(request, KAFKA_NONE);
     int64_t now_ms = io_now_ms(shard->io);
     int64_t took_ms = now_ms - request->arrived_ms;
-    latency_observe(&shard->state->latency, shard->mem, request->api->key, took_ms);
+    latency_observe(&shard->state->latency, request, now_ms);
     if (settings->slow_request_ms > 0 &&
         took_ms > settings->slow_request_ms + request->patience_ms) {
         uint32_t dropped;
@@ -690,6 +690,7 @@ static void body_decoded(struct request *request)
     metric_add(&shard->metrics, METRIC_ODDITIES, in->oddities);
     if (reader_left(in) > 0) metric_add(&shard->metrics, METRIC_TRAILING_BYTES, 1);
     request->handled_ms = io_now_ms(shard->io);
+    request->local_ms = 0; /* Decoding on a worker counts as queue time. */
     size_t decoded_bytes = request->arena.used_bytes;
     handler_of(connection, request->api->key)->handle(shard, request);
     slice_spend(shard, decoded_bytes / BYTES_PER_SLICE_UNIT);
@@ -720,13 +721,6 @@ static void decode_and_handle(struct request *request)
     request_offload(request, true, decode_body, body_decoded);
 }
 
-static void enqueue(struct request *request)
-{
-    struct connection *connection = request->connection;
-    list_append(&connection->requests, &request->link);
-    connection->request_count++;
-}
-
 /* The handler of a frame. NULL: refused, the connection is closed. */
 static const struct net_handler *admit(struct connection *connection, struct view frame, bool raw)
 {
@@ -752,7 +746,7 @@ static void handle_raw_token(struct request *request,
                              const struct net_handler *handler)
 {
     struct sasl_authenticate_request *message = arena_get(&request->arena, sizeof(*message));
-    enqueue(request);
+    pipeline_append(request->connection, request);
     if (message == NULL) {
         request_close(request, "not enough memory for the request");
         return;
@@ -792,7 +786,7 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
         request_free(request);
         return;
     }
-    enqueue(request);
+    pipeline_append(request->connection, request);
     request->parked = &in;
     request_call(request, version_served(request, handler) ? decode_and_handle
                                                            : net_api_versions_unsupported);

@@ -51,6 +51,7 @@ struct request {
     uint32_t frame_bytes;  /* Header and body, without the four length bytes. */
     int64_t arrived_ms;    /* When the last byte of the frame was received (io_now_ms). */
     int64_t handled_ms;    /* When the handler was called. */
+    int64_t local_ms;      /* Its local time (latency.h). A handler may raise it. */
 
     /* Who sent it. */
     struct principal principal; /* Valid until the request has ended. */
@@ -79,10 +80,12 @@ struct request {
     bool errors_counted;       /* request_error was called. */
     bool charged;              /* Its handler has charged the client's quotas itself. */
     int64_t throttle_ms;       /* Mute the connection for so long after the answer. */
-    int64_t cpu_ns;     /* Processor time of its handler so far, if the shard charges time. */
-    int64_t work_ns;    /* When the work at hand began, by the same clock; 0: none is. */
-    struct list ranges; /* of struct net_range, not released yet */
-    struct list answer; /* Encoded output that waits for its turn. */
+    int64_t cpu_ns;           /* Processor time of its handler so far, if the shard charges time. */
+    int64_t work_ns;          /* When the work at hand began, by the same clock; 0: none is. */
+    int64_t paused_ms;        /* When it last yielded or went to a worker thread. */
+    uint64_t pipelined_bytes; /* The frames before it, since its connection was last idle. */
+    struct list ranges;       /* of struct net_range, not released yet */
+    struct list answer;       /* Encoded output that waits for its turn. */
 
     struct slice_task slice;
     void (*resume)(struct request *request); /* Set while it has yielded. */

@@ -242,6 +242,19 @@ const struct metrics *shard_metrics(struct shard *shard)
     return &shard->metrics;
 }
 
+static void count_turn(struct shard *shard, int64_t start_us)
+{
+    struct shard_state *state = shard->state;
+    int64_t end_us = io_now_us(shard->io), end_ms = end_us / 1000;
+    metric_add(&shard->metrics, METRIC_TURNS, 1);
+    metric_max(&shard->metrics, METRIC_TURN_MAX_US, (uint64_t)(end_us - start_us));
+    if (end_us - start_us > SHARD_LONG_US) metric_add(&shard->metrics, METRIC_TURNS_LONG, 1);
+    state->utilization.busy_ms += end_ms - io_now_ms(shard->io);
+    if (!utilization_window_ended(&state->utilization, end_ms)) return;
+    utilization_next_window(&state->utilization, end_ms, shard->say, shard->index);
+    latency_advance(&state->latency, end_ms);
+}
+
 uint32_t shard_turn(struct shard *shard, int64_t until_ms)
 {
     struct shard_state *state = shard->state;
@@ -269,10 +282,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     flush_all(shard);
     bury_all(shard);
 
-    int64_t took_us = io_now_us(shard->io) - start_us;
-    metric_add(&shard->metrics, METRIC_TURNS, 1);
-    metric_max(&shard->metrics, METRIC_TURN_MAX_US, (uint64_t)took_us);
-    if (took_us > SHARD_LONG_US) metric_add(&shard->metrics, METRIC_TURNS_LONG, 1);
+    count_turn(shard, start_us);
     return happened;
 }
 
@@ -415,6 +425,8 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     atomic_init(&state->horizon_ms, io_now_ms(shard->io));
     state->before_ms = state->all_read_ms = io_now_ms(shard->io);
     atomic_init(&state->stopped, false);
+    state->utilization.window_start_ms = io_now_ms(shard->io);
+    state->latency.period_end_ms = io_now_ms(shard->io) + LATENCY_PERIOD_MS;
     state->handlers[net_api_versions.api_key] = &net_api_versions;
     for (uint32_t i = 0; i < options->handler_count; i++) {
         const struct net_handler *handler = &options->handlers[i];
@@ -506,7 +518,13 @@ struct shard *shard_close(struct shard *shard)
     return NULL;
 }
 
-const struct latency *shard_latency(const struct shard *shard)
+const struct latency *shard_latency(struct shard *shard)
 {
+    latency_advance(&shard->state->latency, io_now_ms(shard->io));
     return &shard->state->latency;
+}
+
+const struct utilization *shard_utilization(const struct shard *shard)
+{
+    return &shard->state->utilization;
 }

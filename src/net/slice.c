@@ -72,12 +72,14 @@ static void resume_request(struct shard *shard, struct slice_task *task)
     assert(shard == request->shard);
     void (*resume)(struct request *) = request->resume;
     slice_forget_request(request);
+    request->local_ms += io_now_ms(shard->io) - request->paused_ms;
     request_call(request, resume);
 }
 
 void slice_schedule_request(struct request *request)
 {
     request->shard->state->slices.request_count++;
+    request->paused_ms = io_now_ms(request->shard->io);
     slice_schedule(request->shard, &request->slice, resume_request);
 }
 

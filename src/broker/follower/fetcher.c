@@ -23,16 +23,16 @@
 #define SYNC_WAIT_MS       500
 #define FAILURE_BACKOFF_MS 50
 
-struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t leader)
+struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t leader, uint32_t slot)
 {
     struct fetcher *fetcher = mem_get(node->mem, sizeof(*fetcher));
     if (fetcher == NULL) return NULL;
     char client_id[sizeof("broker--2147483648-fetcher-4294967295")];
     (void)snprintf(client_id, sizeof(client_id), "broker-%d-fetcher-%u", node->options.node_id,
-                   node->index);
+                   slot * node->count + node->index);
     /* The first batch is sent whole, however large it is. */
-    int64_t max_bytes =
-        all->response_bytes + broker_setting_number(node, "socket.request.max.bytes");
+    int64_t max_bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1) +
+                        broker_setting_number(node, "socket.request.max.bytes");
     struct net_client_options options = {.client_id = client_id,
                                          .response_max_bytes = (uint32_t)MIN(max_bytes, INT32_MAX)};
     if (outbound_open(node, options, &fetcher->client) != 0)
@@ -40,6 +40,7 @@ struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t le
     fetcher->node = node;
     fetcher->all = all;
     fetcher->leader = leader;
+    fetcher->slot = slot;
     fetcher->retry_ms = fetcher->interrupt_ms = INT64_MAX;
     list_init(&fetcher->members);
     list_init(&fetcher->changed);

@@ -190,6 +190,7 @@ bool follower_start(struct fetcher *fetcher, struct replica *replica)
     list_init(&follower->changed);
     list_init(&follower->queue);
     list_append(&fetcher->members, &follower->member);
+    fetcher->member_count++;
     replica_wait_on(replica, &follower->wait);
     replica->follower = follower;
     replica->acked_end = 0;
@@ -197,15 +198,34 @@ bool follower_start(struct fetcher *fetcher, struct replica *replica)
     return true;
 }
 
-void follower_stop(struct follower *follower, struct replica *replica)
+static void leave_fetcher(struct follower *follower)
 {
     if (follower->in_session) follower->fetcher->session_stale = true;
-    if (follower->truncation != NULL) follower->truncation->follower = NULL;
     follower->in_session = false;
     enter(follower, FOLLOWER_LOADING);
     list_remove(&follower->member);
+    follower->fetcher->member_count--;
+}
+
+void follower_stop(struct follower *follower, struct replica *replica)
+{
+    if (follower->truncation != NULL) follower->truncation->follower = NULL;
+    leave_fetcher(follower);
     replica_wait_end(&follower->wait);
     replica->follower = mem_put(replica->node->mem, follower, sizeof(*follower));
+}
+
+void follower_move(struct follower *follower, struct fetcher *to)
+{
+    enum follower_state state = follower->state;
+    assert(to != follower->fetcher && to->leader == follower->fetcher->leader);
+    to->copying |= follower->fetcher->copying;
+    leave_fetcher(follower);
+    follower->fetcher = to;
+    list_append(&to->members, &follower->member);
+    to->member_count++;
+    if (state == FOLLOWER_DELAYED) to->retry_ms = MIN(to->retry_ms, follower->retry_ms);
+    enter(follower, state);
 }
 
 /* ---- truncation ------------------------------------------------------------------------------ */

@@ -57,6 +57,8 @@ struct fetcher {
     struct node *node;
     struct followers *all;
     int32_t leader;
+    uint32_t slot; /* Among the fetchers of this leader on this shard. */
+    uint32_t member_count;
     struct net_client *client;
     struct net_call call;
     struct list members; /* Least recently served first. */
@@ -82,6 +84,8 @@ struct fetcher {
 
 struct followers {
     struct list fetchers;
+    uint32_t per_leader;     /* This shard's part of num.replica.fetchers, */
+    uint32_t config_changes; /* as of the node's. */
     int32_t wait_ms, timeout_ms, backoff_ms;
     int32_t min_bytes, partition_bytes, response_bytes;
     struct say_limit lines;
@@ -93,6 +97,9 @@ struct followers {
 /* Follow the fetcher's leader in the replica's current leader epoch. False: no memory. */
 MUST_USE bool follower_start(struct fetcher *fetcher, struct replica *replica);
 void follower_stop(struct follower *follower, struct replica *replica);
+
+/* Continue with another fetcher of the same leader, in the same state. */
+void follower_move(struct follower *follower, struct fetcher *to);
 
 /* Enter the state that the log and the throttle allow. */
 void follower_resume(struct follower *follower);
@@ -118,7 +125,10 @@ void follower_listed(struct follower *follower, int64_t offset);
 /* ---- fetcher.c ------------------------------------------------------------------------------- */
 
 /* Adds itself to all->fetchers. NULL: no memory. */
-MUST_USE struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t leader);
+MUST_USE struct fetcher *fetcher_new(struct node *node,
+                                     struct followers *all,
+                                     int32_t leader,
+                                     uint32_t slot);
 
 /* Stops its followers too. */
 void fetcher_free(struct fetcher *fetcher);

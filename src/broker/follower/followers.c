@@ -3,8 +3,9 @@
 
 #include "broker/follower/follower_inside.h"
 
-#define NO_MEMORY_RETRY_MS 100
-#define MEMORY_SHARE       16 /* A response may take this fraction of a shard's dohle.memory.max. */
+#define NO_MEMORY_RETRY_MS      100
+#define MEMORY_SHARE            16 /* A leader's responses may take this fraction of dohle.memory.max. */
+#define FETCHERS_PER_LEADER_MAX 64 /* On one shard; fetcher_for() keeps a bit for each. */
 
 static struct followers *followers_new(struct node *node)
 {
@@ -17,22 +18,56 @@ static struct followers *followers_new(struct node *node)
     all->backoff_ms = (int32_t)MAX(broker_setting_number(node, "replica.fetch.backoff.ms"), 1);
     all->min_bytes = (int32_t)MAX(broker_setting_number(node, "replica.fetch.min.bytes"), 1);
     all->partition_bytes = (int32_t)broker_setting_number(node, "replica.fetch.max.bytes");
-    int64_t bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1);
-    int64_t share = broker_setting_number(node, "dohle.memory.max") / MEMORY_SHARE / node->count;
-    all->response_bytes = (int32_t)(share > 0 ? MIN(bytes, share) : bytes);
     return all;
 }
 
+/* The leader's fetcher with the fewest partitions, or a new one in a free slot. NULL: no memory. */
 static struct fetcher *fetcher_for(struct node *node, int32_t leader)
 {
-    if (node->replicas->followers == NULL) node->replicas->followers = followers_new(node);
     struct followers *all = node->replicas->followers;
-    if (all == NULL) return NULL;
+    struct fetcher *best = NULL;
+    uint64_t used = 0;
     list_foreach (link, &all->fetchers) {
         struct fetcher *fetcher = container_of(link, struct fetcher, link);
-        if (fetcher->leader == leader) return fetcher;
+        if (fetcher->leader != leader || fetcher->slot >= all->per_leader) continue;
+        used |= UINT64_C(1) << fetcher->slot;
+        if (best == NULL || fetcher->member_count < best->member_count) best = fetcher;
     }
-    return fetcher_new(node, all, leader);
+    for (uint32_t slot = 0; slot < all->per_leader; slot++) {
+        if (used >> slot & 1) continue;
+        struct fetcher *fresh = fetcher_new(node, all, leader, slot);
+        return fresh != NULL ? fresh : best;
+    }
+    return best;
+}
+
+/* Hand partitions to the leader's other fetchers until it has no more than its share. */
+static void shed_partitions(struct fetcher *fetcher)
+{
+    bool retired = fetcher->slot >= fetcher->all->per_leader;
+    while (fetcher->member_count > (retired ? 0 : 1)) {
+        struct fetcher *to = fetcher_for(fetcher->node, fetcher->leader);
+        if (to == NULL || (!retired && to->member_count + 1 >= fetcher->member_count)) return;
+        follower_move(container_of(fetcher->members.next, struct follower, member), to);
+    }
+}
+
+/* Follow num.replica.fetchers, which the shards divide among them. */
+static void configure(struct node *node, struct followers *all)
+{
+    if (all->config_changes == node->config_changes) return;
+    all->config_changes = node->config_changes;
+    int64_t wanted =
+        (broker_setting_number(node, "num.replica.fetchers") + node->count - 1) / node->count;
+    uint32_t per_leader = (uint32_t)MIN(MAX(wanted, 1), FETCHERS_PER_LEADER_MAX);
+    if (per_leader == all->per_leader) return;
+    all->per_leader = per_leader;
+    int64_t bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1);
+    int64_t share =
+        broker_setting_number(node, "dohle.memory.max") / MEMORY_SHARE / node->count / per_leader;
+    all->response_bytes = (int32_t)(share > 0 ? MIN(bytes, share) : bytes);
+    list_foreach (link, &all->fetchers)
+        shed_partitions(container_of(link, struct fetcher, link));
 }
 
 /* False: no memory. */
@@ -42,7 +77,11 @@ static bool start_if_follower(struct replica *replica)
     if (replica->follower != NULL || leader == IMAGE_NO_LEADER ||
         partition_role(replica->state) != PARTITION_FOLLOWER)
         return true;
-    struct fetcher *fetcher = fetcher_for(replica->node, leader);
+    struct node *node = replica->node;
+    if (node->replicas->followers == NULL) node->replicas->followers = followers_new(node);
+    if (node->replicas->followers == NULL) return false;
+    configure(node, node->replicas->followers);
+    struct fetcher *fetcher = fetcher_for(node, leader);
     return fetcher != NULL && follower_start(fetcher, replica);
 }
 
@@ -59,6 +98,7 @@ int64_t followers_turn(struct node *node)
         list_remove(link);
     }
     if (replicas->followers == NULL) return next_ms;
+    configure(node, replicas->followers);
     list_foreach (link, &replicas->followers->fetchers) {
         struct fetcher *fetcher = container_of(link, struct fetcher, link);
         if (list_empty(&fetcher->members))

@@ -1,6 +1,7 @@
 /* followers.h - replicates the partitions that other brokers lead.
  *
- * Each shard has one fetcher per leader, with one connection and one request in flight.
+ * A fetcher has one connection to one leader, and one request in flight. Each shard has its part of
+ * num.replica.fetchers for each leader, at least one, and spreads the partitions evenly over them.
  * Memory: the node's; none until a replica follows. Thread: the shard's. */
 #pragma once
 

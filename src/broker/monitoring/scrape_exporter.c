@@ -26,7 +26,9 @@ static bool has_prefix(const char *text, const char *prefix)
 static bool node_has(const struct scrape *scrape, const char *name)
 {
     if (has_prefix(name, "kafka_controller_")) return !scrape->broker_only;
-    return !scrape->controller_only || has_prefix(name, "kafka_server_raftmetrics_");
+    return !scrape->controller_only || has_prefix(name, "kafka_server_raftmetrics_") ||
+           has_prefix(name, "kafka_network_") ||
+           has_prefix(name, "kafka_server_kafkarequesthandlerpool_");
 }
 
 static bool topic_has_traffic(const void *entry)
@@ -66,18 +68,78 @@ static void put_partition_sizes(struct scrape *scrape, const struct exported *ro
     }
 }
 
-static void put_request_counts(const struct scrape *scrape,
-                               const struct exported *row,
-                               struct out *out)
+static uint64_t count_of(const struct histogram *histogram)
 {
-    for (int key = 0; key < LATENCY_APIS; key++) {
-        uint64_t count = 0;
-        for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++)
-            count += scrape->requests[key].counts[i];
-        if (count > 0)
-            out_format(out, "%s{request=\"%s\"} %" PRIu64 "\n", row->name,
-                       wire_api((int16_t)key)->name, count);
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++)
+        count += histogram->counts[i];
+    return count;
+}
+
+/* Interpolated within its bucket, as by Prometheus. The first bucket holds 0 and 1 ms, so it is
+ * reported as 0 if nothing took any time; the last is reported as its lower bound. */
+static double quantile_ms(const struct histogram *histogram, double quantile)
+{
+    double rank = quantile * (double)count_of(histogram), lower_us = 0;
+    for (uint32_t i = 0; histogram->sum_us > 0 && i + 1 < HISTOGRAM_BUCKETS; i++) {
+        double count = (double)histogram->counts[i], upper_us = (double)histogram_bound_us(i);
+        if (rank <= count) return (lower_us + (upper_us - lower_us) * rank / count) / 1e3;
+        rank -= count;
+        lower_us = upper_us;
     }
+    return lower_us / 1e3;
+}
+
+static void put_request(const struct exported *row,
+                        const char *request,
+                        const struct scrape_requests *times,
+                        struct out *out)
+{
+    static const char *const phases[LATENCY_PHASES] = {[LATENCY_QUEUE] = "_requestqueuetimems",
+                                                       [LATENCY_LOCAL] = "_localtimems",
+                                                       [LATENCY_REMOTE] = "_remotetimems",
+                                                       [LATENCY_TOTAL] = "_totaltimems"};
+    static const struct {
+        const char *label;
+        double value;
+    } quantiles[] = {
+        {"0.50",  0.5  },
+        {"0.75",  0.75 },
+        {"0.95",  0.95 },
+        {"0.98",  0.98 },
+        {"0.99",  0.99 },
+        {"0.999", 0.999}
+    };
+    if (times == NULL) return;
+    for (int phase = 0; phase < LATENCY_PHASES; phase++) {
+        if (strstr(row->name, phases[phase]) == NULL) continue;
+        for (size_t i = 0; i < ARRAY_SIZE(quantiles); i++)
+            out_format(out, "%s{request=\"%s\",quantile=\"%s\"} %.3f\n", row->name, request,
+                       quantiles[i].label,
+                       quantile_ms(&times->recent.phases[phase], quantiles[i].value));
+        return;
+    }
+    out_format(out, "%s{request=\"%s\"} %" PRIu64 "\n", row->name, request,
+               count_of(&times->all.phases[LATENCY_TOTAL]));
+}
+
+/* As in Kafka, a Fetch request also counts as FetchConsumer or FetchFollower. */
+static void put_requests(const struct scrape *scrape, const struct exported *row, struct out *out)
+{
+    for (int key = 0; key < API_KEY_END; key++)
+        if (scrape->requests[key] != NULL)
+            put_request(row, wire_api((int16_t)key)->name, scrape->requests[key], out);
+    put_request(row, "FetchConsumer", scrape->consumer_fetches, out);
+    put_request(row, "FetchFollower", scrape->requests[LATENCY_FOLLOWER_FETCH], out);
+}
+
+/* Of the busiest shard: unlike Kafka's threads, shards cannot take over each other's work. */
+static void put_idle_ratio(const struct scrape *scrape, const struct exported *row, struct out *out)
+{
+    double lowest = 1;
+    for (uint32_t i = 0; i < scrape->shard_count; i++)
+        if (scrape->idle_ratios[i] < lowest) lowest = scrape->idle_ratios[i];
+    out_format(out, "%s %.4f\n", row->name, lowest);
 }
 
 bool scrape_print_exported(struct scrape *scrape, bool restricted, struct out *out)
@@ -90,7 +152,10 @@ bool scrape_print_exported(struct scrape *scrape, bool restricted, struct out *o
         out_format(out, "# TYPE %s %s\n", row->name, row->kind);
         if (!row->labelled)
             out_format(out, "%s%s %.15g\n", row->name, row->labels, scrape->values[row->metric]);
-        if (row->metric == COLLECTED_REQUEST_DURATION_SECONDS) put_request_counts(scrape, row, out);
+        if (row->metric == COLLECTED_REQUEST_DURATION_SECONDS ||
+            row->metric == COLLECTED_REQUEST_PHASE_SECONDS)
+            put_requests(scrape, row, out);
+        if (row->metric == COLLECTED_EVENT_LOOP_IDLE_RATIO) put_idle_ratio(scrape, row, out);
         if (restricted) continue;
         if (row->metric == COLLECTED_TOPIC_SIZE_BYTES) put_partition_sizes(scrape, row, out);
         if (row->metric == COLLECTED_PRODUCED_BYTES || row->metric == COLLECTED_PRODUCED_RECORDS ||

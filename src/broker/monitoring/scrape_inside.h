@@ -71,6 +71,11 @@ struct scrape_commit {
     int64_t offset;
 };
 
+/* The requests of one row of net/latency.h, over all shards. */
+struct scrape_requests {
+    struct latency_times all, recent;
+};
+
 struct scrape {
     _Atomic uint32_t references;
     struct mem mem;
@@ -99,7 +104,12 @@ struct scrape {
     struct replicas_figures replicas;
     struct map topics, partitions, groups, states, lags, share_lags;
     struct scrape_commit *commits;
-    struct histogram requests[LATENCY_APIS], syncs;
+    struct scrape_requests *requests[LATENCY_APIS]; /* NULL: none. Fetch includes all fetches, */
+    struct scrape_requests *consumer_fetches;       /* and these are not from replicas. */
+    struct histogram syncs;
+    double idle_ratios[NET_SHARDS_MAX];
+    int64_t busy_ms[NET_SHARDS_MAX];
+    uint32_t shard_count;
     struct listener_certificate certificates[LISTENER_TLS_MAX];
     uint32_t certificate_count;
     struct disk_report disks[LOG_DIRS_MAX];

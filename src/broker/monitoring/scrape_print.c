@@ -53,15 +53,36 @@ static void put_histogram(struct out *out,
 
 static void put_histograms(const struct scrape *scrape, struct out *out)
 {
-    static const struct histogram empty;
     const char *name = put_family(out, COLLECTED_REQUEST_DURATION_SECONDS);
-    for (int key = 0; key < LATENCY_APIS; key++) {
+    for (int key = 0; key < API_KEY_END; key++) {
         char label[80];
-        if (memcmp(&scrape->requests[key], &empty, sizeof(empty)) == 0) continue;
+        if (scrape->requests[key] == NULL) continue;
         (void)snprintf(label, sizeof(label), "api=\"%s\"", wire_api((int16_t)key)->name);
-        put_histogram(out, name, label, &scrape->requests[key]);
+        put_histogram(out, name, label, &scrape->requests[key]->all.phases[LATENCY_TOTAL]);
     }
     put_histogram(out, put_family(out, COLLECTED_LOG_SYNC_DURATION_SECONDS), "", &scrape->syncs);
+}
+
+static void put_phases(const struct scrape *scrape, struct out *out)
+{
+    static const char *const phases[LATENCY_TOTAL] = {
+        [LATENCY_QUEUE] = "queue", [LATENCY_LOCAL] = "local", [LATENCY_REMOTE] = "remote"};
+    const char *name = put_family(out, COLLECTED_REQUEST_PHASE_SECONDS);
+    for (int key = 0; key < API_KEY_END; key++)
+        for (int phase = 0; scrape->requests[key] != NULL && phase < LATENCY_TOTAL; phase++)
+            out_format(out, "%s{api=\"%s\",phase=\"%s\"} %.3f\n", name,
+                       wire_api((int16_t)key)->name, phases[phase],
+                       (double)scrape->requests[key]->all.phases[phase].sum_us / 1e6);
+}
+
+static void put_event_loops(const struct scrape *scrape, struct out *out)
+{
+    const char *name = put_family(out, COLLECTED_EVENT_LOOP_IDLE_RATIO);
+    for (uint32_t i = 0; i < scrape->shard_count; i++)
+        out_format(out, "%s{shard=\"%u\"} %.4f\n", name, i, scrape->idle_ratios[i]);
+    name = put_family(out, COLLECTED_EVENT_LOOP_BUSY_SECONDS);
+    for (uint32_t i = 0; i < scrape->shard_count; i++)
+        out_format(out, "%s{shard=\"%u\"} %.3f\n", name, i, (double)scrape->busy_ms[i] / 1e3);
 }
 
 /* Start a series. A value that is long, not UTF-8 or has control characters is shortened to ASCII
@@ -245,6 +266,8 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     scrape_replicas_finish(scrape);
     scrape_groups_finish(scrape);
     put_histograms(scrape, out);
+    put_phases(scrape, out);
+    put_event_loops(scrape, out);
     put_topics(scrape, restricted ? NULL : &scrape->topics, out);
     put_members(scrape, restricted ? NULL : &scrape->groups, out);
     put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);

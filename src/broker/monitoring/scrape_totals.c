@@ -9,6 +9,7 @@
 #include "broker/share/share.h"
 #include "broker/transaction/transaction_coordinator.h"
 #include "log/directory/commit.h"
+#include "net/utilization.h"
 
 static void collect_quorum(struct scrape *scrape, struct raft *raft)
 {
@@ -135,14 +136,33 @@ static void collect_disks(struct scrape *scrape, const struct node *node)
     }
 }
 
+static void add_requests(struct scrape *scrape,
+                         struct scrape_requests **into,
+                         const struct latency_row *row)
+{
+    if (row == NULL) return;
+    if (*into == NULL) *into = arena_get(&scrape->arena, sizeof(**into));
+    if (*into != NULL) latency_read(row, &(*into)->all, &(*into)->recent);
+}
+
+static void collect_event_loop(struct scrape *scrape, const struct node *node)
+{
+    const struct latency *latency = shard_latency(node->shard);
+    for (int key = 0; key < LATENCY_APIS; key++)
+        add_requests(scrape, &scrape->requests[key], latency->rows[key]);
+    add_requests(scrape, &scrape->consumer_fetches, latency->rows[API_FETCH]);
+    add_requests(scrape, &scrape->requests[API_FETCH], latency->rows[LATENCY_FOLLOWER_FETCH]);
+    const struct utilization *loop = shard_utilization(node->shard);
+    scrape->idle_ratios[node->index] = utilization_idle_ratio(loop, io_now_ms(node->io));
+    scrape->busy_ms[node->index] = loop->busy_ms;
+    scrape->shard_count = node->index + 1;
+}
+
 bool scrape_totals(struct scrape *scrape)
 {
     const struct node *node = scrape->node;
-    const struct latency *latency = shard_latency(node->shard);
     const struct traffic_counts *traffic = &node->replicas->traffic.total;
-    for (int key = 0; key < LATENCY_APIS; key++)
-        if (latency->by_api[key] != NULL)
-            histogram_merge(&scrape->requests[key], latency->by_api[key]);
+    collect_event_loop(scrape, node);
     scrape_add(scrape, COLLECTED_PRODUCED_BYTES, traffic->produced_bytes);
     scrape_add(scrape, COLLECTED_PRODUCED_RECORDS, traffic->produced_records);
     scrape_add(scrape, COLLECTED_CONSUMED_BYTES, traffic->consumed_bytes);

@@ -142,9 +142,18 @@ static bool produce_reached(const struct produce_part *part)
     return log_end_written(log) >= part->offset_end;
 }
 
+/* The request's local time ends when this node has stored its last part. */
+static void produce_stored(struct produce_part *part)
+{
+    struct request *request = part->produce->request;
+    part->stored = true;
+    request->local_ms = io_now_ms(part->produce->node->io) - request->handled_ms;
+}
+
 static void produce_acknowledge(struct produce_part *part)
 {
     struct replica *replica = part->wait.replica;
+    if (!part->stored) produce_stored(part);
     if (produce_lacks_replicas(part)) {
         part->out->error_code = KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
         request_error(part->produce->request, part->out->error_code);
@@ -242,6 +251,8 @@ void produce_wake(struct replica_wait *wait, struct replica *replica, int events
         produce_fail(part, KAFKA_NOT_LEADER_OR_FOLLOWER);
     } else if (produce_reached(part)) {
         produce_acknowledge(part);
+    } else if (!part->stored && replica_stored_end(replica) >= part->offset_end) {
+        produce_stored(part);
     }
     produce_part_changed(part);
 }

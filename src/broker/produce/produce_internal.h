@@ -38,6 +38,7 @@ struct produce_part {
     struct batch_prepared prepared;
     int64_t offset_end; /* Of its records, once appended. */
     enum produce_state state;
+    bool stored; /* It waits only for followers. */
     struct produce_response_partition_produce_response *out;
 };
 

@@ -93,6 +93,9 @@ const char *settings_absolute_path(struct settings *settings, const char *name, 
 /* Replace dohle.shards=auto with a number, and log it. Needs the roles. */
 void settings_resolve_shards(struct settings *settings);
 
+/* If dohle.shards is not set and `auto` would start more shards, log that. */
+void settings_note_unused_cpus(const struct settings *settings);
+
 /* Validate authorizer.class.name, super.users and early.start.listeners, after the listeners. */
 void settings_check_authorizer(struct settings *settings);
 

@@ -1,4 +1,5 @@
-/* settings_shards.c - resolves dohle.shards=auto. */
+/* settings_shards.c - resolves dohle.shards=auto, and points out CPUs that the default leaves
+ * unused. */
 #include "broker/settings/settings.h"
 
 #include <stdio.h>
@@ -50,4 +51,15 @@ void settings_resolve_shards(struct settings *settings)
     else
         say(settings->say, SAY_INFO, SAY_IN_CONFIG, "dohle.shards=auto: using %s, determined by %s",
             count, choice.reason);
+}
+
+void settings_note_unused_cpus(const struct settings *settings)
+{
+    if (properties_find(&settings->given, VIEW("dohle.shards")) != NULL) return;
+    uint32_t count = choose(settings).count;
+    if (count > 1)
+        say(settings->say, SAY_INFO, SAY_IN_CONFIG,
+            "one CPU will serve all requests because dohle.shards is not set; with "
+            "dohle.shards=auto, %u would",
+            count);
 }

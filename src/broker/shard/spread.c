@@ -52,6 +52,8 @@ static void spread_finish(struct spread *spread)
         if (errand->closed != NULL) why = errand->closed;
         if (errand->response == NULL) silent = true;
         bytes += errand->request.arena.used_bytes;
+        request->handled_ms = MAX(request->handled_ms, errand->request.handled_ms);
+        request->local_ms = MAX(request->local_ms, errand->request.local_ms);
         errand_keep(errand);
     }
     request->gone = request_finish;

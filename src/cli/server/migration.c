@@ -275,8 +275,9 @@ static int check(struct migration *m, const char *file)
             "acks=all will wait for the disk; dohle.ack.durability=replicated keeps Kafka's behaviour");
     REPORT(m, INFO,
            "there is no JMX: scrape /metrics/kafka of dohle.http.listener, which has the names of "
-           "the JMX exporter. Alerts on the JVM, request queues and latency percentiles will stay "
+           "the JMX exporter. Alerts on the JVM and on the sizes of request queues will stay "
            "silent, and Cruise Control gets no samples; see docs/monitoring.md");
+    settings_note_unused_cpus(settings);
     bool migrating = false;
     struct view zookeeper = settings_given(settings, VIEW("zookeeper.metadata.migration.enable"));
     if (!zookeeper.null && config_parse_bool(zookeeper, &migrating) && migrating)

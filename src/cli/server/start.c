@@ -399,10 +399,23 @@ static void limit_memory(struct start *start)
     (void)mallopt(M_TRIM_THRESHOLD, 256 * 1024);
 }
 
+static int32_t socket_buffer(const struct start *start, const char *name, bool send)
+{
+    struct posix_buffer_setting setting = {name, settings_number(&start->settings, name), send};
+    return posix_buffer_size(&setting, "/proc/sys/net", &start->say);
+}
+
 static enum cli_exit run_node(struct start *start)
 {
     limit_memory(start);
     start->shard_count = (uint32_t)settings_number(&start->settings, "dohle.shards");
+    if (start->settings.file != NULL && !start->test.on)
+        settings_note_unused_cpus(&start->settings);
+    struct posix_buffers buffers = {
+        .accepted_send = socket_buffer(start, "socket.send.buffer.bytes", true),
+        .accepted_receive = socket_buffer(start, "socket.receive.buffer.bytes", false),
+        .connected_receive = socket_buffer(start, "replica.socket.receive.buffer.bytes", false),
+    };
     enum cli_exit code = start_tap_begin(start->cli, &start->tap);
     for (uint32_t i = 0; i < start->shard_count && code == CLI_OK; i++) {
         start->ios[i] = posix_new(&start->mem);
@@ -412,6 +425,7 @@ static enum cli_exit run_node(struct start *start)
         else
             start_tap_add(&start->tap, start->ios[i]);
         if (code == CLI_OK) posix_set_log(start->ios[i], &start->say);
+        if (code == CLI_OK) posix_set_buffers(start->ios[i], buffers);
         if (code == CLI_OK && start->test.on)
             posix_limit_space(start->ios[i], &start->test.faults->nodes[start->cluster.index].disk);
         /* Its directory goes when it ends; who asked for sync gets it. */

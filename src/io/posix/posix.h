@@ -19,6 +19,27 @@ void posix_set_log(struct io *io, const struct say *say);
  * with it. Before the first submission. */
 void posix_forgo_sync(struct io *io);
 
+/* SO_SNDBUF and SO_RCVBUF in bytes. 0 leaves the size to the kernel's automatic tuning. */
+struct posix_buffers {
+    int32_t accepted_send, accepted_receive;
+    int32_t connected_receive;
+};
+
+/* For the sockets that the handle opens from now on. */
+void posix_set_buffers(struct io *io, struct posix_buffers buffers);
+
+struct posix_buffer_setting {
+    const char *name; /* For the log. */
+    int64_t bytes;
+    bool send;
+};
+
+/* The setting's value for struct posix_buffers: 0 unless it gives a larger buffer than automatic
+ * tuning can. Logs if the kernel limits it. `sysctl_directory` is /proc/sys/net. Blocks. */
+int32_t posix_buffer_size(const struct posix_buffer_setting *setting,
+                          const char *sysctl_directory,
+                          const struct say *log);
+
 /* A full disk, for tests. Submitted writes always succeed, as if the reserve had made room. */
 enum posix_space {
     POSIX_SPACE_REAL,

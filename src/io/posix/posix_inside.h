@@ -79,6 +79,7 @@ struct posix {
     struct list finished;  /* Completed by lanes. */
     const struct say *say; /* NULL: no warnings. */
     int64_t next_warning_ms;
+    struct posix_buffers buffers;
     struct lane compute[IO_COMPUTE_LANES];
     struct posix_disk *disks[IO_DISKS_MAX]; /* Made at first use, but for the first. */
     struct posix_disk first_disk;

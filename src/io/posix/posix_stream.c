@@ -165,6 +165,11 @@ void posix_unlisten(struct io *io, struct io_listener *listener)
     list_append(&posix_of(io)->graves, &listener->grave);
 }
 
+static void set_buffer(int fd, int option, int bytes)
+{
+    if (bytes > 0) (void)setsockopt(fd, SOL_SOCKET, option, &bytes, sizeof(bytes));
+}
+
 static struct io_stream *stream_new(int fd)
 {
     struct io_stream *stream = calloc(1, sizeof(*stream));
@@ -250,6 +255,8 @@ void posix_accept_ready(struct posix *p, struct io_listener *listener)
         if (fd < 0) return;
         struct io_address peer;
         address_out(&a, &peer);
+        set_buffer(fd, SO_SNDBUF, p->buffers.accepted_send);
+        set_buffer(fd, SO_RCVBUF, p->buffers.accepted_receive);
         struct io_stream *stream = stream_new(fd);
         if (stream != NULL) listener->events->accepted(listener->context, stream, &peer);
     }
@@ -259,12 +266,12 @@ void posix_accept_ready(struct posix *p, struct io_listener *listener)
 
 int posix_connect(struct io *io, const struct io_address *address, struct io_stream **out)
 {
-    (void)io;
     union address a;
     socklen_t size = address_in(address, &a);
     if (size == 0) return -EINVAL;
     int fd = socket(a.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -errno;
+    set_buffer(fd, SO_RCVBUF, posix_of(io)->buffers.connected_receive);
     if (connect(fd, &a.any, size) != 0 && errno != EINPROGRESS && errno != EINTR) {
         int reason = -errno;
         close(fd);

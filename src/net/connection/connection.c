@@ -82,23 +82,6 @@ struct view connection_first_session_frame(const struct connection *connection)
     return VIEW_NULL;
 }
 
-/* Produce requests that follow one another are handed on together, and Heartbeats are: theirs may
- * be another shard's, which then answers all of a turn in one. While quotas are on each Heartbeat
- * waits until the one before it is answered, and its connection muted. Nothing else is. */
-static bool may_follow(const struct connection *connection, struct view frame)
-{
-    if (connection->request_count == 0) return true;
-    if (connection->request_count >= NET_PIPELINE_MAX || frame.size < 2) return false;
-    const struct request *last =
-        container_of(connection->requests.previous, const struct request, link);
-    if (last->offloaded || last->exclusive) return false;
-    uint16_t key = load_be16(frame.data);
-    bool together = api_has(connection, key, NET_API_PIPELINED) ||
-                    (api_has(connection, key, NET_API_PIPELINED_WITHOUT_QUOTAS) &&
-                     connection->shard->state->charging == SHARD_CHARGE_NOTHING);
-    return together && last->api->key == key; /* All in process have one. */
-}
-
 /* Client requests hold one broker's receive budget while they wait for these from another. */
 static bool is_coordinator_traffic(int16_t key)
 {
@@ -122,7 +105,8 @@ static uint8_t holds_of(const struct connection *connection, struct view frame)
 {
     const struct shard *shard = connection->shard;
     uint8_t holds = 0;
-    if (!may_follow(connection, frame)) holds |= CONNECTION_IN_PROCESS;
+    if (connection->request_count > 0 && !pipeline_admits(connection, frame))
+        holds |= CONNECTION_IN_PROCESS;
     if (connection->output_bytes >= NET_OUTPUT_HIGH_BYTES) holds |= CONNECTION_OUTPUT_FULL;
     if (connection->muted_until_ms > io_now_ms(shard->io)) holds |= CONNECTION_THROTTLED;
     if (shard->state->held_all && connection->pausable) holds |= CONNECTION_SHARD_HELD;
