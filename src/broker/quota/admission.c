@@ -121,7 +121,8 @@ struct shard_admission admission_admit(struct shard *shard,
     int64_t wait_ms = own == NULL ? 0 : gate_pass(admission, own, at_ms);
     /* Brokers come in whatever clients do, if they have a listener of their own. */
     bool exempt = listener->inter_broker && node->options.listener_count > 1;
-    if (!exempt) wait_ms = MAX(wait_ms, gate_pass(admission, &role->gate, at_ms));
+    int64_t role_ms = exempt ? 0 : gate_pass(admission, &role->gate, at_ms);
+    wait_ms = MAX(wait_ms, role_ms);
     if (wait_ms == 0 && at_ms == now_ms) return (struct shard_admission){0, false};
     role->next_ms = at_ms + wait_ms;
     return (struct shard_admission){role->next_ms - now_ms, false};
