@@ -268,7 +268,9 @@ static void silence_short(struct check_run *run)
 {
     struct registrant r;
     live(run, &r);
-    run_wait(run, SESSION_MS - 1000);
+    int64_t beat_ms = peer_now_ms(); /* The response may wait for the metadata log. */
+    registrant_expect(&r, "heartbeat", &NOTHING, IS_UNFENCED);
+    run_until(run, beat_ms + SESSION_MS - 1000);
     expect_was_fenced(&r, "after 8 s without a heartbeat", false);
 }
 

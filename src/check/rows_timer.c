@@ -61,9 +61,10 @@ static void silence(struct check_run *run)
 {
     struct pair pair;
     pair_stable(run, &pair, NULL);
-    run_wait(run, SESSION_MS * 5 / 12);
+    int64_t start_ms = peer_now_ms();
+    run_wait(run, SESSION_MS / 2);
     run_expect(run, "first heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
-    run_wait(run, SESSION_MS * 11 / 12);
+    run_until(run, start_ms + SESSION_MS * 7 / 6); /* Only the first heartbeat gets it this far. */
     int64_t last_ms = peer_now_ms();
     run_expect(run, "second heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     int64_t took_ms = told_to_rejoin(&pair, last_ms);
@@ -94,7 +95,8 @@ static void refused_beats(struct check_run *run, const struct classic_beat *beat
     run_expect(run, "accepted heartbeat", KAFKA_NONE, classic_beat(&pair.a, run->version));
     run_until(run, last_ms + SESSION_MS / 2);
     run_expect(run, "rejected heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
-    run_until(run, last_ms + SESSION_MS * 9 / 10);
+    /* Late enough that an extension would end after LATE_MS. */
+    run_until(run, last_ms + SESSION_MS * 3 / 4);
     run_expect(run, "rejected heartbeat", error, classic_beat_as(&pair.a, run->version, &wrong));
     int64_t took_ms = told_to_rejoin(&pair, last_ms);
     run_expect_within(run, "expiry after the accepted heartbeat", around(SESSION_MS), took_ms);
