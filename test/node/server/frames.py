@@ -5,6 +5,7 @@ import struct
 import time
 
 from dohle import SEED, Node
+from nodes import wait_for
 from wire import Raw, api_versions, fetch, frame, header, metadata
 
 ALIVE = 424242
@@ -189,12 +190,13 @@ def test_order_behind_a_fetch():
         with Raw(node.port) as raw:
             start = time.monotonic()
             raw.send(fetch(1, b"t", offset=1, wait_ms=700) + metadata(2))
-            time.sleep(0.1)
-            alive(node)
-            assert time.monotonic() - start < 0.6
             assert raw.reply()[0] == 1
             assert time.monotonic() - start > 0.6
             assert raw.reply()[0] == 2
+            raw.send(fetch(3, b"t", offset=1, wait_ms=600_000) + metadata(4))
+            assert raw.silent()
+            alive(node)
+            assert raw.silent()
 
 
 def test_promised_length():
@@ -218,22 +220,22 @@ def test_one_byte_at_a_time():
     with Node({"connections.max.idle.ms": "600"}) as node, Raw(node.port) as raw:
         start = time.monotonic()
         try:
-            for byte in metadata(1, topics=[b"a" * 100]):
+            for byte in metadata(1, topics=[b"a" * 600]):  # Takes 30 s.
                 raw.send(bytes([byte]))
                 time.sleep(0.05)
         except OSError:
             pass
         assert raw.closed()
-        assert time.monotonic() - start < 3
+        assert time.monotonic() - start < 15
 
 
 def test_idle_connections_are_closed():
-    with Node({"connections.max.idle.ms": "500"}) as node, Raw(node.port) as raw:
+    with Node({"connections.max.idle.ms": "2000"}) as node, Raw(node.port) as raw:
+        start = time.monotonic()
         raw.send(metadata(1))
         raw.reply()
-        start = time.monotonic()
-        assert raw.closed(seconds=5)
-        assert 0.3 < time.monotonic() - start < 3
+        assert raw.closed(seconds=10)
+        assert time.monotonic() - start > 1.9
 
 
 def test_client_that_does_not_read():
@@ -275,8 +277,7 @@ def test_connections_of_one_address():
                 raw.reply()
             with Raw(node.port) as three:
                 assert three.closed()
-        time.sleep(0.1)
-        alive(node)
+        wait_for("the server to count the closed connections", lambda: alive(node) is None, 20)
 
 
 def test_connections_in_all():

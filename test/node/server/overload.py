@@ -104,9 +104,10 @@ def test_producer_ids_in_a_storm():
 
 def test_many_members_join_together():
     """O11: 100 members of one group at once: one generation has all of them, within the time of a rebalance."""
-    with Node({"group.initial.rebalance.delay.ms": "500"}) as node:
+    with Node({"group.initial.rebalance.delay.ms": "2000"}) as node:
         with Caller(node) as caller:
             caller.call("FindCoordinator", 4, {"keyType": 0, "coordinatorKeys": ["g"]})
+            waits_until(lambda: caller.call("DescribeGroups", 0, {"groups": ["g"]})["groups"][0]["errorCode"] == 0)
             group, protocol = b"g", b"p"
 
             def text(data):
@@ -116,18 +117,10 @@ def test_many_members_join_together():
             body += struct.pack(">i", 1) + text(protocol) + struct.pack(">i", 1) + b"m"
             raws = [Raw(node.port, seconds=60) for _ in range(100)]
             try:
-                pending = raws
-                limit = time.monotonic() + 60
-                while pending:  # JoinGroup 1: the coordinator may be still loading.
-                    assert time.monotonic() < limit
-                    for raw in pending:
-                        raw.send(frame(header(11, 1, 1) + body))
-                    answers = {raw: raw.reply()[1] for raw in pending}
-                    done = {raw for raw, data in answers.items() if data[:2] == b"\0\0"}
-                    assert all(data[:2] in (b"\0\0", struct.pack(">h", 14), struct.pack(">h", 16)) for data in answers.values()), answers
-                    pending = [raw for raw in pending if raw not in done]
-                generations = {struct.unpack(">i", data[2:6])[0] for data in answers.values()}
-                assert len(generations) == 1, generations
+                for raw in raws:
+                    raw.send(frame(header(11, 1, 1) + body))
+                errors_and_generations = {struct.unpack_from(">hi", raw.reply()[1]) for raw in raws}
+                assert errors_and_generations == {(0, 1)}, errors_and_generations
             finally:
                 for raw in raws:
                     raw.socket.close()
