@@ -13,10 +13,15 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "lib"))
 import kafka  # noqa: E402
+import kmsg  # noqa: E402
 import metadata  # noqa: E402
 from dohle import Node  # noqa: E402
+from nodes import wait_for  # noqa: E402
 
-SETTINGS = {"offsets.topic.num.partitions": "1"}
+# The assignment interval never passes by itself; see Group.let_interval_pass().
+NEVER_MS = 3600000
+SETTINGS = {"offsets.topic.num.partitions": "1", "group.consumer.assignment.interval.ms": NEVER_MS,
+            "group.consumer.max.assignment.interval.ms": NEVER_MS}
 TOPICS = {"foo": 6, "bar": 3, "foobar": 2}
 ANSWERED_LATER = (14, 15, 16)
 
@@ -98,6 +103,26 @@ class Group:
         self.names = {value: name for name, value in self.ids.items()}
         self.client.call(10, 4, b"\0" + array([text("g")]) + b"\0")
         self.epochs, self.told = {}, []
+        self.admin = kmsg.Connection(port, 60)
+        self.due_after = None  # The assignment epoch, while the interval counts as passed.
+
+    def describe(self):
+        return self.admin.ask("ConsumerGroupDescribe", 0, {"GroupIds": ["g"]})["Groups"][0]
+
+    def set_interval(self, ms):
+        """Kafka reports a group config before it applies it, but applies it before it reports the next change."""
+        name = "consumer.assignment.interval.ms"
+        for group in ("g", "barrier"):
+            resource = {"ResourceType": 32, "ResourceName": group}
+            altered = self.admin.ask("IncrementalAlterConfigs", 1, {"Resources": [{**resource, "Configs": [{"Name": name, "Value": str(ms)}]}]})
+            assert altered["Responses"][0]["ErrorCode"] == 0, altered
+            wait_for("the group config", lambda resource=resource: self.admin.ask("DescribeConfigs", 4, {
+                "Resources": [{**resource, "ConfigurationKeys": [name]}]})["Results"][0]["Configs"][0]["Value"] == str(ms))
+
+    def let_interval_pass(self):
+        """Allows one more target assignment."""
+        self.due_after = self.describe()["AssignmentEpoch"]
+        self.set_interval(0)
 
     def ask(self, member, epoch, version=1, group="g", **more):
         owned = more.get("owned")
@@ -127,6 +152,9 @@ class Group:
         if answer[0] == 0:
             self.epochs[member] = answer[3]
         self.told.append(f"{member} {asked} {more} -> {answer}")
+        if self.due_after is not None and self.describe()["AssignmentEpoch"] != self.due_after:
+            self.due_after = None
+            self.set_interval(NEVER_MS)
         return answer
 
     def wait(self):
@@ -165,7 +193,7 @@ def members(group, full):
     say("m2", 0, names=["foo", "bar"], owned={}, rebalance=12000, instance="i1", rack="r1")
     for who, epoch in (("m3", 0), ("m2", 0), ("m3", 3), ("m3", -1), ("m3", -2)):
         say(who, epoch, instance="i1", **(full if epoch == 0 else {}))
-    time.sleep(1.2)
+    group.let_interval_pass()
     kept = say("m1")[5]
     say("m1", owned={"foo": [0, 1, 2, 3, 4, 5]})
     say("m2", instance="i1")
@@ -174,7 +202,7 @@ def members(group, full):
         say("m2", instance="i1")
     say("m1", names=["foo", "foobar"])
     say("m1")
-    time.sleep(1.2)
+    group.let_interval_pass()
     say("m1")
     say("m2", instance="i1")
     say("m1", owned=kept)
@@ -183,7 +211,7 @@ def members(group, full):
     say("m4", 0, names=["foo", "bar"], owned={}, rebalance=12000, instance="i1")
     say("m2", instance="i1")
     say("m1", assignor="range")
-    time.sleep(1.2)
+    group.let_interval_pass()
     say("m1")
     say("m1", owned={"foo": [0, 1, 2], "foobar": [0, 1]})
     say("m4", 0, instance="i1", **full)
@@ -193,10 +221,12 @@ def members(group, full):
 
 def patterns(group):
     say = group.say
+    epoch = group.describe()["GroupEpoch"]
     say("m5", 0, owned={}, rebalance=9000, regex="fo+.*")
-    time.sleep(1.5)  # Kafka matches in the background.
+    wait_for("the background match", lambda: group.describe()["GroupEpoch"] > epoch)
+    group.let_interval_pass()
     say("m5")
-    time.sleep(1.5)
+    group.let_interval_pass()
     say("m5")
     say("m1")
     say("m1", owned={})
