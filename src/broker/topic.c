@@ -109,6 +109,10 @@ static void apply_number(struct log_config *out, struct view name, int64_t n)
     if (view_equal(name, VIEW("segment.jitter.ms"))) out->segment_jitter_ms = n;
     if (view_equal(name, VIEW("retention.ms"))) out->retention_ms = n;
     if (view_equal(name, VIEW("retention.bytes"))) out->retention_bytes = n;
+    if (view_equal(name, VIEW("local.retention.ms"))) out->local_retention_ms = n;
+    if (view_equal(name, VIEW("local.retention.bytes"))) out->local_retention_bytes = n;
+    if (view_equal(name, VIEW("remote.copy.lag.ms"))) out->remote_copy_lag_ms = n;
+    if (view_equal(name, VIEW("remote.copy.lag.bytes"))) out->remote_copy_lag_bytes = n;
     if (view_equal(name, VIEW("delete.retention.ms"))) out->delete_retention_ms = n;
     if (view_equal(name, VIEW("file.delete.delay.ms"))) out->file_delete_delay_ms = n;
     if (view_equal(name, VIEW("min.compaction.lag.ms"))) out->min_compaction_lag_ms = n;
@@ -145,6 +149,10 @@ static void apply_config(struct log_config *out,
         out->log_append_time = view_is(text, "LogAppendTime");
     } else if (view_is(name, "preallocate")) {
         out->preallocate = view_is(text, "true");
+    } else if (view_is(name, "remote.storage.enable")) {
+        out->remote_storage = view_is(text, "true");
+    } else if (view_is(name, "remote.log.copy.disable")) {
+        out->remote_copy_disabled = view_is(text, "true");
     } else if (view_is(name, "min.cleanable.dirty.ratio") && config_parse_double(text, &ratio)) {
         out->min_cleanable_dirty_permil = (uint32_t)(ratio * 1000 + 0.5);
     }
@@ -183,6 +191,8 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
                                              .factor = 1};
         apply_config(out, def, &value);
     }
+    if (out->cleanup_compact || topic_is_internal(topic) || view_is(topic, "__remote_log_metadata"))
+        out->remote_storage = false;
     int64_t bytes;
     if (config_parse_int64(image_config(own, VIEW("internal.segment.bytes")), &bytes))
         out->segment_bytes = (uint32_t)MAX(bytes, 1);

@@ -292,15 +292,17 @@ MUST_USE int log_delete_records(struct log *log, int64_t offset);
 
 /* The completion of a truncation or a deletion. Embedded by the caller. */
 struct log_task {
-    struct list link;                    /* Private to the log, as are `offset` and `kind`. */
+    struct list link;                    /* Private to the log, as are the last three. */
     void (*done)(struct log_task *task); /* Called once, from io_turn() or logs_turn(). */
     int result;                          /* LOG_OK or a failure; set before `done`. */
     int64_t offset;
+    const struct log_remote_state *remote;
     uint8_t kind;
 };
 
 /* Truncate the log, with its epochs and producer state, to `offset` or the batch boundary below it.
- * An offset at or above the end removes no record. Other calls return LOG_LATER meanwhile. */
+ * An offset at or above the end removes no record. One that is only in remote storage empties the
+ * log at its start offset. Other calls return LOG_LATER meanwhile. */
 void log_truncate(struct log *log, int64_t offset, struct log_task *task);
 
 /* Delete all records and start again at `offset` (Kafka's truncateFullyAndStartAt). */

@@ -49,8 +49,9 @@ struct log_segment_info {
 };
 
 /* Describe local segment `index`, counted from the oldest and below log_segments(). LOG_OK;
- * LOG_LATER while the log or its timestamps are loaded; LOG_E_MEMORY; or a result of log_open().
- * The log need not be open. After one LOG_OK, all calls in the same turn succeed. */
+ * LOG_LATER while the log or its timestamps are loaded; LOG_NOT_FOUND; LOG_E_MEMORY; or a result of
+ * log_open(). The log need not be open. After LOG_OK for index 0, all calls in the same turn
+ * succeed. */
 MUST_USE int log_segment_describe(struct log *log, uint32_t index, struct log_segment_info *out);
 
 /* Everything that is uploaded for one segment. The caller embeds it. */
@@ -74,7 +75,8 @@ struct log_export {
     struct view producer_snapshot; /* At `info.end`; rebuilt if its file is missing or corrupt. */
     struct view leader_epochs;     /* Checkpoint text: from the log start offset to `info.end`. */
 
-    void *work; /* Private to the log. */
+    struct log_watch watch; /* This and the next are private to the log. */
+    void *work;
 };
 
 /* Collect the files of a segment, and verify its batches and indexes, in short jobs. It cannot be

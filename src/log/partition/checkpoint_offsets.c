@@ -34,7 +34,8 @@ int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
     if (log->truncation.task != NULL && log->truncation.task->offset < log->start)
         return log->truncation.task->offset;
     bool files_below = log_job_is_running(log, LOG_JOB_RETENTION) || log->retention.failed;
-    return log->start > log->segments[0]->base || files_below ? log->start : -1;
+    bool implied = log->start == log->segments[0]->base && !log->config.remote_storage;
+    return implied && !files_below ? -1 : log->start;
 }
 
 void log_checkpoint_remember(struct log *log)

@@ -42,6 +42,7 @@ static const struct job_rule rules[LOG_JOB_KINDS] = {
     [LOG_JOB_READ_TIMES]      = {ANY_STATE,      JOB(READ_TIMES)},
     [LOG_JOB_LOOKUP]          = {READABLE,       JOB(LOOKUP)},
     [LOG_JOB_RETENTION]       = {IN(READY),      JOB(COMPACTION)},
+    [LOG_JOB_EXPORT]          = {IN(READY),      JOB(COMPACTION)},
     [LOG_JOB_COMPACTION]      = {IN(READY),      JOB(COMPACTION) | JOB(READ_TIMES) |
                                                  JOB(TRUNCATION) | JOB(MOVE_COPY)},
     [LOG_JOB_COMPACTION_STEP] = {IN(READY),      JOB(TRUNCATION) | JOB(MOVE_COPY)},

@@ -1,7 +1,7 @@
 /* partition.h - one partition's log: its state, its offsets and its watchers.
  *
  * While it is loaded:
- * - start <= local_start <= end, start <= watermark <= end, and
+ * - start <= local_start <= watermark <= end, and
  *   flushed <= durable <= written <= end;
  * - it has at least one segment, their base offsets rise, and only the last is appended to;
  * - every byte that is not written yet is in `writes`, in order.
@@ -61,17 +61,19 @@ struct log {
     struct uuid suffix_id; /* The UUID in its -future, -delete or -stray name. */
     enum log_kind kind;
     enum log_state state;
-    int error;       /* If offline: an enum log_result or -errno. */
-    uint32_t jobs;   /* Private to jobs.c. */
-    uint32_t holds;  /* Jobs and queries that point to it. It is not freed before they end. */
-    bool has_dir;    /* Its directory exists. */
-    bool configured; /* It has its topic's config. No record is deleted before that. */
-    bool modified;   /* A clean shutdown has files to write for it. */
-    bool background; /* Only a periodic task has used it, so it may be closed again. */
+    int error;        /* If offline: an enum log_result or -errno. */
+    uint32_t jobs;    /* Private to jobs.c. */
+    uint32_t holds;   /* Jobs and queries that point to it. It is not freed before they end. */
+    bool has_dir;     /* Its directory exists. */
+    bool configured;  /* It has its topic's config. No record is deleted before that. */
+    bool modified;    /* A clean shutdown has files to write for it. */
+    bool background;  /* Only a periodic task has used it, so it may be closed again. */
+    bool epochs_lost; /* Loading found no leader epochs for the offsets below `local_start`. */
 
     /* Offsets, leader epochs and producers (update.c). */
     int64_t start;        /* Log start offset: the lowest that clients may read. */
     int64_t local_start;  /* Local log start offset: the lowest of those in a local segment. */
+    int64_t remote_end;   /* See log_set_remote_end(). */
     int64_t watermark;    /* High watermark. */
     int64_t flushed;      /* All below is synced in segment files. Bounds the recovery point. */
     int64_t durable;      /* All below survives a power failure and may be acknowledged. */
@@ -174,6 +176,13 @@ static inline bool log_is_readable(const struct log *log)
     return log->state == LOG_READY || log->state == LOG_FROZEN;
 }
 
+/* Whether its log start offset may be below its first segment. Recovery can load a replica before
+ * its topic's config is known, and must then preserve what a tiered one needs. */
+static inline bool log_may_be_tiered(const struct log *log)
+{
+    return log->config.remote_storage || (!log->configured && log->kind == LOG_KIND_REPLICA);
+}
+
 static inline bool log_needs_recovery(const struct log *log)
 {
     return !list_empty(&log->recovering);
@@ -197,6 +206,10 @@ MUST_USE int log_open_for_change(struct log *log);
 /* Free its segments, epochs and producers, and make it LOG_CLOSED unless it is offline or deleted.
  */
 void log_close(struct log *log);
+
+/* After loading or configuring it: drop the remote offsets of a log that is not tiered, and take a
+ * tiered one offline if their leader epochs are lost. */
+void log_apply_tiering(struct log *log);
 
 /* Complete the task of a truncation, if there is one. */
 void log_truncation_done(struct log *log, int result);

@@ -515,22 +515,27 @@ static void snapshot_sort(struct producers *producers)
         list_append(&producers->open, node);
 }
 
+bool producers_snapshot_is_valid(struct view bytes)
+{
+    if (bytes.size < SNAPSHOT_HEAD_BYTES) return false;
+    struct reader in = reader_of(bytes);
+    uint16_t version = reader_be16(&in);
+    uint32_t crc = reader_be32(&in);
+    uint32_t count = reader_be32(&in);
+    return version == SNAPSHOT_VERSION &&
+           crc == crc_32c(bytes.data + SNAPSHOT_CRC_FROM, bytes.size - SNAPSHOT_CRC_FROM) &&
+           (uint64_t)count * SNAPSHOT_ENTRY_BYTES == reader_left(&in);
+}
+
 int producers_read(struct producers *producers,
                    struct view bytes,
                    int64_t wall_ms,
                    int64_t expiration_ms)
 {
-    if (bytes.size < SNAPSHOT_HEAD_BYTES) return LOG_E_DAMAGED;
-    struct reader in = reader_of(bytes);
-    uint16_t version = reader_be16(&in);
-    uint32_t crc = reader_be32(&in);
-    uint32_t count = reader_be32(&in);
-    if (version != SNAPSHOT_VERSION) return LOG_E_DAMAGED;
-    if (crc != crc_32c(bytes.data + SNAPSHOT_CRC_FROM, bytes.size - SNAPSHOT_CRC_FROM))
-        return LOG_E_DAMAGED;
-    if ((uint64_t)count * SNAPSHOT_ENTRY_BYTES != reader_left(&in)) return LOG_E_DAMAGED;
-
-    for (uint32_t i = 0; i < count; i++)
+    if (!producers_snapshot_is_valid(bytes)) return LOG_E_DAMAGED;
+    struct reader in =
+        reader_of(view_of(bytes.data + SNAPSHOT_HEAD_BYTES, bytes.size - SNAPSHOT_HEAD_BYTES));
+    while (reader_left(&in) > 0)
         if (!snapshot_take(producers, &in)) return LOG_E_MEMORY;
     assert(in.fault == READER_OK);
     snapshot_sort(producers);

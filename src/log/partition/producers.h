@@ -175,6 +175,9 @@ void producers_adopt_transactions(struct producers *producers,
                                   const struct producers *other,
                                   int64_t from);
 
+/* Whether `bytes` are a valid snapshot file. O(n). */
+bool producers_snapshot_is_valid(struct view bytes);
+
 /* Load a snapshot into an empty state, without expired producers that have no open transaction.
  * LOG_OK, LOG_E_DAMAGED, or LOG_E_MEMORY after loading some of them. */
 MUST_USE int producers_read(struct producers *producers,

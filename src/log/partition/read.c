@@ -303,7 +303,7 @@ int log_read(struct log *log, const struct log_read *in, struct log_range *out)
     int usable = log_open(log);
     if (usable != LOG_OK) return usable;
     if (in->offset < log->start || in->offset > log->end) return LOG_E_OUT_OF_RANGE;
-    assert(in->offset >= log->local_start); /* There is no remote storage. */
+    if (in->offset < log->local_start) return LOG_E_REMOTE;
     return log_read_segments(log, in, out);
 }
 

@@ -5,3 +5,7 @@
 
 /* log_read() of a readable log, also below its log start offset. */
 MUST_USE int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out);
+
+/* Check the segment's transaction index against its batches, once. LOG_OK, LOG_E_MEMORY, -errno, or
+ * LOG_LATER: call again after LOG_EVENT_READY. */
+MUST_USE int log_txn_index_verify(struct log *log, struct segment *segment);

@@ -12,6 +12,12 @@ static inline struct segment *log_active(const struct log *log)
     return log->segments[log->segment_count - 1];
 }
 
+/* One past the offsets of segment `index`: the next base offset, or the log end offset. */
+static inline int64_t log_segment_end(const struct log *log, uint32_t index)
+{
+    return index + 1 < log->segment_count ? log->segments[index + 1]->base : log->end;
+}
+
 static inline uint32_t log_hint_count(const struct log *log)
 {
     return log->hints == NULL ? 0 : LOG_HINTS;

@@ -9,6 +9,7 @@
 #include "log/format/names.h"
 #include "log/partition/lookup.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/read.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 
@@ -159,8 +160,7 @@ static int txns_start(struct log *log, struct segment *segment, struct txn_check
     return LOG_OK;
 }
 
-/* LOG_OK if the index is verified; LOG_LATER; LOG_E_MEMORY; -errno. */
-static int txn_index_check_start(struct log *log, struct segment *segment)
+int log_txn_index_verify(struct log *log, struct segment *segment)
 {
     struct logs *logs = log->logs;
     if (log->config.cleanup_compact) segment->txns_unverified = 0;
@@ -209,7 +209,7 @@ int log_aborted_in(struct log *log,
     for (at = at == UINT32_MAX ? 0 : at; at < log->segment_count; at++) {
         const struct index *txns = &log->segments[at]->txns;
         if (log->segments[at]->txns_unverified > 0) {
-            int result = txn_index_check_start(log, log->segments[at]);
+            int result = log_txn_index_verify(log, log->segments[at]);
             if (result != LOG_OK) return result;
         }
         for (uint32_t i = first_ending_from(txns, in->offset); i < txns->count; i++) {

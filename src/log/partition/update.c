@@ -108,7 +108,7 @@ void log_set_high_watermark(struct log *log, int64_t offset)
 {
     if (log->state == LOG_OFFLINE) return; /* A commit may complete after the failure. */
     assert(log_is_loaded(log));
-    int64_t watermark = MIN(MAX(offset, log->start), log->end);
+    int64_t watermark = MIN(MAX(offset, log->local_start), log->end);
     if (watermark == log->watermark) return;
     set_watermark(log, watermark);
     log->logs->changed.high_watermarks = true;
@@ -129,8 +129,21 @@ void log_raise_start(struct log *log, int64_t offset)
 
 void log_raise_local_start(struct log *log, int64_t offset)
 {
-    log->local_start = MAX(log->local_start, offset);
-    log_raise_start(log, offset); /* No remote storage has the records below it. */
+    if (offset <= log->local_start) return;
+    log->local_start = offset;
+    if (offset > log->remote_end) log_raise_start(log, offset);
+}
+
+bool log_adopt_remote_history(struct log *future, const struct log *log)
+{
+    struct epochs *epochs = &future->epochs;
+    if (!epochs_reserve(future->logs->mem, epochs, log->epochs.count)) return false;
+    epochs_clear(epochs);
+    for (uint32_t i = 0; i < log->epochs.count && log->epochs.entries[i].start < future->end; i++)
+        epochs_assign(epochs, log->epochs.entries[i].epoch, log->epochs.entries[i].start);
+    future->start = MIN(future->start, log->start);
+    future->logs->changed.start_offsets = true;
+    return true;
 }
 
 int log_delete_records(struct log *log, int64_t offset)
@@ -267,14 +280,14 @@ void log_adopt_ended_transactions(struct log *log, struct producers *replayed)
 void log_load_offsets(struct log *log, int64_t start, int64_t end)
 {
     log->local_start = MAX(start, log->segments[0]->base);
-    log->start = log->local_start; /* No remote storage has the records below it. */
+    log->start = start;
     set_flushed_end(log, end);
 }
 
 void log_update_end_load(struct log *log, int64_t unstable_end)
 {
     log->producers.offset_end = log->end;
-    log->epochs_flushed_end = log->epochs.dirty ? log->start : log->end;
+    log->epochs_flushed_end = log->epochs.dirty ? log->local_start : log->end;
     log->unstable_end = unstable_end;
-    set_watermark(log, MIN(MAX(log->checkpoint.watermark, log->start), log->end));
+    set_watermark(log, MIN(MAX(log->checkpoint.watermark, log->local_start), log->end));
 }

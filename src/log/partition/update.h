@@ -34,8 +34,13 @@ void log_mark_flushed(struct log *log, int64_t offset);
 /* Raise the log start offset, and drop the epochs and ended transactions below it. */
 void log_raise_start(struct log *log, int64_t offset);
 
-/* The segments below `offset` are being deleted. */
+/* The segments below `offset` are being deleted. The log start offset rises too, unless remote
+ * storage has their records. */
 void log_raise_local_start(struct log *log, int64_t offset);
+
+/* Give a future replica the log start offset and the leader epochs of its tiered log, also for the
+ * offsets that it does not copy. False: no memory. */
+MUST_USE bool log_adopt_remote_history(struct log *future, const struct log *log);
 
 /* Move the end of a flushed log to the base of its empty active segment. */
 void log_skip_to_active_segment(struct log *log);
@@ -99,7 +104,7 @@ void log_adopt_open_transactions(struct log *log, const struct producers *replay
 /* Take over the ended transactions of a separate replay. */
 void log_adopt_ended_transactions(struct log *log, struct producers *replayed);
 
-/* The segments are known and flushed up to `end`. `start` is the checkpointed log start offset. */
+/* The segments are known and flushed up to `end`. `start` may be below the first of them. */
 void log_load_offsets(struct log *log, int64_t start, int64_t end);
 
 /* Back on the shard: restore the high watermark from the checkpoint. */

@@ -36,6 +36,8 @@ static int load_epochs(struct load *load)
         result = log_load_epochs(log, load->mem, view_of(bytes.data, bytes.size_bytes));
     if (error == 0) disk_free(load->mem, &bytes);
     load->epochs_rebuild = result == LOG_E_DAMAGED;
+    if (result == LOG_OK && log->epochs.count > 0)
+        load->epochs_start = log->epochs.entries[0].start;
     return result == LOG_E_MEMORY ? -ENOMEM : 0;
 }
 
@@ -69,7 +71,8 @@ static int load_open_all(struct load *load)
 static void load_note_missing(struct load *load, const struct load_base *at)
 {
     if ((at->kinds & LOAD_LOG) != 0 || at->kinds == LOAD_SNAPSHOT) return;
-    bool interrupted = load->unclean || at->base < load->log->checkpoint.start;
+    bool interrupted =
+        load->unclean || at->base < load->log->checkpoint.start || load->config.remote_storage;
     if (interrupted && at->base <= load->deleted_max) return;
     if (load->unclean && at->base >= load->recovery_point) return;
     if (load->missing_count++ == 0) load->missing_first = at->base;
@@ -254,6 +257,16 @@ static int load_begin_at(struct load *load, int64_t base)
     return segment_create_empty(load->io, log, base);
 }
 
+/* The log start offset, given the checkpointed one or 0. Remote offsets begin where both files say
+ * that they do: either may lag behind a rise, and the checkpoint may not list the log yet. */
+static int64_t load_start(const struct load *load, int64_t checkpointed)
+{
+    const struct log *log = load->log;
+    int64_t local_start = MAX(checkpointed, log->segments[0]->base);
+    int64_t start = MAX(log->checkpoint.start, load->epochs_start);
+    return load->tiered && !load->stray && start >= 0 ? MIN(start, local_start) : local_start;
+}
+
 static int load_ends(struct load *load)
 {
     struct log *log = load->log;
@@ -268,7 +281,7 @@ static int load_ends(struct load *load)
     if (error < 0) return error;
     if (load->end < load->recovery_point)
         log->recovery.durable_lost = load->recovery_point - load->end;
-    log_load_offsets(log, start, load->end);
+    log_load_offsets(log, load_start(load, start), load->end);
     log->size_bytes = 0;
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
@@ -387,6 +400,8 @@ static void load_ready(struct load *load)
         log_retention_catch_up(log);
     }
     log_set_state(log, LOG_READY);
+    log->epochs_lost = load->epochs_rebuild;
+    log_apply_tiering(log);
 }
 
 /* The directory has been renamed to -stray. The next such rename needs another UUID. */
@@ -552,7 +567,8 @@ int log_load_start(struct log *log)
     if (load == NULL) return LOG_E_MEMORY;
     load->log = log;
     load->has_dir = true;
-    load->deleted_max = -1;
+    load->deleted_max = load->epochs_start = -1;
+    load->tiered = log_may_be_tiered(log);
     load->path = log_dir_path(log);
     load->config = log->config;
     load->unclean = log_needs_recovery(log);

@@ -27,7 +27,8 @@ struct load {
     struct mem *mem;          /* The job's memory. */
     struct sync_group *syncs; /* Flushed before the log is served; NULL: sync at once. */
     struct scan scan;
-    int64_t epochs_from; /* While the epochs are extended: where the file's first entry starts. */
+    int64_t epochs_from;  /* While the epochs are extended: where the file's first entry starts. */
+    int64_t epochs_start; /* Of the first entry in leader-epoch-checkpoint; -1: none. */
     struct producers *fresh; /* During a replay without a snapshot. */
     struct load_base *bases; /* By base, rising. */
     uint32_t base_count;
@@ -41,6 +42,7 @@ struct load {
         resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
     bool has_dir;        /* The partition directory exists. */
     bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
+    bool tiered;         /* log_may_be_tiered(). */
     bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
     bool damaged;        /* A batch below the recovery point is corrupt. */

@@ -107,7 +107,7 @@ int load_unstable_transactions(struct load *load)
 {
     struct log *log = load->log;
     const struct producers *producers = &log->producers;
-    int64_t watermark = MAX(log->checkpoint.watermark, log->start);
+    int64_t watermark = MAX(log->checkpoint.watermark, log->local_start);
     if (watermark >= producers->snapshot_end || !has_markers(producers)) return 0;
     for (uint32_t bytes = WINDOW_BYTES_MIN; bytes <= WINDOW_BYTES_MAX; bytes *= WINDOW_GROWTH) {
         struct window window;

@@ -280,7 +280,7 @@ static void move_restart(struct log_move *move)
 static bool move_can_resume(const struct log *log, const struct log *future)
 {
     int64_t last = future->end - 1;
-    if (future->size_bytes == 0 || future->start > log->start) return false;
+    if (future->size_bytes == 0 || future->local_start > log->local_start) return false;
     if (last < log->local_start || last >= log->flushed || move_is_compacted(log, last))
         return false;
     return log_epoch_at(future, last) == log_epoch_at(log, last);
@@ -307,6 +307,10 @@ static void move_open(struct log_move *move)
         move_restart(move);
         return;
     }
+    if (result == LOG_OK && log->start < log->local_start) {
+        if (!log_adopt_remote_history(future, log)) result = LOG_E_MEMORY;
+        move->checkpoint_start = -1; /* The target's checkpoint may have a higher one. */
+    }
     if (result != LOG_OK) {
         move_refused(move, result);
         return;
@@ -317,14 +321,18 @@ static void move_open(struct log_move *move)
 
 /* ---- copying --------------------------------------------------------------------------------- */
 
-/* Give the future replica the log's start offset and high watermark. */
+/* Give the future replica the log's start offsets and high watermark. */
 static void move_follow(struct log_move *move)
 {
     struct log *log = move->log, *future = move->future;
     log_set_high_watermark(future, MIN(log->watermark, future->end));
     int64_t start = MIN(log->start, future->end);
-    if (start <= future->start) return;
+    int64_t local_start = MIN(log->local_start, future->end);
+    future->config.remote_storage = log->config.remote_storage;
+    if (start <= future->start && local_start <= future->local_start) return;
     log_raise_start(future, start);
+    future->remote_end = local_start;
+    log_raise_local_start(future, local_start);
     int result = log_retention_run(future); /* Delete the segments below it. */
     (void)result;
 }

@@ -225,6 +225,7 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     bool was_configured = log->configured;
     if (in->config != NULL) log_configure(log, in->config);
     log->configured = true;
+    log_apply_tiering(log);
     if (!was_configured) log_retention_catch_up(log);
     struct log *future = logs_find_future(logs, in->topic, in->partition);
     if (future != NULL && !log_job_is_running(future, LOG_JOB_MOVE_TARGET) && log->move == NULL)

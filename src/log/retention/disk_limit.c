@@ -35,15 +35,22 @@ static void space_count_ballast(struct logs *logs)
     logs->space.used += logs->disk_limit->ballast_bytes;
 }
 
+/* Deleting a tiered log's segment loses no record, so those go first. Then the oldest. */
+static bool space_goes_before(const struct disk_limit *limit, const struct log *log)
+{
+    if (limit->oldest == NULL) return true;
+    if (log->config.remote_storage != limit->oldest->config.remote_storage)
+        return log->config.remote_storage;
+    return log->segments[0]->modified_wall_ms < limit->oldest_ms;
+}
+
 static void space_visit(void *context, struct map_node *node)
 {
     struct logs *logs = context;
     struct log *log = container_of(node, struct log, node);
-    if (!log_oldest_segment_deletable(log)) return;
-    int64_t modified_ms = log->segments[0]->modified_wall_ms;
-    if (logs->disk_limit->oldest != NULL && modified_ms >= logs->disk_limit->oldest_ms) return;
+    if (!log_oldest_segment_deletable(log) || !space_goes_before(logs->disk_limit, log)) return;
     logs->disk_limit->oldest = log;
-    logs->disk_limit->oldest_ms = modified_ms;
+    logs->disk_limit->oldest_ms = log->segments[0]->modified_wall_ms;
 }
 
 static void space_set_full(struct logs *logs, bool full)

@@ -3,7 +3,10 @@
  * The rules are Kafka's. Each starts at the oldest segment and stops at the first that does not
  * qualify. Nothing above the high watermark is deleted. If every segment has expired, a new one is
  * rolled first. The log start offset rises before any file changes. Files are renamed to .deleted,
- * oldest first, and unlinked after file.delete.delay.ms. Open files stay readable. */
+ * oldest first, and unlinked after file.delete.delay.ms. Open files stay readable.
+ *
+ * A tiered log applies its local retention instead, and only to segments that remote storage has.
+ * Its log start offset stays, and its leader epochs are stored before their batches are gone. */
 #include "log/retention/retention.h"
 
 #include <errno.h>
@@ -28,6 +31,7 @@ struct retention_job {
     bool at_once; /* Ignore file.delete.delay.ms. */
     bool skip;
     int64_t create_base; /* The base of the remaining segment if it has no file yet, or -1. */
+    struct sink epochs;  /* For leader-epoch-checkpoint; empty if that need not be written. */
 };
 
 static const char *const retention_suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
@@ -59,6 +63,8 @@ static int64_t retention_run(struct io *io, void *argument)
     struct retention_job *job = argument;
     if (job->skip) return 0;
     int created = job->create_base < 0 ? 0 : retention_create_segment(io, job);
+    if (created == 0 && job->epochs.size_bytes > 0)
+        created = disk_replace(io, job->dir.text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
     if (created < 0) return created;
     for (uint32_t i = 0; i < job->count; i++) {
         for (size_t k = 0; k < ARRAY_SIZE(retention_suffixes); k++) {
@@ -92,6 +98,7 @@ static void retention_finish(struct log_work *work, int64_t result)
     for (uint32_t i = 0; i < job->count && result == 0 && !job->skip; i++)
         if (!log_removal_add_segment(log->directory, log_dir_path(log).text, job->bases[i], at_ms))
             break; /* The next start removes the files. */
+    sink_free(&job->epochs);
     mem_put(logs->mem, job->bases, job->count * sizeof(job->bases[0]));
     mem_put(logs->mem, job, sizeof(*job));
 }
@@ -103,7 +110,13 @@ static bool retention_delete(struct log *log, uint32_t count, bool at_once)
     assert(count < log->segment_count);
     struct retention_job *job = mem_get(mem, sizeof(*job));
     int64_t *bases = mem_get(mem, count * sizeof(bases[0]));
-    if (job == NULL || bases == NULL) {
+    struct sink epochs;
+    sink_init(&epochs, mem, UINT32_MAX);
+    int64_t next_base = log->segments[count]->base;
+    if (log->config.remote_storage && log->start < next_base && log->epochs_flushed_end < next_base)
+        epochs_write(&log->epochs, log->end, &epochs);
+    if (job == NULL || bases == NULL || epochs.fault != SINK_OK) {
+        sink_free(&epochs);
         mem_put(mem, job, sizeof(*job));
         mem_put(mem, bases, count * sizeof(bases[0]));
         return false;
@@ -125,6 +138,7 @@ static bool retention_delete(struct log *log, uint32_t count, bool at_once)
     memmove(log->segments, log->segments + count, log->segment_count * sizeof(log->segments[0]));
     log->modified = true;
     job->dir = log_dir_path(log);
+    job->epochs = epochs;
     job->bases = bases;
     job->count = count;
     job->at_once = at_once;
@@ -144,11 +158,25 @@ static bool retention_allows(const struct log *log, uint32_t i)
 {
     const struct segment *segment = log->segments[i];
     bool last = i + 1 == log->segment_count;
-    int64_t next = last ? log->end : log->segments[i + 1]->base;
+    int64_t next = log_segment_end(log, i);
     if (log->watermark < next) return false;
     /* Queued writes point to their segment, and wait for the sync of the one before it. */
     if (log->written < log->end && log->flushed < next) return false;
     return !last || segment->size_bytes > 0;
+}
+
+/* Whether the local retention applies, and uncopied records must stay. */
+static bool is_copying(const struct log *log)
+{
+    return log->config.remote_storage && !log->config.remote_copy_disabled;
+}
+
+/* How many of the first `count` segments lie wholly in remote storage or are deleted already. */
+static uint32_t retention_copied(const struct log *log, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (log_segment_end(log, i) > MAX(log->remote_end, log->local_start)) return i;
+    return count;
 }
 
 static uint32_t retention_by_start(const struct log *log)
@@ -163,6 +191,7 @@ static uint32_t retention_by_start(const struct log *log)
 static uint32_t retention_by_size(const struct log *log, uint32_t from)
 {
     int64_t limit = log->config.retention_bytes;
+    if (is_copying(log)) limit = log_local_retention(log->config.local_retention_bytes, limit);
     uint64_t size = 0;
     for (uint32_t i = from; i < log->segment_count; i++)
         size += log->segments[i]->size_bytes;
@@ -177,9 +206,14 @@ static uint32_t retention_by_size(const struct log *log, uint32_t from)
 static uint32_t retention_by_time(const struct log *log, uint32_t from, int64_t wall_ms)
 {
     int64_t limit_ms = log->config.retention_ms;
+    if (is_copying(log)) limit_ms = log_local_retention(log->config.local_retention_ms, limit_ms);
     if (limit_ms < 0) return from;
     while (from < log->segment_count && retention_allows(log, from)) {
-        if (wall_ms - segment_largest_ms(log->segments[from]) <= limit_ms) break;
+        const struct segment *segment = log->segments[from];
+        int64_t largest_ms = segment_largest_ms(segment);
+        /* A timestamp in the future keeps the remote copy, but need not keep the local one. */
+        if (is_copying(log) && largest_ms > wall_ms) largest_ms = segment->modified_wall_ms;
+        if (wall_ms - largest_ms <= limit_ms) break;
         from++;
     }
     return from;
@@ -193,7 +227,7 @@ int log_retention_run(struct log *log)
     if (!log_job_may_start(log, LOG_JOB_RETENTION)) return LOG_OK; /* The next check tries again. */
     /* A future replica only follows its log's start offset. */
     bool has_policy = log->kind != LOG_KIND_FUTURE;
-    bool ages = has_policy && log->config.cleanup_delete;
+    bool ages = has_policy && (log->config.cleanup_delete || is_copying(log));
     if (ages || (has_policy && log->config.cleanup_compact)) { /* The cleaner needs them too. */
         int known = log_times_load(log);
         if (known != LOG_OK) return known;
@@ -203,12 +237,13 @@ int log_retention_run(struct log *log)
         count = retention_by_size(log, count);
         count = retention_by_time(log, count, io_wall_ms(log->logs->io));
     }
-    if (count == 0) return LOG_OK;
+    uint32_t copied = ages && is_copying(log) ? retention_copied(log, count) : count;
     int result = LOG_OK;
-    if (count == log->segment_count) {
+    if (count == log->segment_count && copied + 1 >= count) { /* Rolled, it can be copied. */
         result = log_roll_to(log, log->end);
         if (result != LOG_OK) return result;
     }
+    count = copied;
     for (uint32_t i = 0; i < count; i++) {
         const struct segment *segment = log->segments[i];
         if (segment->sealed && !segment->sealing) continue;
@@ -248,7 +283,9 @@ bool log_oldest_segment_deletable(const struct log *log)
     if (!log_job_may_start(log, LOG_JOB_RETENTION) || !log->configured || log->retention.failed)
         return false;
     if (log->kind == LOG_KIND_METADATA || log->kind == LOG_KIND_FUTURE) return false;
-    if (!log->config.cleanup_delete || log->segment_count < 2) return false;
+    if (log->segment_count < 2) return false;
+    if (log->config.remote_storage ? retention_copied(log, 1) == 0 : !log->config.cleanup_delete)
+        return false;
     const struct segment *first = log->segments[0];
     return retention_allows(log, 0) && first->sealed && !first->sealing;
 }

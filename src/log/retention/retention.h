@@ -35,6 +35,7 @@ void log_retention_catch_up(struct log *log);
 /* Once per sweep: retry failed seals, because only sealed segments are deleted or compacted. */
 void log_retention_reseal(struct log *log);
 
-/* For the disk limit: whether the oldest segment may be deleted; delete it (false: no memory). */
+/* For the disk limit: whether the oldest segment may be deleted; delete it (false: no memory). A
+ * tiered log gives up only segments that remote storage has. */
 bool log_oldest_segment_deletable(const struct log *log);
 MUST_USE bool log_delete_oldest_segment(struct log *log);

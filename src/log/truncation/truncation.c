@@ -6,12 +6,16 @@
  *
  * A crash at any point leaves a prefix of the log. First the checkpointed recovery point is
  * lowered. Then segments are deleted from the newest down. Then the last remaining one is cut, with
- * its indexes and leader-epoch-checkpoint. */
+ * its indexes and leader-epoch-checkpoint.
+ *
+ * A restart from remote storage deletes all segments, writes the producer snapshot and the epochs,
+ * and creates the empty segment last. Until then the log loads as empty at its start offset. */
 #include "log/truncation/truncation.h"
 
 #include <errno.h>
 
 #include "log/format/names.h"
+#include "log/log_remote.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
@@ -40,6 +44,7 @@ struct truncation {
     uint32_t base_capacity;
     uint32_t keep; /* Segments that stay; the last of them is cut. */
     struct sink epochs;
+    const struct log_remote_state *remote; /* The task's, or NULL. */
 };
 
 /* ---- the job --------------------------------------------------------------------------------- */
@@ -164,6 +169,9 @@ static int truncation_run_files(struct truncation *job, struct io *io)
     if (error == 0) error = snapshots.error;
     if (error < 0) return error;
     if (!job->restart) error = truncation_cut(job, io);
+    if (job->remote != NULL)
+        error = disk_write_synced(io, truncation_path(job, job->offset, ".snapshot").text,
+                                  job->remote->producer_snapshot);
     if (error == 0) error = disk_replace(io, dir.text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
     if (error < 0 || !(job->restart || job->gap)) return error;
     /* Only the name of an empty segment can say where the log ends. */
@@ -220,6 +228,8 @@ static void truncation_finish(struct log_work *work, int64_t result)
         return;
     }
     log->checkpoint.start = restart && result == 0 ? offset : MIN(log->start, offset);
+    if (job->remote != NULL && result == 0) log->checkpoint.start = job->remote->start;
+    log->remote_end = 0;
     log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
     log->checkpoint.watermark = MIN(log->watermark, offset);
     int64_t end = restart ? -1 : job->cut_end;
@@ -262,6 +272,21 @@ static int truncation_index(struct truncation *job, struct segment *segment)
     return index_reserve(mem, &loader->times, 1) ? LOG_OK : LOG_E_MEMORY;
 }
 
+/* Check both files of a remote segment, and encode its epochs. LOG_OK, LOG_E_INVALID or
+ * LOG_E_MEMORY. */
+static int truncation_prepare_remote(struct log *log, struct truncation *job)
+{
+    struct mem *mem = log->logs->mem;
+    struct epochs epochs = {0};
+    int result = epochs_read(mem, &epochs, job->remote->leader_epochs);
+    epochs_cut_start(&epochs, job->remote->start);
+    epochs_write(&epochs, job->offset, &job->epochs);
+    bool valid = epochs.count > 0 && producers_snapshot_is_valid(job->remote->producer_snapshot);
+    epochs_free(mem, &epochs);
+    if (result == LOG_E_MEMORY) return result;
+    return valid && log->config.remote_storage ? LOG_OK : LOG_E_INVALID;
+}
+
 /* Collect the job's input. LOG_OK, LOG_E_MEMORY or -errno. */
 static int truncation_prepare(struct log *log, struct truncation *job)
 {
@@ -286,7 +311,12 @@ static int truncation_prepare(struct log *log, struct truncation *job)
         if (result != LOG_OK) return result;
         epochs_write(&log->epochs, job->offset, &job->epochs);
     }
-    if (job->restart) checkpoint_begin(&job->epochs, 0);
+    if (job->remote != NULL) {
+        int result = truncation_prepare_remote(log, job);
+        if (result != LOG_OK) return result;
+    } else if (job->restart) {
+        checkpoint_begin(&job->epochs, 0);
+    }
     job->recovery_point = log_recovery_point(log);
     return job->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;
 }
@@ -324,6 +354,7 @@ static void truncation_start(struct log *log)
         job->work.log = log;
         job->offset = task->offset;
         job->restart = restart;
+        job->remote = task->remote;
         result = truncation_prepare(log, job);
         if (result != LOG_OK) truncation_free(job);
     }
@@ -391,6 +422,10 @@ static void truncation_request(struct log *log, struct log_task *task)
         return;
     }
     assert(log->truncation.task == NULL);
+    /* No local segment reaches down to the offset. Restarting there would hide the remote records
+     * below it, and lose the producer state. */
+    if (task->kind == LOG_TRUNCATE_TO && task->offset < log->segments[0]->base)
+        task->offset = MIN(task->offset, log->start);
     log_move_cancel(log, log_move_target(log)); /* The copy starts again afterwards. */
     log->truncation.task = task;
     log_set_state(log, LOG_TRUNCATING);
@@ -402,6 +437,7 @@ void log_truncate(struct log *log, int64_t offset, struct log_task *task)
     assert(offset >= 0);
     task->offset = offset;
     task->kind = LOG_TRUNCATE_TO;
+    task->remote = NULL;
     truncation_request(log, task);
 }
 
@@ -410,5 +446,17 @@ void log_restart(struct log *log, int64_t offset, struct log_task *task)
     assert(offset >= 0);
     task->offset = offset;
     task->kind = LOG_TRUNCATE_FULLY;
+    task->remote = NULL;
+    truncation_request(log, task);
+}
+
+void log_restart_from_remote(struct log *log,
+                             const struct log_remote_state *state,
+                             struct log_task *task)
+{
+    assert(state->start >= 0 && state->start <= state->end && state->end > 0);
+    task->offset = state->end;
+    task->kind = LOG_TRUNCATE_FULLY;
+    task->remote = state;
     truncation_request(log, task);
 }
