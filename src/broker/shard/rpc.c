@@ -73,10 +73,18 @@ enum kafka_error rpc_find_coordinator(const struct node *node,
 static void local_done(struct errand *errand)
 {
     struct rpc_call *call = errand->context;
+    bool keep = call->keep;
     list_remove(&call->link);
     call->done(call, errand->response != NULL ? KAFKA_NONE : KAFKA_NETWORK_EXCEPTION,
                errand->response);
-    errand_end(errand);
+    if (!keep) errand_end(errand);
+}
+
+void rpc_release(struct rpc_call *call)
+{
+    assert(call->keep);
+    errand_end(call->errand);
+    call->errand = NULL;
 }
 
 static bool local_send(struct node *node, uint32_t shard, struct rpc_call *call)

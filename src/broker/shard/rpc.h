@@ -44,6 +44,7 @@ struct rpc_call {
     const void *request;
     struct buf *records;   /* Of a Produce request: holds its batches. Otherwise NULL. */
     struct view batch_key; /* Calls with equal keys are never in one batch. */
+    bool keep;             /* File ranges of a local response stay valid until rpc_release(). */
     /* `error` is NONE, UNSUPPORTED_VERSION or NETWORK_EXCEPTION (the outcome is unknown, also after
      * request.timeout.ms). `response` is NULL on an error and valid only during the callback. It is
      * that of the whole batch, and a peer may have left anything out. */
@@ -57,6 +58,9 @@ struct rpc_call {
 /* True: `done` is called once, never inside this call. False: the node is stopping, memory or the
  * queue is exhausted, or the broker has no inter-broker endpoint. */
 MUST_USE bool rpc_send(struct node *node, struct rpc_target target, struct rpc_call *call);
+
+/* End a call with `keep`, in `done` or later. `call` may be a copy. Must precede rpc_close(). */
+void rpc_release(struct rpc_call *call);
 
 /* Whether this node sent the request to itself. It has no principal and needs no authorization. */
 static inline bool rpc_is_local(const struct request *request)

@@ -53,9 +53,11 @@ struct tier_status {
     uint64_t lag_bytes; /* Of the sealed segments that are not copied yet; 0 on a follower. */
     uint32_t lag_segments;
     const char *blocked; /* Why the leader does not copy them; NULL: nothing is in the way. */
+    const char *delete_failure; /* Why the last deletion failed, or NULL. */
+    bool failing;               /* One of the two is an error, and not just a delay. */
 };
 
-/* False: the replica is not tiered. `blocked` is borrowed like a segment. */
+/* False: the replica is not tiered. The texts are borrowed like a segment. */
 bool tier_status(struct replica *replica, struct tier_status *out);
 
 /* Counters of one shard since startup, for the metrics of the same names. */
@@ -78,8 +80,8 @@ MUST_USE int tier_open(struct node *node);
 /* The image has changed. */
 void tier_follow(struct node *node, const struct image_change *change);
 
-/* Run what is due. Returns when to be called next, on the monotonic clock. */
-int64_t tier_turn(struct node *node);
+/* The broker is registered and its replicas are loaded: begin the background work. */
+void tier_start(struct node *node);
 
 /* Cancel all work. Run the event loop until tier_idle(), then call tier_close(). */
 void tier_stop(struct node *node);

@@ -1,0 +1,273 @@
+/* tier.c - opening and closing tiered storage, following the image, and the metadata topic. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "broker/controller/channel.h"
+#include "broker/metadata/metadata.h"
+#include "broker/shard/shards.h"
+#include "broker/tier/tier_metadata.h"
+#include "broker/tier/tier_read.h"
+#include "broker/tier_options.h"
+#include "core/config.h"
+#include "gen/create_topics_request.h"
+
+/* Kafka's defaults. */
+#define METADATA_PARTITIONS  50
+#define METADATA_REPLICATION 3
+#define METADATA_MIN_ISR     2
+
+#define ROUND_MIN_MS 1000
+
+struct tier_partition *tier_partition_find(const struct tier *tier, struct uuid id, int32_t index)
+{
+    struct replica_key key = {id, index};
+    struct map_node *node = map_find(&tier->partitions, view_of(&key, sizeof(key)));
+    return node == NULL ? NULL : container_of(node, struct tier_partition, by_key);
+}
+
+/* ---- tiered topics --------------------------------------------------------------------------- */
+
+static bool topic_has(const struct node *node, struct view topic, const char *setting)
+{
+    return view_is(topic_setting(node, topic, view_of_string(setting)), "true");
+}
+
+bool tier_topic_tracked(const struct node *node, struct view topic)
+{
+    return topic_has(node, topic, "remote.storage.enable") ||
+           topic_has(node, topic, "remote.log.delete.on.disable");
+}
+
+static void request_round(struct tier *tier)
+{
+    shard_timer_set(tier->node->shard, &tier->timer, tier_now_ms(tier));
+}
+
+/* Wake the partitions from `first` to below `end`, and create those of tiered replicas. */
+static void track(struct tier *tier, const struct image_topic *topic, int32_t first, int32_t end)
+{
+    struct node *node = tier->node;
+    bool tracked = tier_topic_tracked(node, topic->name);
+    if (tracked && !tier->topic_wanted) request_round(tier);
+    tier->topic_wanted |= tracked;
+    for (int32_t i = first; i < end; i++) {
+        struct remote_partition name = {topic->name, topic->id, i};
+        struct tier_partition *p = tier_partition_find(tier, topic->id, i);
+        const struct image_partition *state = image_partition(topic, i);
+        if (p == NULL && tracked && state != NULL &&
+            shards_owner(node, topic->name, i) == node->index &&
+            image_ids_have(image_list(state, IMAGE_REPLICAS), node->options.node_id)) {
+            p = tier_partition_get(tier, &name);
+            tier->rescan |= p == NULL;
+        }
+        if (p == NULL) continue;
+        p->topic_seen = true;
+        tier_partition_wake(p);
+    }
+}
+
+static void track_configs(struct tier *tier, const struct image_object *object)
+{
+    const struct image_configs *configs = (const struct image_configs *)object;
+    if (configs->type != IMAGE_RESOURCE_TOPIC) return;
+    const struct image_topic *topic = image_topic(tier->node->image, configs->resource);
+    if (topic != NULL) track(tier, topic, 0, topic->partition_count);
+}
+
+/* ---- deleted topics -------------------------------------------------------------------------- */
+
+static void note_deletion(struct tier *tier, struct uuid topic_id)
+{
+    if (tier->deleted == NULL)
+        tier->deleted = mem_get(tier->node->mem, TIER_DELETED_TOPICS_MAX * sizeof(struct uuid));
+    if (tier->deleted != NULL)
+        tier->deleted[tier->deleted_count++ % TIER_DELETED_TOPICS_MAX] = topic_id;
+    map_foreach (node, &tier->partitions) {
+        struct tier_partition *p = container_of(node, struct tier_partition, by_key);
+        if (uuid_equal(p->key.topic_id, topic_id)) tier_partition_wake(p);
+    }
+}
+
+bool tier_saw_deletion(const struct tier *tier, struct uuid topic_id)
+{
+    for (uint32_t i = 0; i < MIN(tier->deleted_count, TIER_DELETED_TOPICS_MAX); i++)
+        if (uuid_equal(tier->deleted[i], topic_id)) return true;
+    return false;
+}
+
+/* ---- the metadata topic ---------------------------------------------------------------------- */
+
+/* A standalone node needs no settings. In a cluster the creation fails until enough brokers have
+ * registered. First shard only. */
+static void create_metadata_topic(struct tier *tier)
+{
+    struct node *node = tier->node;
+    const struct tier_options *options = node->options.tier;
+    int32_t replication = options->metadata_replication;
+    if (replication == 0) replication = channel_standalone(node) ? 1 : METADATA_REPLICATION;
+    int32_t min_isr = options->metadata_min_isr;
+    if (min_isr == 0) min_isr = MIN(replication, METADATA_MIN_ISR);
+    char retention_text[24];
+    char min_isr_text[16];
+    (void)snprintf(
+        retention_text, sizeof(retention_text), "%lld",
+        (long long)(options->metadata_retention_ms > 0 ? options->metadata_retention_ms : -1));
+    (void)snprintf(min_isr_text, sizeof(min_isr_text), "%d", min_isr);
+    /* Unlike Kafka, also keep a broker's log.retention.bytes from deleting metadata. */
+    struct create_topics_request_creatable_topic_config configs[] = {
+        {.name = VIEW("cleanup.policy"),        .value = VIEW("delete")                },
+        {.name = VIEW("retention.ms"),          .value = view_of_string(retention_text)},
+        {.name = VIEW("retention.bytes"),       .value = VIEW("-1")                    },
+        {.name = VIEW("min.insync.replicas"),   .value = view_of_string(min_isr_text)  },
+        {.name = VIEW("remote.storage.enable"), .value = VIEW("false")                 },
+    };
+    struct create_topics_request_creatable_topic topic = {
+        .name = VIEW(REMOTE_METADATA_TOPIC),
+        .num_partitions = tier->metadata_count,
+        .replication_factor = (int16_t)replication,
+        .configs.items = configs,
+        .configs.count = ARRAY_SIZE(configs),
+    };
+    metadata_auto_create_topic(node, &topic, NULL);
+}
+
+static void follow_metadata_topic(struct tier *tier)
+{
+    const struct image_topic *topic = image_topic(tier->node->image, VIEW(REMOTE_METADATA_TOPIC));
+    struct uuid id = topic != NULL ? topic->id : (struct uuid){{0}};
+    bool replaced = !uuid_is_zero(tier->metadata_id) && !uuid_equal(id, tier->metadata_id);
+    tier->metadata_id = id;
+    for (int32_t i = 0; replaced && i < tier->metadata_count; i++)
+        if (tier->metadata[i] != NULL) tier_metadata_reset(tier->metadata[i]);
+}
+
+/* Create the metadata topic, and read the partitions of it that this broker leads: they may have
+ * segments of deleted topics. */
+static void run_round(struct shard *shard, struct shard_timer *timer)
+{
+    struct tier *tier = container_of(timer, struct tier, timer);
+    struct node *node = tier->node;
+    const struct image_topic *topic = image_topic(node->image, VIEW(REMOTE_METADATA_TOPIC));
+    int64_t pause_ms = topic == NULL ? ROUND_MIN_MS : MAX(tier_interval_ms(tier), ROUND_MIN_MS);
+    if (tier->rescan) {
+        tier->rescan = false;
+        for (const struct image_object *object = NULL;
+             (object = image_next(node->image, IMAGE_CONFIGS, object)) != NULL;)
+            track_configs(tier, object);
+    }
+    shard_timer_set(shard, timer, tier_now_ms(tier) + pause_ms);
+    if (topic == NULL && tier->topic_wanted && node->index == 0) create_metadata_topic(tier);
+    if (topic == NULL || topic->partition_count != tier->metadata_count) return;
+    for (int32_t i = 0; i < tier->metadata_count; i++) {
+        const struct image_partition *state = image_partition(topic, i);
+        if (state == NULL || state->leader != node->options.node_id) continue;
+        struct tier_metadata *metadata = tier_metadata_at(tier, i);
+        if (metadata != NULL) tier_metadata_refresh(metadata, pause_ms / 2);
+    }
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+void tier_follow(struct node *node, const struct image_change *change)
+{
+    struct tier *tier = node->tier;
+    if (tier == NULL || tier->stopped) return;
+    if (change->kind == IMAGE_TOPIC) {
+        if (change->now == NULL)
+            note_deletion(tier, ((const struct image_topic *)change->before)->id);
+        follow_metadata_topic(tier);
+    }
+    if (!tier->started) return;
+    if (change->kind == IMAGE_CONFIGS)
+        track_configs(tier, change->now != NULL ? change->now : change->before);
+    else if (change->kind == IMAGE_PARTITION && change->now != NULL)
+        track(tier, change->topic, change->partition, change->partition + 1);
+}
+
+void tier_start(struct node *node)
+{
+    struct tier *tier = node->tier;
+    if (tier == NULL || tier->stopped) return;
+    tier->started = true;
+    tier->rescan = true;
+    follow_metadata_topic(tier);
+    request_round(tier);
+}
+
+int tier_open(struct node *node)
+{
+    const struct tier_options *options = node->options.tier;
+    char error[IO_OBJECT_ERROR_BYTES] = "";
+    if (options == NULL || node->options.controller_only) return 0;
+    struct tier *tier = mem_get(node->mem, sizeof(*tier));
+    if (tier == NULL) return -ENOMEM;
+    node->tier = tier;
+    tier->node = node;
+    tier->store = (struct tier_store){.io = node->io, .format = &options->format};
+    tier->interval_ms.name = "remote.log.manager.task.interval.ms";
+    tier->opened_wall_ms = io_wall_ms(node->io);
+    map_init(&tier->partitions, node->mem, io_random(node->io, IO_RANDOM_HASH));
+    arena_init(&tier->scratch, node->mem, 0);
+    shard_timer_init(&tier->timer, run_round);
+    for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
+        list_init(&tier->slots[kind].waiting);
+    int32_t count =
+        options->metadata_partitions > 0 ? options->metadata_partitions : METADATA_PARTITIONS;
+    tier->metadata = (struct tier_metadata **)mem_get(node->mem, (size_t)count * sizeof(void *));
+    if (tier->metadata == NULL) return -ENOMEM;
+    tier->metadata_count = count;
+    int result = io_object_open(node->io, &options->store, &tier->store.objects, error);
+    if (result == 0) return tier_read_open(node, &tier->store) ? 0 : -ENOMEM;
+    say(node->say, SAY_ERROR, SAY_IN_NODE, "could not open tiered storage: %s", error);
+    return result;
+}
+
+void tier_stop(struct node *node)
+{
+    struct tier *tier = node->tier;
+    if (tier == NULL || tier->stopped) return;
+    tier->stopped = true;
+    shard_timer_cancel(&tier->timer);
+    for (int32_t i = 0; i < tier->metadata_count; i++) {
+        if (tier->metadata[i] == NULL) continue;
+        shard_timer_cancel(&tier->metadata[i]->timer);
+        tier_metadata_writes_fail(tier->metadata[i]);
+    }
+    map_foreach (entry, &tier->partitions) {
+        struct tier_partition *p = container_of(entry, struct tier_partition, by_key);
+        shard_timer_cancel(&p->timer);
+        if (p->task != NULL) tier_task_review(p->task);
+    }
+    tier_read_stop(node);
+}
+
+bool tier_idle(const struct node *node)
+{
+    const struct tier *tier = node->tier;
+    if (tier == NULL) return true;
+    for (int32_t i = 0; i < tier->metadata_count; i++)
+        if (tier->metadata[i] != NULL && tier->metadata[i]->busy) return false;
+    return tier->slots[TIER_COPY].running == 0 && tier->slots[TIER_DELETE].running == 0 &&
+           tier_read_idle(node);
+}
+
+void tier_close(struct node *node)
+{
+    struct tier *tier = node->tier;
+    if (tier == NULL) return;
+    assert(tier->stopped && tier_idle(node));
+    for (int32_t i = 0; i < tier->metadata_count; i++) {
+        struct tier_metadata *metadata = tier->metadata[i];
+        if (metadata == NULL) continue;
+        list_foreach (link, &metadata->partitions)
+            tier_partition_free(container_of(link, struct tier_partition, of_metadata));
+        mem_put(node->mem, metadata, sizeof(*metadata));
+    }
+    tier_read_close(node);
+    io_object_close(tier->store.objects);
+    map_free(&tier->partitions);
+    arena_free(&tier->scratch);
+    mem_put(node->mem, (void *)tier->metadata, (size_t)tier->metadata_count * sizeof(void *));
+    mem_put(node->mem, tier->deleted, TIER_DELETED_TOPICS_MAX * sizeof(struct uuid));
+    node->tier = mem_put(node->mem, tier, sizeof(*tier));
+}

@@ -1,0 +1,150 @@
+/* tier_inside.h - the state that the files of this folder share. README.md describes the design. */
+#pragma once
+
+#include "broker/broker.h"
+#include "broker/tier/tier.h"
+#include "core/tier/remote_policy.h"
+#include "core/tier/remote_record.h"
+#include "tier/format.h"
+
+#define TIER_DELETED_TOPICS_MAX 1024U
+
+enum tier_task_kind { TIER_COPY, TIER_DELETE, TIER_TASK_KINDS };
+
+/* The tasks of one kind that run on a shard, and the partitions that wait for their turn. */
+struct tier_slots {
+    uint32_t running;
+    struct list waiting;
+};
+
+/* A leaky bucket for remote.log.manager.copy.max.bytes.per.second. */
+struct tier_quota {
+    double debt_bytes;
+    int64_t updated_ms;
+};
+
+struct tier {
+    struct node *node;
+    struct tier_store store;
+    struct tier_totals totals;
+    struct map partitions;
+    struct tier_slots slots[TIER_TASK_KINDS];
+    struct tier_quota copy_quota; /* The first shard's serves all, under process.quota_lock. */
+    struct setting_number interval_ms;
+    struct say_limit failure_log;
+    struct shard_timer timer;
+    struct arena scratch; /* Reset by whoever uses it, before returning to the event loop. */
+
+    struct tier_metadata **metadata; /* By partition of the metadata topic; NULL until needed. */
+    int32_t metadata_count;
+    struct uuid metadata_id; /* Of the topic that they read; zero: there is none. */
+
+    struct uuid *deleted; /* The topics most recently deleted, as a ring; may be NULL. */
+    uint32_t deleted_count;
+    int64_t opened_wall_ms;
+    bool started, stopped;
+    bool rescan;       /* A tiered partition may lack its tier_partition. */
+    bool topic_wanted; /* The cluster has a tiered topic. */
+};
+
+/* Why the last attempt of one kind failed, and when the next may start. */
+struct tier_failure {
+    char *text; /* TIER_FAILURE_BYTES; NULL after a success. */
+    int64_t retry_ms;
+    int32_t backoff_ms;
+};
+#define TIER_FAILURE_BYTES 640U
+
+/* A partition that has remote segments, or a tiered replica here. */
+struct tier_partition {
+    struct map_node by_key;
+    struct replica_key key;
+    struct tier *tier;
+    struct remote_partition name; /* Its topic is a view of `topic`. */
+    struct remote_index index;
+    struct tier_metadata *metadata;
+    struct list of_metadata;
+    struct list waiting[TIER_TASK_KINDS]; /* In tier.slots[].waiting. */
+    bool queued[TIER_TASK_KINDS];         /* The running review wants to keep that place. */
+    struct shard_timer timer;
+    int64_t review_ms;      /* When `timer` fires; INT64_MAX: it is not set. */
+    struct tier_task *task; /* At most one runs. */
+
+    uint64_t load_sync;    /* Lookups wait for this sync of the metadata; 0: not requested yet. */
+    uint64_t fresh_sync;   /* Decisions wait for this one. */
+    int32_t leader_epoch;  /* In which this broker leads; -1: it does not. */
+    int64_t retention_ms;  /* When the total retention is applied next. */
+    int64_t deleted_ms;    /* When the topic was found to be deleted, or 0. */
+    int64_t event_wall_ms; /* Of the newest record. */
+    struct tier_failure failures[TIER_TASK_KINDS];
+    const char *delay; /* Why a sealed segment is not copied, if not for a failure. */
+    uint64_t lag_bytes;
+    uint32_t lag_segments;
+    uint8_t last_kind; /* enum tier_task_kind: the other one goes first next time. */
+    bool tiered;       /* The log was tiered at the last run. */
+    bool topic_seen;   /* The image has had the topic. */
+    bool announced;    /* The replica's waits know that the metadata is loaded. */
+    char topic[];
+};
+
+static inline int64_t tier_now_ms(const struct tier *tier)
+{
+    return io_now_ms(tier->node->io);
+}
+
+static inline int64_t tier_interval_ms(struct tier *tier)
+{
+    return MIN(broker_setting_kept(tier->node, &tier->interval_ms), INT32_MAX);
+}
+
+/* ---- tier.c ---------------------------------------------------------------------------------- */
+
+struct tier_partition *tier_partition_find(const struct tier *tier, struct uuid id, int32_t index);
+
+/* Whether the topic is tiered, or its remote segments are to be deleted because it no longer is. */
+bool tier_topic_tracked(const struct node *node, struct view topic);
+
+/* Whether this shard has seen the deletion of the topic lately. */
+bool tier_saw_deletion(const struct tier *tier, struct uuid topic_id);
+
+/* ---- tier_partition.c ------------------------------------------------------------------------ */
+
+/* Find or create one. NULL: no memory. */
+struct tier_partition *tier_partition_get(struct tier *tier, const struct remote_partition *name);
+void tier_partition_free(struct tier_partition *p);
+
+/* Have the partition reviewed soon, from the event loop. */
+void tier_partition_wake(struct tier_partition *p);
+
+/* Drop the index, because the metadata is read again from its start. */
+void tier_partition_reset(struct tier_partition *p);
+
+/* Whether the index has every record that existed when this was first called. */
+bool tier_partition_loaded(struct tier_partition *p);
+
+/* The replica, if it is on this broker and its log is open. */
+struct replica *tier_partition_replica(const struct tier_partition *p);
+
+/* Whether this broker still leads in `epoch`, and may copy. */
+bool tier_partition_may_copy(const struct tier_partition *p, int32_t epoch);
+
+/* Log a failure and delay the next attempt. NULL records a success. */
+void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, const char *problem);
+
+/* The log's history, in the scratch arena. False: no memory. */
+MUST_USE bool tier_lineage(struct tier *tier, const struct log *log, struct remote_lineage *out);
+
+/* ---- tier_task.c ----------------------------------------------------------------------------- */
+
+/* Whether a task of this kind may start now. If not, the partition is woken when a slot is free. */
+bool tier_task_admit(struct tier_partition *p, enum tier_task_kind kind);
+
+/* Wake the next waiting partition for each kind that has a free slot. */
+void tier_task_offer_slots(struct tier *tier);
+
+/* Each sets p->task, or reports a failure. The partition is woken when the task has ended. */
+void tier_task_copy(struct tier_partition *p, struct log *log, int64_t base);
+void tier_task_delete(struct tier_partition *p, const struct remote_segment *segment);
+
+/* End the task early if the node is stopping, or if it is a copy that is no longer allowed. */
+void tier_task_review(struct tier_task *task);

@@ -1,0 +1,384 @@
+/* tier_metadata.c - reading __remote_log_metadata; see tier_metadata.h. */
+#include "broker/tier/tier_metadata.h"
+
+#include "broker/shard/shards.h"
+#include "gen/fetch_response.h"
+#include "gen/list_offsets_response.h"
+#include "record/batch.h"
+#include "record/murmur.h"
+
+#define FETCH_BYTES      (128 * 1024) /* About 1,200 records, applied in one step. */
+#define RETRY_MIN_MS     20
+#define RETRY_MAX_MS     1000
+#define PROBLEM_AFTER_MS 5000 /* Shorter failures are elections and restarts. */
+
+enum { LATEST_OFFSET = -1, EARLIEST_OFFSET = -2 };
+
+static void list_offset(struct tier_metadata *metadata, int64_t timestamp);
+
+enum kafka_error tier_metadata_leader(const struct tier_metadata *metadata, struct rpc_target *out)
+{
+    const struct node *node = metadata->tier->node;
+    const struct image_topic *topic = image_topic(node->image, VIEW(REMOTE_METADATA_TOPIC));
+    if (topic == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (topic->partition_count != metadata->tier->metadata_count) return KAFKA_INVALID_PARTITIONS;
+    return rpc_find_leader(node, topic->name, metadata->index, out);
+}
+
+/* Fences a former leader, whose end offset may be out of date. The leader must exist. */
+static int32_t leader_epoch(const struct tier_metadata *metadata)
+{
+    const struct image_topic *topic =
+        image_topic(metadata->tier->node->image, VIEW(REMOTE_METADATA_TOPIC));
+    return image_partition(topic, metadata->index)->leader_epoch;
+}
+
+static const char *explain(int16_t error)
+{
+    switch (error) {
+    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+        return "the topic " REMOTE_METADATA_TOPIC " does not exist yet; its creation needs "
+               "rlmm.config.remote.log.metadata.topic.replication.factor brokers";
+    case KAFKA_INVALID_PARTITIONS:
+        return "the partition count of " REMOTE_METADATA_TOPIC " differs from "
+               "rlmm.config.remote.log.metadata.topic.num.partitions; set that to the topic's "
+               "original count";
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+        return "this broker's principal needs Read and Write on the topic " REMOTE_METADATA_TOPIC;
+    case KAFKA_CORRUPT_MESSAGE: return "a batch of " REMOTE_METADATA_TOPIC " is corrupt";
+    default: return "the leader of a partition of " REMOTE_METADATA_TOPIC " is not available";
+    }
+}
+
+const char *tier_metadata_problem(const struct tier_metadata *metadata)
+{
+    bool lasting = metadata->error != KAFKA_NONE &&
+                   tier_now_ms(metadata->tier) - metadata->failing_since_ms >= PROBLEM_AFTER_MS;
+    return lasting ? explain(metadata->error) : NULL;
+}
+
+/* ---- syncs ----------------------------------------------------------------------------------- */
+
+static void retry(struct tier_metadata *metadata, int16_t error)
+{
+    struct tier *tier = metadata->tier;
+    int64_t now_ms = tier_now_ms(tier);
+    uint32_t dropped = 0;
+    if (tier->stopped) return;
+    if (metadata->error == KAFKA_NONE) metadata->failing_since_ms = now_ms;
+    metadata->error = error;
+    const char *problem = tier_metadata_problem(metadata);
+    if (problem != NULL && !list_empty(&metadata->partitions) &&
+        say_allowed(&tier->failure_log, now_ms, &dropped))
+        say(tier->node->say, SAY_WARN, SAY_IN_LOG, "could not read %s-%d (%s): %s",
+            REMOTE_METADATA_TOPIC, metadata->index, kafka_error_name(error), problem);
+    int64_t pause_ms = MIN(RETRY_MIN_MS + now_ms - metadata->failing_since_ms, RETRY_MAX_MS);
+    shard_timer_set(tier->node->shard, &metadata->timer, now_ms + pause_ms);
+}
+
+/* Start a sync. A retry also serves the requests made since its first attempt. */
+static void timer_fired(struct shard *shard, struct shard_timer *timer)
+{
+    struct tier_metadata *metadata = container_of(timer, struct tier_metadata, timer);
+    assert(!metadata->busy);
+    if (metadata->wanted) metadata->started++;
+    metadata->wanted = false;
+    metadata->started_ms = tier_now_ms(metadata->tier);
+    list_offset(metadata, LATEST_OFFSET);
+}
+
+uint64_t tier_metadata_sync(struct tier_metadata *metadata)
+{
+    struct tier *tier = metadata->tier;
+    if (!metadata->wanted && metadata->started == metadata->completed && !tier->stopped)
+        shard_timer_set(tier->node->shard, &metadata->timer, tier_now_ms(tier));
+    metadata->wanted = true;
+    return metadata->started + 1;
+}
+
+void tier_metadata_refresh(struct tier_metadata *metadata, int64_t age_ms)
+{
+    if (metadata->started == metadata->completed &&
+        (metadata->started == 0 || tier_now_ms(metadata->tier) - metadata->started_ms >= age_ms))
+        (void)tier_metadata_sync(metadata);
+}
+
+static void complete(struct tier_metadata *metadata)
+{
+    struct tier *tier = metadata->tier;
+    uint64_t before = metadata->completed;
+    metadata->completed = metadata->started;
+    metadata->error = KAFKA_NONE;
+    if (metadata->wanted) shard_timer_set(tier->node->shard, &metadata->timer, tier_now_ms(tier));
+    list_foreach (link, &metadata->partitions) {
+        struct tier_partition *p = container_of(link, struct tier_partition, of_metadata);
+        if (MAX(p->load_sync, p->fresh_sync) > before) tier_partition_wake(p);
+    }
+    tier_metadata_writes_synced(metadata);
+}
+
+void tier_metadata_reset(struct tier_metadata *metadata)
+{
+    metadata->next_offset = 0;
+    metadata->outdated = metadata->busy;
+    list_foreach (link, &metadata->partitions)
+        tier_partition_reset(container_of(link, struct tier_partition, of_metadata));
+    tier_metadata_writes_fail(metadata);
+}
+
+/* A request or read has returned. False: the sync does not go on with its result. */
+static bool returned(struct tier_metadata *metadata, int16_t error)
+{
+    bool outdated = metadata->outdated;
+    metadata->busy = false;
+    metadata->outdated = false;
+    if (metadata->tier->stopped) return false;
+    if (outdated) error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (error != KAFKA_NONE) retry(metadata, error);
+    return error == KAFKA_NONE;
+}
+
+static void send_request(struct tier_metadata *metadata, struct rpc_target leader)
+{
+    metadata->busy = rpc_send(metadata->tier->node, leader, &metadata->rpc);
+    if (!metadata->busy) retry(metadata, KAFKA_NETWORK_EXCEPTION);
+}
+
+/* ---- applying records ------------------------------------------------------------------------ */
+
+static void skip_invalid(struct tier_metadata *metadata, int64_t offset)
+{
+    struct tier *tier = metadata->tier;
+    uint32_t dropped = 0;
+    tier->totals.metadata_invalid_records++;
+    if (say_allowed(&tier->failure_log, tier_now_ms(tier), &dropped))
+        say(tier->node->say, SAY_WARN, SAY_IN_LOG,
+            "skipped the record at offset %lld of %s-%d: it is not valid remote segment metadata, "
+            "and Kafka brokers stop reading at it",
+            (long long)offset, REMOTE_METADATA_TOPIC, metadata->index);
+}
+
+/* False: no memory. */
+static bool apply_record(struct tier_metadata *metadata, const struct record *raw)
+{
+    struct tier *tier = metadata->tier;
+    struct remote_record record;
+    bool valid = remote_record_decode(raw->value, &tier->scratch, &record) &&
+                 topic_name_valid(record.partition.topic);
+    if (tier->scratch.failed) return false;
+    if (!valid) {
+        skip_invalid(metadata, raw->offset);
+        return true;
+    }
+    const struct remote_partition *name = &record.partition;
+    if (shards_owner(tier->node, name->topic, name->partition) != tier->node->index) return true;
+    struct tier_partition *p = tier_partition_get(tier, name);
+    if (p == NULL) return false;
+    tier_partition_wake(p);
+    if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
+    p->event_wall_ms = MAX(p->event_wall_ms, record.event_wall_ms);
+    return remote_index_apply(&p->index, &record.segment);
+}
+
+static int16_t apply_batch(struct tier_metadata *metadata,
+                           struct compress_work *work,
+                           const struct batch_header *header,
+                           struct view bytes)
+{
+    if (!batch_crc_valid(header, bytes)) return KAFKA_CORRUPT_MESSAGE;
+    if ((header->attributes & BATCH_CONTROL) == 0) {
+        struct record_iter iter;
+        struct record record;
+        bool applied = true;
+        record_iter_begin(&iter, work, header, bytes);
+        while (applied && record_next(&iter, &record)) {
+            if (record.offset < metadata->next_offset) continue;
+            applied = apply_record(metadata, &record);
+            arena_reset(&metadata->tier->scratch);
+            if (applied) metadata->next_offset = record.offset + 1;
+        }
+        enum record_fault fault = record_iter_end(&iter);
+        if (!applied || fault == RECORD_MEMORY) return KAFKA_UNKNOWN_SERVER_ERROR;
+        if (fault != RECORD_OK) return KAFKA_CORRUPT_MESSAGE;
+    }
+    metadata->next_offset = MAX(metadata->next_offset, batch_last_offset(header) + 1);
+    return KAFKA_NONE;
+}
+
+static void fetch_next(struct tier_metadata *metadata);
+
+static void apply_batches(struct tier_metadata *metadata, struct view records)
+{
+    struct batch_scan scan = batch_scan_of(records);
+    struct batch_header header;
+    struct compress_work work;
+    struct view bytes;
+    int64_t before = metadata->next_offset;
+    int16_t error = KAFKA_NONE;
+    compress_work_init(&work, metadata->tier->node->mem);
+    while (error == KAFKA_NONE && batch_next(&scan, &header, &bytes))
+        error = apply_batch(metadata, &work, &header, bytes);
+    compress_work_free(&work);
+    if (error == KAFKA_NONE && metadata->next_offset == before)
+        error = scan.fault != RECORD_OK ? KAFKA_CORRUPT_MESSAGE : KAFKA_OFFSET_NOT_AVAILABLE;
+    if (error != KAFKA_NONE)
+        retry(metadata, error);
+    else
+        fetch_next(metadata);
+}
+
+/* ---- Fetch ----------------------------------------------------------------------------------- */
+
+static void range_read(struct io_op *op)
+{
+    struct tier_metadata *metadata = container_of(op, struct tier_metadata, op);
+    struct iovec iov = metadata->iov;
+    rpc_release(&metadata->rpc);
+    if (returned(metadata, op->result < 0 ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_NONE))
+        apply_batches(metadata, view_of(iov.iov_base, (uint32_t)op->result));
+    mem_put(metadata->tier->node->mem, iov.iov_base, iov.iov_len);
+}
+
+/* A leader on this node answers with a file range unless the batches are few. False: no memory. */
+static bool read_range(struct tier_metadata *metadata, const struct net_range *range)
+{
+    struct node *node = metadata->tier->node;
+    assert(range->file != NULL);
+    metadata->iov = (struct iovec){mem_take(node->mem, range->size_bytes), range->size_bytes};
+    if (metadata->iov.iov_base == NULL) return false;
+    metadata->op = (struct io_op){.done = range_read};
+    metadata->busy = true;
+    io_read(node->io, &metadata->op, range->file, &metadata->iov, 1, range->offset);
+    return true;
+}
+
+static void fetched(struct rpc_call *rpc, enum kafka_error error, const void *message)
+{
+    struct tier_metadata *metadata = container_of(rpc, struct tier_metadata, rpc);
+    const struct fetch_response *response = message;
+    struct rpc_call call = *rpc; /* The next request reuses `rpc`. */
+    struct view records = VIEW_EMPTY;
+    int16_t code = (int16_t)(error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR);
+    if (response != NULL && response->responses.count == 1 &&
+        response->responses.items->partitions.count == 1) {
+        code = response->responses.items->partitions.items->error_code;
+        records = response->responses.items->partitions.items->records;
+    }
+    bool below_start = code == KAFKA_OFFSET_OUT_OF_RANGE;
+    if (returned(metadata, (int16_t)(below_start ? KAFKA_NONE : code))) {
+        if (below_start)
+            list_offset(metadata, EARLIEST_OFFSET);
+        else if (!records.external)
+            apply_batches(metadata, records);
+        else if (read_range(metadata, (const struct net_range *)(const void *)records.data))
+            return;
+        else
+            retry(metadata, KAFKA_UNKNOWN_SERVER_ERROR);
+    }
+    rpc_release(&call);
+}
+
+static void fetch_next(struct tier_metadata *metadata)
+{
+    static const struct rpc_type type = {.api_key = API_FETCH, .version_min = 9, .version_max = 12};
+    struct rpc_target leader;
+    if (metadata->next_offset >= metadata->end_offset) {
+        complete(metadata);
+        return;
+    }
+    enum kafka_error error = tier_metadata_leader(metadata, &leader);
+    if (error != KAFKA_NONE) {
+        retry(metadata, (int16_t)error);
+        return;
+    }
+    struct fetch_request_fetch_partition *partition = &metadata->fetch.partition;
+    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, partition);
+    partition->partition = metadata->index;
+    partition->current_leader_epoch = leader_epoch(metadata);
+    partition->fetch_offset = metadata->next_offset;
+    partition->partition_max_bytes = FETCH_BYTES;
+    metadata->fetch.topic = (struct fetch_request_fetch_topic){
+        .topic = VIEW(REMOTE_METADATA_TOPIC), .partitions.items = partition, .partitions.count = 1};
+    wire_defaults(&wire_fetch_request, &metadata->fetch.request);
+    metadata->fetch.request.topics.items = &metadata->fetch.topic;
+    metadata->fetch.request.topics.count = 1;
+    metadata->rpc = (struct rpc_call){
+        .type = &type, .request = &metadata->fetch.request, .keep = true, .done = fetched};
+    send_request(metadata, leader);
+}
+
+/* ---- ListOffsets ----------------------------------------------------------------------------- */
+
+static void listed(struct rpc_call *rpc, enum kafka_error error, const void *message)
+{
+    struct tier_metadata *metadata = container_of(rpc, struct tier_metadata, rpc);
+    const struct list_offsets_response *response = message;
+    int16_t code = (int16_t)(error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR);
+    int64_t offset = -1;
+    if (response != NULL && response->topics.count == 1 &&
+        response->topics.items->partitions.count == 1) {
+        code = response->topics.items->partitions.items->error_code;
+        offset = response->topics.items->partitions.items->offset;
+    }
+    bool earliest = metadata->list.partition.timestamp == EARLIEST_OFFSET;
+    if (code == KAFKA_NONE && (offset < 0 || (earliest && offset <= metadata->next_offset)))
+        code = KAFKA_OFFSET_NOT_AVAILABLE;
+    if (!returned(metadata, code)) return;
+    if (earliest) {
+        metadata->next_offset = offset;
+    } else {
+        /* An unclean election has removed records that the indexes contain. */
+        if (offset < metadata->next_offset) tier_metadata_reset(metadata);
+        metadata->end_offset = offset;
+    }
+    fetch_next(metadata);
+}
+
+static void list_offset(struct tier_metadata *metadata, int64_t timestamp)
+{
+    /* From version 5 on, a new leader does not report an end below its predecessor's. */
+    static const struct rpc_type type = {
+        .api_key = API_LIST_OFFSETS, .version_min = 5, .version_max = 7};
+    struct rpc_target leader;
+    enum kafka_error error = tier_metadata_leader(metadata, &leader);
+    if (error != KAFKA_NONE) {
+        retry(metadata, (int16_t)error);
+        return;
+    }
+    struct list_offsets_request_list_offsets_partition *partition = &metadata->list.partition;
+    wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, partition);
+    partition->partition_index = metadata->index;
+    partition->current_leader_epoch = leader_epoch(metadata);
+    partition->timestamp = timestamp;
+    metadata->list.topic = (struct list_offsets_request_list_offsets_topic){
+        .name = VIEW(REMOTE_METADATA_TOPIC), .partitions.items = partition, .partitions.count = 1};
+    metadata->list.request = (struct list_offsets_request){
+        .replica_id = -1, .topics.items = &metadata->list.topic, .topics.count = 1};
+    metadata->rpc =
+        (struct rpc_call){.type = &type, .request = &metadata->list.request, .done = listed};
+    send_request(metadata, leader);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct tier_metadata *tier_metadata_at(struct tier *tier, int32_t index)
+{
+    if (tier->metadata[index] != NULL) return tier->metadata[index];
+    struct tier_metadata *metadata = mem_get(tier->node->mem, sizeof(*metadata));
+    if (metadata == NULL) return NULL;
+    metadata->tier = tier;
+    metadata->index = index;
+    list_init(&metadata->partitions);
+    list_init(&metadata->writes);
+    shard_timer_init(&metadata->timer, timer_fired);
+    tier->metadata[index] = metadata;
+    return metadata;
+}
+
+struct tier_metadata *tier_metadata_of(struct tier *tier, const struct remote_partition *partition)
+{
+    uint8_t key[4];
+    remote_record_partition_key(partition->topic_id, partition->partition, key);
+    return tier_metadata_at(tier,
+                            murmur_partition(view_of(key, sizeof(key)), tier->metadata_count));
+}

@@ -1,0 +1,455 @@
+/* tier_partition.c - reviews one partition: tells its log what is copied, applies the total
+ * retention, and starts the next copy or deletion.
+ *
+ * A review runs once per remote.log.manager.task.interval.ms, and whenever the partition's
+ * metadata, leader or configuration has changed or its task has ended. It derives everything from
+ * the index and the log, so nothing goes stale when either is replaced. */
+#include <stdio.h>
+
+#include "broker/tier/tier_metadata.h"
+#include "log/compaction/deletions.h"
+#include "log/log_remote.h"
+
+#define RETRY_MS       100 /* While a log is loaded, or followers learn a new log start offset. */
+#define BACKOFF_MIN_MS 1000
+#define CLOCK_SKEW_MS  600000 /* Between brokers; see topic_is_deleted(). */
+
+static void review_by(struct tier_partition *p, int64_t at_ms)
+{
+    if (!p->tier->stopped && at_ms < p->review_ms) {
+        p->review_ms = at_ms;
+        shard_timer_set(p->tier->node->shard, &p->timer, at_ms);
+    }
+}
+
+static void review_in(struct tier_partition *p, int64_t delay_ms)
+{
+    review_by(p, tier_now_ms(p->tier) + delay_ms);
+}
+
+void tier_partition_wake(struct tier_partition *p)
+{
+    review_in(p, 0);
+}
+
+struct replica *tier_partition_replica(const struct tier_partition *p)
+{
+    struct replica *replica = replica_find(p->tier->node, p->key.topic_id, p->key.partition);
+    return replica != NULL && replica->log != NULL && log_is_ready(replica->log) ? replica : NULL;
+}
+
+/* -1: this broker does not lead. */
+static int32_t leading_epoch(const struct replica *replica)
+{
+    bool leads =
+        replica != NULL && replica->began && partition_role(replica->state) == PARTITION_LEADER;
+    return leads ? partition_leader_epoch(replica->state) : -1;
+}
+
+bool tier_partition_may_copy(const struct tier_partition *p, int32_t epoch)
+{
+    const struct replica *replica = tier_partition_replica(p);
+    return !p->tier->stopped && leading_epoch(replica) == epoch && log_is_tiered(replica->log) &&
+           !log_config_of(replica->log)->remote_copy_disabled;
+}
+
+bool tier_partition_loaded(struct tier_partition *p)
+{
+    if (p->load_sync == 0) p->load_sync = tier_metadata_sync(p->metadata);
+    return p->metadata->completed >= p->load_sync;
+}
+
+static bool is_fresh(struct tier_partition *p)
+{
+    return tier_partition_loaded(p) && p->metadata->completed >= p->fresh_sync;
+}
+
+bool tier_lineage(struct tier *tier, const struct log *log, struct remote_lineage *out)
+{
+    uint32_t count = log_epoch_count(log);
+    struct remote_epoch *epochs = arena_take(&tier->scratch, (count + 1) * sizeof(*epochs));
+    for (uint32_t i = 0; epochs != NULL && i < count; i++) {
+        struct log_epoch epoch = log_epoch_get(log, i);
+        epochs[i] = (struct remote_epoch){epoch.start, epoch.epoch};
+    }
+    *out = (struct remote_lineage){epochs, count, log_end_assigned(log)};
+    return epochs != NULL;
+}
+
+/* ---- failures -------------------------------------------------------------------------------- */
+
+static void clear_failure(struct tier_partition *p, enum tier_task_kind kind)
+{
+    mem_put(p->tier->node->mem, p->failures[kind].text, TIER_FAILURE_BYTES);
+    p->failures[kind] = (struct tier_failure){0};
+}
+
+void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, const char *problem)
+{
+    struct tier *tier = p->tier;
+    struct tier_failure *failure = &p->failures[kind];
+    const char *action = kind == TIER_COPY ? "copy a segment to" : "delete a segment from";
+    char note[SAY_DROPPED_NOTE_BYTES];
+    uint32_t dropped = 0;
+    if (problem == NULL) {
+        if (failure->text != NULL)
+            say(tier->node->say, SAY_INFO, SAY_IN_LOG, "%s-%d: could %s remote storage again",
+                p->topic, p->name.partition, action);
+        clear_failure(p, kind);
+        return;
+    }
+    failure->backoff_ms =
+        (int32_t)MIN(MAX(2 * (int64_t)failure->backoff_ms, BACKOFF_MIN_MS), tier_interval_ms(tier));
+    failure->retry_ms = tier_now_ms(tier) + failure->backoff_ms;
+    if (failure->text == NULL) failure->text = mem_take(tier->node->mem, TIER_FAILURE_BYTES);
+    if (failure->text != NULL) (void)snprintf(failure->text, TIER_FAILURE_BYTES, "%s", problem);
+    if (say_allowed(&tier->failure_log, tier_now_ms(tier), &dropped))
+        say(tier->node->say, SAY_WARN, SAY_IN_LOG, "%s-%d: could not %s remote storage: %s%s",
+            p->topic, p->name.partition, action, problem, say_dropped_note(dropped, note));
+}
+
+static bool may_start(struct tier_partition *p, enum tier_task_kind kind)
+{
+    if (p->task != NULL) return false;
+    if (p->failures[kind].retry_ms <= tier_now_ms(p->tier)) return tier_task_admit(p, kind);
+    review_by(p, p->failures[kind].retry_ms);
+    return false;
+}
+
+/* ---- copying --------------------------------------------------------------------------------- */
+
+/* The local segments from copied_end on. */
+struct backlog {
+    struct log_segment_info next; /* The first of them. */
+    uint64_t later_bytes;         /* Of the others. */
+    uint64_t uncopied_bytes;
+};
+
+/* False: the log is not ready for it. */
+static bool measure(struct tier_partition *p, struct log *log, int64_t from, struct backlog *out)
+{
+    uint64_t lag_bytes = 0;
+    uint32_t lag_segments = 0;
+    *out = (struct backlog){.next.active = true};
+    for (uint32_t i = log_segments(log); i-- > 0;) {
+        struct log_segment_info info;
+        if (log_segment_describe(log, i, &info) != LOG_OK) return false;
+        if (!info.active && info.end <= from) break;
+        out->later_bytes += out->next.size_bytes;
+        out->uncopied_bytes += remote_policy_bytes_from(info.size_bytes, info.base, info.end, from);
+        out->next = info;
+        lag_bytes += info.active ? 0 : info.size_bytes;
+        lag_segments += !info.active;
+    }
+    p->lag_bytes = lag_bytes;
+    p->lag_segments = lag_segments;
+    return true;
+}
+
+/* As in Kafka, a copy starts when earlier ones are paid for, and is charged in advance. Returns how
+ * long to wait, or 0 after charging. */
+static int64_t charge_quota(struct tier *tier, uint32_t size_bytes)
+{
+    struct process *process = tier->node->process;
+    struct tier_quota *quota = &process->peers[0]->tier->copy_quota;
+    double per_ms =
+        (double)broker_setting_number(tier->node, "remote.log.manager.copy.max.bytes.per.second") /
+        1000;
+    (void)pthread_mutex_lock(&process->quota_lock);
+    int64_t now_ms = MAX(tier_now_ms(tier), quota->updated_ms);
+    quota->debt_bytes = MAX(quota->debt_bytes - per_ms * (double)(now_ms - quota->updated_ms), 0.0);
+    quota->updated_ms = now_ms;
+    int64_t wait_ms = (int64_t)MIN(quota->debt_bytes / per_ms, 1000.0); /* The rate may change. */
+    if (wait_ms == 0) quota->debt_bytes += size_bytes;
+    (void)pthread_mutex_unlock(&process->quota_lock);
+    return wait_ms;
+}
+
+static struct remote_limits copy_lag(const struct log_config *config)
+{
+    struct remote_limits lag = {config->remote_copy_lag_ms, config->remote_copy_lag_bytes};
+    if (lag.ms < 0) lag.ms = log_local_retention(config->local_retention_ms, config->retention_ms);
+    if (lag.bytes < 0)
+        lag.bytes = log_local_retention(config->local_retention_bytes, config->retention_bytes);
+    return lag;
+}
+
+static void copy_next(struct tier_partition *p, struct log *log, const struct backlog *backlog)
+{
+    const struct log_config *config = log_config_of(log);
+    struct remote_candidate candidate = {backlog->next.end, backlog->next.largest_ms,
+                                         backlog->later_bytes, log_last_stable(log)};
+    p->delay = NULL;
+    if (backlog->next.active || config->remote_copy_disabled) {
+        if (p->task == NULL) clear_failure(p, TIER_COPY);
+        if (!backlog->next.active) p->delay = "remote.log.copy.disable is true";
+        return;
+    }
+    switch (remote_policy_copy(&candidate, copy_lag(config), io_wall_ms(p->tier->node->io))) {
+    case REMOTE_COPY_UNSTABLE:
+        p->delay = candidate.last_stable < log_high_watermark(log)
+                       ? "a transaction is open in the next segment or before it"
+                       : "the next segment is not replicated yet";
+        return;
+    case REMOTE_COPY_DELAYED:
+        p->delay = "the next segment has reached neither remote.copy.lag.ms nor "
+                   "remote.copy.lag.bytes";
+        return;
+    case REMOTE_COPY_NOW: break;
+    }
+    if (!backlog->next.sealed) review_in(p, RETRY_MS);
+    if (!backlog->next.sealed || !may_start(p, TIER_COPY)) return;
+    int64_t wait_ms = charge_quota(p->tier, backlog->next.size_bytes);
+    if (wait_ms == 0) {
+        tier_task_copy(p, log, backlog->next.base);
+        return;
+    }
+    p->delay = "remote.log.manager.copy.max.bytes.per.second is reached";
+    review_in(p, wait_ms);
+}
+
+/* ---- expiry ---------------------------------------------------------------------------------- */
+
+/* False: the log start offset has moved, so `state` is out of date. */
+static bool apply_retention(struct tier_partition *p,
+                            struct replica *replica,
+                            const struct remote_log *state,
+                            uint64_t uncopied_bytes)
+{
+    const struct log_config *config = log_config_of(replica->log);
+    struct remote_limits retention = {config->retention_ms, config->retention_bytes};
+    if (tier_now_ms(p->tier) < p->retention_ms) return true;
+    p->retention_ms = tier_now_ms(p->tier) + tier_interval_ms(p->tier);
+    int64_t start = remote_policy_log_start(state, retention, uncopied_bytes);
+    if (start == state->log_start || log_delete_records(replica->log, start) != LOG_OK) return true;
+    say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
+        "%s-%d: remote retention raised the log start offset from %lld to %lld", p->topic,
+        p->name.partition, (long long)state->log_start, (long long)start);
+    return false;
+}
+
+/* The lowest log start offset in the ISR; -1 while one is unknown. */
+static int64_t common_start(const struct replica *replica)
+{
+    int64_t start = log_start(replica->log);
+    const struct partition_member *member;
+    for (uint32_t i = 0; (member = partition_member(replica->state, i)) != NULL; i++)
+        if (member->in_isr && member->id != replica->node->options.node_id)
+            start = MIN(start, member->log_start);
+    return start;
+}
+
+static void delete_segment(struct tier_partition *p, const struct remote_segment *segment)
+{
+    if (segment == NULL)
+        clear_failure(p, TIER_DELETE);
+    else if (may_start(p, TIER_DELETE))
+        tier_task_delete(p, segment);
+}
+
+static void delete_next(struct tier_partition *p,
+                        struct replica *replica,
+                        const struct remote_log *state)
+{
+    if (p->task != NULL || remote_index_count(&p->index) == 0) return;
+    int64_t start = common_start(replica);
+    const struct remote_segment *segment = remote_policy_garbage(state, start);
+    if (segment == NULL && start < state->log_start) review_in(p, 10 * (int64_t)RETRY_MS);
+    if (segment == NULL && start == state->log_start && !p->tiered &&
+        view_is(topic_setting(replica->node, p->name.topic, VIEW("remote.log.delete.on.disable")),
+                "true"))
+        segment = remote_index_at(&p->index, 0);
+    delete_segment(p, segment);
+}
+
+/* ---- reviews --------------------------------------------------------------------------------- */
+
+static void review_leader(struct tier_partition *p,
+                          struct replica *replica,
+                          const struct remote_log *state)
+{
+    struct backlog backlog;
+    if (!p->tiered) {
+        delete_next(p, replica, state);
+    } else if (!measure(p, replica->log, state->copied_end, &backlog)) {
+        review_in(p, RETRY_MS);
+    } else if (!apply_retention(p, replica, state, backlog.uncopied_bytes)) {
+        tier_partition_wake(p);
+    } else {
+        /* They take turns, so that neither starves the other. */
+        if (p->last_kind != TIER_COPY) copy_next(p, replica->log, &backlog);
+        delete_next(p, replica, state);
+        if (p->task == NULL) copy_next(p, replica->log, &backlog);
+    }
+}
+
+/* A new leader must know all that its predecessors have recorded. After tiering was off, the index
+ * may still have segments whose deletion has started. */
+static void note_role(struct tier_partition *p, const struct replica *replica)
+{
+    int32_t epoch = leading_epoch(replica);
+    bool tiered = log_is_tiered(replica->log);
+    if (epoch == p->leader_epoch && tiered == p->tiered) return;
+    if (epoch >= 0 || tiered != p->tiered) p->fresh_sync = tier_metadata_sync(p->metadata);
+    p->leader_epoch = epoch;
+    p->tiered = tiered;
+    p->retention_ms = 0;
+    p->delay = NULL;
+    p->lag_bytes = 0;
+    p->lag_segments = 0;
+    clear_failure(p, TIER_COPY);
+    clear_failure(p, TIER_DELETE);
+}
+
+static void review_replica(struct tier_partition *p, struct replica *replica)
+{
+    struct log *log = replica->log;
+    review_in(p, tier_interval_ms(p->tier));
+    int result = log == NULL ? LOG_E_DELETED : replica_open(replica);
+    if (result == LOG_LATER) review_in(p, RETRY_MS);
+    if (result != LOG_OK) return;
+    note_role(p, replica);
+    tier_metadata_refresh(p->metadata, tier_interval_ms(p->tier) / 2);
+    if (!p->announced && tier_partition_loaded(p)) {
+        p->announced = true;
+        log_nudge(log);
+    }
+    struct remote_log state = {
+        .index = &p->index,
+        .leader_epoch = p->leader_epoch,
+        .log_start = log_start(log),
+        .local_start = log_local_start(log),
+        .wall_ms = io_wall_ms(p->tier->node->io),
+    };
+    struct backlog backlog;
+    if (!is_fresh(p) || !tier_lineage(p->tier, log, &state.lineage)) {
+        if (p->tiered && p->leader_epoch >= 0) (void)measure(p, log, log_remote_end(log), &backlog);
+        return;
+    }
+    state.copied_end = remote_index_covered_end(&p->index, &state.lineage, state.local_start);
+    if (p->tiered) log_set_remote_end(log, state.copied_end);
+    if (p->leader_epoch >= 0) review_leader(p, replica, &state);
+}
+
+/* A topic that the image lacks may also be one whose creation has not arrived yet. But the image
+ * has all that happened before this process registered. */
+static bool topic_is_deleted(const struct tier_partition *p)
+{
+    return p->topic_seen || tier_saw_deletion(p->tier, p->key.topic_id) ||
+           p->event_wall_ms < p->tier->opened_wall_ms - CLOCK_SKEW_MS;
+}
+
+/* The last leader deletes the segments of a deleted topic. In case there was none, or it stops, the
+ * leader of the metadata partition does so too, a little later. */
+static void review_deleted(struct tier_partition *p)
+{
+    struct tier *tier = p->tier;
+    struct rpc_target leader;
+    if (p->deleted_ms == 0) {
+        p->deleted_ms = MAX(tier_now_ms(tier), 1);
+        p->fresh_sync = tier_metadata_sync(p->metadata);
+    }
+    if (remote_index_count(&p->index) == 0) return;
+    review_in(p, tier_interval_ms(tier));
+    tier_metadata_refresh(p->metadata, tier_interval_ms(tier) / 2);
+    bool responsible =
+        p->leader_epoch >= 0 || (tier_metadata_leader(p->metadata, &leader) == KAFKA_NONE &&
+                                 leader.broker_id == tier->node->options.node_id &&
+                                 tier_now_ms(tier) >= p->deleted_ms + tier_interval_ms(tier));
+    if (responsible && is_fresh(p)) delete_segment(p, remote_index_at(&p->index, 0));
+}
+
+/* False: nothing more is expected of the partition, unless its index has segments. */
+static bool review(struct tier_partition *p)
+{
+    struct node *node = p->tier->node;
+    const struct image_topic *topic = image_topic_by_id(node->image, p->key.topic_id);
+    if (topic == NULL) {
+        if (remote_index_count(&p->index) == 0 && p->leader_epoch < 0) return false;
+        if (topic_is_deleted(p)) review_deleted(p);
+        return !is_fresh(p);
+    }
+    p->topic_seen = true;
+    struct replica *replica = replica_get(node, topic, p->key.partition);
+    if (replica == NULL) {
+        p->leader_epoch = -1;
+        p->announced = false;
+        return false;
+    }
+    if (!tier_topic_tracked(node, topic->name) && remote_index_count(&p->index) == 0) return false;
+    review_replica(p, replica);
+    return true;
+}
+
+static void timer_fired(struct shard *shard, struct shard_timer *timer)
+{
+    struct tier_partition *p = container_of(timer, struct tier_partition, timer);
+    struct tier *tier = p->tier;
+    p->review_ms = INT64_MAX;
+    bool needed = review(p);
+    for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++) {
+        if (!p->queued[kind] || p->task != NULL) list_remove(&p->waiting[kind]);
+        p->queued[kind] = false;
+    }
+    arena_reset(&tier->scratch);
+    if (p->task != NULL)
+        tier_task_review(p->task);
+    else if (!needed && remote_index_count(&p->index) == 0)
+        tier_partition_free(p);
+    tier_task_offer_slots(tier);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct tier_partition *tier_partition_get(struct tier *tier, const struct remote_partition *name)
+{
+    struct tier_partition *p = tier_partition_find(tier, name->topic_id, name->partition);
+    if (p != NULL) return p;
+    struct mem *mem = tier->node->mem;
+    struct tier_metadata *metadata = tier_metadata_of(tier, name);
+    p = metadata == NULL ? NULL : mem_get(mem, sizeof(*p) + name->topic.size + 1);
+    if (p == NULL) return NULL;
+    p->key = (struct replica_key){name->topic_id, name->partition};
+    p->by_key.key = view_of(&p->key, sizeof(p->key));
+    if (!map_insert(&tier->partitions, &p->by_key))
+        return mem_put(mem, p, sizeof(*p) + name->topic.size + 1);
+    memcpy(p->topic, name->topic.data, name->topic.size);
+    p->name = *name;
+    p->name.topic = view_of(p->topic, name->topic.size);
+    p->tier = tier;
+    p->metadata = metadata;
+    p->leader_epoch = -1;
+    p->review_ms = INT64_MAX;
+    p->last_kind = TIER_DELETE;
+    remote_index_init(&p->index, mem, tier->partitions.seed);
+    list_append(&metadata->partitions, &p->of_metadata);
+    list_init(&p->waiting[TIER_COPY]);
+    list_init(&p->waiting[TIER_DELETE]);
+    shard_timer_init(&p->timer, timer_fired);
+    tier_partition_wake(p);
+    return p;
+}
+
+void tier_partition_reset(struct tier_partition *p)
+{
+    struct replica *replica = tier_partition_replica(p);
+    if (replica != NULL && log_is_tiered(replica->log)) log_set_remote_end(replica->log, 0);
+    remote_index_free(&p->index);
+    p->load_sync = 0;
+    p->announced = false;
+    tier_partition_wake(p);
+}
+
+void tier_partition_free(struct tier_partition *p)
+{
+    assert(p->task == NULL);
+    clear_failure(p, TIER_COPY);
+    clear_failure(p, TIER_DELETE);
+    remote_index_free(&p->index);
+    shard_timer_cancel(&p->timer);
+    list_remove(&p->waiting[TIER_COPY]);
+    list_remove(&p->waiting[TIER_DELETE]);
+    list_remove(&p->of_metadata);
+    map_remove(&p->tier->partitions, &p->by_key);
+    mem_put(p->tier->node->mem, p, sizeof(*p) + p->name.topic.size + 1);
+}

@@ -1,0 +1,356 @@
+/* tier_task.c - copying or deleting one segment. Each step starts when the one before is durable:
+ *
+ *   copy:    export -> record COPY_STARTED -> upload -> record COPY_FINISHED
+ *                                               | failed       | another leader has deleted it
+ *   delete:  record DELETE_STARTED <------------+--------------+
+ *              -> remove the objects -> record DELETE_FINISHED
+ *
+ * A task that ends early leaves a segment that is not finished. The leader deletes it later. */
+#include <stdio.h>
+
+#include "broker/tier/tier_metadata.h"
+#include "log/log_remote.h"
+#include "tier/transfer.h"
+
+#define DELETIONS_MAX 8U /* At a time, on one shard. */
+
+struct tier_task {
+    struct tier_partition *partition;
+    enum tier_task_kind kind;
+    int32_t leader_epoch;
+    struct arena arena;
+    struct remote_segment segment; /* Its state is that of the latest record. */
+    struct log_export export;
+    struct tier_transfer transfer;
+    struct tier_write write;
+    bool exporting;   /* `export` is to be released. */
+    bool copy_failed; /* That is reported, and the rest is the clean-up. */
+};
+
+static void record_state(struct tier_task *task, enum remote_state state);
+
+/* ---- slots ----------------------------------------------------------------------------------- */
+
+static bool has_slot(const struct tier *tier, enum tier_task_kind kind)
+{
+    int64_t most = DELETIONS_MAX;
+    if (kind == TIER_COPY)
+        most = broker_setting_number(tier->node, "remote.log.manager.copier.thread.pool.size") /
+               tier->node->count;
+    return tier->slots[kind].running < MAX(most, 1);
+}
+
+bool tier_task_admit(struct tier_partition *p, enum tier_task_kind kind)
+{
+    struct list *waiting = &p->tier->slots[kind].waiting;
+    if (has_slot(p->tier, kind) && (list_empty(waiting) || waiting->next == &p->waiting[kind]))
+        return true;
+    if (list_empty(&p->waiting[kind])) list_append(waiting, &p->waiting[kind]);
+    p->queued[kind] = true;
+    return false;
+}
+
+void tier_task_offer_slots(struct tier *tier)
+{
+    for (enum tier_task_kind kind = 0; kind < TIER_TASK_KINDS; kind++) {
+        struct list *first = tier->slots[kind].waiting.next;
+        if (first != &tier->slots[kind].waiting && has_slot(tier, kind))
+            tier_partition_wake(container_of(first - kind, struct tier_partition, waiting[0]));
+    }
+}
+
+static void release_export(struct tier_task *task)
+{
+    if (task->exporting) log_export_release(&task->export);
+    task->exporting = false;
+}
+
+static void report(struct tier_task *task, const char *problem)
+{
+    struct tier_partition *p = task->partition;
+    if (task->copy_failed || p->tier->stopped) return;
+    if (problem != NULL && task->kind == TIER_COPY) p->tier->totals.copy_errors++;
+    if (problem != NULL && task->kind == TIER_DELETE) p->tier->totals.delete_errors++;
+    tier_partition_report(p, task->kind, problem);
+}
+
+static void end(struct tier_task *task)
+{
+    struct tier_partition *p = task->partition;
+    release_export(task);
+    p->tier->slots[task->kind].running--;
+    arena_free(&task->arena);
+    p->task = mem_put(p->tier->node->mem, task, sizeof(*task));
+    tier_partition_wake(p);
+}
+
+/* `problem` is NULL after a success. */
+static void finish(struct tier_task *task, const char *problem)
+{
+    report(task, problem);
+    end(task);
+}
+
+static void out_of_memory(struct tier_task *task)
+{
+    finish(task, "out of memory; see dohle.memory.max");
+}
+
+/* ---- deleting -------------------------------------------------------------------------------- */
+
+static void removed(struct tier_transfer *transfer)
+{
+    struct tier_task *task = container_of(transfer, struct tier_task, transfer);
+    if (transfer->result == TIER_OK)
+        record_state(task, REMOTE_DELETE_FINISHED);
+    else
+        finish(task, transfer->error);
+}
+
+static void remove_objects(struct tier_task *task)
+{
+    task->transfer.done = removed;
+    if (!tier_transfer_delete(&task->transfer)) out_of_memory(task);
+}
+
+static void start_deletion(struct tier_task *task)
+{
+    remote_index_condemn(&task->partition->index, task->segment.id);
+    record_state(task, REMOTE_DELETE_STARTED);
+}
+
+/* ---- copying --------------------------------------------------------------------------------- */
+
+/* No replica relies on this copy. `problem` is NULL if it is merely not wanted any more. */
+static void abandon_copy(struct tier_task *task, const char *problem)
+{
+    if (problem != NULL) report(task, problem);
+    task->copy_failed = true;
+    start_deletion(task);
+}
+
+/* False: it is too large. */
+static bool set_custom_metadata(struct tier_task *task, uint64_t stored_bytes)
+{
+    struct tier_partition *p = task->partition;
+    uint8_t room[TIER_CUSTOM_METADATA_BYTES];
+    task->segment.custom_metadata = VIEW_NULL;
+    struct view custom = tier_format_custom_metadata(p->tier->store.format, &p->name,
+                                                     &task->segment, stored_bytes, room);
+    if (custom.size >
+        broker_setting_number(p->tier->node, "remote.log.metadata.custom.metadata.max.bytes"))
+        return false;
+    task->segment.custom_metadata = arena_copy(&task->arena, custom);
+    return true;
+}
+
+static const char CUSTOM_TOO_LARGE[] =
+    "the custom metadata exceeds remote.log.metadata.custom.metadata.max.bytes; raise that, or "
+    "shorten rsm.config.custom.metadata.fields.include";
+
+static void uploaded(struct tier_transfer *transfer)
+{
+    struct tier_task *task = container_of(transfer, struct tier_task, transfer);
+    release_export(task);
+    /* As a follower, the replica may have truncated the file while it was read. */
+    if (transfer->result == TIER_E_CANCELED ||
+        !tier_partition_may_copy(task->partition, task->leader_epoch))
+        abandon_copy(task, NULL);
+    else if (transfer->result != TIER_OK)
+        abandon_copy(task, transfer->error);
+    else if (!set_custom_metadata(task, transfer->stored_bytes))
+        abandon_copy(task, CUSTOM_TOO_LARGE);
+    else
+        record_state(task, REMOTE_COPY_FINISHED);
+}
+
+static void upload(struct tier_task *task)
+{
+    const struct log_export *export = &task->export;
+    struct tier_source source = {
+        .file = export->file,
+        .indexes[TIER_INDEX_OFFSET] = export->offset_index,
+        .indexes[TIER_INDEX_TIME] = export->time_index,
+        .indexes[TIER_INDEX_PRODUCERS] = export->producer_snapshot,
+        .indexes[TIER_INDEX_EPOCHS] = export->leader_epochs,
+        .indexes[TIER_INDEX_TXN] = export->txn_index,
+        .broker_id = task->partition->tier->node->options.node_id,
+    };
+    task->transfer.done = uploaded;
+    if (!tier_partition_may_copy(task->partition, task->leader_epoch))
+        abandon_copy(task, NULL);
+    else if (!tier_transfer_upload(&task->transfer, &source))
+        out_of_memory(task);
+}
+
+static void copy_recorded(struct tier_task *task)
+{
+    struct tier_partition *p = task->partition;
+    const struct remote_segment *segment = remote_index_get(&p->index, task->segment.id);
+    if (segment == NULL || segment->state != REMOTE_COPY_FINISHED) {
+        abandon_copy(task, NULL); /* Its objects may have arrived after their deletion. */
+        return;
+    }
+    p->tier->totals.copy_bytes += segment->size_bytes;
+    say(p->tier->node->say, SAY_DEBUG, SAY_IN_LOG, "%s-%d: copied offsets %lld to %lld", p->topic,
+        p->name.partition, (long long)segment->offset_first, (long long)segment->offset_end - 1);
+    finish(task, NULL);
+}
+
+/* The epochs that have offsets in the segment. */
+static void set_epochs(struct tier_task *task, const struct log *log)
+{
+    struct remote_segment *segment = &task->segment;
+    uint32_t count = log_epoch_count(log);
+    struct remote_epoch *epochs = arena_get(&task->arena, (count + 1) * sizeof(*epochs));
+    segment->epochs = epochs;
+    for (uint32_t i = 0; epochs != NULL && i < count; i++) {
+        struct log_epoch epoch = log_epoch_get(log, i);
+        if (epoch.start >= segment->offset_end) break;
+        if (epoch.start <= segment->offset_first) segment->epoch_count = 0;
+        epochs[segment->epoch_count++] =
+            (struct remote_epoch){MAX(epoch.start, segment->offset_first), epoch.epoch};
+    }
+}
+
+static void exported(struct log_export *export)
+{
+    struct tier_task *task = container_of(export, struct tier_task, export);
+    struct tier_partition *p = task->partition;
+    if (!tier_partition_may_copy(p, task->leader_epoch)) {
+        end(task);
+        return;
+    }
+    if (export->result == LOG_NOT_FOUND || export->result == LOG_E_BUSY) {
+        p->failures[TIER_COPY].retry_ms = tier_now_ms(p->tier) + 100;
+        end(task);
+        return;
+    }
+    p->tier->totals.copy_requests++;
+    if (export->result != LOG_OK) {
+        char problem[128];
+        (void)snprintf(problem, sizeof(problem), "could not read the local segment %020lld.log: %s",
+                       (long long)export->base,
+                       export->result < 0               ? say_errno(export->result)
+                       : export->result == LOG_E_MEMORY ? "out of memory"
+                                                        : "it is damaged; run dohle log check");
+        finish(task, problem);
+        return;
+    }
+    task->segment = (struct remote_segment){
+        .id = io_random_uuid(p->tier->node->io),
+        .offset_first = export->info.base,
+        .offset_end = export->info.end,
+        .max_timestamp_ms = export->info.largest_ms,
+        .size_bytes = export->info.size_bytes,
+        .txn_index_empty = export->txn_index.size == 0,
+    };
+    set_epochs(task, tier_partition_replica(p)->log);
+    bool fits = set_custom_metadata(task, export->info.size_bytes); /* Before paying for it. */
+    task->segment.custom_metadata = VIEW_NULL;
+    if (task->arena.failed)
+        out_of_memory(task);
+    else if (task->segment.epoch_count == 0)
+        finish(task, "leader-epoch-checkpoint has no entry for the oldest local segment");
+    else if (!fits)
+        finish(task, CUSTOM_TOO_LARGE);
+    else
+        record_state(task, REMOTE_COPY_STARTED);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+static void recorded(struct tier_write *write, int16_t error)
+{
+    struct tier_task *task = container_of(write, struct tier_task, write);
+    if (task->partition->tier->stopped) {
+        end(task);
+    } else if (error != KAFKA_NONE) {
+        char problem[128];
+        (void)snprintf(problem, sizeof(problem), "could not write to %s-%d: %s",
+                       REMOTE_METADATA_TOPIC, write->metadata->index, kafka_error_name(error));
+        finish(task, problem);
+    } else if (task->segment.state == REMOTE_COPY_STARTED) {
+        upload(task);
+    } else if (task->segment.state == REMOTE_COPY_FINISHED) {
+        copy_recorded(task);
+    } else if (task->segment.state == REMOTE_DELETE_STARTED) {
+        remove_objects(task);
+    } else {
+        finish(task, NULL);
+    }
+}
+
+static void record_state(struct tier_task *task, enum remote_state state)
+{
+    struct tier_partition *p = task->partition;
+    task->segment.state = (uint8_t)state;
+    task->write.done = recorded;
+    struct remote_record record = {
+        .partition = p->name,
+        .segment = task->segment,
+        .event_wall_ms = io_wall_ms(p->tier->node->io),
+        .broker_id = p->tier->node->options.node_id,
+    };
+    if (p->tier->stopped)
+        end(task);
+    else if (task->arena.failed || !tier_metadata_write(p->metadata, &record, &task->write))
+        out_of_memory(task);
+}
+
+/* ---- starting -------------------------------------------------------------------------------- */
+
+static struct tier_task *task_new(struct tier_partition *p, enum tier_task_kind kind)
+{
+    assert(p->task == NULL);
+    struct tier_task *task = mem_get(p->tier->node->mem, sizeof(*task));
+    if (task == NULL) {
+        tier_partition_report(p, kind, "out of memory; see dohle.memory.max");
+        return NULL;
+    }
+    task->partition = p;
+    task->kind = kind;
+    task->leader_epoch = p->leader_epoch;
+    task->transfer.store = &p->tier->store;
+    task->transfer.partition = &p->name;
+    task->transfer.segment = &task->segment;
+    arena_init(&task->arena, p->tier->node->mem, 0);
+    p->tier->slots[kind].running++;
+    p->last_kind = (uint8_t)kind;
+    p->task = task;
+    return task;
+}
+
+void tier_task_copy(struct tier_partition *p, struct log *log, int64_t base)
+{
+    struct tier_task *task = task_new(p, TIER_COPY);
+    if (task == NULL) return;
+    task->export = (struct log_export){.log = log, .base = base, .done = exported};
+    task->exporting = true;
+    log_export_start(&task->export);
+}
+
+void tier_task_delete(struct tier_partition *p, const struct remote_segment *segment)
+{
+    struct tier_task *task = task_new(p, TIER_DELETE);
+    if (task == NULL) return;
+    p->tier->totals.delete_requests++;
+    task->segment = *segment;
+    task->segment.custom_metadata = arena_copy(&task->arena, segment->custom_metadata);
+    task->segment.epochs = NULL;
+    task->segment.epoch_count = 0;
+    if (task->arena.failed)
+        out_of_memory(task);
+    else if (segment->state == REMOTE_DELETE_STARTED)
+        remove_objects(task);
+    else
+        start_deletion(task);
+}
+
+void tier_task_review(struct tier_task *task)
+{
+    bool uploading = task->kind == TIER_COPY && task->segment.state == REMOTE_COPY_STARTED;
+    if (task->partition->tier->stopped ||
+        (uploading && !tier_partition_may_copy(task->partition, task->leader_epoch)))
+        tier_transfer_cancel(&task->transfer);
+}
