@@ -70,11 +70,9 @@ struct tier_bytes {
 struct tier_read {
     struct tier_ref ref;
     int64_t offset;     /* The first offset wanted. */
-    int64_t offset_end; /* Exclusive, at a batch boundary; or INT64_MAX. */
+    int64_t offset_end; /* No batch begins at or above it. */
     uint32_t max_bytes;
     bool min_one; /* Return the first batch even if it exceeds max_bytes. */
-    /* The segment that a sequential reader needs after this one, for read-ahead; or NULL. */
-    const struct remote_segment *next;
 };
 
 struct tier_batches {
@@ -82,6 +80,7 @@ struct tier_batches {
     int64_t offset_first;   /* Base offset of the first batch; `offset` if there is none. */
     int64_t offset_next;    /* Where the next read continues. */
     uint32_t batch_too_big; /* If there is none because of max_bytes: the size of the first. */
+    uint32_t ahead_bytes;   /* The read-ahead that is left for the following segments. */
     bool transactional;     /* At least one batch is. */
 };
 
@@ -92,6 +91,10 @@ struct tier_batches {
 MUST_USE enum tier_result tier_cache_read(struct tier_cache *cache,
                                           const struct tier_read *in,
                                           struct tier_batches *out);
+
+/* Start to download the beginning of a segment, if there is room. Returns what is left of `bytes`.
+ */
+uint32_t tier_cache_read_ahead(struct tier_cache *cache, struct tier_ref ref, uint32_t bytes);
 
 /* ---- offset for a timestamp ------------------------------------------------------------------ */
 
