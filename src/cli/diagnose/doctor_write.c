@@ -194,6 +194,16 @@ static bool build_batch(struct writing *w, struct sink *sink, struct view *batch
     return batch_build_finish(&build, -1, batch) == RECORD_OK;
 }
 
+/* Metadata can name a leader before that broker has opened the partition. */
+static bool leader_is_not_ready(const struct produce_response *response)
+{
+    if (response->responses.count != 1) return false;
+    const struct produce_response_topic_produce_response *topic = &response->responses.items[0];
+    if (topic->partition_responses.count != 1) return false;
+    int16_t code = topic->partition_responses.items[0].error_code;
+    return code == KAFKA_NOT_LEADER_OR_FOLLOWER || code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
 static bool produce(struct writing *w)
 {
     struct produce_request request;
@@ -217,7 +227,12 @@ static bool produce(struct writing *w)
     request.topic_data.count = 1;
     struct dial_question question = {wire_api(PRODUCE_KEY), &request, PRODUCE_MAX};
     doctor_begin(w->doctor);
-    enum dial_result result = dial_ask(&w->leader, &question, &w->doctor->arena, &response);
+    enum dial_result result;
+    for (int64_t limit_ms = clock_now_ms() + LEADER_WAIT_MS;; usleep(LEADER_PAUSE_MS * 1000)) {
+        result = dial_ask(&w->leader, &question, &w->doctor->arena, &response);
+        if (result != DIAL_OK || !leader_is_not_ready(&response) || clock_now_ms() > limit_ms)
+            break;
+    }
     sink_free(&sink);
     if (result != DIAL_OK) return lost(w, &w->leader, "produce", result);
     if (response.responses.count != 1 || response.responses.items[0].partition_responses.count != 1)
