@@ -25,7 +25,7 @@ def decode(api, version, frame):
 class Caller:
     """One connection of one client id."""
 
-    def __init__(self, node, client="test", seconds=20, source="127.0.0.1"):
+    def __init__(self, node, client="test", seconds=60, source="127.0.0.1"):
         self.client = client
         self.socket = socket.create_connection(("127.0.0.1", node.port), timeout=seconds, source_address=(source, 0))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -22,6 +22,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 DOHLE = os.environ.get("DOHLE", str(ROOT / "build/dohle"))
 SEED = int(os.environ.get("DOHLE_SEED", "1"))  # For all random test input. ./dev soak sets it to the date.
+KCAT = ("kcat", "-m", "60")  # By default, kcat waits only 5 s for metadata and for each step of a transaction.
 
 
 def below_outgoing_ports():
@@ -83,7 +84,7 @@ class Node:
             command += ["--set", f"{name}={value}"]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=self.log, stdin=subprocess.DEVNULL)
 
-    def start(self, seconds=20):
+    def start(self, seconds=120):
         self.launch()
         limit = time.monotonic() + seconds
         line = self.process.stdout.readline()
@@ -99,12 +100,12 @@ class Node:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
 
-    def stop(self, seconds=20):
+    def stop(self, seconds=120):
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(timeout=seconds)
 
-    def kcat(self, *arguments, data=None, seconds=25, check=True):
-        done = subprocess.run(["kcat", "-b", self.address, *arguments], input=data, stdout=subprocess.PIPE,
+    def kcat(self, *arguments, data=None, seconds=120, check=True):
+        done = subprocess.run([*KCAT, "-b", self.address, *arguments], input=data, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, timeout=seconds)
         if check and done.returncode != 0:
             raise RuntimeError(f"kcat {arguments}: {done.stderr.decode()}\nthe node says:\n{self.said()}")

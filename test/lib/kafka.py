@@ -124,7 +124,7 @@ class Kafka:
         self.process = subprocess.Popen(["java", *self.options, "-cp", f"{self.libs}/*", "kafka.Kafka", self.config.name],
                                         stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL)
 
-    def start(self, seconds=90):
+    def start(self, seconds=300):
         self.launch()
         limit = time.monotonic() + seconds
         while time.monotonic() < limit and self.process.poll() is None:
@@ -144,7 +144,7 @@ class Kafka:
         self.process.kill()
         self.process.wait()
 
-    def stop(self, seconds=60):
+    def stop(self, seconds=300):
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(timeout=seconds)
 

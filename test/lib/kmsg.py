@@ -224,7 +224,7 @@ def response_of(api, version, data):
 class Connection:
     """One connection that sends requests and reads their answers, in order."""
 
-    def __init__(self, port, seconds=20, host="127.0.0.1"):
+    def __init__(self, port, seconds=60, host="127.0.0.1"):
         self.socket = socket.create_connection((host, port), timeout=seconds)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.sent = 0

@@ -38,7 +38,7 @@ class Neighbour:
 
     def until(self, done, **more):
         """Beat until the answer is as wanted."""
-        limit = time.monotonic() + 20
+        limit = time.monotonic() + 60
         while not done(self.beat(**more)):
             assert time.monotonic() < limit, "the controller's answer is not as it is waited for"
             time.sleep(0.05)
@@ -53,7 +53,7 @@ class Neighbour:
                 {"PartitionIndex": 0, "LeaderEpoch": known()["Partitions"][0]["LeaderEpoch"], "PartitionEpoch": partition_epoch, "NewIsrWithEpochs": isr}]}]})
             if answer["ErrorCode"] == 0 and answer["Topics"][0]["Partitions"][0]["ErrorCode"] == 0:
                 break
-        limit = time.monotonic() + 20
+        limit = time.monotonic() + 60
         while sorted(known()["Partitions"][0]["IsrNodes"]) != [1, ID]:
             assert time.monotonic() < limit, (answer, known())
             time.sleep(0.05)

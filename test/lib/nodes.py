@@ -21,7 +21,7 @@ from pathlib import Path
 
 import kafka
 import kmsg
-from dohle import DOHLE, free_port
+from dohle import DOHLE, KCAT, free_port
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -33,6 +33,7 @@ SMALL = {
 }
 # For tests that wait for a failure to be detected.
 FAST_FAILOVER = {"broker.heartbeat.interval.ms": 300, "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 3000}
+NOT_LEADER_OR_FOLLOWER = 6
 READY_SECONDS = 240  # On a busy machine, a Kafka controller can take minutes to start.
 JVM = ("-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=WARN")
 
@@ -266,14 +267,22 @@ class Cluster:
         return self[wait_for("an active controller", self.quorum)["LeaderId"]]
 
     def create_topic(self, name, partitions=1, replicas=3, configs=None, assignment=()):
-        """`assignment` lists the replicas of each partition. Returns when every running broker has the topic."""
+        """`assignment` lists the replicas of each partition. Returns when every running broker has the topic and its leaders serve it."""
         topic = {"Name": name, "NumPartitions": -1 if assignment else partitions, "ReplicationFactor": -1 if assignment else replicas,
                  "Assignments": [{"PartitionIndex": i, "BrokerIds": ids} for i, ids in enumerate(assignment)],
                  "Configs": [{"Name": key, "Value": str(value)} for key, value in (configs or {}).items()]}
         (result,) = self.request("CreateTopics", 7, {"Topics": [topic], "timeoutMs": 30000})["Topics"]
         assert result["ErrorCode"] == 0, result
         wait_for(f"topic {name}", lambda: all(self.partitions(name, node) for node in self.brokers if node.running))
+        wait_for(f"the leaders of {name}", lambda: all(
+            self.serves_as_leader(name, node) for node in self.brokers if node.running and node.kind != "dohle"))
         return result["TopicId"]
+
+    def serves_as_leader(self, topic, node):
+        """Kafka's Metadata names a leader before it leads. If it starts between two pipelined batches, it stores them out of order."""
+        led = [{"PartitionIndex": p["PartitionIndex"], "Timestamp": -2} for p in self.partitions(topic, node) if p["LeaderId"] == node.id]
+        response = node.request("ListOffsets", 7, {"ReplicaId": -1, "Topics": [{"Name": topic, "Partitions": led}]})
+        return all(p["ErrorCode"] != NOT_LEADER_OR_FOLLOWER for entry in response["Topics"] for p in entry["Partitions"])
 
     def elect_preferred_leaders(self):
         return self.request("ElectLeaders", 2, {"ElectionType": 0, "TopicPartitions": None, "TimeoutMs": 30000})
@@ -296,7 +305,7 @@ class Cluster:
             raise AssertionError(f"{error}: {self.out_of_sync(topic)[:3]}") from None
 
     def kcat(self, *arguments, data=None, seconds=120):
-        done = subprocess.run(["kcat", "-b", self.bootstrap, *arguments], input=data, capture_output=True, timeout=seconds)
+        done = subprocess.run([*KCAT, "-b", self.bootstrap, *arguments], input=data, capture_output=True, timeout=seconds)
         assert done.returncode == 0, f"kcat {arguments}: {done.stderr.decode()}"
         return done.stdout
 

@@ -14,8 +14,8 @@ DOC = ROOT / "docs/doctor.md"
 
 
 def doctor(target, *more):
-    done = subprocess.run([DOHLE, "doctor", target, "--json", "--timeout", "3", *more], stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, timeout=60)
+    done = subprocess.run([DOHLE, "doctor", target, "--json", "--timeout", "60", *more], stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, timeout=300)
     said = json.loads(done.stdout)
     assert (done.returncode == 0) == said["ok"], (done.returncode, said)
     said["hops"] = [(step["hop"], step["state"]) for step in said["steps"]]

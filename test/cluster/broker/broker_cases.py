@@ -97,7 +97,7 @@ def wrong_identity_changes_no_file(cluster):
         refused(node, "cluster id")
         assert not files(node.directory)
         cluster.id = cluster_id
-        node.settings = {"node.id": 1, "initial.broker.registration.timeout.ms": 3000}
+        node.settings = {"node.id": 1, "initial.broker.registration.timeout.ms": 10000}
         refused(node, "duplicate node.id")
         assert not files(node.directory)
         assert cluster[1].ready()

@@ -25,6 +25,8 @@ CLIENT_SECRET = "hunter2-client"
 ASSERTION = "sasl.oauthbearer.assertion."
 JWT_BEARER = {"sasl.oauthbearer.jwt.retriever.class": f"{sasl.PACKAGE}.oauthbearer.JwtBearerJwtRetriever"}
 REALM = "DOHLE.TEST"
+# The connect timeout includes loading the CA certificates and the TLS handshake.
+LOGIN_TIMEOUTS = {"sasl.login.connect.timeout.ms": 60000, "sasl.login.read.timeout.ms": 60000}
 
 
 def run(*command: object, data: bytes = b"") -> bytes:
@@ -207,7 +209,7 @@ def all_mechanisms(provider: Provider, keytab: Path) -> dict[str, object]:
         "inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": ",".join(sasl.MODULES),
         "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
         "sasl.kerberos.service.name": "kafka", "sasl.oauthbearer.token.endpoint.url": provider.url,
-        "delegation.token.secret.key": "hunter2-tokens", **verification(provider.url)}
+        "delegation.token.secret.key": "hunter2-tokens", **verification(provider.url), **LOGIN_TIMEOUTS}
     login = {"username": "kafka", "password": PASSWORD}
     entries = {"plain": sasl.jaas("PLAIN", user_kafka=PASSWORD, user_alice=PASSWORD, **login),
                "scram-sha-256": sasl.jaas("SCRAM-SHA-256", **login), "scram-sha-512": sasl.jaas("SCRAM-SHA-512", **login),
