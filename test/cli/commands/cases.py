@@ -13,9 +13,10 @@ from nodes import wait_for
 BROKER = {"address": None}
 
 
-def dohle(*arguments, data=None, code=0, env=None, seconds=60):
+def dohle(*arguments, data=None, code=0, env=None, seconds=180):
     """Run a command against the broker; standard output as text. Standard error goes into `dohle.errors`."""
-    done = subprocess.run([DOHLE, *arguments, "-b", BROKER["address"]], input=data, stdout=subprocess.PIPE,
+    timeout = () if "--timeout" in arguments else ("--timeout", "60")
+    done = subprocess.run([DOHLE, *arguments, "-b", BROKER["address"], *timeout], input=data, stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE, timeout=seconds, env={**os.environ, **(env or {})})
     dohle.errors = done.stderr.decode(errors="replace")
     assert done.returncode == code, f"{arguments}: exit {done.returncode}, not {code}: {done.stdout!r} {dohle.errors}"
@@ -130,6 +131,8 @@ def test_lines_there_and_back():
 
 def test_many_records():
     dohle("topic", "create", "r-many", "--partitions", "3")
+    # This waits for the leaders. If Kafka's starts between two pipelined batches, it takes the second and rejects the first for good.
+    dohle("topic", "describe", "r-many")
     wanted = [f"record {i}" for i in range(100000)]
     dohle("produce", "r-many", "--compression", "lz4", data="\n".join(wanted).encode())
     assert sorted(values("r-many")) == sorted(wanted)

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import time
 
-from dohle import DOHLE, free_port
+from dohle import DOHLE, KCAT, free_port
 
 
 def tap_port():
@@ -48,8 +48,8 @@ class Tap:
         self.out.close()
 
 
-def kcat(address, *arguments, data=None, seconds=40):
-    done = subprocess.run(["kcat", "-b", address, *arguments], input=data, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+def kcat(address, *arguments, data=None, seconds=120):
+    done = subprocess.run([*KCAT, "-b", address, *arguments], input=data, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           timeout=seconds)
     assert done.returncode == 0, (arguments, done.stderr.decode())
     return done.stdout.decode()

@@ -152,9 +152,10 @@ def failover_keeps_transaction_state(cluster, first, second):
 def former_leader_truncates(cluster, first, second, name="truncate"):
     partition = Partition(cluster, f"{name}-{first}", [first, second])
     partition.produce(first, records(b"committed"))
+    filler = records(b"may answer a waiting fetch" * 40000)  # Its CRC is slow, and the pause must be shorter than a session.
     cluster[second].pause()
     try:
-        partition.produce(first, records(b"may answer a waiting fetch" * 40000), acks=1)
+        partition.produce(first, filler, acks=1)
         with cluster[first].connect() as waiting:
             waiting.send("Produce", 11, partition.produce_request(records(b"uncommitted" * 2000)))
             wait_for("the append", lambda: b"uncommitted" in partition.stored(first))

@@ -19,6 +19,7 @@ async function load(ask, send) {
     } catch (reason) {
       console.error(reason)
       values.forEach((_, i) => failed.push(sent + i))
+      await sleep(250) // Without a backoff, the number of failures measures how long the restart takes.
     }
     await sleep(5)
   }
