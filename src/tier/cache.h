@@ -14,6 +14,7 @@
  * Memory: io_mem(). Thread: the store's. zstd, AES and RSA run on a worker thread. */
 #pragma once
 
+#include "log/format/index.h"
 #include "tier/format.h"
 
 #define TIER_BUSY_RETRY_MS 20
@@ -126,6 +127,15 @@ MUST_USE enum tier_result tier_cache_index(struct tier_cache *cache,
                                            struct tier_ref ref,
                                            enum tier_index index,
                                            struct tier_bytes *out);
+
+/* An index file as log/format/index.h reads it. Valid while `file` is. */
+static inline struct index tier_cache_entries(struct tier_bytes file, uint8_t width)
+{
+    struct index index = index_new(width);
+    index.count = file.bytes.size / width;
+    if (index.count > 0) index.entries = file.buf->data + (file.bytes.data - file.buf->data);
+    return index;
+}
 
 struct tier_description {
     /* As the uploader described it, with its size and without custom metadata. `epochs` is valid

@@ -3,12 +3,12 @@
 #pragma once
 
 #include "base/map.h"
-#include "log/format/index.h"
 #include "tier/cache.h"
 #include "tier/manifest.h"
 
-#define TIER_BLOCK_BYTES (1024U * 1024U) /* Of batches in one download, unless a chunk is larger.  \
-                                          */
+#define TIER_BLOCK_BYTES                                                                           \
+    (1024U * 1024U) /* Of batches in one download, unless a chunk is larger.                       \
+                     */
 #define TIER_CURSORS 1024U
 #define TIER_SPARES  8U
 
@@ -114,15 +114,6 @@ struct tier_want {
 static inline const struct tier_manifest *tier_manifest_in(const struct buf *buf)
 {
     return (const struct tier_manifest *)buf->data;
-}
-
-/* An index file as log/format/index.h reads it. Valid while `file` is. */
-static inline struct index tier_index_of(struct tier_bytes file, uint8_t width)
-{
-    struct index index = index_new(width);
-    index.count = file.bytes.size / width;
-    if (index.count > 0) index.entries = file.buf->data + (file.bytes.data - file.buf->data);
-    return index;
 }
 
 /* ---- cache.c --------------------------------------------------------------------------------- */

@@ -142,7 +142,7 @@ static bool is_zero(const uint8_t *bytes, uint32_t size)
 /* Cuts off the zeros at the end of a file that was not closed cleanly. */
 static bool search_index_valid(struct tier_load *load, uint8_t width)
 {
-    struct index index = tier_index_of(load->output, width);
+    struct index index = tier_cache_entries(load->output, width);
     while (index.count > 0 && is_zero(index.entries + (size_t)(index.count - 1) * width, width))
         index.count--;
     load->output.bytes.size = index.count * width;
@@ -151,7 +151,7 @@ static bool search_index_valid(struct tier_load *load, uint8_t width)
 
 static bool txn_index_valid(const struct tier_load *load)
 {
-    struct index index = tier_index_of(load->output, INDEX_TXN_BYTES);
+    struct index index = tier_cache_entries(load->output, INDEX_TXN_BYTES);
     if (load->output.bytes.size % INDEX_TXN_BYTES != 0) return false;
     for (uint32_t i = 0; i < index.count; i++) {
         struct index_txn entry = index_get_txn(&index, i);

@@ -143,7 +143,7 @@ static enum tier_result check_large(struct walk *walk, uint32_t position, uint32
     struct tier_want want = {.kind = TIER_ENTRY_INDEX, .number = TIER_INDEX_OFFSET};
     enum tier_result result = tier_call_get(&walk->call, want, &file);
     if (result != TIER_OK) return result;
-    struct index index = tier_index_of(file, INDEX_OFFSET_BYTES);
+    struct index index = tier_cache_entries(file, INDEX_OFFSET_BYTES);
     struct index_offset entry;
     if (index_floor_position(&index, position + size - 1, &entry) && entry.at_bytes > position)
         return fault(walk, position, "its length contradicts the offset index");
@@ -225,7 +225,7 @@ static enum tier_result seek_by_index(struct walk *walk)
     struct tier_want want = {.kind = TIER_ENTRY_INDEX, .number = TIER_INDEX_OFFSET};
     enum tier_result result = tier_call_get(&walk->call, want, &file);
     if (result != TIER_OK) return result;
-    struct index index = tier_index_of(file, INDEX_OFFSET_BYTES);
+    struct index index = tier_cache_entries(file, INDEX_OFFSET_BYTES);
     struct index_offset entry;
     if (index_floor_offset(&index, (uint32_t)MIN(walk->in->offset - base - 1, INT32_MAX), &entry) &&
         entry.at_bytes > 0) {

@@ -25,7 +25,7 @@ static enum tier_result use_index(struct tier_cache *cache, struct tier_time_que
     struct tier_bytes file;
     enum tier_result result = tier_cache_index(cache, query->ref, TIER_INDEX_TIME, &file);
     if (result != TIER_OK) return result;
-    struct index index = tier_index_of(file, INDEX_TIME_BYTES);
+    struct index index = tier_cache_entries(file, INDEX_TIME_BYTES);
     struct index_time entry;
     bool found =
         query->timestamp_ms > 0 && index_floor_time(&index, query->timestamp_ms - 1, &entry);

@@ -1,0 +1,425 @@
+/* tier_read.c - see tier_read.h. The cache owns the downloads, so they outlive the request that
+ * started them, and a store slower than the consumer's wait only costs it empty responses. */
+#include "broker/tier/tier_read.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+
+#include "broker/broker.h"
+#include "broker/tier/tier.h"
+#include "broker/tier_options.h"
+#include "log/log_remote.h"
+
+#define AHEAD_SEGMENTS 16U /* Read-ahead crosses at most this many. */
+#define CLEAN_SPANS    64U
+#define EXPIRE_MS      10000
+/* A consumer needs aborted transactions only for transactional batches. Kafka lists them for other
+ * batches too; so does this, but it looks no further than this many segments. */
+#define COURTESY_SEGMENTS 8U
+
+/* A replica to wake. It holds the key only, because the replica may be deleted. */
+struct wake {
+    struct map_node node;
+    struct replica_key key;
+    struct tier_reads *reads;
+    struct shard_timer timer;
+    int64_t at_ms;
+};
+
+/* Remote offsets without an abort marker, so that not every fetch visits their segments. */
+struct clean_span {
+    struct replica_key key;
+    int32_t leader_epoch;
+    int64_t first, end;
+};
+
+struct tier_reads {
+    struct node *node;
+    struct tier_cache *cache;
+    struct map wakes;
+    struct shard_timer expiry;
+    bool expiry_set, stopped;
+    struct say_limit failures;
+    struct setting_number rate;
+    /* The first shard's are the node's, under process->quota_lock. */
+    double debt_bytes;
+    int64_t debt_ms;
+    struct clean_span clean[CLEAN_SPANS];
+};
+
+/* ---- waking ---------------------------------------------------------------------------------- */
+
+static void nudge(void *context, struct uuid topic_id, int32_t partition)
+{
+    const struct tier_reads *reads = context;
+    struct replica *replica = replica_find(reads->node, topic_id, partition);
+    if (replica != NULL && replica->log != NULL) log_nudge(replica->log);
+}
+
+static void wake_free(struct wake *wake)
+{
+    shard_timer_cancel(&wake->timer);
+    map_remove(&wake->reads->wakes, &wake->node);
+    mem_put(wake->reads->node->mem, wake, sizeof(*wake));
+}
+
+static void wake_due(struct shard *shard, struct shard_timer *timer)
+{
+    struct wake *wake = container_of(timer, struct wake, timer);
+    nudge(wake->reads, wake->key.topic_id, wake->key.partition);
+    wake_free(wake);
+}
+
+/* Without memory, the waits end with their own timeouts. */
+void tier_read_wake_at(struct replica *replica, int64_t at_ms)
+{
+    struct tier_reads *reads = replica->node->tier_reads;
+    if (reads == NULL || reads->stopped) return;
+    struct map_node *found = map_find(&reads->wakes, view_of(&replica->key, sizeof(replica->key)));
+    struct wake *wake = found != NULL ? container_of(found, struct wake, node) : NULL;
+    if (wake == NULL) {
+        wake = mem_get(reads->node->mem, sizeof(*wake));
+        if (wake == NULL) return;
+        *wake = (struct wake){.key = replica->key, .reads = reads, .at_ms = INT64_MAX};
+        wake->node.key = view_of(&wake->key, sizeof(wake->key));
+        shard_timer_init(&wake->timer, wake_due);
+        if (!map_insert(&reads->wakes, &wake->node)) {
+            mem_put(reads->node->mem, wake, sizeof(*wake));
+            return;
+        }
+    }
+    wake->at_ms = MIN(wake->at_ms, at_ms);
+    shard_timer_set(reads->node->shard, &wake->timer, wake->at_ms);
+}
+
+/* ---- lifetime -------------------------------------------------------------------------------- */
+
+static void expire(struct shard *shard, struct shard_timer *timer)
+{
+    struct tier_reads *reads = container_of(timer, struct tier_reads, expiry);
+    int64_t at_ms = tier_cache_expire(reads->cache);
+    reads->expiry_set = at_ms != INT64_MAX;
+    if (reads->expiry_set) shard_timer_set(shard, timer, at_ms);
+}
+
+bool tier_read_open(struct node *node, const struct tier_store *store)
+{
+    struct tier_reads *reads = mem_get(node->mem, sizeof(*reads));
+    if (reads == NULL) return false;
+    struct tier_cache_options options = {
+        .store = store,
+        .limit_bytes = node->options.tier->cache_bytes / node->count,
+        .ready = nudge,
+        .context = reads,
+    };
+    reads->cache = tier_cache_new(&options);
+    if (reads->cache == NULL) {
+        mem_put(node->mem, reads, sizeof(*reads));
+        return false;
+    }
+    reads->node = node;
+    reads->rate.name = "remote.log.manager.fetch.max.bytes.per.second";
+    map_init(&reads->wakes, node->mem, io_random(node->io, IO_RANDOM_HASH));
+    shard_timer_init(&reads->expiry, expire);
+    node->tier_reads = reads;
+    return true;
+}
+
+void tier_read_stop(struct node *node)
+{
+    struct tier_reads *reads = node->tier_reads;
+    if (reads == NULL) return;
+    reads->stopped = true;
+    shard_timer_cancel(&reads->expiry);
+    while (reads->wakes.count > 0)
+        wake_free(container_of(map_next(&reads->wakes, NULL), struct wake, node));
+    tier_cache_stop(reads->cache);
+}
+
+bool tier_read_idle(const struct node *node)
+{
+    return node->tier_reads == NULL || tier_cache_idle(node->tier_reads->cache);
+}
+
+void tier_read_close(struct node *node)
+{
+    struct tier_reads *reads = node->tier_reads;
+    if (reads == NULL) return;
+    assert(reads->stopped);
+    tier_cache_free(reads->cache);
+    map_free(&reads->wakes);
+    node->tier_reads = mem_put(node->mem, reads, sizeof(*reads));
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+static struct remote_partition partition_of(const struct replica *replica)
+{
+    return (struct remote_partition){log_topic(replica->log), replica->topic_id,
+                                     replica->partition};
+}
+
+static void log_failure_of(struct replica *replica, const char *why)
+{
+    struct node *node = replica->node;
+    struct view topic = log_topic(replica->log);
+    char note[SAY_DROPPED_NOTE_BYTES];
+    uint32_t dropped;
+    tier_totals(node)->fetch_errors++;
+    if (say_allowed(&node->tier_reads->failures, io_now_ms(node->io), &dropped))
+        say(node->say, SAY_WARN, SAY_IN_LOG, "%.*s-%d: could not read from remote storage: %s%s",
+            (int)topic.size, topic.data, replica->partition, why, say_dropped_note(dropped, note));
+}
+
+/* The enum log_result for a call of the cache. */
+static int result_of(struct replica *replica, enum tier_result result)
+{
+    struct tier_reads *reads = replica->node->tier_reads;
+    int64_t now_ms = io_now_ms(reads->node->io);
+    if (!reads->expiry_set && !reads->stopped) {
+        reads->expiry_set = true;
+        shard_timer_set(reads->node->shard, &reads->expiry, now_ms + EXPIRE_MS);
+    }
+    if (result == TIER_OK) return LOG_OK;
+    if (result == TIER_BUSY) tier_read_wake_at(replica, now_ms + TIER_BUSY_RETRY_MS);
+    if (result == TIER_BUSY || result == TIER_LATER || reads->stopped) return LOG_LATER;
+    log_failure_of(replica, tier_cache_error(reads->cache));
+    if (result == TIER_E_DAMAGED) return LOG_E_DAMAGED;
+    return result == TIER_E_MISSING || result == TIER_E_UNSUPPORTED ? LOG_E_REMOTE : -EIO;
+}
+
+int tier_read_index(struct replica *replica,
+                    const struct remote_segment *segment,
+                    enum tier_index index,
+                    struct tier_bytes *out)
+{
+    struct remote_partition partition = partition_of(replica);
+    struct tier_ref ref = {&partition, segment};
+    return result_of(replica, tier_cache_index(replica->node->tier_reads->cache, ref, index, out));
+}
+
+bool tier_read_is_remote(const struct replica *replica, int64_t offset)
+{
+    return offset < log_local_start(replica->log) && offset >= log_start(replica->log);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+/* Charge the fetch quota. Returns how long the next read must wait. */
+static int64_t charge_quota(struct node *node, uint32_t bytes)
+{
+    int64_t rate = broker_setting_kept(node, &node->tier_reads->rate);
+    if (rate == INT64_MAX) return 0;
+    struct tier_reads *first = node->process->peers[0]->tier_reads;
+    double per_ms = (double)rate / 1000;
+    (void)pthread_mutex_lock(&node->process->quota_lock);
+    int64_t now_ms = MAX(io_now_ms(node->io), first->debt_ms);
+    /* Unused time is kept for one second, so that pauses between fetches do not lower the rate. */
+    first->debt_bytes =
+        MAX(first->debt_bytes - per_ms * (double)(now_ms - first->debt_ms), -(double)rate) + bytes;
+    first->debt_ms = now_ms;
+    double wait_ms = MAX(first->debt_bytes / per_ms, 0.0);
+    (void)pthread_mutex_unlock(&node->process->quota_lock);
+    return (int64_t)MIN(wait_ms, 1000.0); /* The rate may change. */
+}
+
+static void read_ahead(struct replica *replica, struct tier_found found, uint32_t bytes)
+{
+    struct remote_partition partition = partition_of(replica);
+    for (uint32_t i = 0; i < AHEAD_SEGMENTS && bytes > 0; i++) {
+        if (!tier_read_is_remote(replica, found.offset_end) ||
+            tier_find(replica, found.offset_end, &found) != TIER_FOUND)
+            return;
+        bytes = tier_cache_read_ahead(replica->node->tier_reads->cache,
+                                      (struct tier_ref){&partition, found.segment}, bytes);
+    }
+}
+
+/* Read from the one segment that has in->offset. */
+static int read_segment(struct replica *replica,
+                        const struct log_read *in,
+                        struct tier_batches *out)
+{
+    struct tier_found found;
+    enum tier_lookup lookup = tier_find(replica, in->offset, &found);
+    if (lookup == TIER_LOADING) return LOG_LATER;
+    if (lookup == TIER_NOT_FOUND || found.segment->offset_first > in->offset) {
+        char why[96];
+        (void)snprintf(why, sizeof(why), "no remote segment has offset %" PRId64, in->offset);
+        log_failure_of(replica, why);
+        return LOG_E_OUT_OF_RANGE;
+    }
+    struct remote_partition partition = partition_of(replica);
+    struct tier_read read = {
+        .ref = {&partition, found.segment},
+        .offset = in->offset,
+        .offset_end = MIN(in->offset_end, found.offset_end),
+        .max_bytes = in->max_bytes,
+        .min_one = in->min_one,
+    };
+    int result = result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, out));
+    if (result == LOG_OK || result == LOG_LATER) read_ahead(replica, found, out->ahead_bytes);
+    return result;
+}
+
+int tier_read_records(struct replica *replica,
+                      const struct log_read *in,
+                      struct log_range *range,
+                      struct tier_range *remote)
+{
+    struct node *node = replica->node;
+    *remote = (struct tier_range){0};
+    int result = log_read(replica->log, in, range);
+    if (result != LOG_E_REMOTE || node->tier_reads == NULL) return result;
+    *range = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
+    if (in->max_bytes == 0 && !in->min_one) return LOG_OK;
+    int64_t wait_ms = charge_quota(node, 0);
+    if (wait_ms > 0) {
+        tier_read_wake_at(replica, io_now_ms(node->io) + wait_ms);
+        return LOG_LATER;
+    }
+    /* Compaction may have left a segment without a batch at or after the offset. */
+    struct log_read read = *in;
+    struct tier_batches batches = {.offset_first = in->offset};
+    while (batches.data.buf == NULL && batches.batch_too_big == 0 &&
+           read.offset < read.offset_end) {
+        if (!tier_read_is_remote(replica, read.offset)) return log_read(replica->log, &read, range);
+        result = read_segment(replica, &read, &batches);
+        if (result != LOG_OK) return result;
+        read.offset = batches.offset_next;
+    }
+    *remote = (struct tier_range){batches.data, batches.transactional};
+    *range = (struct log_range){.size_bytes = batches.data.bytes.size,
+                                .offset_first = batches.offset_first,
+                                .offset_next = read.offset,
+                                .batch_too_big = batches.batch_too_big};
+    tier_totals(node)->fetch_requests++;
+    tier_totals(node)->fetch_bytes += range->size_bytes;
+    (void)charge_quota(node, range->size_bytes);
+    return LOG_OK;
+}
+
+/* ---- aborted transactions -------------------------------------------------------------------- */
+
+/* An abort is indexed in the segment of its marker, so the scan runs from the first offset read
+ * until an entry shows that no transaction of the range was open any more. */
+struct abort_scan {
+    int64_t offset; /* Markers below it have been seen. */
+    int64_t range_end;
+    struct log_aborted *out;
+    uint32_t capacity, count;
+    bool complete;
+};
+
+static int scan_segment(struct replica *replica,
+                        struct abort_scan *scan,
+                        const struct tier_found *found)
+{
+    struct tier_bytes file;
+    int result = tier_read_index(replica, found->segment, TIER_INDEX_TXN, &file);
+    if (result != LOG_OK) return result;
+    struct index index = tier_cache_entries(file, INDEX_TXN_BYTES);
+    for (uint32_t i = 0; i < index.count && !scan->complete; i++) {
+        struct index_txn txn = index_get_txn(&index, i);
+        if (txn.offset_last < scan->offset || txn.offset_last >= found->offset_end) continue;
+        if (txn.offset_first < scan->range_end && scan->count++ < scan->capacity)
+            scan->out[scan->count - 1] = (struct log_aborted){txn.producer_id, txn.offset_first};
+        scan->complete = txn.last_stable >= scan->range_end;
+    }
+    buf_release(file.buf);
+    return LOG_OK;
+}
+
+/* The replica's span, emptied if it is another's or the log may have been truncated since. */
+static struct clean_span *clean_span_of(struct replica *replica)
+{
+    struct view key = view_of(&replica->key, sizeof(replica->key));
+    struct clean_span *span = &replica->node->tier_reads->clean[map_hash(0, key) % CLEAN_SPANS];
+    int32_t epoch = partition_leader_epoch(replica->state);
+    if (span->leader_epoch != epoch || !view_equal(view_of(&span->key, sizeof(span->key)), key))
+        *span = (struct clean_span){.key = replica->key, .leader_epoch = epoch};
+    return span;
+}
+
+static int scan_remote(struct replica *replica, struct abort_scan *scan, uint32_t segments_max)
+{
+    int64_t local_start = log_local_start(replica->log), clean_from = scan->offset;
+    struct clean_span *span = clean_span_of(replica);
+    for (uint32_t i = 0; !scan->complete && scan->offset < local_start; i++) {
+        if (scan->offset >= span->first && scan->offset < span->end) {
+            scan->offset = MIN(span->end, local_start);
+            continue;
+        }
+        struct tier_found found;
+        enum tier_lookup lookup = tier_find(replica, scan->offset, &found);
+        if (lookup == TIER_LOADING) return LOG_LATER;
+        scan->complete = i >= segments_max;
+        if (lookup == TIER_NOT_FOUND || scan->complete) break;
+        found.offset_end = MIN(found.offset_end, local_start);
+        if (!found.segment->txn_index_empty) {
+            int result = scan_segment(replica, scan, &found);
+            if (result != LOG_OK) return result;
+            clean_from = found.offset_end;
+        }
+        scan->offset = found.offset_end;
+        if (clean_from < scan->offset && span->end <= scan->offset) {
+            span->first = clean_from;
+            span->end = scan->offset;
+        }
+    }
+    return LOG_OK;
+}
+
+int tier_read_aborted(struct replica *replica,
+                      const struct log_read *in,
+                      const struct tier_range *remote,
+                      struct log_aborted *out,
+                      uint32_t capacity,
+                      uint32_t *count)
+{
+    if (remote->data.buf == NULL) return log_aborted_in(replica->log, in, out, capacity, count);
+    struct abort_scan scan = {in->offset, in->offset_end, out, capacity, 0, false};
+    int result =
+        scan_remote(replica, &scan, remote->transactional ? UINT32_MAX : COURTESY_SEGMENTS);
+    uint32_t stored = MIN(scan.count, capacity), local = 0;
+    struct log_read rest = {.offset = log_local_start(replica->log), .offset_end = in->offset_end};
+    if (result == LOG_OK && !scan.complete)
+        result = log_aborted_in(replica->log, &rest, stored < capacity ? out + stored : NULL,
+                                capacity - stored, &local);
+    *count = scan.count + local;
+    return result;
+}
+
+/* ---- offsets by time ------------------------------------------------------------------------- */
+
+int tier_read_time(struct replica *replica, struct tier_search *search, struct tier_time_found *out)
+{
+    int64_t local_start = log_local_start(replica->log);
+    struct remote_partition partition = partition_of(replica);
+    search->offset = MAX(search->offset, log_start(replica->log));
+    while (search->offset < local_start && replica->node->tier_reads != NULL) {
+        struct tier_found found;
+        enum tier_lookup lookup =
+            tier_find_time(replica, search->offset, search->timestamp_ms, &found);
+        if (lookup == TIER_LOADING) return LOG_LATER;
+        if (lookup == TIER_NOT_FOUND || found.segment->offset_first >= local_start) break;
+        struct tier_time_query query = {
+            .ref = {&partition, found.segment},
+            .timestamp_ms = search->timestamp_ms,
+            .offset = MAX(search->offset, found.segment->offset_first),
+            .offset_end = MIN(found.offset_end, local_start),
+            .index_used = search->index_used,
+        };
+        int result =
+            result_of(replica, tier_cache_find_time(replica->node->tier_reads->cache, &query, out));
+        search->offset = query.offset;
+        search->index_used = query.index_used;
+        if (result != LOG_OK || out->offset >= 0) return result;
+        search->offset = query.offset_end;
+        search->index_used = false;
+    }
+    search->offset = MAX(search->offset, local_start);
+    return LOG_NOT_FOUND;
+}
