@@ -57,16 +57,15 @@ static const struct choice forms[] = {
     {NULL,         NULL                    }
 };
 static const struct choice needs[] = {
-    {"nothing",        "CONFIG_NEEDS_NOTHING"       },
-    {"policy",         "CONFIG_NEEDS_POLICY"        },
-    {"plugin",         "CONFIG_NEEDS_PLUGIN"        },
-    {"tls",            "CONFIG_NEEDS_TLS"           },
-    {"sasl",           "CONFIG_NEEDS_SASL"          },
-    {"flush",          "CONFIG_NEEDS_FLUSH"         },
-    {"quorum",         "CONFIG_NEEDS_QUORUM"        },
-    {"limit",          "CONFIG_NEEDS_LIMIT"         },
-    {"tiered-storage", "CONFIG_NEEDS_TIERED_STORAGE"},
-    {NULL,             NULL                         }
+    {"nothing", "CONFIG_NEEDS_NOTHING"},
+    {"policy",  "CONFIG_NEEDS_POLICY" },
+    {"plugin",  "CONFIG_NEEDS_PLUGIN" },
+    {"tls",     "CONFIG_NEEDS_TLS"    },
+    {"sasl",    "CONFIG_NEEDS_SASL"   },
+    {"flush",   "CONFIG_NEEDS_FLUSH"  },
+    {"quorum",  "CONFIG_NEEDS_QUORUM" },
+    {"limit",   "CONFIG_NEEDS_LIMIT"  },
+    {NULL,      NULL                  }
 };
 
 static const char *const keys[] = {

@@ -191,8 +191,12 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
                                              .factor = 1};
         apply_config(out, def, &value);
     }
-    if (out->cleanup_compact || topic_is_internal(topic) || view_is(topic, "__remote_log_metadata"))
+    if (out->remote_storage &&
+        (topic_is_internal(topic) || view_is(topic, "__remote_log_metadata")))
         out->remote_storage = false;
+    /* The controller refuses this pair, so the broker's default policy has changed since. Ending
+     * the tiering instead would delete the remote records. */
+    if (out->remote_storage) out->cleanup_compact = false;
     int64_t bytes;
     if (config_parse_int64(image_config(own, VIEW("internal.segment.bytes")), &bytes))
         out->segment_bytes = (uint32_t)MAX(bytes, 1);

@@ -545,7 +545,6 @@ static const char *const config_reasons[] = {
         "to flush records before they are acknowledged, use acks=all with dohle.ack.durability=sync",
     [CONFIG_NEEDS_QUORUM] = "only a single-node controller quorum is supported",
     [CONFIG_NEEDS_LIMIT] = "this limit is not enforced",
-    [CONFIG_NEEDS_TIERED_STORAGE] = "tiered storage is not supported; all data stays on local disk",
 };
 
 enum config_effect config_effect(const struct config_def *def,
@@ -606,6 +605,8 @@ static const char *config_check_tiered(config_lookup *lookup, void *context)
     int64_t lag_ms = config_number(lookup, context, VIEW("remote.copy.lag.ms"));
     int64_t lag_bytes = config_number(lookup, context, VIEW("remote.copy.lag.bytes"));
 
+    if (config_list_has(lookup(context, VIEW("cleanup.policy")), VIEW("compact")))
+        return "a topic with remote.storage.enable=true cannot have the cleanup.policy compact";
     if (config_exceeds(local_ms, total_ms))
         return "local.retention.ms must not exceed retention.ms";
     if (config_exceeds(local_bytes, total_bytes))

@@ -168,6 +168,9 @@ static void test_cross_rules(void **state)
     assert_non_null(config_check_topic(lookup_pairs, tiered));
     tiered[1].value = "-2";
     assert_null(config_check_topic(lookup_pairs, tiered));
+    tiered[2] = (struct pair){"cleanup.policy", "delete,compact"};
+    assert_non_null(config_check_topic(lookup_pairs, tiered));
+    tiered[2] = (struct pair){"retention.ms", "100"};
     tiered[0].value = "false";
     tiered[1].value = "200";
     assert_null(config_check_topic(lookup_pairs, tiered));

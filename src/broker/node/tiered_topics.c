@@ -15,6 +15,7 @@ static bool has_replica(const struct image_topic *topic, int32_t broker)
 
 bool tiered_topics_check(const struct node *node)
 {
+    if (node->options.tier != NULL) return true;
     bool none = true;
     for (const struct image_object *object = NULL;
          (object = image_next(node->image, IMAGE_CONFIGS, object)) != NULL;) {
@@ -28,8 +29,8 @@ bool tiered_topics_check(const struct node *node)
             continue;
         none = false;
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "topic %s has remote.storage.enable=true, and tiered storage is not supported; move "
-            "its replicas to Kafka brokers, or disable tiering with Kafka first",
+            "topic %s has remote.storage.enable=true, but this node has no tiered storage; set "
+            "dohle.tier.url, or the remote.log.storage.* settings of the other brokers",
             say_bytes(configs->resource, name, sizeof(name)));
     }
     return none;

@@ -261,6 +261,7 @@ static int check(struct migration *m, const char *file)
     m->node.options.controller_only = settings->controller_only;
     for (uint32_t i = 0; i < MAX(settings->log_dir_count, settings->metadata_dir + 1); i++)
         check_directory(m, settings->log_dirs[i]);
+    m->node.options.tier = settings->tier;
     m->node.options.setting = settings_given;
     m->node.options.setting_context = settings;
     m->node.options.listener_count = settings->listener_count;

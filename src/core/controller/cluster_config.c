@@ -214,6 +214,28 @@ static struct view config_result_lookup(void *context, struct view name)
     return cluster_config_text(&effective, result->step->arena);
 }
 
+static bool config_is_true(struct view value)
+{
+    bool flag = false;
+    return !value.null && config_parse_bool(value, &flag) && flag;
+}
+
+/* NULL if the topic may be tiered, or stop being so. */
+static const char *config_tiering_fault(struct config_result *result)
+{
+    if (config_is_true(config_result_lookup(result, VIEW("remote.storage.enable"))))
+        return cluster_static_flag(result->cluster, VIEW("remote.log.storage.system.enable"))
+                   ? NULL
+                   : "remote.storage.enable=true needs tiered storage, which the controller does "
+                     "not have; set dohle.tier.url on every node";
+    if (config_is_true(image_config(result->before, VIEW("remote.storage.enable"))) &&
+        !config_is_true(config_result_lookup(result, VIEW("remote.log.delete.on.disable"))))
+        return "switching remote.storage.enable off deletes the topic's remote data; confirm that "
+               "with remote.log.delete.on.disable=true, or keep it with "
+               "remote.log.copy.disable=true";
+    return NULL;
+}
+
 struct view cluster_topic_configs_fault(struct cluster *cluster,
                                         struct step *step,
                                         const struct image_configs *before,
@@ -230,7 +252,9 @@ struct view cluster_topic_configs_fault(struct cluster *cluster,
         if (!fault.null) return fault;
     }
     struct config_result result = {cluster, step, before, overrides, count};
-    return view_of_string(config_check_topic(config_result_lookup, &result));
+    const char *fault = config_tiering_fault(&result);
+    return view_of_string(fault != NULL ? fault
+                                        : config_check_topic(config_result_lookup, &result));
 }
 
 struct view cluster_config_plain(struct view name)
