@@ -46,7 +46,7 @@ struct io_s3_config {
     const char *bucket;
     const char *region;   /* NULL: from the environment or the profile, else us-east-1. */
     const char *endpoint; /* "https://host:port". NULL: from the environment, else Amazon's. */
-    enum { IO_S3_STYLE_AUTO, IO_S3_STYLE_PATH, IO_S3_STYLE_HOST } style;
+    enum io_s3_style { IO_S3_STYLE_AUTO, IO_S3_STYLE_PATH, IO_S3_STYLE_HOST } style;
     const char *storage_class;
     const char *ca_file; /* PEM; replaces the system's certificates. */
     bool skip_certificate_check;
@@ -93,8 +93,9 @@ const char *io_object_endpoint_error(const char *url);
 const char *io_object_region_error(const char *region);
 
 /* Does not wait for the store, which may be unreachable. `config` and its strings are borrowed
- * until the store is closed. 0, or -errno with a sentence in `error`: -ENOMEM, or -ENOTSUP if a
- * library that S3 needs cannot be loaded. In the simulator, every config opens the same store. */
+ * until the store is closed. 0, or -errno with a sentence in `error`: -ENOMEM, -EINVAL for the
+ * environment, or -ENOTSUP if S3's libraries cannot be loaded. In the simulator, every config opens
+ * the same store. */
 int io_object_open(struct io *io,
                    const struct io_object_config *config,
                    struct io_object_store **out,

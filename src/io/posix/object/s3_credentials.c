@@ -1,0 +1,453 @@
+/* s3_credentials.c - see s3_credentials.h.
+ *
+ * The sources are tried in the order of the AWS SDK for Java, which Aiven's plugin uses. The first
+ * that is configured decides: if it fails, no later one is asked. */
+#include "io/posix/object/s3_credentials.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <errno.h>
+#include <json-c/json.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "io/posix/object/s3_text.h"
+#include "sys/file.h"
+#include "sys/properties.h"
+#include "sys/say.h"
+
+#define FILE_BYTES_MAX  (1024u * 1024)
+#define RENEW_BEFORE_MS 300000 /* Or when half of the lifetime is left, if that is later. */
+#define RECHECK_MS      1000   /* Files are read again, and failures retried, after this time. */
+#define TIMEOUT_MS      10000
+#define NOT_CONFIGURED  1
+
+struct lookup {
+    const struct io_s3_config *config;
+    const char *region;
+    struct s3_http *http;
+    struct arena *arena;
+    struct io_object_call *call;
+    struct s3_credentials *out;
+};
+
+static int64_t wall_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+const char *s3_amazon_domain(const char *region)
+{
+    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}
+
+static char *trimmed(char *text)
+{
+    size_t size = strlen(text);
+    while (size > 0 && isspace((uint8_t)text[size - 1]))
+        text[--size] = '\0';
+    return text + strspn(text, " \t\r\n");
+}
+
+static bool is_printable(const char *text)
+{
+    for (; *text != '\0'; text++)
+        if ((uint8_t)*text < ' ' || *text == 0x7f) return false;
+    return true;
+}
+
+static bool copy_value(char *to, size_t room, const char *value)
+{
+    return is_printable(value) && (size_t)snprintf(to, room, "%s", value) < room;
+}
+
+/* `values` are the id, the secret and the token; each may be NULL. */
+static int accept_values(const struct lookup *l, const char *source, const char *const values[3])
+{
+    struct s3_credentials *out = l->out;
+    if (values[0] == NULL || values[1] == NULL || values[0][0] == '\0' || values[1][0] == '\0')
+        return object_fail(l->call, -EACCES,
+                           "the credentials from %s lack the access key id or its secret", source);
+    if (!copy_value(out->id, sizeof(out->id), values[0]) ||
+        !copy_value(out->secret, sizeof(out->secret), values[1]) ||
+        !copy_value(out->token, sizeof(out->token), values[2] == NULL ? "" : values[2]))
+        return object_fail(l->call, -EACCES,
+                           "the credentials from %s are too long or have control characters",
+                           source);
+    return 0;
+}
+
+/* NULL, with the call's error set, if the file cannot be read. */
+static char *read_file(const struct lookup *l, const char *path)
+{
+    struct view text;
+    int error = file_read_all(path, FILE_BYTES_MAX, l->arena, &text);
+    if (error == 0) return s3_format(l->arena, "%s", (const char *)text.data);
+    (void)object_fail(l->call, error, "could not read %s: %s", path, say_errno(error));
+    return NULL;
+}
+
+/* ---- settings and files ---------------------------------------------------------------------- */
+
+static int from_properties(const struct lookup *l)
+{
+    static const char *const names[] = {"aws.access.key.id", "aws.secret.access.key",
+                                        "aws.session.token"};
+    const char *path = l->config->credentials_file, *text = read_file(l, path), *values[3] = {0};
+    struct properties properties = {0};
+    uint32_t line;
+    if (text == NULL) return -EACCES;
+    if (properties_parse(&properties, view_of_string(text), l->arena, &line) != PROPERTIES_OK)
+        return object_fail(l->call, -EACCES, "%s:%u: invalid property", path, line);
+    for (uint32_t i = 0; i < properties.count; i++) {
+        const struct property *p = &properties.items[i];
+        const char *name =
+            s3_format(l->arena, "%.*s", (int)p->name.size, (const char *)p->name.data);
+        const char *aws = strstr(name, "aws."); /* With or without rsm.config.storage. before it. */
+        for (size_t k = 0; aws != NULL && k < ARRAY_SIZE(names); k++)
+            if (strcmp(aws, names[k]) == 0)
+                values[k] = trimmed(
+                    s3_format(l->arena, "%.*s", (int)p->value.size, (const char *)p->value.data));
+    }
+    return accept_values(l, path, values);
+}
+
+static int from_environment(const struct lookup *l)
+{
+    const char *values[] = {s3_environment("AWS_ACCESS_KEY_ID"),
+                            s3_environment("AWS_SECRET_ACCESS_KEY"),
+                            s3_environment("AWS_SESSION_TOKEN")};
+    return values[0] == NULL && values[1] == NULL ? NOT_CONFIGURED
+                                                  : accept_values(l, "the environment", values);
+}
+
+static const char *section_value(char *rest, const char *profile, const char *name)
+{
+    bool inside = false;
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        if (strncmp(line, "\xef\xbb\xbf", 3) == 0) line += 3;
+        for (char *c = line; *c != '\0'; c++)
+            if ((*c == '#' || *c == ';') && (c == line || isspace((uint8_t)c[-1]))) *c = '\0';
+        line = trimmed(line);
+        if (line[0] == '[') {
+            line++;
+            char *section = trimmed(strsep(&line, "]"));
+            if (strncmp(section, "profile ", 8) == 0) section = trimmed(section + 8);
+            inside = strcmp(section, profile) == 0;
+        } else if (inside && strcasecmp(trimmed(strsep(&line, "=")), name) == 0 && line != NULL) {
+            return trimmed(line);
+        }
+    }
+    return NULL;
+}
+
+const char *s3_profile_value(struct arena *arena, const char *name)
+{
+    static const char *const files[][2] = {
+        {"AWS_SHARED_CREDENTIALS_FILE", "credentials"},
+        {"AWS_CONFIG_FILE",             "config"     }
+    };
+    const char *profile = s3_environment("AWS_PROFILE"), *home = s3_environment("HOME"),
+               *value = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(files) && value == NULL; i++) {
+        const char *path = s3_environment(files[i][0]);
+        if (path == NULL && home != NULL) path = s3_format(arena, "%s/.aws/%s", home, files[i][1]);
+        struct view text;
+        if (path != NULL && file_read_all(path, FILE_BYTES_MAX, arena, &text) == 0)
+            value = section_value(s3_format(arena, "%s", (const char *)text.data),
+                                  profile == NULL ? "default" : profile, name);
+    }
+    return value;
+}
+
+static int from_profile(const struct lookup *l)
+{
+    static const char *const unsupported[] = {"role_arn", "credential_process", "sso_session",
+                                              "sso_start_url"};
+    const char *values[] = {s3_profile_value(l->arena, "aws_access_key_id"),
+                            s3_profile_value(l->arena, "aws_secret_access_key"),
+                            s3_profile_value(l->arena, "aws_session_token")};
+    for (size_t i = 0; i < ARRAY_SIZE(unsupported); i++)
+        if (s3_profile_value(l->arena, unsupported[i]) != NULL)
+            return object_fail(
+                l->call, -EACCES,
+                "the AWS profile has %s, which is not supported; use a profile with an access key",
+                unsupported[i]);
+    if (values[0] == NULL && s3_environment("AWS_PROFILE") == NULL) return NOT_CONFIGURED;
+    return accept_values(l, "the AWS profile", values);
+}
+
+/* ---- services -------------------------------------------------------------------------------- */
+
+/* Of an error response only the code is shown, since its message may repeat a token. */
+static int ask(const struct lookup *l,
+               const char *source,
+               struct s3_http_request *request,
+               struct view *body)
+{
+    struct s3_http_response response;
+    request->timeout_ms = TIMEOUT_MS;
+    int error = s3_http_send(l->http, l->call, request, &response);
+    if (error != 0)
+        return object_fail(l->call, error, "no credentials from %s: %s", source,
+                           s3_format(l->arena, "%s", l->call->error));
+    *body = response.body;
+    if (response.status == 200) return 0;
+    const char *code = s3_xml_text(s3_xml_child(s3_xml_parse(l->arena, *body), "Error"), "Code");
+    return object_fail(l->call, response.status >= 500 || response.status == 429 ? -EIO : -EACCES,
+                       "no credentials from %s: HTTP status %ld%s%.64s", source, response.status,
+                       code[0] == '\0' ? "" : ", ", code);
+}
+
+static int from_web_identity(const struct lookup *l)
+{
+    const char *path = s3_environment("AWS_WEB_IDENTITY_TOKEN_FILE"),
+               *role = s3_environment("AWS_ROLE_ARN");
+    if (path == NULL) return NOT_CONFIGURED;
+    if (role == NULL)
+        return object_fail(l->call, -EACCES,
+                           "AWS_WEB_IDENTITY_TOKEN_FILE is set without AWS_ROLE_ARN");
+    char *token = read_file(l, path);
+    if (token == NULL) return -EACCES;
+    const char *session = s3_environment("AWS_ROLE_SESSION_NAME");
+    const char *form = s3_format(
+        l->arena,
+        "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=%s&RoleSessionName=%s&WebIdentityToken=%s",
+        s3_url_encode(l->arena, role, ""),
+        s3_url_encode(l->arena, session == NULL ? "dohle" : session, ""),
+        s3_url_encode(l->arena, trimmed(token), ""));
+    struct s3_http_request request = {.method = "POST",
+                                      .url = s3_environment("AWS_ENDPOINT_URL_STS"),
+                                      .body = form,
+                                      .body_size = strlen(form),
+                                      .ca_file = s3_environment("AWS_CA_BUNDLE")};
+    if (request.url == NULL) request.url = s3_environment("AWS_ENDPOINT_URL");
+    if (request.url != NULL && l->config->ca_file != NULL) request.ca_file = l->config->ca_file;
+    if (request.url == NULL)
+        request.url =
+            s3_format(l->arena, "https://sts.%s.%s/", l->region, s3_amazon_domain(l->region));
+    const char *problem = io_object_endpoint_error(request.url);
+    if (problem != NULL) return object_fail(l->call, -EACCES, "the STS endpoint %s", problem);
+    struct view body;
+    int error = ask(l, "STS", &request, &body);
+    if (error != 0) return error;
+    const struct s3_element *found =
+        s3_xml_child(s3_xml_child(s3_xml_parse(l->arena, body), "AssumeRoleWithWebIdentityResult"),
+                     "Credentials");
+    const char *values[] = {s3_xml_text(found, "AccessKeyId"),
+                            s3_xml_text(found, "SecretAccessKey"),
+                            s3_xml_text(found, "SessionToken")};
+    l->out->expires_wall_ms = s3_parse_time(s3_xml_text(found, "Expiration"));
+    return accept_values(l, "STS", values);
+}
+
+static const char *member(struct json_object *object, const char *name)
+{
+    struct json_object *value;
+    bool found = json_object_object_get_ex(object, name, &value) &&
+                 json_object_is_type(value, json_type_string);
+    return found ? json_object_get_string(value) : "";
+}
+
+static int ask_for_json(const struct lookup *l, const char *source, struct s3_http_request *request)
+{
+    struct view body;
+    int error = ask(l, source, request, &body);
+    if (error != 0) return error;
+    struct json_object *object = json_tokener_parse((const char *)body.data);
+    const char *values[] = {member(object, "AccessKeyId"), member(object, "SecretAccessKey"),
+                            member(object, "Token")};
+    l->out->expires_wall_ms = s3_parse_time(member(object, "Expiration"));
+    error = accept_values(l, source, values);
+    json_object_put(object);
+    return error;
+}
+
+/* As in the SDKs, a token travels in plain text only to this host or to the agent of ECS or EKS. */
+static bool is_container_url(struct arena *arena, const char *url)
+{
+    static const char *const hosts[] = {"localhost", "[::1]", "169.254.170.2", "169.254.170.23",
+                                        "[fd00:ec2::23]"};
+    if (strncmp(url, "https://", 8) == 0) return true;
+    if (strncmp(url, "http://", 7) != 0) return false;
+    char *host = s3_format(arena, "%.*s", (int)strcspn(url + 7, "/?#"), url + 7);
+    if (strchr(host, '@') != NULL) return false;
+    char *port = strchr(host + (host[0] == '[' ? strcspn(host, "]") : 0), ':');
+    if (port != NULL) *port = '\0';
+    for (size_t i = 0; i < ARRAY_SIZE(hosts); i++)
+        if (strcmp(host, hosts[i]) == 0) return true;
+    uint8_t address[4];
+    return inet_pton(AF_INET, host, address) == 1 && address[0] == 127;
+}
+
+static int from_container(const struct lookup *l)
+{
+    const char *relative = s3_environment("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    struct s3_http_request request = {.method = "GET",
+                                      .url = s3_environment("AWS_CONTAINER_CREDENTIALS_FULL_URI"),
+                                      .ca_file = s3_environment("AWS_CA_BUNDLE"),
+                                      .direct = true};
+    if (relative != NULL) request.url = s3_format(l->arena, "http://169.254.170.2%s", relative);
+    if (request.url == NULL) return NOT_CONFIGURED;
+    if (!is_container_url(l->arena, request.url))
+        return object_fail(
+            l->call, -EACCES,
+            "the container credentials URI must use https, a loopback address or the address of the ECS or EKS agent");
+    const char *path = s3_environment("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+    const char *token = s3_environment("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    if (path != NULL) {
+        char *text = read_file(l, path);
+        if (text == NULL) return -EACCES;
+        token = trimmed(text);
+    }
+    if (token != NULL && !is_printable(token))
+        return object_fail(l->call, -EACCES,
+                           "the container authorization token has control characters");
+    if (token != NULL)
+        request.headers[request.header_count++] = s3_format(l->arena, "Authorization: %s", token);
+    return ask_for_json(l, "the container endpoint", &request);
+}
+
+static int from_instance(const struct lookup *l)
+{
+    static const char source[] = "the instance metadata service";
+    const char *disabled = s3_environment("AWS_EC2_METADATA_DISABLED");
+    if (!l->config->instance_metadata || (disabled != NULL && strcasecmp(disabled, "true") == 0))
+        return NOT_CONFIGURED;
+    const char *base = s3_environment("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+    if (base == NULL) base = "http://169.254.169.254";
+    const char *problem = io_object_endpoint_error(base);
+    if (problem != NULL)
+        return object_fail(l->call, -EACCES, "AWS_EC2_METADATA_SERVICE_ENDPOINT %s", problem);
+    base = s3_format(l->arena, "%s%slatest", base, base[strlen(base) - 1] == '/' ? "" : "/");
+    struct s3_http_request request = {.method = "PUT",
+                                      .url = s3_format(l->arena, "%s/api/token", base),
+                                      .headers = {"X-aws-ec2-metadata-token-ttl-seconds: 60"},
+                                      .header_count = 1,
+                                      .direct = true};
+    struct view body;
+    int error = ask(l, source, &request, &body);
+    if (error != 0) return error;
+    const char *text = (const char *)body.data;
+    request.headers[0] =
+        s3_format(l->arena, "X-aws-ec2-metadata-token: %.*s", (int)strcspn(text, "\r\n"), text);
+    request.method = "GET";
+    request.url = s3_format(l->arena, "%s/meta-data/iam/security-credentials/", base);
+    error = ask(l, source, &request, &body);
+    if (error != 0) return error;
+    text = (const char *)body.data;
+    const char *role = s3_format(l->arena, "%.*s", (int)strcspn(text, "\r\n"), text);
+    request.url = s3_format(l->arena, "%s%s", request.url, s3_url_encode(l->arena, role, "+=,@"));
+    return ask_for_json(l, source, &request);
+}
+
+static int look_up(const struct lookup *l)
+{
+    static int (*const sources[])(const struct lookup *) = {
+        [IO_S3_SOURCE_ENVIRONMENT] = from_environment,
+        [IO_S3_SOURCE_WEB_IDENTITY] = from_web_identity,
+        [IO_S3_SOURCE_PROFILE] = from_profile,
+        [IO_S3_SOURCE_CONTAINER] = from_container,
+        [IO_S3_SOURCE_INSTANCE] = from_instance,
+    };
+    const struct io_s3_config *config = l->config;
+    const char *values[] = {config->access_key_id, config->secret_access_key,
+                            config->session_token};
+    if (values[0] != NULL) return accept_values(l, "the settings", values);
+    if (config->credentials_file != NULL) return from_properties(l);
+    for (uint32_t i = IO_S3_SOURCE_ENVIRONMENT; i < ARRAY_SIZE(sources); i++) {
+        if (config->source != IO_S3_SOURCE_ANY && config->source != i) continue;
+        int result = sources[i](l);
+        if (result != NOT_CONFIGURED) return result;
+    }
+    if (config->source != IO_S3_SOURCE_ANY)
+        return object_fail(
+            l->call, -EACCES,
+            "the configured credentials provider finds no credentials in this environment");
+    return object_fail(
+        l->call, -EACCES,
+        "no S3 credentials: set dohle.tier.s3.access.key.id and dohle.tier.s3.secret.access.key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; on EC2, set dohle.tier.s3.instance.metadata.enable=true");
+}
+
+/* ---- the cache ------------------------------------------------------------------------------- */
+
+void s3_credentials_init(struct s3_credential_cache *cache, const struct io_s3_config *config)
+{
+    *cache = (struct s3_credential_cache){.config = config};
+    pthread_mutex_init(&cache->lock, NULL);
+}
+
+void s3_credentials_destroy(struct s3_credential_cache *cache)
+{
+    OPENSSL_cleanse(&cache->current, sizeof(cache->current));
+    pthread_mutex_destroy(&cache->lock);
+}
+
+/* Called with the lock, which it releases meanwhile. A failure keeps the old credentials. */
+static int renew(struct s3_credential_cache *cache, const struct lookup *l)
+{
+    cache->renewing = true;
+    pthread_mutex_unlock(&cache->lock);
+    l->out->expires_wall_ms = 0;
+    int result = look_up(l);
+    int64_t left_ms = l->out->expires_wall_ms == 0 ? 0 : l->out->expires_wall_ms - wall_ms();
+    if (result == 0 && left_ms < 0)
+        result = object_fail(l->call, -EACCES,
+                             "new credentials have already expired; check this machine's clock");
+    pthread_mutex_lock(&cache->lock);
+    cache->renewing = false;
+    if (result == -ECANCELED) return result; /* That says nothing about the source. */
+    cache->result = result;
+    cache->renew_ms = object_now_ms() + RECHECK_MS;
+    memcpy(cache->error, l->call->error, sizeof(cache->error));
+    if (result == 0) cache->current = *l->out;
+    if (result == 0 && left_ms > 0)
+        cache->renew_ms = object_now_ms() + left_ms - MIN(left_ms / 2, RENEW_BEFORE_MS);
+    return result;
+}
+
+static bool is_valid(const struct s3_credentials *credentials)
+{
+    return credentials->id[0] != '\0' &&
+           (credentials->expires_wall_ms == 0 || wall_ms() < credentials->expires_wall_ms);
+}
+
+int s3_credentials_get(struct s3_credential_cache *cache,
+                       const char *region,
+                       struct s3_http *http,
+                       struct io_object_call *call,
+                       struct s3_credentials *out)
+{
+    struct lookup l = {cache->config, region, http, s3_http_arena(http), call, out};
+    int result = 0;
+    pthread_mutex_lock(&cache->lock);
+    while (result == 0 && cache->renewing && !is_valid(&cache->current)) {
+        pthread_mutex_unlock(&cache->lock);
+        result = s3_pause(call, 5);
+        pthread_mutex_lock(&cache->lock);
+    }
+    bool expired = cache->result == 0 && !is_valid(&cache->current);
+    if (result != 0) {
+        (void)object_fail(call, result, "the request ended while it waited for credentials");
+    } else if (!cache->renewing && (expired || object_now_ms() >= cache->renew_ms) &&
+               renew(cache, &l) == -ECANCELED) {
+        result = -ECANCELED;
+    } else if (cache->result == 0 || is_valid(&cache->current)) {
+        *out = cache->current;
+    } else {
+        result = object_fail(call, cache->result, "%s", cache->error);
+    }
+    pthread_mutex_unlock(&cache->lock);
+    return result;
+}
+
+void s3_credentials_reject(struct s3_credential_cache *cache, const struct s3_credentials *used)
+{
+    pthread_mutex_lock(&cache->lock);
+    if (strcmp(cache->current.id, used->id) == 0 && strcmp(cache->current.token, used->token) == 0)
+        cache->current.id[0] = '\0';
+    pthread_mutex_unlock(&cache->lock);
+}

@@ -1,0 +1,266 @@
+/* s3_http.c - see s3_http.h. */
+#include "io/posix/object/s3_http.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "io/posix/object/s3_library.h"
+#include "sys/memory.h"
+
+#define BODY_BYTES_MAX     (8u * 1024 * 1024) /* A page of 1,000 encoded keys takes up to 4 MiB. */
+#define BUFFER_BYTES       (128L * 1024)
+#define CONNECT_TIMEOUT_MS 10000L
+#define STALL_SECONDS      30L
+#define POLL_MS            20 /* How soon a cancellation is noticed. */
+
+struct s3_http {
+    CURLM *multi; /* Owns the connections. */
+    CURL *easy;
+    struct mem mem;
+    struct arena arena;
+    char *body;
+    char error[CURL_ERROR_SIZE];
+};
+
+struct exchange {
+    struct s3_http *http;
+    const struct io_object_request *range; /* NULL: the request is not ranged. */
+    struct s3_http_response *response;
+    size_t body_size, body_capacity;
+    uint64_t position; /* In the object, of the next byte to arrive; UINT64_MAX: not stated. */
+    uint64_t content_length;
+    bool satisfied;      /* The transfer was stopped because the rest is not needed. */
+    const char *problem; /* Else why it was stopped. */
+};
+
+struct s3_http *s3_http_new(void)
+{
+    struct s3_http *http = calloc(1, sizeof(*http));
+    if (http == NULL) return NULL;
+    memory_init(&http->mem, 0);
+    arena_init(&http->arena, &http->mem, 0);
+    http->multi = s3_library()->curl_multi_init();
+    http->easy = s3_library()->curl_easy_init();
+    if (http->multi != NULL && http->easy != NULL) return http;
+    s3_http_free(http);
+    return NULL;
+}
+
+void s3_http_free(struct s3_http *http)
+{
+    if (http == NULL) return;
+    s3_library()->curl_easy_cleanup(http->easy);
+    (void)s3_library()->curl_multi_cleanup(http->multi);
+    arena_free(&http->arena);
+    free(http->body);
+    free(http);
+}
+
+struct arena *s3_http_arena(struct s3_http *http)
+{
+    return &http->arena;
+}
+
+static int interruption(const struct io_object_call *call)
+{
+    if (atomic_load(&call->cancelled)) return -ECANCELED;
+    return call->deadline_ms != 0 && object_now_ms() >= call->deadline_ms ? -ETIMEDOUT : 0;
+}
+
+int s3_pause(const struct io_object_call *call, int64_t pause_ms)
+{
+    int64_t until_ms = object_now_ms() + pause_ms, left_ms;
+    while (interruption(call) == 0 && (left_ms = until_ms - object_now_ms()) > 0)
+        (void)usleep((useconds_t)MIN(left_ms, POLL_MS) * 1000);
+    return interruption(call);
+}
+
+/* ---- the response ---------------------------------------------------------------------------- */
+
+static uint64_t number_at(const char *text)
+{
+    return *text >= '0' && *text <= '9' ? strtoull(text, NULL, 10) : UINT64_MAX;
+}
+
+static size_t on_header(char *bytes, size_t one, size_t size, void *context)
+{
+    struct exchange *x = context;
+    struct s3_http_response *response = x->response;
+    char line[256];
+    (void)snprintf(line, sizeof(line), "%.*s", (int)MIN(size, sizeof(line)), bytes);
+    line[strcspn(line, "\r\n")] = '\0';
+    const char *value = line + strcspn(line, ": ");
+    value += strspn(value, ": \t");
+    if (strncmp(line, "HTTP/", 5) == 0) {
+        *response =
+            (struct s3_http_response){.status = (long)number_at(value), .object_bytes = UINT64_MAX};
+        x->position = response->status == 200 ? 0 : UINT64_MAX;
+        x->content_length = UINT64_MAX;
+    } else if (strncasecmp(line, "etag:", 5) == 0) {
+        (void)snprintf(response->etag, sizeof(response->etag), "%s", value);
+    } else if (strncasecmp(line, "x-amz-bucket-region:", 20) == 0) {
+        (void)snprintf(response->region, sizeof(response->region), "%s", value);
+    } else if (strncasecmp(line, "content-length:", 15) == 0) {
+        x->content_length = number_at(value);
+    } else if (strncasecmp(line, "content-range:", 14) == 0 && response->status != 200 &&
+               strncmp(value, "bytes ", 6) == 0 && strchr(value, '/') != NULL) {
+        x->position = number_at(value + 6);
+        response->object_bytes = number_at(strchr(value, '/') + 1);
+    }
+    return size;
+}
+
+static size_t receive_text(struct exchange *x, const char *bytes, size_t size)
+{
+    if (x->body_size + size >= x->body_capacity) {
+        x->body_capacity = 2 * (x->body_size + size) + 1;
+        char *grown =
+            x->body_size + size > BODY_BYTES_MAX ? NULL : realloc(x->http->body, x->body_capacity);
+        if (grown == NULL) {
+            x->problem = "the response is too large";
+            return 0;
+        }
+        x->http->body = grown;
+    }
+    memcpy(x->http->body + x->body_size, bytes, size);
+    x->body_size += size;
+    x->http->body[x->body_size] = '\0';
+    return size;
+}
+
+/* A server that ignores the range sends the whole object, with status 200. */
+static size_t receive_range(struct exchange *x, const char *bytes, size_t size)
+{
+    const struct io_object_request *range = x->range;
+    uint64_t *received = &x->response->range_bytes, wanted = range->offset + *received;
+    if (x->response->status == 206 && (x->position != wanted || size > range->size - *received)) {
+        x->problem = "the response has another range than the request";
+        return 0;
+    }
+    uint64_t skipped = wanted > x->position ? MIN(wanted - x->position, size) : 0;
+    uint64_t taken = MIN(size - skipped, range->size - *received);
+    memcpy((char *)range->out + *received, bytes + skipped, taken);
+    *received += taken;
+    x->position += size;
+    x->satisfied = x->response->status == 200 && x->content_length != UINT64_MAX &&
+                   *received == range->size && x->position < x->content_length;
+    return x->satisfied ? 0 : size;
+}
+
+static size_t on_body(char *bytes, size_t one, size_t size, void *context)
+{
+    struct exchange *x = context;
+    bool found = x->response->status == 200 || x->response->status == 206;
+    return x->range != NULL && found ? receive_range(x, bytes, size) : receive_text(x, bytes, size);
+}
+
+/* ---- the exchange ---------------------------------------------------------------------------- */
+
+static bool configure_tls(CURL *easy, const struct s3_http_request *request)
+{
+    __typeof__(curl_easy_setopt) *set = s3_library()->curl_easy_setopt;
+    if (request->ca_file != NULL &&
+        (set(easy, CURLOPT_CAINFO, request->ca_file) || set(easy, CURLOPT_CAPATH, NULL)))
+        return false;
+    return !request->skip_certificate_check ||
+           !(set(easy, CURLOPT_SSL_VERIFYPEER, 0L) || set(easy, CURLOPT_SSL_VERIFYHOST, 0L));
+}
+
+static bool configure(struct exchange *x,
+                      const struct s3_http_request *request,
+                      struct curl_slist *headers)
+{
+    __typeof__(curl_easy_setopt) *set = s3_library()->curl_easy_setopt;
+    CURL *easy = x->http->easy;
+    s3_library()->curl_easy_reset(easy);
+#if LIBCURL_VERSION_NUM >= 0x075700
+    (void)set(easy, CURLOPT_QUICK_EXIT, 1L); /* A cancellation does not wait for the resolver. */
+#endif
+    if (request->method[0] == 'P' &&
+        (set(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body_size) ||
+         set(easy, CURLOPT_POSTFIELDS, request->body_size > 0 ? request->body : "")))
+        return false;
+    if (request->direct && set(easy, CURLOPT_PROXY, "")) return false;
+    int failed =
+        set(easy, CURLOPT_URL, request->url) | set(easy, CURLOPT_CUSTOMREQUEST, request->method) |
+        set(easy, CURLOPT_HTTPHEADER, headers) | set(easy, CURLOPT_USERAGENT, "dohle") |
+        set(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) |
+        set(easy, CURLOPT_NOSIGNAL, 1L) | set(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) |
+        set(easy, CURLOPT_TCP_KEEPALIVE, 1L) |
+        set(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS) |
+        set(easy, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms) |
+        set(easy, CURLOPT_LOW_SPEED_LIMIT, 1L) | set(easy, CURLOPT_LOW_SPEED_TIME, STALL_SECONDS) |
+        set(easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES) |
+        set(easy, CURLOPT_ERRORBUFFER, x->http->error) |
+        set(easy, CURLOPT_HEADERFUNCTION, on_header) | set(easy, CURLOPT_HEADERDATA, x) |
+        set(easy, CURLOPT_WRITEFUNCTION, on_body) | set(easy, CURLOPT_WRITEDATA, x);
+    return failed == 0 && configure_tls(easy, request);
+}
+
+/* CURLE_ABORTED_BY_CALLBACK: the call was interrupted. */
+static CURLcode perform(struct s3_http *http, const struct io_object_call *call)
+{
+    const struct functions *lib = s3_library();
+    if (lib->curl_multi_add_handle(http->multi, http->easy) != CURLM_OK) return CURLE_OUT_OF_MEMORY;
+    CURLcode code = CURLE_ABORTED_BY_CALLBACK;
+    for (int running, queued; interruption(call) == 0;) {
+        bool fine = lib->curl_multi_perform(http->multi, &running) == CURLM_OK;
+        const CURLMsg *message = lib->curl_multi_info_read(http->multi, &queued);
+        if (message == NULL && fine &&
+            lib->curl_multi_poll(http->multi, NULL, 0, POLL_MS, NULL) == CURLM_OK)
+            continue;
+        code = message == NULL ? CURLE_OUT_OF_MEMORY : message->data.result;
+        break;
+    }
+    (void)lib->curl_multi_remove_handle(http->multi, http->easy);
+    return code;
+}
+
+static int transport_error(const struct exchange *x,
+                           struct io_object_call *call,
+                           const char *url,
+                           CURLcode code)
+{
+    if (code == CURLE_ABORTED_BY_CALLBACK && interruption(call) == -ECANCELED)
+        return object_fail(call, -ECANCELED, "the request was cancelled");
+    const char *reason =
+        x->http->error[0] != '\0' ? x->http->error : s3_library()->curl_easy_strerror(code);
+    const char *host = strstr(url, "://") == NULL ? url : strstr(url, "://") + 3, *hint = "";
+    int error = code == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -EIO;
+    if (x->problem != NULL) reason = x->problem;
+    if (code == CURLE_ABORTED_BY_CALLBACK) {
+        error = -ETIMEDOUT;
+        reason = "the time limit of the call has passed";
+    } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
+        error = -EACCES;
+        hint = "; check dohle.tier.s3.ca.location";
+    }
+    return object_fail(call, error, "request to %.*s failed: %s%s", (int)strcspn(host, "/?"), host,
+                       reason, hint);
+}
+
+int s3_http_send(struct s3_http *http,
+                 struct io_object_call *call,
+                 const struct s3_http_request *request,
+                 struct s3_http_response *response)
+{
+    const struct functions *lib = s3_library();
+    struct exchange x = {
+        .http = http, .range = request->ranged ? &call->request : NULL, .response = response};
+    *response = (struct s3_http_response){0};
+    http->error[0] = '\0';
+    struct curl_slist *headers = lib->curl_slist_append(NULL, "Expect:");
+    bool ready = headers != NULL && !http->arena.failed;
+    for (uint32_t i = 0; ready && i < request->header_count; i++)
+        ready = lib->curl_slist_append(headers, request->headers[i]) != NULL;
+    CURLcode code =
+        ready && configure(&x, request, headers) ? perform(http, call) : CURLE_OUT_OF_MEMORY;
+    lib->curl_slist_free_all(headers);
+    if (code != CURLE_OK && !x.satisfied) return transport_error(&x, call, request->url, code);
+    response->body = x.body_size > 0 ? view_of(http->body, (uint32_t)x.body_size) : VIEW("");
+    if (response->status == 200)
+        response->object_bytes = x.content_length != UINT64_MAX ? x.content_length : x.position;
+    return 0;
+}

@@ -1,0 +1,337 @@
+/* s3_request.c - see s3_request.h. */
+#include "io/posix/object/s3_request.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include "io/posix/object/s3_library.h"
+#include "io/posix/object/s3_sign.h"
+#include "sys/memory.h"
+
+#define ATTEMPTS_MAX 4u
+#define BACKOFF_MS   100 /* Doubles with each attempt; a random half of it is left out. */
+#define REGION_BYTES 64u
+
+struct s3 {
+    const struct io_s3_config *config;
+    const char *endpoint; /* NULL: Amazon's for the region. */
+    const char *ca_file;
+    struct s3_credential_cache credentials;
+    bool region_given;    /* Else it is learned from the store. */
+    pthread_mutex_t lock; /* Guards `region`. */
+    char region[REGION_BYTES];
+};
+
+struct attempt {
+    struct s3 *s3;
+    struct s3_http *http;
+    struct arena *arena;
+    struct io_object_call *call;
+    const struct s3_request *request;
+    struct s3_response *response;
+    struct s3_credentials credentials;
+    char region[REGION_BYTES];
+    bool retry; /* Another attempt may succeed. */
+};
+
+/* ---- opening --------------------------------------------------------------------------------- */
+
+static const char *first_of(const char *given, const char *variable, const char *fallback_variable)
+{
+    if (given == NULL) given = s3_environment(variable);
+    return given != NULL || fallback_variable == NULL ? given : s3_environment(fallback_variable);
+}
+
+static const char *choose_region(struct s3 *s3)
+{
+    struct mem mem;
+    struct arena arena;
+    memory_init(&mem, 0);
+    arena_init(&arena, &mem, 0);
+    const char *region = first_of(s3->config->region, "AWS_REGION", "AWS_DEFAULT_REGION");
+    if (region == NULL) region = s3_profile_value(&arena, "region");
+    const char *problem = region == NULL ? NULL : io_object_region_error(region);
+    (void)snprintf(s3->region, sizeof(s3->region), "%s", region == NULL ? "us-east-1" : region);
+    s3->region_given = s3->config->region != NULL;
+    arena_free(&arena);
+    return problem;
+}
+
+int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OBJECT_ERROR_BYTES])
+{
+    const char *problem = s3_library_load();
+    struct s3 *s3 = problem == NULL ? calloc(1, sizeof(*s3)) : NULL;
+    if (s3 == NULL) {
+        (void)snprintf(error, IO_OBJECT_ERROR_BYTES, "%s",
+                       problem == NULL ? "out of memory" : problem);
+        return problem == NULL ? -ENOMEM : -ENOTSUP;
+    }
+    s3->config = config;
+    s3->endpoint = first_of(config->endpoint, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+    s3->ca_file = first_of(config->ca_file, "AWS_CA_BUNDLE", NULL);
+    s3_credentials_init(&s3->credentials, config);
+    pthread_mutex_init(&s3->lock, NULL);
+    const char *subject = "the region in AWS_REGION or the AWS profile";
+    problem = choose_region(s3);
+    if (problem == NULL && s3->endpoint != NULL) {
+        subject = "the endpoint in AWS_ENDPOINT_URL or AWS_ENDPOINT_URL_S3";
+        problem = io_object_endpoint_error(s3->endpoint);
+    }
+    if (problem == NULL) {
+        *out = s3;
+        return 0;
+    }
+    (void)snprintf(error, IO_OBJECT_ERROR_BYTES, "%s %s", subject, problem);
+    s3_close(s3);
+    return -EINVAL;
+}
+
+void s3_close(struct s3 *s3)
+{
+    if (s3 == NULL) return;
+    s3_credentials_destroy(&s3->credentials);
+    pthread_mutex_destroy(&s3->lock);
+    free(s3);
+}
+
+uint32_t s3_call_timeout_ms(const struct s3 *s3)
+{
+    return s3->config->call_timeout_ms;
+}
+
+/* ---- the request ----------------------------------------------------------------------------- */
+
+static bool uses_host_style(const struct s3 *s3, const char *host, bool tls)
+{
+    const char *bucket = s3->config->bucket;
+    enum io_s3_style style = s3->config->style;
+    if (style == IO_S3_STYLE_PATH || (style == IO_S3_STYLE_AUTO && s3->endpoint != NULL))
+        return false;
+    if (host[0] == '[' || host[strspn(host, "0123456789.:")] == '\0') return false;
+    if (tls && strchr(bucket, '.') != NULL) return false; /* No wildcard certificate matches it. */
+    return bucket[strspn(bucket, "abcdefghijklmnopqrstuvwxyz0123456789-.")] == '\0';
+}
+
+/* Fills in the host and the path, and returns the URL. */
+static const char *address(const struct attempt *a, struct s3_signing *signing)
+{
+    struct arena *arena = a->arena;
+    const char *bucket = a->s3->config->bucket, *endpoint = a->s3->endpoint, *key = a->request->key;
+    if (endpoint == NULL)
+        endpoint = s3_format(arena, "https://s3.%s.%s", a->region, s3_amazon_domain(a->region));
+    if (arena->failed) return "";
+    signing->tls = endpoint[4] == 's';
+    const char *authority = strstr(endpoint, "://") + 3,
+               *base = authority + strcspn(authority, "/");
+    char *host = s3_format(arena, "%.*s", (int)(base - authority), authority),
+         *port = strrchr(host, ':');
+    if (port != NULL && strcmp(port, signing->tls ? ":443" : ":80") == 0) *port = '\0';
+    int base_size = (int)strlen(base);
+    while (base_size > 0 && base[base_size - 1] == '/')
+        base_size--;
+    const char *object = key == NULL ? "" : s3_url_encode(arena, key, "/");
+    if (uses_host_style(a->s3, host, signing->tls)) {
+        signing->host = s3_format(arena, "%s.%s", bucket, host);
+        signing->path = s3_format(arena, "%.*s/%s", base_size, base, object);
+    } else {
+        signing->host = host;
+        signing->path = s3_format(arena, "%.*s/%s%s%s", base_size, base, bucket,
+                                  key == NULL ? "" : "/", object);
+    }
+    return s3_format(arena, "%s://%s%s%s%s", signing->tls ? "https" : "http", signing->host,
+                     signing->path, signing->query[0] == '\0' ? "" : "?", signing->query);
+}
+
+static int exchange(struct attempt *a)
+{
+    const struct s3_request *request = a->request;
+    const struct io_s3_config *config = a->s3->config;
+    struct s3_signing signing = {.credentials = &a->credentials,
+                                 .region = a->region,
+                                 .query = request->query == NULL ? "" : request->query};
+    struct s3_http_request http = {
+        .method = request->method,
+        .url = address(a, &signing),
+        .body = request->body,
+        .body_size = request->body_size,
+        .ranged = request->ranged,
+        .timeout_ms = config->attempt_timeout_ms,
+        .ca_file = a->s3->ca_file,
+        .skip_certificate_check = config->skip_certificate_check,
+    };
+    if (a->arena->failed) return object_fail(a->call, -ENOMEM, "out of memory");
+    if (request->ranged) {
+        uint64_t first = MIN(a->call->request.offset, INT64_MAX - a->call->request.size);
+        http.headers[http.header_count++] = s3_format(a->arena, "range:bytes=%" PRIu64 "-%" PRIu64,
+                                                      first, first + a->call->request.size - 1);
+    }
+    if (request->method[0] == 'P')
+        http.headers[http.header_count++] = request->method[1] == 'O' && request->body_size > 0
+                                                ? "content-type:application/xml"
+                                                : "content-type:application/octet-stream";
+    if (request->starts_object && config->storage_class != NULL)
+        http.headers[http.header_count++] =
+            s3_format(a->arena, "x-amz-storage-class:%s", config->storage_class);
+    if (!s3_sign(a->arena, &signing, &http))
+        return object_fail(a->call, -EIO,
+                           "could not sign the request: OpenSSL must provide SHA-256 and MD5");
+    return s3_http_send(a->http, a->call, &http, &a->response->http);
+}
+
+/* ---- the response ---------------------------------------------------------------------------- */
+
+static bool is_one_of(const char *code, const char *const *codes)
+{
+    while (*codes != NULL && strcmp(code, *codes) != 0)
+        codes++;
+    return *codes != NULL;
+}
+
+static int wrong_region(struct attempt *a, const char *region)
+{
+    struct s3 *s3 = a->s3;
+    a->retry = !s3->region_given;
+    pthread_mutex_lock(&s3->lock);
+    if (a->retry) (void)snprintf(s3->region, sizeof(s3->region), "%s", region);
+    pthread_mutex_unlock(&s3->lock);
+    return object_fail(a->call, -EINVAL,
+                       "the bucket %s is in region %s, not in %s; correct the region setting",
+                       s3->config->bucket, region, a->region);
+}
+
+static bool repeats_secret(const struct attempt *a, const char *message)
+{
+    const char *token = a->credentials.token;
+    return strstr(message, a->credentials.secret) != NULL ||
+           (token[0] != '\0' &&
+            memmem(message, strlen(message), token, MIN(strlen(token), 16u)) != NULL);
+}
+
+static int store_error(struct attempt *a)
+{
+    static const char *const transient[] = {"InternalError",
+                                            "SlowDown",
+                                            "ServiceUnavailable",
+                                            "RequestTimeout",
+                                            "OperationAborted",
+                                            "BadDigest",
+                                            "IncompleteBody",
+                                            "XAmzContentSHA256Mismatch",
+                                            NULL};
+    static const char *const expired[] = {"ExpiredToken", "InvalidToken", "TokenRefreshRequired",
+                                          NULL};
+    const struct s3_http_response *http = &a->response->http;
+    const struct s3_element *document = a->response->document;
+    const char *code = s3_xml_text(document, "Code"), *message = s3_xml_text(document, "Message");
+    const char *region = http->region[0] != '\0' ? http->region : s3_xml_text(document, "Region");
+    const char *bucket = a->s3->config->bucket, *hint = "";
+    long status = http->status;
+    if ((status / 100 == 3 || status == 400) && io_object_region_error(region) == NULL &&
+        strcmp(region, a->region) != 0)
+        return wrong_region(a, region);
+    if (strcmp(code, "NoSuchKey") == 0)
+        return object_fail(a->call, -ENOENT, "there is no such object in the bucket %s", bucket);
+    if (strcmp(code, "NoSuchBucket") == 0)
+        return object_fail(a->call, -ENODEV, "the bucket %s does not exist", bucket);
+    int error = status == 401 || status == 403 ? -EACCES : -EINVAL;
+    if (is_one_of(code, expired)) {
+        s3_credentials_reject(&a->s3->credentials, &a->credentials);
+        a->retry = true;
+        error = -EACCES;
+    } else if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
+               is_one_of(code, transient)) {
+        a->retry = true;
+        error = -EIO;
+    }
+    if (strcmp(code, "RequestTimeTooSkewed") == 0) hint = "; check this machine's clock";
+    if (strcmp(code, "SignatureDoesNotMatch") == 0) hint = "; check the secret access key";
+    if (repeats_secret(a, message)) message = "";
+    return object_fail(
+        a->call, error, "S3 answered with status %ld for the bucket %s%s%.48s%s%.160s%s", status,
+        bucket, code[0] == '\0' ? "" : ": ", code, message[0] == '\0' ? "" : ": ", message, hint);
+}
+
+/* What is missing from a response with a successful status; NULL: nothing. A proxy or a web server
+ * at the wrong address must not make a segment count as stored. */
+static const char *deficiency(const struct attempt *a)
+{
+    const struct s3_request *request = a->request;
+    const struct s3_response *response = a->response;
+    const struct io_object_request *range = &a->call->request;
+    uint64_t object_bytes = response->http.object_bytes;
+    if (strcmp(request->method, "PUT") == 0 && response->http.etag[0] == '\0') return "has no ETag";
+    if (request->root != NULL &&
+        (response->document == NULL || strcmp(response->document->name, request->root) != 0))
+        return "is not the expected XML document";
+    if (!request->ranged) return NULL;
+    if (object_bytes == UINT64_MAX) return "does not state the object's size";
+    uint64_t expected =
+        range->offset < object_bytes ? MIN(range->size, object_bytes - range->offset) : 0;
+    return response->http.range_bytes == expected ? NULL : "has only a part of the requested range";
+}
+
+static int interpret(struct attempt *a)
+{
+    struct s3_response *response = a->response;
+    struct s3_http_response *http = &response->http;
+    response->document = http->body.size > 0 ? s3_xml_parse(a->arena, http->body) : NULL;
+    if (a->request->ranged && http->status == 416) {
+        const char *size = s3_xml_text(response->document, "ActualObjectSize");
+        if (http->object_bytes == UINT64_MAX)
+            http->object_bytes =
+                size[0] != '\0' ? strtoull(size, NULL, 10) : a->call->request.offset;
+    } else if (http->status / 100 != 2 ||
+               (response->document != NULL && strcmp(response->document->name, "Error") == 0)) {
+        return store_error(a);
+    }
+    const char *problem = deficiency(a);
+    a->retry = problem != NULL;
+    return problem == NULL ? 0
+                           : object_fail(a->call, -EIO, "the response for the bucket %s %s",
+                                         a->s3->config->bucket, problem);
+}
+
+static int attempt_once(struct attempt *a)
+{
+    pthread_mutex_lock(&a->s3->lock);
+    memcpy(a->region, a->s3->region, sizeof(a->region));
+    pthread_mutex_unlock(&a->s3->lock);
+    a->retry = false;
+    int error =
+        s3_credentials_get(&a->s3->credentials, a->region, a->http, a->call, &a->credentials);
+    if (error == 0) error = exchange(a);
+    if (error == 0) return interpret(a);
+    a->retry = error == -EIO || error == -ETIMEDOUT;
+    return error;
+}
+
+int s3_request_send(struct s3 *s3,
+                    struct s3_http *http,
+                    struct io_object_call *call,
+                    const struct s3_request *request,
+                    struct s3_response *response)
+{
+    struct attempt a = {.s3 = s3,
+                        .http = http,
+                        .arena = s3_http_arena(http),
+                        .call = call,
+                        .request = request,
+                        .response = response};
+    int error;
+    for (uint32_t number = 1; (error = attempt_once(&a)) != 0 && a.retry && number < ATTEMPTS_MAX;
+         number++) {
+        uint16_t random = 0;
+        (void)!getrandom(&random, sizeof(random), 0);
+        int64_t half_ms = (int64_t)BACKOFF_MS << number >> 2;
+        int interrupted = s3_pause(call, half_ms + random % half_ms);
+        if (interrupted == -ECANCELED)
+            error = object_fail(call, interrupted, "the request was cancelled");
+        if (interrupted != 0) break;
+    }
+    OPENSSL_cleanse(&a.credentials, sizeof(a.credentials));
+    return error;
+}

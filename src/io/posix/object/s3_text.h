@@ -1,0 +1,36 @@
+/* s3_text.h - the text formats of S3 and STS: URLs, times and XML.
+ *
+ * Without memory, a function that returns a string returns "" and sets arena->failed. */
+#pragma once
+
+#include "base/arena.h"
+
+char *s3_format(struct arena *arena, const char *format, ...) PRINTF(2, 3);
+
+/* Percent-encodes all but letters, digits, "-._~" and the characters of `keep`. */
+char *s3_url_encode(struct arena *arena, const char *text, const char *keep);
+
+/* In place; '+' is a space. */
+void s3_url_decode(char *text);
+
+/* "2026-01-02T03:04:05.678Z", or with a numeric offset, in milliseconds. 0 if it is malformed. */
+int64_t s3_parse_time(const char *text);
+
+/* The value of an environment variable; NULL if it is unset or empty. */
+const char *s3_environment(const char *name);
+
+/* One element, without namespaces. */
+struct s3_element {
+    const char *name;
+    char *text; /* Empty if it has children. */
+    struct s3_element *child, *next;
+};
+
+/* The root element, in the arena. NULL: the document is malformed, too deep or has a DTD. */
+struct s3_element *s3_xml_parse(struct arena *arena, struct view document);
+
+/* The first child of that name, or NULL; its text, or "". Both accept a NULL parent. */
+struct s3_element *s3_xml_child(const struct s3_element *parent, const char *name);
+const char *s3_xml_text(const struct s3_element *parent, const char *name);
+
+char *s3_xml_escape(struct arena *arena, const char *text);
