@@ -291,10 +291,48 @@ static void read_aiven_backend(const struct reading *r)
 
 /* ---- the format ------------------------------------------------------------------------------ */
 
+static bool read_pem(const struct reading *r, const char *id, const char *kind, struct view *out)
+{
+    struct arena *arena = r->settings->config;
+    const char *name =
+        sasl_string(sasl_format(arena, "encryption.key.pairs.%s.%s.key.file", id, kind));
+    const char *path = required(r, name);
+    if (path[0] == '\0') return false;
+    int error = file_read_all(path, PEM_BYTES_MAX, arena, out);
+    if (error != 0)
+        settings_fault(r->settings, full_name(r, name), "could not read the file: %s",
+                       say_errno(error));
+    return error == 0;
+}
+
 static void read_encryption(const struct reading *r)
 {
-    if (flag(r, "encryption.enabled", false))
-        settings_fault(r->settings, full_name(r, "encryption.enabled"), "is not supported");
+    struct settings *settings = r->settings;
+    if (!flag(r, "encryption.enabled", false)) {
+        ignore(r, "encryption.key.", "encryption.enabled is not true");
+        return;
+    }
+    const char *active = required(r, "encryption.key.pair.id");
+    struct view rest = config_list(view_of_string(required(r, "encryption.key.pairs"))), id;
+    r->out->format.keyring = settings->tier_keyring = tier_keyring_new();
+    r->out->format.encrypt_key_id = active;
+    if (settings->tier_keyring == NULL)
+        settings_fault(settings, full_name(r, "encryption.enabled"), "out of memory");
+    if (active[0] != '\0' && !config_list_has(rest, view_of_string(active)))
+        settings_fault(settings, full_name(r, "encryption.key.pair.id"), "must be one of %s",
+                       full_name(r, "encryption.key.pairs"));
+    while (settings->tier_keyring != NULL && config_list_next(&rest, &id)) {
+        const char *name = sasl_string(sasl_copy(settings->config, id));
+        struct view public_pem, private_pem;
+        char shown[80];
+        if (!read_pem(r, name, "public", &public_pem) ||
+            !read_pem(r, name, "private", &private_pem))
+            continue;
+        const char *error = tier_keyring_add(settings->tier_keyring, id, public_pem, private_pem);
+        if (error != NULL)
+            settings_fault(settings, full_name(r, "encryption.key.pairs"), "key pair %s: %s",
+                           say_bytes(id, shown, sizeof(shown)), error);
+    }
 }
 
 static void read_aiven_format(const struct reading *r)
@@ -446,5 +484,6 @@ void settings_tier(struct settings *settings, bool strict)
 
 void settings_close(struct settings *settings)
 {
+    tier_keyring_free(settings->tier_keyring);
     settings->tier_keyring = NULL;
 }

@@ -285,6 +285,7 @@ static int format_directories(struct cli *cli, struct io *io)
                    formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
     if (code == CLI_OK && cli_has(cli, "add-scram") && !formatted[node->metadata_dir])
         cli_warn(cli, "--add-scram has no effect on a formatted node; use `dohle user set`");
+    settings_close(&format.settings);
     arena_free(&format.arena);
     return code;
 }

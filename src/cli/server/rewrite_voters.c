@@ -373,6 +373,7 @@ static int run(struct cli *cli)
     if (r.lock != NULL) restore_owner(&r, r.log.dir.text);
     io_disk_close(io, r.lock);
     voter_log_free(&r.log);
+    settings_close(&r.settings);
     arena_free(&r.arena);
     io_free(io);
     return code;

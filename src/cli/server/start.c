@@ -517,6 +517,7 @@ static int run(struct cli *cli)
     if (code == CLI_OK)
         code = start.cluster.count > 0 ? start_cluster_run(&start.cluster) : run_node(&start);
     if (start.test.on) start_test_end(&start.test);
+    settings_close(&start.settings);
     arena_free(&start.config);
     return code;
 }
