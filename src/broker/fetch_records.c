@@ -32,3 +32,24 @@ struct view fetch_records(struct request *request, struct log_range *range)
     *range = (struct log_range){0}; /* The answer holds the file now. */
     return request_ranges(request, &out->net);
 }
+
+static void fetch_buffer_done(struct net_range *range)
+{
+    buf_release(range->context);
+}
+
+struct view fetch_records_in_memory(struct request *request, struct buf *buf, struct view bytes)
+{
+    bool copied = bytes.size <= FETCH_COPY_BYTES;
+    struct net_range *out = copied ? NULL : broker_array(request, 1, sizeof(*out));
+    if (out == NULL) {
+        struct view copy = copied ? arena_copy(&request->arena, bytes) : VIEW_EMPTY;
+        buf_release(buf);
+        return copy.null ? VIEW_EMPTY : copy; /* With a failed arena, no response is sent. */
+    }
+    *out = (struct net_range){.bytes = bytes.data,
+                              .size_bytes = bytes.size,
+                              .release = fetch_buffer_done,
+                              .context = buf};
+    return request_ranges(request, out);
+}

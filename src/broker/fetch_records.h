@@ -15,3 +15,6 @@ struct fetch_range {
 /* The bytes of a range as the value of the answer's `records`: copied if they are few, else from
  * the file; the answer holds the file then and `range` is empty. */
 struct view fetch_records(struct request *request, struct log_range *range);
+
+/* The same for `bytes` in a counted buffer. Takes the caller's reference. */
+struct view fetch_records_in_memory(struct request *request, struct buf *buf, struct view bytes);

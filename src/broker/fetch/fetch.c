@@ -7,7 +7,10 @@
  * the limits by one batch, no other one does (10.4). Reading and building the response are sliced.
  *
  * Kafka returns every record that was acknowledged before the fetch arrived. A consumer's fetch
- * that reaches the high watermark therefore also waits until such records are synced. */
+ * that reaches the high watermark therefore also waits until such records are synced.
+ *
+ * Records in remote storage are answered as soon as they have arrived, whatever min_bytes says, and
+ * never delay the records of other partitions. */
 #include "broker/fetch/fetch.h"
 
 #include "broker/fetch/fetch_old.h"
@@ -24,6 +27,8 @@ _Static_assert(FETCH_COPY_BYTES >= SCAN_UNVERIFIED_BYTES_MAX, "unverified ranges
 
 /* Slice units (net/slice.h) of an item with records: it may need a few system calls. */
 #define FETCH_RECORDS_UNITS 5u
+/* Remote records are also copied and checksummed. */
+#define REMOTE_BYTES_PER_UNIT 4096u
 
 /* request_yield_if_due() that also stops the CPU clock which fetches_resume() has started. */
 static bool fetch_yield(struct request *request, void (*resume)(struct request *request))
@@ -33,10 +38,16 @@ static bool fetch_yield(struct request *request, void (*resume)(struct request *
     return true;
 }
 
+void fetch_item_release(struct fetch_item *item)
+{
+    log_range_release(&item->range);
+    item->remote.data.buf = buf_release(item->remote.data.buf);
+}
+
 static void fetch_release(struct fetch *fetch)
 {
     for (uint32_t i = 0; i < fetch->item_count; i++)
-        log_range_release(&fetch->items[i].range);
+        fetch_item_release(&fetch->items[i]);
 }
 
 /* ---- reading one partition ------------------------------------------------------------------- */
@@ -101,8 +112,8 @@ static int fetch_find_aborted(struct fetch *fetch, struct fetch_item *item)
     struct log_read read = {.offset = item->wanted.fetch_offset,
                             .offset_end = item->range.offset_next};
     for (;;) {
-        int result = log_aborted_in(item->wait.replica->log, &read, item->aborted,
-                                    item->aborted_capacity, &item->aborted_count);
+        int result = tier_read_aborted(item->wait.replica, &read, &item->remote, item->aborted,
+                                       item->aborted_capacity, &item->aborted_count);
         if (result != LOG_OK || item->aborted_count <= item->aborted_capacity) return result;
         uint32_t capacity = MAX(item->aborted_count, 2 * item->aborted_capacity);
         struct log_aborted *room = broker_array(fetch->request, capacity, sizeof(*room));
@@ -117,15 +128,21 @@ static int16_t fetch_find_range(struct fetch *fetch,
                                 struct log_read read,
                                 bool unsynced)
 {
-    struct log *log = item->wait.replica->log;
+    struct replica *replica = item->wait.replica;
     int result = LOG_OK;
-    if (read.offset < read.offset_end) result = log_read(log, &read, &item->range);
+    if (read.offset < read.offset_end)
+        result = tier_read_records(replica, &read, &item->range, &item->remote);
     int64_t reached = item->range.size_bytes > 0 ? item->range.offset_next : read.offset;
     if (unsynced && reached >= item->high_watermark) fetch->pass.unsynced = true;
     if (result == LOG_OK && fetch->read_committed && item->range.size_bytes > 0)
         result = fetch_find_aborted(fetch, item);
-    if (result != LOG_OK) log_range_release(&item->range);
+    if (result != LOG_OK) fetch_item_release(item);
     item->opening = result == LOG_LATER;
+    if (item->remote.data.buf != NULL) fetch->pass.urgent = true;
+    if (item->opening && tier_read_is_remote(replica, read.offset))
+        fetch->pass.downloading = true;
+    else if (item->opening)
+        fetch->pass.opening = true;
     return item->opening ? KAFKA_NONE : replica_read_error(result);
 }
 
@@ -139,6 +156,7 @@ static int16_t fetch_read(struct fetch *fetch,
     if (error != KAFKA_NONE) return error;
     int result = replica_open(item->wait.replica);
     item->opening = result == LOG_LATER;
+    fetch->pass.opening |= item->opening;
     if (item->opening) return KAFKA_NONE;
     if (result != LOG_OK) return replica_error(result);
     if (!fetch_may_read(fetch, item->wait.replica)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -155,6 +173,9 @@ static int16_t fetch_read(struct fetch *fetch,
     if (item->wanted.fetch_offset < item->log_start ||
         item->wanted.fetch_offset > log_end_assigned(log))
         return KAFKA_OFFSET_OUT_OF_RANGE;
+    if (fetch->replica_id >= 0 &&
+        tier_read_is_remote(item->wait.replica, item->wanted.fetch_offset))
+        return KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
     struct log_read read = {
         .offset = item->wanted.fetch_offset,
         .offset_end = fetch_bound(fetch, item->wait.replica),
@@ -167,6 +188,8 @@ static int16_t fetch_read(struct fetch *fetch,
 
 static uint32_t item_units(const struct fetch_item *item)
 {
+    if (item->remote.data.buf != NULL)
+        return FETCH_RECORDS_UNITS + item->range.size_bytes / REMOTE_BYTES_PER_UNIT;
     return item->range.size_bytes > 0 ? FETCH_RECORDS_UNITS : 1;
 }
 
@@ -185,17 +208,17 @@ static void fetch_read_next(struct fetch *fetch)
     if (item->error != KAFKA_NONE) fetch_item_fail(item, item->error);
     if (item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0)
         pass->urgent = true;
-    if (item->opening) pass->opening = true;
     pass->found_bytes += item->range.size_bytes;
     slice_spend(fetch->node->shard, item_units(item));
 }
 
 void fetch_item_fail(struct fetch_item *item, int16_t error)
 {
-    log_range_release(&item->range);
+    fetch_item_release(item);
     item->error = error;
     item->diverging = false;
     item->read_replica = -1;
+    if (error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE) return; /* The follower needs the offsets. */
     item->high_watermark = item->last_stable = item->log_start = -1;
 }
 
@@ -248,6 +271,10 @@ static void fetch_fill_told(const struct fetch *fetch,
 static struct view fetch_item_records(struct fetch *fetch, struct fetch_item *item)
 {
     if (fetch->old != NULL) return fetch_old_records(item);
+    struct tier_bytes remote = item->remote.data;
+    item->remote.data.buf = NULL;
+    if (remote.buf != NULL)
+        return fetch_records_in_memory(fetch->request, remote.buf, remote.bytes);
     struct view records = fetch_records(fetch->request, &item->range);
     if (records.external || records.size == 0) return records;
     records.size = scan_intact_bytes(records, &item->range);
@@ -340,7 +367,7 @@ static void fetch_output_next(struct fetch *fetch)
         fetch_hint_leader(fetch, fetch_topic(fetch, item), output->free_part);
     output->free_part++;
     response->responses.items[response->responses.count - 1].partitions.count++;
-    log_range_release(&item->range);
+    fetch_item_release(item);
 }
 
 /* Release everything outside the arena. */
@@ -466,6 +493,8 @@ static int64_t fetch_respond_at_ms(const struct fetch *fetch)
     if (fetch->item_count == 0 && (fetch->session == NULL || fetch->session->by_key.count == 0))
         return 0;
     if (pass->opening && pass->found_bytes == 0) return MAX(fetch->disk_until_ms, fetch->until_ms);
+    if (pass->downloading && pass->found_bytes == 0)
+        return MAX(fetch->remote_until_ms, fetch->until_ms);
     return pass->found_bytes >= fetch->min_bytes ? 0 : fetch->until_ms;
 }
 
@@ -479,6 +508,9 @@ static void fetch_read_some(struct request *request)
     }
     int64_t now_ms = io_now_ms(fetch->node->io);
     if (now_ms >= fetch->disk_until_ms) fetch->pass.unsynced = false;
+    if (fetch->pass.downloading && fetch->remote_until_ms == 0)
+        fetch->remote_until_ms =
+            now_ms + broker_setting_number(fetch->node, "remote.fetch.max.wait.ms");
     int64_t at_ms = fetch_respond_at_ms(fetch);
     if (at_ms <= now_ms) {
         fetch_answer(fetch);

@@ -7,6 +7,7 @@
 #include "broker/fetch/fetches.h"
 #include "broker/fetch_records.h"
 #include "broker/replica/replica.h"
+#include "broker/tier/tier_read.h"
 
 struct fetch_old;
 struct errand;
@@ -21,6 +22,7 @@ struct fetch_item {
     struct fetch_wanted wanted;
     int64_t sync_offset; /* The replica's acked_end when the request arrived; -1 before. */
     struct log_range range;
+    struct tier_range remote; /* The batches of `range`, if they come from remote storage. */
     /* Of a read_committed fetch: the aborted transactions in `range`. In the request's arena. */
     struct log_aborted *aborted;
     uint32_t aborted_count, aborted_capacity;
@@ -30,7 +32,7 @@ struct fetch_item {
     int32_t read_replica; /* The follower that the consumer should use instead; -1: none. */
     int16_t error;
     bool diverging;
-    bool opening; /* The log is not in memory yet. */
+    bool opening; /* The log, or its remote data, is not in memory yet. */
     /* Of a fetch that is spread over shards: what the owner has answered, and its bearer. */
     const struct fetch_response_partition_data *told;
     struct errand *errand;
@@ -46,10 +48,11 @@ enum fetch_phase {
 struct fetch_pass {
     uint32_t next; /* Item. */
     uint64_t found_bytes;
-    bool urgent;   /* The fetcher must act, for example on an error. */
-    bool opening;  /* A log or an index is being loaded. */
-    bool unsynced; /* Acknowledged records that belong in the response wait for a sync. */
-    bool stale;    /* A partition changed during the pass. */
+    bool urgent;      /* The fetcher must act, for example on an error. */
+    bool opening;     /* A log or an index is being loaded. */
+    bool downloading; /* Remote data is. */
+    bool unsynced;    /* Acknowledged records that belong in the response wait for a sync. */
+    bool stale;       /* A partition changed during the pass. */
 };
 
 /* Progress of building the response. */
@@ -78,8 +81,9 @@ struct fetch {
     bool waited; /* It has been in FETCH_WAITING. */
     struct fetch_pass pass;
     struct fetch_output output;
-    int64_t until_ms;      /* End of the wait for min_bytes. */
-    int64_t disk_until_ms; /* End of the wait for this node's disk. */
+    int64_t until_ms;        /* End of the wait for min_bytes. */
+    int64_t disk_until_ms;   /* End of the wait for this node's disk. */
+    int64_t remote_until_ms; /* End of the wait for remote storage; 0 until it begins. */
     bool hurried;
     struct list due;
     struct shard_timer timeout;
@@ -90,6 +94,9 @@ void fetch_init(struct fetch *fetch, struct request *request);
 void fetch_item_init(struct fetch *fetch,
                      struct fetch_item *item,
                      const struct fetch_wanted *wanted);
+
+/* Drop the records that the item has found. */
+void fetch_item_release(struct fetch_item *item);
 
 /* Replace what the item has found by an error. */
 void fetch_item_fail(struct fetch_item *item, int16_t error);

@@ -80,6 +80,8 @@ static enum record_fault convert_batches(struct fetch_old *old,
 static int16_t convert_item(struct io *io, struct fetch_old *old, struct compress_work *work)
 {
     const struct log_range *range = &old->fetch->items[old->next].range;
+    struct tier_bytes remote = old->fetch->items[old->next].remote.data;
+    if (remote.buf != NULL) return turn_error(convert_batches(old, work, remote.bytes));
     uint8_t *bytes = mem_take(work->mem, range->size_bytes);
     if (bytes == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     int64_t got = io_disk_read(io, range->file, bytes, range->size_bytes, range->at_bytes);
@@ -138,7 +140,7 @@ static void convert_done(struct io_op *op)
     }
     for (uint32_t i = 0; i < fetch->item_count; i++) {
         if (i >= old->next)
-            log_range_release(&fetch->items[i].range);
+            fetch_item_release(&fetch->items[i]);
         else if (old->sets[i].error != KAFKA_NONE)
             fetch_item_fail(&fetch->items[i], old->sets[i].error);
     }

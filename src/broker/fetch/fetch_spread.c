@@ -31,6 +31,7 @@ struct fetch_spread {
     uint64_t unsplit;                /* One bit for each of them that has no message yet. */
     uint32_t out;
     int64_t until_ms;
+    struct errand *first_home; /* Of this round: the one that nobody has hurried. */
     bool gone;
 };
 
@@ -206,6 +207,11 @@ static bool spread_enough(struct fetch_spread *spread)
         spread->found[spread->owners[i]] += item->range.size_bytes;
         total += item->range.size_bytes;
     }
+    /* A shard with remote records answers at once, and would do so in every further round. */
+    for (uint32_t i = 0; fetch->node->tier != NULL && i < fetch->node->count; i++)
+        if (spread->errands[i] == spread->first_home &&
+            spread->found[i] < spread->messages[i]->min_bytes)
+            answer = true;
     return answer || total >= (int64_t)fetch->min_bytes ||
            spread->until_ms <= io_now_ms(fetch->node->io);
 }
@@ -295,6 +301,7 @@ static void spread_home(struct errand *errand)
 {
     struct fetch_spread *spread = errand->context;
     assert(spread->out > 0);
+    if (spread->out == spread->used) spread->first_home = errand;
     if (--spread->out == 0) {
         spread_done(spread);
         return;

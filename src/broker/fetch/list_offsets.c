@@ -1,15 +1,19 @@
 /* list_offsets.c - ListOffsets: offsets by position and by time.
  *
  * Special timestamps are answered from the log's ends; times are looked up in the background by a
- * query for each partition, and the request is answered when the last one is back.
+ * query for each partition, and the request is answered when the last one is back. Of a tiered
+ * partition, the remote part is searched too.
  */
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
+#include "broker/tier/tier.h"
+#include "broker/tier/tier_read.h"
 #include "core/names.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
+#include "log/log_remote.h"
 
 #define LIST_OFFSETS_WAIT_MS 30000 /* Kafka's default request.timeout.ms. */
 #define DEBUGGING_REPLICA_ID (-2)
@@ -26,6 +30,7 @@ enum offset_place {
 struct listed {
     struct replica_item base;
     struct log_query query;
+    struct tier_search search;
     bool queried;
     int64_t timestamp;
     int32_t old_max; /* Version 0: how many offsets are wanted. */
@@ -85,10 +90,73 @@ static void listed_query_done(struct log_query *query)
     replica_item_resume(&container_of(query, struct listed, query)->base);
 }
 
+/* How long the request may wait for remote storage. */
+static int32_t remote_timeout_ms(const struct request *request)
+{
+    const struct list_offsets_request *in = request->message;
+    int64_t timeout_ms = request->version >= 10 ? in->timeout_ms : 0;
+    if (timeout_ms <= 0)
+        timeout_ms = broker_setting_number(node_of(request->shard),
+                                           "remote.list.offsets.request.timeout.ms");
+    return (int32_t)MIN(timeout_ms, INT32_MAX - LIST_OFFSETS_WAIT_MS);
+}
+
+/* A remote lookup has failed, or has returned LOG_LATER. */
+static enum replica_step listed_remote_pending(struct listed *item, int result)
+{
+    const struct request *request = item->base.request;
+    int64_t until_ms = request->arrived_ms + remote_timeout_ms(request);
+    if (result != LOG_LATER) return replica_item_fail(&item->base, replica_read_error(result));
+    if (io_now_ms(request->shard->io) >= until_ms)
+        return replica_item_fail(&item->base, KAFKA_REQUEST_TIMED_OUT);
+    tier_read_wake_at(item->base.wait.replica, until_ms);
+    return REPLICA_STEP_WAIT;
+}
+
+/* Search the remote part for `timestamp_ms`. If it is found, it becomes the query's result. */
+static int listed_search_remote(struct listed *item, int64_t timestamp_ms)
+{
+    struct tier_time_found found;
+    item->search.timestamp_ms = timestamp_ms;
+    int result = tier_read_time(item->base.wait.replica, &item->search, &found);
+    if (result != LOG_OK) return result;
+    item->query.result = LOG_OK;
+    item->query.offset = found.offset;
+    item->query.found_timestamp_ms = found.timestamp_ms;
+    item->query.leader_epoch = found.leader_epoch;
+    return LOG_OK;
+}
+
+/* After the local query. Kafka overlooks a largest timestamp that is remote (KAFKA-17552). */
+static int listed_search_remote_max(struct listed *item)
+{
+    struct replica *replica = item->base.wait.replica;
+    int64_t start = log_start(replica->log);
+    struct tier_found found;
+    if (!tier_read_is_remote(replica, start)) return LOG_NOT_FOUND;
+    enum tier_lookup lookup = tier_find_time(replica, start, LOG_MAX_TIMESTAMP, &found);
+    if (lookup != TIER_FOUND) return lookup == TIER_LOADING ? LOG_LATER : LOG_NOT_FOUND;
+    int64_t largest_ms = found.segment->max_timestamp_ms;
+    if (largest_ms < MAX(item->query.found_timestamp_ms, 0)) return LOG_NOT_FOUND;
+    return listed_search_remote(item, largest_ms);
+}
+
+/* Whether the remote part has the answer (LOG_OK) or not (LOG_NOT_FOUND). A search by time comes
+ * before the local query, and again after it, for what retention has deleted meanwhile. */
+static int listed_remote(struct listed *item)
+{
+    if (!log_is_tiered(item->base.wait.replica->log)) return LOG_NOT_FOUND;
+    if (item->timestamp != OFFSET_MAX_TIMESTAMP) return listed_search_remote(item, item->timestamp);
+    bool answered = item->query.result == LOG_OK || item->query.result == LOG_NOT_FOUND;
+    return item->queried && answered ? listed_search_remote_max(item) : LOG_NOT_FOUND;
+}
+
 static enum replica_step listed_by_time(struct listed *item)
 {
     struct log_query *query = &item->query;
-    if (!item->queried) {
+    int remote = listed_remote(item);
+    if (remote != LOG_OK && remote != LOG_NOT_FOUND) return listed_remote_pending(item, remote);
+    if (remote == LOG_NOT_FOUND && !item->queried) {
         item->queried = true;
         query->log = item->base.wait.replica->log;
         query->timestamp_ms =
@@ -109,6 +177,26 @@ static enum replica_step listed_by_time(struct listed *item)
     return REPLICA_STEP_DONE;
 }
 
+/* The highest remote offset, or the first offset that is still to be copied. Unlike Kafka's, the
+ * latter may be the end of the log: a new follower asks for it, and would stall on -1. */
+static enum replica_step listed_tiered(struct listed *item)
+{
+    struct replica *replica = item->base.wait.replica;
+    int64_t offset, start = log_start(replica->log), end = listed_end(item);
+    if (!log_is_tiered(replica->log)) return REPLICA_STEP_DONE;
+    if (tier_highest_offset(replica, &offset) == TIER_LOADING)
+        return listed_remote_pending(item, LOG_LATER);
+    if (item->timestamp == OFFSET_EARLIEST_PENDING) {
+        if (offset >= 0 || !tier_read_is_remote(replica, start)) offset = MAX(offset + 1, start);
+        end++;
+    }
+    if (offset < 0) return REPLICA_STEP_DONE;
+    if (offset >= end) return listed_at_end(item);
+    item->out->offset = offset;
+    item->out->leader_epoch = log_epoch_at(replica->log, offset);
+    return REPLICA_STEP_DONE;
+}
+
 /* Version 0 knows no times of records: it lists where segments begin, and the end, each with the
  * time of its file. */
 struct old_place {
@@ -122,6 +210,7 @@ static bool old_place_at(const struct listed *item, uint32_t at, struct old_plac
     const struct log *log = item->base.wait.replica->log;
     int64_t base, modified_ms;
     if (log_segment_age(log, at, &base, &modified_ms)) {
+        if (at == 0 && log_is_tiered(log)) base = log_start(log);
         *out = (struct old_place){MAX(base, log_start(log)), modified_ms};
         return true;
     }
@@ -178,11 +267,12 @@ static enum replica_step listed_step(struct replica_item *base)
         return listed_at_end(item);
     case OFFSET_EARLIEST:
     case OFFSET_EARLIEST_LOCAL:
-        item->out->offset = log_start(log);
-        item->out->leader_epoch = log_epoch_at(log, log_start(log));
+        item->out->offset =
+            item->timestamp == OFFSET_EARLIEST ? log_start(log) : log_local_start(log);
+        item->out->leader_epoch = log_epoch_at(log, item->out->offset);
         return REPLICA_STEP_DONE;
     case OFFSET_LATEST_TIERED:
-    case OFFSET_EARLIEST_PENDING: return REPLICA_STEP_DONE; /* Nothing is tiered here. */
+    case OFFSET_EARLIEST_PENDING: return listed_tiered(item);
     default: return listed_by_time(item);
     }
 }
@@ -272,7 +362,10 @@ void handle_list_offsets(struct shard *shard, struct request *request)
     static const struct replica_request_type leader_only = LIST_OFFSETS_TYPE(false);
     static const struct replica_request_type any_replica = LIST_OFFSETS_TYPE(true);
     const struct list_offsets_request *in = request->message;
+    int32_t wait_ms = LIST_OFFSETS_WAIT_MS;
+    if (node_of(shard)->tier != NULL) /* A remote lookup's own timeout must come first. */
+        wait_ms = MAX(wait_ms, remote_timeout_ms(request) + REPLICA_WAIT_MS);
     replica_request_start(request,
                           in->replica_id == DEBUGGING_REPLICA_ID ? &any_replica : &leader_only,
-                          in->topics.count, LIST_OFFSETS_WAIT_MS);
+                          in->topics.count, wait_ms);
 }

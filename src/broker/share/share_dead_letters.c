@@ -1,6 +1,7 @@
 /* share_dead_letters.c - produces a record to the group's dead-letter topic for each record that
  * was rejected or has reached the delivery limit (KIP-1191). As in Kafka, the record is archived
  * even if that fails, so that a broken dead-letter topic does not stop the group. */
+#include <errno.h>
 #include <stdio.h>
 
 #include "broker/metadata/metadata.h"
@@ -271,8 +272,19 @@ static void read_source(struct share_partition *p)
                             .max_bytes = BATCH_BYTES,
                             .min_one = true};
     struct log_range range;
-    int result = log_read(p->wait.replica->log, &read, &range);
+    struct tier_range remote;
+    int result = tier_read_records(p->wait.replica, &read, &range, &remote);
     if (result == LOG_LATER) return;
+    if (result == -EIO && tier_read_is_remote(p->wait.replica, read.offset)) {
+        retry_later(job, "remote storage cannot be read");
+        return;
+    }
+    if (remote.data.buf != NULL) {
+        job->busy = true;
+        produce(p, remote.data.bytes);
+        buf_release(remote.data.buf);
+        return;
+    }
     if (result != LOG_E_MEMORY && range.size_bytes == 0) {
         produce(p, VIEW_NULL);
         return;

@@ -4,6 +4,7 @@
 #include "broker/replica/replica.h"
 #include "broker/share/share.h"
 #include "broker/share/share_persister.h"
+#include "broker/tier/tier_read.h"
 #include "core/share/share_window.h"
 
 /* The node's share sessions. A member may use its session from a connection of any shard. */
@@ -201,7 +202,8 @@ struct share_partition {
     struct slice_task task;
     struct shard_timer lock_timer;
     struct log_query query;
-    int64_t sync_offset;                     /* The replica's acked_end at the first fetch. */
+    struct tier_search search; /* Of the first start offset; timestamp_ms is 0 before. */
+    int64_t sync_offset;       /* The replica's acked_end at the first fetch. */
     struct share_dead_letters *dead_letters; /* Being produced, or NULL. */
     bool writing;
     bool reading; /* A read from the disk is in flight. */

@@ -5,6 +5,8 @@
  * task or from the end of a call, never from inside another request. */
 #include "broker/share/share_inside.h"
 
+#define SEARCH_RETRY_MS 1000
+
 static struct share_cache *cache_find(const struct share_shard *share, struct view group)
 {
     struct map_node *node = map_find(&share->groups, group);
@@ -262,12 +264,33 @@ static void time_found(struct log_query *query)
     p->reading = false;
     if (query->result != LOG_OK && query->result != LOG_NOT_FOUND)
         drop(p, replica_error(query->result));
-    else if (log != NULL)
+    else if (log != NULL && !tier_read_is_remote(p->wait.replica, p->search.offset))
         share_window_skip_to(
             &p->window,
             MIN(query->result == LOG_OK ? query->offset : p->sync_offset, log_high_watermark(log)));
     share_partition_schedule(p);
     share_partition_unref(p);
+}
+
+/* Search the remote part of the log, then the local one. time_found() ignores the latter's result
+ * if retention has moved records to the former meanwhile, and the search then resumes. */
+static void search_start(struct share_partition *p, struct log *log, int64_t from_ms)
+{
+    struct tier_time_found found;
+    if (p->search.timestamp_ms == 0) p->search.timestamp_ms = MAX(from_ms, 0);
+    int result = tier_read_time(p->wait.replica, &p->search, &found);
+    if (result == LOG_OK)
+        share_window_skip_to(&p->window, MIN(found.offset, log_high_watermark(log)));
+    else if (result != LOG_LATER &&
+             result != LOG_NOT_FOUND) /* It is logged; the store may recover. */
+        tier_read_wake_at(p->wait.replica, io_now_ms(p->node->io) + SEARCH_RETRY_MS);
+    if (result != LOG_NOT_FOUND) return;
+    p->query =
+        (struct log_query){.log = log, .timestamp_ms = p->search.timestamp_ms, .done = time_found};
+    p->sync_offset = log_high_watermark(log); /* The start if no record is that recent. */
+    p->reading = true;
+    p->references++;
+    log_query_start(&p->query);
 }
 
 /* It is persisted before the first delivery: the next leader would choose a later one. */
@@ -280,13 +303,7 @@ static void choose_start(struct share_partition *p, struct log *log)
     } else if (view_is(reset, "earliest")) {
         share_window_skip_to(&p->window, log_start(log));
     } else {
-        int64_t from_ms = io_wall_ms(p->node->io) - share_config_duration_ms(reset);
-        p->query =
-            (struct log_query){.log = log, .timestamp_ms = MAX(from_ms, 0), .done = time_found};
-        p->sync_offset = log_high_watermark(log); /* The start if no record is that recent. */
-        p->reading = true;
-        p->references++;
-        log_query_start(&p->query);
+        search_start(p, log, io_wall_ms(p->node->io) - share_config_duration_ms(reset));
     }
 }
 

@@ -1,9 +1,10 @@
 /* share_read.c - offers the log's batches to a share window. Only their headers are read; the
- * batches with acquired records are sent from the file. */
+ * batches with acquired records are sent from the file. Remote batches come verified, in memory. */
 #include "broker/fetch_records.h"
 #include "broker/replica/replica_request.h"
 #include "broker/share/share_inside.h"
 #include "log/format/scan.h"
+#include "log/log_remote.h"
 
 #define HEADER_WINDOW_BYTES 4096u
 #define WARM_BYTES          (256u * 1024u)
@@ -93,24 +94,26 @@ struct pass {
     struct share_partition *partition;
     struct share_acquisition acquisition;
     struct log_range range;
+    struct tier_range remote;
     struct log_aborted *aborted; /* Owned. */
     uint32_t aborted_count;
     int64_t offset, offset_end;    /* Batches that start in between are still to be offered. */
-    uint64_t from_bytes, to_bytes; /* The part of the file to send. */
+    uint64_t from_bytes, to_bytes; /* The part of the file, or of `remote`, to send. */
 };
 
-static int find_aborted(struct pass *pass, struct log *log)
+static int find_aborted(struct pass *pass)
 {
+    struct replica *replica = pass->partition->wait.replica;
     uint32_t count = 0;
     pass->offset_end =
         MIN(pass->range.offset_next, MAX(pass->offset, pass->range.offset_first) + SPAN_OFFSETS);
     struct log_read read = {.offset = pass->offset, .offset_end = pass->offset_end};
-    int result = log_aborted_in(log, &read, NULL, 0, &count);
+    int result = tier_read_aborted(replica, &read, &pass->remote, NULL, 0, &count);
     if (result != LOG_OK || count == 0) return result;
     pass->aborted = mem_take(pass->partition->node->mem, count * sizeof(*pass->aborted));
     if (pass->aborted == NULL) return LOG_E_MEMORY;
     pass->aborted_count = count;
-    return log_aborted_in(log, &read, pass->aborted, count, &count);
+    return tier_read_aborted(replica, &read, &pass->remote, pass->aborted, count, &count);
 }
 
 /* A marker ends its producer's aborted transaction. It is delivered, and acknowledged as a gap. */
@@ -129,9 +132,8 @@ static bool is_aborted(struct pass *pass, const struct batch_header *batch)
 }
 
 /* The base offset is not covered by a checksum; false if it cannot be right. */
-static bool offer(struct pass *pass, const struct scan *scan)
+static bool offer(struct pass *pass, const struct batch_header *batch, uint64_t end_bytes)
 {
-    const struct batch_header *batch = &scan->header;
     int64_t before = pass->acquisition.records, last = batch_last_offset(batch);
     /* An old compressed message set has only its last offset. */
     int64_t first = batch->magic < 2 ? pass->offset : batch->base_offset;
@@ -141,8 +143,8 @@ static bool offer(struct pass *pass, const struct scan *scan)
     share_window_acquire(&pass->partition->window, &pass->acquisition,
                          is_aborted(pass, batch) ? last + 1 : first, last);
     if (pass->acquisition.records == before) return true;
-    if (before == 0) pass->from_bytes = scan->at - batch_size(batch);
-    pass->to_bytes = scan->at;
+    if (before == 0) pass->from_bytes = end_bytes - batch_size(batch);
+    pass->to_bytes = end_bytes;
     return true;
 }
 
@@ -163,7 +165,7 @@ static int offer_all(struct pass *pass)
         if (found == SCAN_END) break;
         if (found == SCAN_FAILED)
             result = scan_failure(&scan);
-        else if (found != SCAN_BATCH || !offer(pass, &scan))
+        else if (found != SCAN_BATCH || !offer(pass, &scan.header, scan.at))
             result = LOG_E_DAMAGED;
         slice_spend(p->node->shard, 1);
     }
@@ -177,9 +179,28 @@ static int offer_all(struct pass *pass)
     return result;
 }
 
-static int run_pass(struct pass *pass, struct log *log, const struct log_read *read)
+static int offer_remote(struct pass *pass)
 {
-    int result = log_read(log, read, &pass->range);
+    struct batch_scan scan = batch_scan_of(pass->remote.data.bytes);
+    struct batch_header header;
+    struct view batch;
+    for (uint32_t i = 0; i < BATCHES_MAX && !pass->acquisition.stopped &&
+                         pass->offset < pass->offset_end && batch_next(&scan, &header, &batch);
+         i++) {
+        if (!offer(pass, &header, scan.at)) return LOG_E_DAMAGED;
+        slice_spend(pass->partition->node->shard, 1);
+    }
+    return LOG_OK;
+}
+
+static int run_pass(struct pass *pass, struct log_read *read)
+{
+    struct replica *replica = pass->partition->wait.replica;
+    /* All remote batches that are read get verified, so ask for no more than can be acquired. */
+    if (tier_read_is_remote(replica, read->offset))
+        read->offset_end = MIN(MIN(read->offset_end, log_local_start(replica->log)),
+                               read->offset + MAX(pass->acquisition.records_max, 1));
+    int result = tier_read_records(replica, read, &pass->range, &pass->remote);
     if (result != LOG_OK) return result;
     if (pass->range.size_bytes == 0) {
         if (read->min_one && pass->range.batch_too_big == 0) /* Compaction has removed the rest. */
@@ -187,8 +208,17 @@ static int run_pass(struct pass *pass, struct log *log, const struct log_read *r
                                  read->offset_end - 1);
         return LOG_OK;
     }
-    if (pass->partition->cache->read_committed) result = find_aborted(pass, log);
-    return result == LOG_OK ? offer_all(pass) : result;
+    if (pass->partition->cache->read_committed) result = find_aborted(pass);
+    if (result != LOG_OK) return result;
+    return pass->remote.data.buf != NULL ? offer_remote(pass) : offer_all(pass);
+}
+
+static struct view acquired_batches(struct pass *pass, struct request *request)
+{
+    struct tier_bytes remote = pass->remote.data;
+    if (remote.buf == NULL) return fetch_records(request, &pass->range);
+    struct view bytes = view_of(remote.bytes.data + pass->range.at_bytes, pass->range.size_bytes);
+    return fetch_records_in_memory(request, buf_hold(remote.buf), bytes);
 }
 
 void share_read_acquire(struct share_item *item)
@@ -198,8 +228,7 @@ void share_read_acquire(struct share_item *item)
     struct share_partition *p = item->partition;
     struct log_read read = {.max_bytes = (uint32_t)(work->max_bytes - work->bytes),
                             .min_one = work->records == 0};
-    struct log *log = plan(p, &read);
-    if (log == NULL) return;
+    if (plan(p, &read) == NULL) return;
     struct pass pass = {.partition = p, .offset = read.offset, .offset_end = read.offset_end};
     pass.acquisition = (struct share_acquisition){
         .arena = &request->arena,
@@ -209,7 +238,7 @@ void share_read_acquire(struct share_item *item)
         .exact = work->in->share_acquire_mode == 1,
         .batch_size = work->in->batch_size,
     };
-    int result = run_pass(&pass, log, &read);
+    int result = run_pass(&pass, &read);
     share_window_acquire_end(&p->window);
     if (share_window_next(&p->window) != read.offset) share_partition_schedule(p);
     if (pass.acquisition.records > 0) {
@@ -220,12 +249,13 @@ void share_read_acquire(struct share_item *item)
                       (struct traffic_counts){.consumed_bytes = pass.range.size_bytes});
         work->records += pass.acquisition.records;
         p->share->totals.acquired += (uint64_t)pass.acquisition.records;
-        item->out.records = fetch_records(request, &pass.range);
+        item->out.records = acquired_batches(&pass, request);
         item->out.acquired_records.items = pass.acquisition.acquired;
         item->out.acquired_records.count = pass.acquisition.acquired_count;
     } else if (result != LOG_LATER) {
         item->out.error_code = replica_read_error(result);
     }
     log_range_release(&pass.range);
+    buf_release(pass.remote.data.buf);
     mem_put(p->node->mem, pass.aborted, pass.aborted_count * sizeof(*pass.aborted));
 }
