@@ -27,6 +27,7 @@
 #include "broker/shard/shards.h"
 #include "broker/share/share.h"
 #include "broker/telemetry/client_metrics.h"
+#include "broker/tier/tier.h"
 #include "broker/transaction/transaction_coordinator.h"
 
 /* What a part that would take `usual` bytes in all gets of dohle.memory.max; 0: the usual. */
@@ -109,6 +110,7 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
     if (!node->options.broker_only) controller_follow(node, change);
     lifecycle_follow(node, change);
     if (node->coordinator != NULL) coordinator_follow(node, change);
+    tier_follow(node, change);
     if (change->kind != IMAGE_CONFIGS) return;
     node->config_changes++;
     client_metrics_follow(node, change);
@@ -280,6 +282,7 @@ int node_open_shard(struct node *node)
 
     int result = node_logs(node);
     if (result == 0) result = node_shard(node);
+    if (result == 0) result = tier_open(node);
     if (result == 0) result = share_open(node);
     if (result == 0) result = transaction_coordinator_open(node);
     return result == 0 ? group_coordinator_open(node) : result;

@@ -23,6 +23,7 @@
 #include "broker/node/node_inside.h"
 #include "broker/node/reused_id.h"
 #include "broker/node/tiered_topics.h"
+#include "broker/tier/tier.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
 #include "broker/security/sasl_node.h"
@@ -99,8 +100,10 @@ void node_shutdown(struct process *process)
     }
     process->offline_at_shutdown = offline_directories(process);
     if (process->state < PROCESS_SERVING) raft_stop(process->raft);
-    for (uint32_t i = 0; i < process->shard_count; i++)
+    for (uint32_t i = 0; i < process->shard_count; i++) {
+        tier_stop(process->peers[i]);
         coordinator_stop(process->peers[i]);
+    }
     shard_unlisten(first->shard);
     process->deadline_ms = io_now_us(first->io) / 1000 + DRAIN_MS;
     enter(process, PROCESS_DRAINING);
@@ -129,7 +132,7 @@ static void advance_draining(struct process *process)
 
 static bool is_quiet(const struct node *node)
 {
-    return shard_quiet(node->shard) && coordinator_idle(node);
+    return shard_quiet(node->shard) && coordinator_idle(node) && tier_idle(node);
 }
 
 /* Free everything that uses the logs. Nothing of it has work in progress, or it never ran. */
@@ -138,6 +141,8 @@ static void begin_syncing(struct process *process)
     struct node *first = process->peers[0];
     enter(process, PROCESS_SYNCING);
     for (uint32_t i = process->shard_count; i-- > 0;) {
+        tier_stop(process->peers[i]);
+        tier_close(process->peers[i]);
         coordinator_stop(process->peers[i]);
         coordinator_close(process->peers[i]);
         process->peers[i]->shard = shard_close(process->peers[i]->shard);
@@ -227,6 +232,7 @@ static void start_shards(struct process *process)
     for (uint32_t i = 0; i < process->shard_count; i++) {
         replicas_loaded(process->peers[i]);
         private_of(process->peers[i])->started = true;
+        tier_start(process->peers[i]);
         private_of(process->peers[i])->next_ms = 0;
         io_wake(process->peers[i]->io);
     }
