@@ -10,7 +10,9 @@
 #include "broker/monitoring/explain.h"
 #include "broker/monitoring/explain_transaction.h"
 #include "broker/shard/shards.h"
+#include "broker/tier/tier.h"
 #include "core/disk/step_aside.h"
+#include "log/log_remote.h"
 
 enum { HTTP_OK = 200, HTTP_BAD_REQUEST = 400, HTTP_NOT_FOUND = 404, HTTP_MISDIRECTED = 421 };
 
@@ -235,6 +237,39 @@ static void text_local(struct out *out, const struct subject *subject)
     out_char(out, '\n');
 }
 
+static bool tiered(const struct subject *subject, struct tier_status *out)
+{
+    return subject->log != NULL && tier_status(subject->replica, out);
+}
+
+static void text_problem(struct out *out, const char *lead, const char *problem)
+{
+    if (problem == NULL) return;
+    out_text(out, lead);
+    out_literal(out, view_of_string(problem));
+    out_char(out, '\n');
+}
+
+static void text_tier(struct out *out, const struct subject *subject)
+{
+    struct tier_status status;
+    if (!tiered(subject, &status)) return;
+    out_format(out, "tiered storage: %llu local bytes from offset %lld, ",
+               (unsigned long long)log_size_bytes(subject->log),
+               (long long)log_local_start(subject->log));
+    if (status.copied_end < 0)
+        out_text(out, "the remote metadata is being loaded\n");
+    else
+        out_format(out, "%llu remote bytes in %u segments, copied below offset %lld\n",
+                   (unsigned long long)status.remote_bytes, status.remote_segments,
+                   (long long)status.copied_end);
+    if (status.lag_segments > 0)
+        out_format(out, "  still to copy: %llu bytes in %u segments\n",
+                   (unsigned long long)status.lag_bytes, status.lag_segments);
+    text_problem(out, "  copying is held up: ", status.blocked);
+    text_problem(out, "  deletion is failing: ", status.delete_failure);
+}
+
 int explain_partition_text(struct shard *shard, struct view rest, struct out *out)
 {
     struct subject subject;
@@ -258,6 +293,7 @@ int explain_partition_text(struct shard *shard, struct view rest, struct out *ou
         text_replica(out, &subject, replicas.items[i]);
     text_local(out, &subject);
     text_disk(out, &subject);
+    text_tier(out, &subject);
     if (subject.log != NULL) explain_transaction_text(out, subject.replica);
     return status;
 }
@@ -312,6 +348,24 @@ static void json_local(struct out *out, const struct subject *subject)
     out_char(out, '}');
 }
 
+static void json_tier(struct out *out, const struct subject *subject)
+{
+    struct tier_status status;
+    if (!tiered(subject, &status)) return;
+    out_format(out,
+               ",\"tieredStorage\":{\"localStartOffset\":%lld,\"localBytes\":%llu,"
+               "\"copiedEndOffset\":%lld,\"remoteBytes\":%llu,\"remoteSegments\":%u,"
+               "\"copyLagBytes\":%llu,\"copyLagSegments\":%u,\"failing\":%s",
+               (long long)log_local_start(subject->log),
+               (unsigned long long)log_size_bytes(subject->log), (long long)status.copied_end,
+               (unsigned long long)status.remote_bytes, status.remote_segments,
+               (unsigned long long)status.lag_bytes, status.lag_segments,
+               status.failing ? "true" : "false");
+    explain_json_text(out, "copyProblem", view_of_string(status.blocked));
+    explain_json_text(out, "deleteProblem", view_of_string(status.delete_failure));
+    out_char(out, '}');
+}
+
 int explain_partition_json(struct shard *shard, struct view rest, struct out *out)
 {
     struct subject subject;
@@ -337,6 +391,7 @@ int explain_partition_json(struct shard *shard, struct view rest, struct out *ou
         out_char(out, ']');
         json_local(out, &subject);
         json_disk(out, &subject);
+        json_tier(out, &subject);
         if (subject.log != NULL) explain_transaction_json(out, subject.replica);
     }
     out_text(out, "}\n");

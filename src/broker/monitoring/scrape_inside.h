@@ -26,7 +26,9 @@ struct scrape_topic {
     uint32_t traffic_shards; /* The shards below this index are counted. */
     uint32_t replicas, under_replicated, late_transactions;
     uint64_t size_bytes;
+    uint64_t remote_bytes, copy_lag_bytes;
     bool size_unknown;
+    bool tiered;                     /* This broker leads a tiered partition of it. */
     struct scrape_partition *wanted; /* Those whose leader is still to be asked. */
     struct scrape_topic *next_wanted;
 };

@@ -180,7 +180,9 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
                                              COLLECTED_TOPIC_CONSUMED_BYTES,
                                              COLLECTED_TOPIC_SIZE_BYTES,
                                              COLLECTED_TOPIC_UNDER_REPLICATED_PARTITIONS,
-                                             COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS};
+                                             COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS,
+                                             COLLECTED_TOPIC_REMOTE_SIZE_BYTES,
+                                             COLLECTED_TOPIC_REMOTE_COPY_LAG_BYTES};
     struct scrape_selection topics = scrape_select(scrape, map, topic_is_local, SCRAPE_TOPICS_MAX);
     for (size_t m = 0; m < ARRAY_SIZE(metrics); m++) {
         const char *name = put_family(out, metrics[m]);
@@ -189,7 +191,11 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
             const uint64_t values[] = {
                 topic->traffic.produced_bytes, topic->traffic.produced_records,
                 topic->traffic.consumed_bytes, topic->size_bytes,
-                topic->under_replicated,       topic->late_transactions};
+                topic->under_replicated,       topic->late_transactions,
+                topic->remote_bytes,           topic->copy_lag_bytes};
+            if (!topic->tiered && (metrics[m] == COLLECTED_TOPIC_REMOTE_SIZE_BYTES ||
+                                   metrics[m] == COLLECTED_TOPIC_REMOTE_COPY_LAG_BYTES))
+                continue;
             if (metrics[m] == COLLECTED_TOPIC_SIZE_BYTES && topic->size_unknown) continue;
             if (metrics[m] == COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS && values[m] == 0)
                 continue;

@@ -1,5 +1,6 @@
 /* scrape_topics.c - traffic, sizes and replication state of the partitions on a shard. */
 #include "broker/monitoring/scrape_inside.h"
+#include "broker/tier/tier.h"
 #include "log/partition/producers_query.h"
 
 /* Logs open on first use, and only then know their size and transactions. A scrape opens this many.
@@ -86,6 +87,21 @@ static bool read_opened(struct scrape *scrape)
     return true;
 }
 
+static void read_tier(struct scrape *scrape, struct replica *replica, struct scrape_topic *topic)
+{
+    struct tier_status status;
+    if (!tier_status(replica, &status)) return;
+    scrape_add(scrape, COLLECTED_REMOTE_FAILING_PARTITIONS, status.failing);
+    if (replica_metadata(replica)->leader != scrape->node->options.node_id) return;
+    scrape_add(scrape, COLLECTED_REMOTE_SIZE_BYTES, status.remote_bytes);
+    scrape_add(scrape, COLLECTED_REMOTE_SEGMENTS, status.remote_segments);
+    scrape_add(scrape, COLLECTED_REMOTE_COPY_LAG_BYTES, status.lag_bytes);
+    scrape_add(scrape, COLLECTED_REMOTE_COPY_LAG_SEGMENTS, status.lag_segments);
+    topic->tiered = true;
+    topic->remote_bytes += status.remote_bytes;
+    topic->copy_lag_bytes += status.lag_bytes;
+}
+
 static void visit_replica(void *context, struct map_node *entry)
 {
     struct scrape *scrape = context;
@@ -97,6 +113,7 @@ static void visit_replica(void *context, struct map_node *entry)
     partition->counted = true;
     struct replicas_figures before = scrape->replicas;
     replica_figures_add(replica, &scrape->replicas);
+    read_tier(scrape, replica, partition->topic);
     partition->topic->replicas++;
     partition->topic->under_replicated +=
         scrape->replicas.under_replicated - before.under_replicated;

@@ -7,6 +7,7 @@
 #include "broker/security/authorizer.h"
 #include "broker/security/sasl_node.h"
 #include "broker/share/share.h"
+#include "broker/tier/tier.h"
 #include "broker/transaction/transaction_coordinator.h"
 #include "log/directory/commit.h"
 #include "net/utilization.h"
@@ -115,6 +116,22 @@ static void collect_shares(struct scrape *scrape, const struct node *node)
     scrape_add(scrape, COLLECTED_SHARE_STATE_WRITES_FAILED, stats.write_failures);
 }
 
+static void collect_tier(struct scrape *scrape, const struct tier_totals *totals)
+{
+    if (totals == NULL) return;
+    scrape_add(scrape, COLLECTED_REMOTE_COPY_BYTES, totals->copy_bytes);
+    scrape_add(scrape, COLLECTED_REMOTE_COPY_REQUESTS, totals->copy_requests);
+    scrape_add(scrape, COLLECTED_REMOTE_COPY_ERRORS, totals->copy_errors);
+    scrape_add(scrape, COLLECTED_REMOTE_FETCH_BYTES, totals->fetch_bytes);
+    scrape_add(scrape, COLLECTED_REMOTE_FETCH_REQUESTS, totals->fetch_requests);
+    scrape_add(scrape, COLLECTED_REMOTE_FETCH_ERRORS, totals->fetch_errors);
+    scrape_add(scrape, COLLECTED_REMOTE_DELETE_REQUESTS, totals->delete_requests);
+    scrape_add(scrape, COLLECTED_REMOTE_DELETE_ERRORS, totals->delete_errors);
+    scrape_add(scrape, COLLECTED_REMOTE_REBUILD_REQUESTS, totals->rebuild_requests);
+    scrape_add(scrape, COLLECTED_REMOTE_REBUILD_ERRORS, totals->rebuild_errors);
+    scrape_add(scrape, COLLECTED_REMOTE_METADATA_INVALID_RECORDS, totals->metadata_invalid_records);
+}
+
 static void collect_logs(struct scrape *scrape, const struct logs *logs)
 {
     uint32_t offline = 0;
@@ -171,6 +188,7 @@ bool scrape_totals(struct scrape *scrape)
     collect_replication(scrape, node);
     collect_transactions(scrape, node);
     collect_shares(scrape, node);
+    collect_tier(scrape, tier_totals(node));
     if (node->index > 0) return true;
     collect_quorum(scrape, node->process->raft);
     collect_cluster(scrape, node);
