@@ -1,0 +1,329 @@
+/* remote_index_test.c - the index, and the policy that decides from it. */
+#include "core/tier/remote_index.h"
+
+#include "base/bytes.h"
+#include "core/tier/remote_policy.h"
+#include "test/rig/core.h"
+
+#define EPOCHS(...)                                                                                \
+    (const struct remote_epoch[]){__VA_ARGS__},                                                    \
+        sizeof((struct remote_epoch[]){__VA_ARGS__}) / sizeof(struct remote_epoch)
+
+enum { BYTES_PER_OFFSET = 10, NONE = -1 };
+
+struct rig {
+    struct rig_mem mem;
+    struct remote_index index;
+    struct remote_log log;
+};
+
+static int set_up(void **state)
+{
+    struct rig *rig = calloc(1, sizeof(*rig));
+    rig_mem_init(&rig->mem);
+    remote_index_init(&rig->index, &rig->mem.mem, 1);
+    rig->log.index = &rig->index;
+    *state = rig;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct rig *rig = *state;
+    remote_index_free(&rig->index);
+    assert_int_equal(mem_used(&rig->mem.mem), 0);
+    free(rig);
+    return 0;
+}
+
+static struct uuid id_of(int64_t number)
+{
+    struct uuid id = {{0}};
+    store_be32(id.bytes, (uint32_t)number);
+    return id;
+}
+
+static int64_t number_of(const struct remote_segment *segment)
+{
+    return segment == NULL ? NONE : (int64_t)load_be32(segment->id.bytes);
+}
+
+static void update(struct rig *rig, int64_t number, enum remote_state state)
+{
+    struct remote_segment segment = {
+        .id = id_of(number), .custom_metadata = VIEW_NULL, .state = (uint8_t)state};
+    assert_true(remote_index_apply(&rig->index, &segment));
+}
+
+/* The segment starts with its first epoch. Its largest timestamp is its end offset. */
+static void start(struct rig *rig,
+                  int64_t number,
+                  int64_t end,
+                  const struct remote_epoch *epochs,
+                  size_t count)
+{
+    struct remote_segment segment = {
+        .id = id_of(number),
+        .offset_first = epochs[0].start,
+        .offset_end = end,
+        .max_timestamp_ms = end,
+        .custom_metadata = VIEW_NULL,
+        .epochs = epochs,
+        .epoch_count = (uint32_t)count,
+        .size_bytes = (uint32_t)(end - epochs[0].start) * BYTES_PER_OFFSET,
+    };
+    assert_true(remote_index_apply(&rig->index, &segment));
+}
+
+static void copy(struct rig *rig,
+                 int64_t number,
+                 int64_t end,
+                 const struct remote_epoch *epochs,
+                 size_t count)
+{
+    start(rig, number, end, epochs, count);
+    update(rig, number, REMOTE_COPY_FINISHED);
+}
+
+/* The log starts with its first epoch, and is led in its last. */
+static void lead(struct rig *rig,
+                 int64_t local,
+                 int64_t end,
+                 const struct remote_epoch *epochs,
+                 size_t count)
+{
+    rig->log.lineage = (struct remote_lineage){epochs, (uint32_t)count, end};
+    rig->log.leader_epoch = epochs[count - 1].epoch;
+    rig->log.log_start = epochs[0].start;
+    rig->log.local_start = local;
+    rig->log.copied_end = remote_index_covered_end(&rig->index, &rig->log.lineage, local);
+}
+
+static void expect_find(struct rig *rig, int64_t offset, int64_t number, int64_t end)
+{
+    int64_t found_end = 0;
+    const struct remote_segment *segment =
+        remote_index_find(&rig->index, &rig->log.lineage, offset, &found_end);
+    assert_int_equal(number_of(segment), number);
+    if (segment != NULL) assert_int_equal(found_end, end);
+}
+
+static int64_t garbage(struct rig *rig, int64_t common_start)
+{
+    return number_of(remote_policy_garbage(&rig->log, common_start));
+}
+
+static void delete_segment(struct rig *rig, int64_t number)
+{
+    update(rig, number, REMOTE_DELETE_STARTED);
+    update(rig, number, REMOTE_DELETE_FINISHED);
+}
+
+static int64_t retain(struct rig *rig, int64_t ms, int64_t bytes, uint64_t uncopied_bytes)
+{
+    return remote_policy_log_start(&rig->log, (struct remote_limits){ms, bytes}, uncopied_bytes);
+}
+
+static void test_invalid_and_repeated_steps_are_skipped(void **state)
+{
+    struct rig *rig = *state;
+    update(rig, 1, REMOTE_COPY_FINISHED);
+    start(rig, 1, 100, EPOCHS({0, 0}));
+    lead(rig, 0, 200, EPOCHS({0, 0}));
+    expect_find(rig, 0, NONE, 0);
+    update(rig, 1, REMOTE_DELETE_FINISHED);
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    expect_find(rig, 99, 1, 100);
+    assert_int_equal(rig->index.finished_bytes, 1000);
+    update(rig, 1, REMOTE_DELETE_STARTED);
+    update(rig, 1, REMOTE_COPY_FINISHED);
+    expect_find(rig, 0, NONE, 0);
+    assert_int_equal(rig->index.finished_segments, 0);
+    assert_int_equal(garbage(rig, 0), 1);
+    update(rig, 1, REMOTE_DELETE_FINISHED);
+    assert_int_equal(remote_index_count(&rig->index), 0);
+}
+
+static void test_an_abandoned_branch_is_never_served_and_finally_deleted(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 2, 200, EPOCHS({100, 0}));
+    copy(rig, 3, 300, EPOCHS({200, 0}, {250, 1}));
+    lead(rig, 120, 220, EPOCHS({0, 0}, {150, 2}));
+    expect_find(rig, 110, 2, 150);
+    expect_find(rig, 150, NONE, 0);
+    assert_int_equal(rig->log.copied_end, 120);
+
+    copy(rig, 4, 180, EPOCHS({100, 0}, {150, 2}));
+    lead(rig, 120, 220, EPOCHS({0, 0}, {150, 2}));
+    expect_find(rig, 110, 4, 180);
+    assert_int_equal(number_of(remote_index_find_epoch(&rig->index, 0, 149)), 4);
+    assert_int_equal(rig->log.copied_end, 180);
+    assert_int_equal(garbage(rig, 0), NONE);
+
+    lead(rig, 180, 220, EPOCHS({180, 2}));
+    for (int64_t expected = 1; expected <= 4; expected++) {
+        assert_int_not_equal(garbage(rig, 180), NONE);
+        delete_segment(rig, garbage(rig, 180));
+    }
+    assert_int_equal(remote_index_count(&rig->index), 0);
+}
+
+static void test_a_former_leaders_copy_is_deleted_only_when_others_cover_it(void **state)
+{
+    struct rig *rig = *state;
+    start(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 2, 60, EPOCHS({0, 0}));
+    lead(rig, 0, 200, EPOCHS({0, 0}, {150, 1}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    copy(rig, 3, 120, EPOCHS({60, 0}));
+    lead(rig, 0, 200, EPOCHS({0, 0}, {150, 1}));
+    assert_int_equal(garbage(rig, 0), 1);
+    remote_index_condemn(&rig->index, id_of(1));
+    update(rig, 1, REMOTE_COPY_FINISHED);
+    expect_find(rig, 0, 2, 60);
+}
+
+static void test_a_deposed_leader_leaves_later_epochs_alone(void **state)
+{
+    struct rig *rig = *state;
+    start(rig, 1, 100, EPOCHS({50, 1}));
+    copy(rig, 2, 50, EPOCHS({0, 0}, {40, 1}));
+    lead(rig, 120, 200, EPOCHS({120, 0}));
+    assert_int_equal(garbage(rig, 120), NONE);
+}
+
+static void test_a_deleted_segment_is_not_counted_as_copied(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 2, 200, EPOCHS({100, 0}));
+    delete_segment(rig, 1);
+    lead(rig, 0, 300, EPOCHS({0, 0}));
+    assert_int_equal(rig->log.copied_end, 0);
+    assert_int_equal(retain(rig, -1, -1, 3000), 0);
+    assert_int_equal(retain(rig, 0, 0, 3000), 0);
+    lead(rig, 150, 300, EPOCHS({0, 0}));
+    assert_int_equal(retain(rig, -1, -1, 1000), 100); /* Neither tier has the offsets below. */
+}
+
+static void test_size_retention_counts_each_offset_once(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 2, 100, EPOCHS({0, 0}));
+    copy(rig, 3, 200, EPOCHS({50, 0}, {120, 1}));
+    lead(rig, 0, 300, EPOCHS({0, 0}, {120, 1}, {300, 2}));
+    assert_int_equal(retain(rig, -1, 2001, 1000), 0);
+    assert_int_equal(retain(rig, -1, 2000, 1000), 100);
+    assert_int_equal(retain(rig, -1, 0, 1000), 200);
+}
+
+static void test_deletion_waits_for_the_log_start_of_the_isr(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 2, 200, EPOCHS({100, 0}));
+    lead(rig, 200, 300, EPOCHS({0, 0}));
+    rig->log.wall_ms = 1100;
+    assert_int_equal(retain(rig, 1000, -1, 0), 0);
+    assert_int_equal(retain(rig, 999, -1, 0), 100);
+    lead(rig, 200, 300, EPOCHS({150, 0}));
+    assert_int_equal(garbage(rig, -1), NONE);
+    assert_int_equal(garbage(rig, 99), NONE);
+    assert_int_equal(garbage(rig, 100), 1);
+    delete_segment(rig, 1);
+    assert_int_equal(garbage(rig, 150), NONE);
+}
+
+static void test_a_lost_epoch_checkpoint_loses_no_segment(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    copy(rig, 2, 200, EPOCHS({100, 1}));
+    lead(rig, 200, 300, EPOCHS({200, 2}));
+    rig->log.log_start = 50;
+    expect_find(rig, 50, 1, 100);
+    assert_int_equal(retain(rig, -1, -1, 0), 50);
+    assert_int_equal(garbage(rig, 50), NONE);
+}
+
+static void test_copy_lags(void **state)
+{
+    static const struct {
+        struct remote_limits lag;
+        int64_t wall_ms;
+        enum remote_copy expected;
+    } cases[] = {
+        {{0, -1},   1000, REMOTE_COPY_NOW    },
+        {{500, 0},  1000, REMOTE_COPY_NOW    },
+        {{500, -1}, 1499, REMOTE_COPY_DELAYED},
+        {{500, -1}, 1500, REMOTE_COPY_NOW    },
+        {{500, -1}, 999,  REMOTE_COPY_NOW    },
+        {{-1, 51},  9000, REMOTE_COPY_DELAYED},
+        {{-1, 50},  1000, REMOTE_COPY_NOW    },
+        {{-1, -1},  9000, REMOTE_COPY_DELAYED},
+    };
+    struct remote_candidate candidate = {100, 1000, 50, 100};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
+        assert_int_equal(remote_policy_copy(&candidate, cases[i].lag, cases[i].wall_ms),
+                         cases[i].expected);
+    candidate.last_stable = 99;
+    assert_int_equal(remote_policy_copy(&candidate, cases[0].lag, 0), REMOTE_COPY_UNSTABLE);
+}
+
+static void test_a_failed_allocation_changes_nothing(void **state)
+{
+    struct rig *rig = *state;
+    struct remote_epoch epoch = {0, 0};
+    struct remote_segment segment = {
+        .offset_end = 1, .custom_metadata = VIEW("a"), .epochs = &epoch, .epoch_count = 1};
+    int64_t allowed = 0;
+    for (rig->mem.fail_in = 0; !remote_index_apply(&rig->index, &segment);
+         rig->mem.fail_in = ++allowed)
+        assert_int_equal(remote_index_count(&rig->index), 0);
+    assert_true(allowed >= 3);
+    segment.state = REMOTE_COPY_FINISHED;
+    segment.custom_metadata = VIEW("bc");
+    rig->mem.fail_in = 0;
+    assert_false(remote_index_apply(&rig->index, &segment));
+    assert_int_equal(rig->index.finished_segments, 0);
+    rig->mem.fail_in = -1;
+    assert_true(remote_index_apply(&rig->index, &segment));
+    assert_true(view_is(remote_index_at(&rig->index, 0)->custom_metadata, "bc"));
+}
+
+static void test_100000_segments_take_under_20_mib(void **state)
+{
+    struct rig *rig = *state;
+    for (int64_t i = 0; i < 100000; i++)
+        copy(rig, i, 10 * i + 10, EPOCHS({10 * i, 0}));
+    assert_true(mem_used(&rig->mem.mem) < (UINT64_C(20) << 20));
+    lead(rig, 1000000, 1000000, EPOCHS({0, 0}));
+    expect_find(rig, 543219, 54321, 543220);
+    assert_int_equal(retain(rig, -1, 1000, 0), 999900);
+    for (int64_t i = 0; i < 99990; i++)
+        delete_segment(rig, i);
+    expect_find(rig, 0, 99990, 999910);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(test_invalid_and_repeated_steps_are_skipped),
+        TEST(test_an_abandoned_branch_is_never_served_and_finally_deleted),
+        TEST(test_a_former_leaders_copy_is_deleted_only_when_others_cover_it),
+        TEST(test_a_deposed_leader_leaves_later_epochs_alone),
+        TEST(test_a_deleted_segment_is_not_counted_as_copied),
+        TEST(test_size_retention_counts_each_offset_once),
+        TEST(test_deletion_waits_for_the_log_start_of_the_isr),
+        TEST(test_a_lost_epoch_checkpoint_loses_no_segment),
+        TEST(test_copy_lags),
+        TEST(test_a_failed_allocation_changes_nothing),
+        TEST(test_100000_segments_take_under_20_mib),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
