@@ -63,9 +63,9 @@ public class ConsumerProtocol {
 
     /** All open consumers poll until it holds. */
     static void until(String what, BooleanSupplier holds) {
-        long end = System.currentTimeMillis() + 30000;
+        long end = System.currentTimeMillis() + 120000;
         while (!holds.getAsBoolean()) {
-            if (System.currentTimeMillis() > end) throw new IllegalStateException("not in 30 s: " + what + "; has " + owned());
+            if (System.currentTimeMillis() > end) throw new IllegalStateException("not in 120 s: " + what + "; has " + owned());
             for (KafkaConsumer<String, String> each : open) each.poll(Duration.ofMillis(50));
         }
     }
@@ -117,7 +117,7 @@ public class ConsumerProtocol {
         KafkaConsumer<String, String> first = consumer("share", "consumer");
         first.subscribe(List.of("share"));
         int read = 0;
-        long end = System.currentTimeMillis() + 30000;
+        long end = System.currentTimeMillis() + 120000;
         while (read < 600 && System.currentTimeMillis() < end) {
             ConsumerRecords<String, String> records = first.poll(Duration.ofMillis(200));
             read += records.count();

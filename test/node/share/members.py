@@ -27,13 +27,14 @@ class Group:
 
     def __init__(self, client: Client, name: str, configs: dict[str, Any] | None = None, start: int | None = 0) -> None:
         self.client, self.name = client, name
-        if configs:  # Before the topic: whoever knows the topic has these too.
+        if configs:  # Before the topic, so that the wait for it covers these too.
             entries = [{"Name": key, "Value": str(value)} for key, value in configs.items()]
             response = client.ask("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 32, "ResourceName": name, "Configs": entries}]})
             assert errors(response) == [0], response
         client.leader(name, 0)
         if not any(client.topic_ids[name]):
             client.create(name)
+            client.await_coordinators()
         self.topic_id = client.topic_ids[name]
         for partition in range(0 if start is None else 3):
             assert self.state("InitializeShareGroupState", partition, StartOffset=start)["ErrorCode"] == 0

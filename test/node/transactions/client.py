@@ -82,6 +82,15 @@ class Client:
         until(f"topic {topic}", lambda: all(self.fetch(topic, p)["ErrorCode"] == 0 for p in range(3)))
         self.leader(topic, 0)
 
+    def await_coordinators(self) -> None:
+        """Returns when the coordinators have the metadata that the broker already serves. Kafka hands them an image last, but before
+        it takes the next one, so this waits for a later change."""
+        resource, value = {"ResourceType": 16, "ResourceName": "barrier"}, f"m{time.monotonic_ns()}"
+        change = {"Resources": [{**resource, "Configs": [{"Name": "metrics", "Value": value}]}]}
+        assert errors(self.ask("IncrementalAlterConfigs", 1, change)) == [0]
+        describe = {"Resources": [{**resource, "ConfigurationKeys": ["metrics"]}]}
+        until("a later change", lambda: self.ask("DescribeConfigs", 4, describe)["Results"][0]["Configs"][0]["Value"] == value)
+
     def fetch(self, topic: str, partition: int, offset: int = 0) -> Any:
         return self.ask_leader(topic, partition, "Fetch", 12, fetch_request(topic, partition, offset))["Responses"][0]["Partitions"][0]
 
