@@ -1,9 +1,10 @@
 """Classic groups with real clients: Kafka's Java consumer (range, cooperative-sticky, static members), ConsoleConsumer, kafkajs,
 @platformatic/kafka, ConsumerGroupCommand; an Apache Kafka broker that goes on with our groups, and we with its."""
+import contextlib
+import functools
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -13,6 +14,7 @@ import clients  # noqa: E402
 import consumer_protocol  # noqa: E402
 import kafka  # noqa: E402
 from dohle import Node  # noqa: E402
+from nodes import wait_for  # noqa: E402
 
 QUICK = {"offsets.topic.num.partitions": "2", "group.initial.rebalance.delay.ms": "100", "num.partitions": "2"}
 
@@ -39,8 +41,8 @@ def console(address, group, count):
     return text.split()
 
 
-def groups(address, *arguments, check=True):
-    return kafka.tool("consumer.group.ConsumerGroupCommand", "--bootstrap-server", address, *arguments, check=check)
+def groups(address, *arguments):
+    return kafka.tool("consumer.group.ConsumerGroupCommand", "--bootstrap-server", address, *arguments)
 
 
 def fill(node, count=10):
@@ -48,25 +50,25 @@ def fill(node, count=10):
 
 
 def test_consumer_group_command():
-    with Node(QUICK) as node:
+    with Node(QUICK) as node, contextlib.closing(kafka.Tools()) as tools:
+        command = functools.partial(tools, "consumer.group.ConsumerGroupCommand", "--bootstrap-server", node.address)
         fill(node)
         assert console(node.address, "tools", 4) == ["w0", "w1", "w2", "w3"]
-        assert groups(node.address, "--list").split() == ["tools"]
-        described = groups(node.address, "--describe", "--group", "tools").split("\n")
+        assert command("--list").split() == ["tools"]
+        described = command("--describe", "--group", "tools").split("\n")
         row = next(line.split() for line in described if line.startswith("tools") and line.split()[2] == "0")
         assert row[3:6] == ["4", "10", "6"], described
         with subprocess.Popen(["kcat", "-b", node.address, "-G", "tools", "words"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as member:
-            limit = time.monotonic() + 30
-            while "rdkafka-" not in (members := groups(node.address, "--describe", "--group", "tools", "--members", "--verbose")):
-                assert time.monotonic() < limit, members
-            assert "words" in members and " range " in groups(node.address, "--describe", "--group", "tools", "--state"), members
-            refused = groups(node.address, "--delete", "--group", "tools", check=False)
+            state = wait_for("a stable group", lambda: "Stable" in (text := command("--describe", "--group", "tools", "--state")) and text)
+            members = command("--describe", "--group", "tools", "--members", "--verbose")
+            assert "rdkafka-" in members and "words" in members and " range " in state, (members, state)
+            refused = command("--delete", "--group", "tools", check=False)
             assert "GroupNotEmptyException" in refused or "not empty" in refused, refused
             member.terminate()
-        groups(node.address, "--reset-offsets", "--group", "tools", "--topic", "words:0", "--to-offset", "7", "--execute")
+        command("--reset-offsets", "--group", "tools", "--topic", "words:0", "--to-offset", "7", "--execute")
         assert console(node.address, "tools", 3) == ["w7", "w8", "w9"]
-        groups(node.address, "--delete", "--group", "tools")
-        assert groups(node.address, "--list").split() == []
+        command("--delete", "--group", "tools")
+        assert command("--list").split() == []
 
 
 def test_kafka_goes_on_with_our_classic_group_and_we_with_its():
