@@ -6,6 +6,7 @@
 #include "broker/produce/produce_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "core/tier/remote_record.h"
 #include "log/directory/activity.h"
 
 #define LEADER_HINTS_SINCE 10
@@ -226,6 +227,9 @@ void produce_append(struct produce_part *part)
             .wall_ms = io_wall_ms(node->io),
             .origin = LOG_CLIENT,
             .produce_version = request->version,
+            /* No tiered log can free space until its copy is recorded there. */
+            .last_room =
+                view_equal(log_topic(part->wait.replica->log), VIEW(REMOTE_METADATA_TOPIC)),
             .prepared = &part->prepared,
         };
         result = log_append(part->wait.replica->log, &in, &appended);

@@ -306,7 +306,8 @@ static int admit_on_full_disk(const struct log *log, const struct log_append *in
 {
     const struct log_directory *directory = log->directory;
     if (!directory->full) return LOG_OK;
-    bool coordinator = in->origin == LOG_COORDINATOR && log->kind != LOG_KIND_METADATA;
+    bool coordinator =
+        (in->origin == LOG_COORDINATOR || in->last_room) && log->kind != LOG_KIND_METADATA;
     if (!in->last_room && !coordinator) return LOG_E_FULL;
     uint64_t needed =
         directory->unsynced_bytes + in->size_bytes + (coordinator ? LOG_METADATA_RESERVE_BYTES : 0);
@@ -316,7 +317,7 @@ static int admit_on_full_disk(const struct log *log, const struct log_append *in
 /* Apply dohle.disk.max.bytes. */
 static int admit_below_limit(struct logs *logs, const struct log_append *in)
 {
-    if (logs->space.max == 0 || in->origin != LOG_CLIENT) return LOG_OK;
+    if (logs->space.max == 0 || in->origin != LOG_CLIENT || in->last_room) return LOG_OK;
     if (logs->space.used + in->size_bytes <= logs->space.max) return LOG_OK;
     if (logs->space.full || in->size_bytes > logs->space.max / 2) return LOG_E_FULL;
     logs->space.wanted_bytes = MAX(logs->space.wanted_bytes, in->size_bytes);
