@@ -31,7 +31,7 @@ struct tier {
     struct tier_slots slots[TIER_TASK_KINDS];
     struct tier_quota copy_quota; /* The first shard's serves all, under process.quota_lock. */
     struct setting_number interval_ms;
-    struct say_limit failure_log;
+    struct say_limit failure_log, invalid_log;
     struct shard_timer timer;
     struct arena scratch; /* Reset by whoever uses it, before returning to the event loop. */
 
@@ -66,6 +66,8 @@ struct tier_partition {
     struct list of_metadata;
     struct list waiting[TIER_TASK_KINDS]; /* In tier.slots[].waiting. */
     bool queued[TIER_TASK_KINDS];         /* The running review wants to keep that place. */
+    struct replica_wait wait;             /* While this broker leads, to notice rolls. */
+    uint32_t local_segments;              /* At the last review. */
     struct shard_timer timer;
     int64_t review_ms;      /* When `timer` fires; INT64_MAX: it is not set. */
     struct tier_task *task; /* At most one runs. */

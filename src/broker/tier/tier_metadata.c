@@ -151,7 +151,7 @@ static void skip_invalid(struct tier_metadata *metadata, int64_t offset)
     struct tier *tier = metadata->tier;
     uint32_t dropped = 0;
     tier->totals.metadata_invalid_records++;
-    if (say_allowed(&tier->failure_log, tier_now_ms(tier), &dropped))
+    if (say_allowed(&tier->invalid_log, tier_now_ms(tier), &dropped))
         say(tier->node->say, SAY_WARN, SAY_IN_LOG,
             "skipped the record at offset %lld of %s-%d: it is not valid remote segment metadata, "
             "and Kafka brokers stop reading at it",

@@ -2,15 +2,16 @@
  * retention, and starts the next copy or deletion.
  *
  * A review runs once per remote.log.manager.task.interval.ms, and whenever the partition's
- * metadata, leader or configuration has changed or its task has ended. It derives everything from
- * the index and the log, so nothing goes stale when either is replaced. */
+ * metadata, leader or configuration has changed, its log has rolled or its task has ended. It
+ * derives everything from the index and the log, so nothing goes stale when either is replaced. */
 #include <stdio.h>
 
 #include "broker/tier/tier_metadata.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
 
-#define RETRY_MS       100 /* While a log is loaded, or followers learn a new log start offset. */
+#define RETRY_MS       100  /* While a log is loaded or a segment is sealed. */
+#define POLL_MS        1000 /* While followers or a transaction are awaited. */
 #define BACKOFF_MIN_MS 1000
 #define CLOCK_SKEW_MS  600000 /* Between brokers; see topic_is_deleted(). */
 
@@ -190,6 +191,7 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
         p->delay = candidate.last_stable < log_high_watermark(log)
                        ? "a transaction is open in the next segment or before it"
                        : "the next segment is not replicated yet";
+        review_in(p, POLL_MS);
         return;
     case REMOTE_COPY_DELAYED:
         p->delay = "the next segment has reached neither remote.copy.lag.ms nor "
@@ -254,7 +256,7 @@ static void delete_next(struct tier_partition *p,
     if (p->task != NULL || remote_index_count(&p->index) == 0) return;
     int64_t start = common_start(replica);
     const struct remote_segment *segment = remote_policy_garbage(state, start);
-    if (segment == NULL && start < state->log_start) review_in(p, 10 * (int64_t)RETRY_MS);
+    if (segment == NULL && start < state->log_start) review_in(p, POLL_MS);
     if (segment == NULL && start == state->log_start && !p->tiered &&
         view_is(topic_setting(replica->node, p->name.topic, VIEW("remote.log.delete.on.disable")),
                 "true"))
@@ -301,6 +303,13 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
     clear_failure(p, TIER_DELETE);
 }
 
+static void replica_moved_on(struct replica_wait *wait, struct replica *replica, int events)
+{
+    struct tier_partition *p = container_of(wait, struct tier_partition, wait);
+    if (replica->log == NULL || log_segments(replica->log) != p->local_segments)
+        review_in(p, RETRY_MS);
+}
+
 static void review_replica(struct tier_partition *p, struct replica *replica)
 {
     struct log *log = replica->log;
@@ -309,6 +318,9 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     if (result == LOG_LATER) review_in(p, RETRY_MS);
     if (result != LOG_OK) return;
     note_role(p, replica);
+    replica_wait_end(&p->wait);
+    if (p->tiered && p->leader_epoch >= 0) replica_wait_on(replica, &p->wait);
+    p->local_segments = log_segments(log);
     tier_metadata_refresh(p->metadata, tier_interval_ms(p->tier) / 2);
     if (!p->announced && tier_partition_loaded(p)) {
         p->announced = true;
@@ -423,6 +435,8 @@ struct tier_partition *tier_partition_get(struct tier *tier, const struct remote
     p->last_kind = TIER_DELETE;
     remote_index_init(&p->index, mem, tier->partitions.seed);
     list_append(&metadata->partitions, &p->of_metadata);
+    p->wait.wake = replica_moved_on;
+    list_init(&p->wait.link);
     list_init(&p->waiting[TIER_COPY]);
     list_init(&p->waiting[TIER_DELETE]);
     shard_timer_init(&p->timer, timer_fired);
@@ -447,6 +461,7 @@ void tier_partition_free(struct tier_partition *p)
     clear_failure(p, TIER_DELETE);
     remote_index_free(&p->index);
     shard_timer_cancel(&p->timer);
+    replica_wait_end(&p->wait);
     list_remove(&p->waiting[TIER_COPY]);
     list_remove(&p->waiting[TIER_DELETE]);
     list_remove(&p->of_metadata);
