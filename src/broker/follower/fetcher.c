@@ -1,5 +1,5 @@
 /* fetcher.c - the requests to one leader: an incremental fetch session (KIP-227), and ListOffsets
- * for partitions that are out of range.
+ * for partitions that are out of range or in tiered storage.
  *
  * The next fetch waits until the previous response is stored, which bounds memory. A request costs
  * O(partitions that changed); only a new session lists them all. */
@@ -11,13 +11,15 @@
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
 
-#define FETCH_VERSION_MIN         13 /* Topic ids. */
-#define FETCH_VERSION_MAX         17
-#define FETCH_REPLICA_STATE_SINCE 15
-#define LIST_OFFSETS_VERSION_MIN  4 /* Leader epochs. */
-#define LIST_OFFSETS_VERSION_MAX  7
-#define LIST_OFFSETS_LATEST       (-1)
-#define LIST_OFFSETS_EARLIEST     (-2)
+#define FETCH_VERSION_MIN           13 /* Topic ids. */
+#define FETCH_VERSION_MAX           17
+#define FETCH_REPLICA_STATE_SINCE   15
+#define LIST_OFFSETS_VERSION_MIN    4 /* Leader epochs. */
+#define LIST_OFFSETS_VERSION_MAX    9 /* The highest remote offset. */
+#define LIST_OFFSETS_LATEST         (-1)
+#define LIST_OFFSETS_EARLIEST       (-2)
+#define LIST_OFFSETS_EARLIEST_LOCAL (-4)
+#define LIST_OFFSETS_LATEST_TIERED  (-5)
 
 /* After this, partitions on a slow disk leave the session so that the others continue. */
 #define SYNC_WAIT_MS       500
@@ -233,6 +235,14 @@ static void fetched(struct net_call *call, struct net_response *response)
 
 /* ---- ListOffsets ----------------------------------------------------------------------------- */
 
+static int64_t timestamp_of(const struct follower *follower)
+{
+    if (follower->state == FOLLOWER_FIND_REMOTE)
+        return follower->rebuild.last_tiered ? LIST_OFFSETS_LATEST_TIERED
+                                             : LIST_OFFSETS_EARLIEST_LOCAL;
+    return follower->state == FOLLOWER_FIND_START ? LIST_OFFSETS_EARLIEST : LIST_OFFSETS_LATEST;
+}
+
 /* One topic at a time, as a request must not name a topic twice. */
 static const void *build_list_offsets(struct net_call *call, int16_t version, struct arena *scratch)
 {
@@ -257,8 +267,7 @@ static const void *build_list_offsets(struct net_call *call, int16_t version, st
         wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape, part);
         part->partition_index = replica->partition;
         part->current_leader_epoch = follower->leader_epoch;
-        part->timestamp =
-            follower->state == FOLLOWER_FIND_START ? LIST_OFFSETS_EARLIEST : LIST_OFFSETS_LATEST;
+        part->timestamp = timestamp_of(follower);
         follower->listing = true;
         list_remove(link);
         list_append(&fetcher->listing, link);
@@ -276,7 +285,7 @@ static void topic_listed(struct fetcher *fetcher,
         struct follower *follower = member_of(fetcher, topic->id, part->partition_index);
         if (follower == NULL || !follower->listing) continue;
         if (part->error_code == KAFKA_NONE)
-            follower_listed(follower, part->offset);
+            follower_listed(follower, part->offset, part->leader_epoch);
         else
             follower_fail(follower, kafka_error_name(part->error_code));
     }

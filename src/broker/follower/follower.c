@@ -3,7 +3,10 @@
 #include "broker/follower/verify.h"
 #include "broker/replica/placed.h"
 #include "broker/replica/recopy.h"
+#include "broker/tier/tier.h"
+#include "broker/tier/tier_read.h"
 #include "log/compaction/deletions.h"
+#include "log/log_remote.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -11,6 +14,7 @@
 
 #define INTERRUPT_AFTER_MS 20   /* A busy leader responds sooner, which saves a reconnect. */
 #define THROTTLE_CHECK_MS  1000 /* The rate or the ISR may change meanwhile. */
+#define REBUILD_WAIT_MS    5000 /* Then it asks the leader again; downloads continue. */
 
 /* A truncation cannot be cancelled, so it may outlive its follower. */
 struct truncation {
@@ -18,6 +22,8 @@ struct truncation {
     struct mem *mem;
     struct follower *follower; /* NULL once it has stopped. */
     bool restarts;
+    struct log_remote_state remote;     /* For a rebuild, */
+    struct tier_bytes snapshot, epochs; /* with the bytes that it refers to. */
 };
 
 static void enter(struct follower *follower, enum follower_state state)
@@ -38,16 +44,17 @@ static void enter(struct follower *follower, enum follower_state state)
     if (state == FOLLOWER_SYNCING && follower->in_session &&
         follower->wait.replica->aside == DISK_HEALTHY)
         list_append(&fetcher->syncing, &follower->queue);
-    if (state == FOLLOWER_DELAYED) list_append(&fetcher->delayed, &follower->queue);
-    if (state == FOLLOWER_FIND_START || state == FOLLOWER_FIND_END)
+    if (state == FOLLOWER_DELAYED || state == FOLLOWER_REBUILDING) {
+        list_append(&fetcher->delayed, &follower->queue);
+        fetcher->retry_ms = MIN(fetcher->retry_ms, follower->retry_ms);
+    }
+    if (state == FOLLOWER_FIND_START || state == FOLLOWER_FIND_END || state == FOLLOWER_FIND_REMOTE)
         list_append(&fetcher->out_of_range, &follower->queue);
 }
 
 static void delay(struct follower *follower, int64_t wait_ms)
 {
-    struct fetcher *fetcher = follower->fetcher;
-    follower->retry_ms = io_now_ms(fetcher->node->io) + wait_ms;
-    fetcher->retry_ms = MIN(fetcher->retry_ms, follower->retry_ms);
+    follower->retry_ms = io_now_ms(follower->fetcher->node->io) + wait_ms;
     enter(follower, FOLLOWER_DELAYED);
 }
 
@@ -166,6 +173,8 @@ void follower_resume(struct follower *follower)
         enter(follower, FOLLOWER_READY);
 }
 
+static void rebuild_continue(struct follower *follower);
+
 static void replica_changed(struct replica_wait *wait, struct replica *replica, int events)
 {
     struct follower *follower = container_of(wait, struct follower, wait);
@@ -176,6 +185,8 @@ static void replica_changed(struct replica_wait *wait, struct replica *replica, 
              (follower->state == FOLLOWER_READY &&
               ((events & (LOG_EVENT_START | LOG_EVENT_READY)) || replica->fetch_paused)))
         follower_resume(follower);
+    else if (follower->state == FOLLOWER_REBUILDING)
+        rebuild_continue(follower);
 }
 
 bool follower_start(struct fetcher *fetcher, struct replica *replica)
@@ -224,11 +235,23 @@ void follower_move(struct follower *follower, struct fetcher *to)
     follower->fetcher = to;
     list_append(&to->members, &follower->member);
     to->member_count++;
-    if (state == FOLLOWER_DELAYED) to->retry_ms = MIN(to->retry_ms, follower->retry_ms);
     enter(follower, state);
 }
 
 /* ---- truncation ------------------------------------------------------------------------------ */
+
+static void truncation_free(struct truncation *truncation)
+{
+    if (truncation->snapshot.buf != NULL) buf_release(truncation->snapshot.buf);
+    if (truncation->epochs.buf != NULL) buf_release(truncation->epochs.buf);
+    mem_put(truncation->mem, truncation, sizeof(*truncation));
+}
+
+static void rebuild_fail(struct follower *follower, const char *problem)
+{
+    tier_totals(follower->fetcher->node)->rebuild_errors++;
+    follower_fail(follower, problem);
+}
 
 /* After a success, the log's next event resumes the follower. */
 static void truncated(struct log_task *task)
@@ -240,9 +263,25 @@ static void truncated(struct log_task *task)
         follower->wait.replica->catch_up.empty = true;
         follower->verified_end = FOLLOWER_VERIFIED;
     }
-    if (follower != NULL && task->result != LOG_OK)
+    if (follower != NULL && task->result == LOG_E_INVALID)
+        rebuild_fail(follower,
+                     "the remote segment's producer snapshot or leader epochs are invalid");
+    else if (follower != NULL && task->result != LOG_OK)
         follower_fail(follower, log_problem(task->result));
-    mem_put(truncation->mem, truncation, sizeof(*truncation));
+    truncation_free(truncation);
+}
+
+/* The caller then passes `truncation->task` to the log. */
+static void truncation_begin(struct follower *follower, struct truncation *truncation)
+{
+    assert(follower->truncation == NULL && !follower->wait.replica->began);
+    truncation->task.done = truncated;
+    truncation->follower = follower;
+    follower->truncation = truncation;
+    follower->min_offset = follower->high_watermark = follower->log_start = 0;
+    follower->fetcher->session_stale = true; /* Or the leader would not send its offsets again. */
+    follower->fetcher->all->truncations++;
+    enter(follower, FOLLOWER_LOADING);
 }
 
 /* `change` is log_truncate or log_restart. */
@@ -253,7 +292,6 @@ static void change_log(struct follower *follower,
     struct replica *replica = follower->wait.replica;
     struct node *node = replica->node;
     struct truncation *truncation = mem_get(node->mem, sizeof(*truncation));
-    assert(follower->truncation == NULL && !replica->began);
     if (truncation == NULL) {
         follower_fail(follower, log_problem(LOG_E_MEMORY));
         return;
@@ -266,15 +304,8 @@ static void change_log(struct follower *follower,
         change == log_truncate ? "truncating to" : "restarting at", (long long)offset,
         follower->fetcher->leader, (long long)log_end_assigned(replica->log),
         loses ? ", and committed records are lost, as after an unclean leader election" : "");
-    *truncation = (struct truncation){.task.done = truncated,
-                                      .mem = node->mem,
-                                      .follower = follower,
-                                      .restarts = change == log_restart};
-    follower->truncation = truncation;
-    follower->min_offset = follower->high_watermark = follower->log_start = 0;
-    follower->fetcher->session_stale = true; /* Or the leader would not send its offsets again. */
-    follower->fetcher->all->truncations++;
-    enter(follower, FOLLOWER_LOADING);
+    *truncation = (struct truncation){.mem = node->mem, .restarts = change == log_restart};
+    truncation_begin(follower, truncation);
     change(replica->log, offset, &truncation->task);
 }
 
@@ -308,17 +339,126 @@ static void diverged(struct follower *follower,
     const struct log *log = follower->wait.replica->log;
     int64_t own_end = log_epoch_end(log, leader->epoch).end;
     int64_t offset = own_end < 0 ? leader->end_offset : MIN(own_end, leader->end_offset);
-    if (offset >= 0 && offset < log_end_assigned(log))
+    /* Rebuilding again at once could pick the same abandoned segment, in a tight loop. */
+    if (follower->rebuild.attempts > 1 && follower->rebuild.waited != follower->rebuild.attempts) {
+        follower->rebuild.waited = follower->rebuild.attempts;
+        follower_fail(follower, "the newest remote segment diverges from the leader's log");
+    } else if (offset >= 0 && offset < log_end_assigned(log)) {
         truncate_to(follower, offset);
-    else
+    } else {
         follower_fail(follower, "the leader sent an invalid diverging epoch");
+    }
 }
 
-void follower_listed(struct follower *follower, int64_t offset)
+/* ---- rebuilding from tiered storage ---------------------------------------------------------- */
+
+/* The records that this replica needs next are only in remote storage. It skips them: its log
+ * restarts at the end of a remote segment, with that segment's producer state and leader epochs.
+ *
+ * That is the segment before the leader's local log start offset, or else the last one copied.
+ * Attempts alternate between the two. The first is not found if an epoch starts at that offset, and
+ * may end in a branch that an unclean election has abandoned. */
+static void rebuild_begin(struct follower *follower, int64_t log_start)
+{
+    struct replica *replica = follower->wait.replica;
+    if (replica->node->tier == NULL || !log_is_tiered(replica->log)) {
+        follower_fail(follower, "the records are in tiered storage, which is off on this broker");
+        return;
+    }
+    if (follower->rebuild.attempts++ > 0)
+        follower->rebuild.last_tiered = !follower->rebuild.last_tiered;
+    else
+        follower->rebuild.last_tiered =
+            log_size_bytes(replica->log) == 0 &&
+            view_is(broker_setting(replica->node, VIEW("follower.fetch.last.tiered.offset.enable")),
+                    "true");
+    follower->rebuild.log_start = MAX(log_start, 0);
+    tier_totals(replica->node)->rebuild_requests++;
+    enter(follower, FOLLOWER_FIND_REMOTE);
+}
+
+static void rebuild_restart(struct follower *follower, struct truncation *truncation, int64_t end)
+{
+    struct replica *replica = follower->wait.replica;
+    struct view topic = log_topic(replica->log);
+    truncation->remote =
+        (struct log_remote_state){MIN(follower->rebuild.log_start, end), end,
+                                  truncation->snapshot.bytes, truncation->epochs.bytes};
+    say(replica->node->say, SAY_INFO, SAY_IN_BROKER,
+        "partition %.*s-%d: restarting at offset %lld from tiered storage to match broker %d; the "
+        "log ended at %lld",
+        (int)topic.size, (const char *)topic.data, replica->partition, (long long)end,
+        follower->fetcher->leader, (long long)log_end_assigned(replica->log));
+    truncation_begin(follower, truncation);
+    log_restart_from_remote(replica->log, &truncation->remote, &truncation->task);
+}
+
+static void rebuild_download(struct follower *follower, const struct remote_segment *segment)
+{
+    struct replica *replica = follower->wait.replica;
+    struct truncation *truncation = mem_get(replica->node->mem, sizeof(*truncation));
+    if (truncation == NULL) {
+        rebuild_fail(follower, log_problem(LOG_E_MEMORY));
+        return;
+    }
+    *truncation = (struct truncation){.mem = replica->node->mem, .restarts = true};
+    int result = tier_read_index(replica, segment, TIER_INDEX_PRODUCERS, &truncation->snapshot);
+    if (result == LOG_OK)
+        result = tier_read_index(replica, segment, TIER_INDEX_EPOCHS, &truncation->epochs);
+    if (result == LOG_OK) {
+        rebuild_restart(follower, truncation, segment->offset_end);
+        return;
+    }
+    truncation_free(truncation);
+    if (result != LOG_LATER)
+        rebuild_fail(follower, "the producer state cannot be read from tiered storage");
+}
+
+static void rebuild_continue(struct follower *follower)
+{
+    struct replica *replica = follower->wait.replica;
+    struct tier_found found;
+    if (!log_is_ready(replica->log) || !log_is_tiered(replica->log)) {
+        follower_resume(follower);
+        return;
+    }
+    enum tier_lookup lookup =
+        tier_find_epoch(replica, follower->rebuild.epoch, follower->rebuild.offset, &found);
+    if (lookup == TIER_LOADING) return;
+    if (lookup == TIER_NOT_FOUND)
+        follower_fail(follower, "__remote_log_metadata has no segment for the leader's offset yet");
+    else if (found.segment->offset_end >= log_end_assigned(replica->log) ||
+             replica_is_candidate(replica))
+        rebuild_download(follower, found.segment);
+    else
+        recopy(follower, "the leader has moved records that this replica has yet to verify to "
+                         "tiered storage");
+}
+
+/* If a segment has the epoch of the local log start offset one offset earlier, so has the leader:
+ * both got these records from that epoch's leader. */
+static void rebuild_listed(struct follower *follower, int64_t offset, int32_t epoch)
+{
+    follower->rebuild.offset = follower->rebuild.last_tiered || offset < 0 ? offset : offset - 1;
+    follower->rebuild.epoch = epoch;
+    if (follower->rebuild.offset < follower->fetch_offset || epoch < 0) {
+        follower_fail(follower, kafka_error_name(KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE));
+        return;
+    }
+    follower->retry_ms = io_now_ms(follower->fetcher->node->io) + REBUILD_WAIT_MS;
+    enter(follower, FOLLOWER_REBUILDING);
+    rebuild_continue(follower);
+}
+
+/* ---- listed offsets -------------------------------------------------------------------------- */
+
+void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
 {
     int64_t end = log_end_assigned(follower->wait.replica->log);
-    assert(follower->state == FOLLOWER_FIND_START || follower->state == FOLLOWER_FIND_END);
-    if (follower->state == FOLLOWER_FIND_END) {
+    assert(follower->state >= FOLLOWER_FIND_START && follower->state <= FOLLOWER_FIND_REMOTE);
+    if (follower->state == FOLLOWER_FIND_REMOTE) {
+        rebuild_listed(follower, offset, epoch);
+    } else if (follower->state == FOLLOWER_FIND_END) {
         if (offset >= 0 && offset < end)
             truncate_to(follower, offset);
         else
@@ -342,6 +482,7 @@ static void note_offsets(struct follower *follower,
     struct replica *replica = follower->wait.replica;
     int64_t end = log_end_assigned(replica->log);
     follower->problem = NULL;
+    follower->rebuild.attempts = follower->rebuild.waited = 0;
     follower->high_watermark = data->high_watermark;
     follower->log_start = data->log_start_offset;
     if (follower->verified_end >= end) follower->lag = MAX(data->high_watermark, end) - end;
@@ -479,6 +620,10 @@ void follower_fetched(struct follower *follower,
     assert(follower->fetch_offset >= MIN(log_end_assigned(log), follower->verified_end));
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
         enter(follower, FOLLOWER_FIND_START);
+        return;
+    }
+    if (data->error_code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE) {
+        rebuild_begin(follower, data->log_start_offset);
         return;
     }
     if (data->error_code != KAFKA_NONE) {

@@ -2,6 +2,7 @@
  *
  *   LOADING -> SYNCING <-> READY --diverging epoch--------------------> LOADING (truncates)
  *                            |----out of range--> FIND_START -> FIND_END --^
+ *                            |----moved to tiered storage--> FIND_REMOTE -> REBUILDING -> LOADING
  *                            `----error, throttle--> DELAYED -> SYNCING
  *
  * The fetch offset tells the leader what this replica has stored, so only READY partitions are in
@@ -23,9 +24,11 @@ enum follower_state {
     FOLLOWER_LOADING, /* The log is being opened or truncated, or has failed. */
     FOLLOWER_SYNCING, /* Appended records are not stored yet. */
     FOLLOWER_READY,
-    FOLLOWER_DELAYED,    /* Until `retry_ms`. */
-    FOLLOWER_FIND_START, /* Needs the leader's log start offset. */
-    FOLLOWER_FIND_END,   /* Needs the leader's log end offset. */
+    FOLLOWER_DELAYED,     /* Until `retry_ms`. */
+    FOLLOWER_FIND_START,  /* Needs the leader's log start offset. */
+    FOLLOWER_FIND_END,    /* Needs the leader's log end offset. */
+    FOLLOWER_FIND_REMOTE, /* Needs an offset in the leader's remote segments, and its epoch. */
+    FOLLOWER_REBUILDING,  /* Waits for that segment's producer state, until `retry_ms`. */
 };
 
 struct follower {
@@ -46,6 +49,14 @@ struct follower {
     int64_t fetch_offset; /* As last sent. */
     int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
     int64_t high_watermark, log_start; /* The leader's, as of the last response that matched. */
+    struct {
+        int64_t log_start; /* The leader's. */
+        int64_t offset;    /* The log restarts at the end of the segment with this offset */
+        int32_t epoch;     /* and leader epoch. */
+        uint32_t attempts; /* Since the last response that matched. */
+        uint32_t waited;   /* The last attempt whose divergence has been waited out. */
+        bool last_tiered;  /* Ask for the highest remote offset, not for the local log start. */
+    } rebuild;
     int64_t lag;
     int64_t retry_ms, backoff_ms;
     int64_t failing_since_ms;
@@ -65,7 +76,7 @@ struct fetcher {
     struct list changed; /* To be updated in, or removed from, the session. */
     struct list syncing; /* SYNCING and in the session: the next fetch waits for these. */
     struct list delayed;
-    struct list out_of_range; /* FIND_START and FIND_END. */
+    struct list out_of_range; /* FIND_START, FIND_END and FIND_REMOTE. */
     struct list listing;      /* Those of them in the ListOffsets in flight. */
     uint32_t ready_count;
     int32_t session_id, session_epoch; /* Of the next fetch; epoch 0 is a full fetch. */
@@ -119,8 +130,8 @@ void follower_fetched(struct follower *follower,
  * the follower is copying its log from the start. */
 bool follower_note_contact(struct follower *follower);
 
-/* Apply the offset that FIND_START or FIND_END asked for. */
-void follower_listed(struct follower *follower, int64_t offset);
+/* Apply the offset that a FIND state asked for, with its leader epoch. */
+void follower_listed(struct follower *follower, int64_t offset, int32_t epoch);
 
 /* ---- fetcher.c ------------------------------------------------------------------------------- */
 

@@ -135,6 +135,8 @@ bool follower_status(const struct replica *replica, struct follower_status *out)
         [FOLLOWER_DELAYED] = "waiting for follower.replication.throttled.rate",
         [FOLLOWER_FIND_START] = "looking up the leader's log start offset",
         [FOLLOWER_FIND_END] = "looking up the leader's log end offset",
+        [FOLLOWER_FIND_REMOTE] = "looking up the leader's offsets in tiered storage",
+        [FOLLOWER_REBUILDING] = "reading the producer state from tiered storage",
     };
     const struct follower *follower = replica->follower;
     if (follower == NULL) return false;
