@@ -31,7 +31,7 @@ static void send_to_any(struct actor *actor, int16_t api, int16_t version, const
 static void create_topic(struct actor *actor, uint32_t number)
 {
     const struct history_topic *wanted = &actor->world->history.topics[number];
-    struct create_topics_request_creatable_topic_config configs[] = {
+    struct create_topics_request_creatable_topic_config configs[3 + TIERED_CONFIGS_MAX] = {
         {.name = VIEW("leader.replication.throttled.replicas"),   .value = VIEW("*")      },
         {.name = VIEW("follower.replication.throttled.replicas"), .value = VIEW("*")      },
         {.name = VIEW("cleanup.policy"),                          .value = VIEW("compact")},
@@ -40,12 +40,14 @@ static void create_topic(struct actor *actor, uint32_t number)
         configs[2].name = VIEW("unclean.leader.election.enable");
         configs[2].value = VIEW("true");
     }
-    struct create_topics_request_creatable_topic topic = {
-        .name = view_of_string(wanted->name),
-        .num_partitions = wanted->partitions,
-        .replication_factor = actor->world->replication_factor,
-        .configs.items = configs,
-        .configs.count = number == WORLD_SCRATCH_TOPIC ? 3 : 2};
+    int32_t count = number == WORLD_SCRATCH_TOPIC ? 3 : 2;
+    count += tiered_topic_configs(actor->world, number, configs + count);
+    struct create_topics_request_creatable_topic topic = {.name = view_of_string(wanted->name),
+                                                          .num_partitions = wanted->partitions,
+                                                          .replication_factor =
+                                                              actor->world->replication_factor,
+                                                          .configs.items = configs,
+                                                          .configs.count = count};
     struct create_topics_request request = {
         .topics.items = &topic, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
     send_to_any(actor, API_CREATE_TOPICS, 7, &request);

@@ -48,6 +48,9 @@ static const struct {
     [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
     [FEATURE_SICK_DISKS] = {"sick-disks",            30},
     [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",     8 },
+    [FEATURE_TIERED_STORAGE] = {"tiered-storage",        10},
+    [FEATURE_STORE_FAULTS] = {"store-faults",          60},
+    [FEATURE_LAST_TIERED_OFFSET] = {"last-tiered-offset",    30},
 
     [FEATURE_RELOAD_CHECKS] = {"reload-checks",         30},
     [FEATURE_EAGER_COMPACTION] = {"eager-compaction",      2 },
@@ -76,6 +79,9 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_SLOW_SYNCS:
     case FEATURE_RETURNING_LEADER:
     case FEATURE_LASTING_SICK_DISK:
+    case FEATURE_TIERED_STORAGE:
+    case FEATURE_STORE_FAULTS:
+    case FEATURE_LAST_TIERED_OFFSET:
     case FEATURE_REASSIGNMENTS:
     case FEATURE_THROTTLES:
     case FEATURE_PREFERRED_ELECTIONS: return 0;

@@ -92,12 +92,16 @@ static void verify_log(struct world *world,
                     partition->ledger.name, (long long)log->start, (long long)committed,
                     (long long)log->durable, (long long)log->end);
     world->counts[COUNT_TRUNCATIONS] += log->end < replica->end;
+    world->counts[COUNT_REBUILDS] +=
+        replica->seen && log->local_start > MAX(replica->end, log->start);
+    replica->seen = true;
     replica->end = log->end;
     reload_inspect(world, server, log, &replica->reload);
     if (partition->keyed && partition->ledger.end < log->segments[0]->base)
         verify_deleted(world, server, partition, log);
     int64_t start = partition->keyed ? MIN(log->start, partition->ledger.end) : log->start;
     replica->verified = MAX(MIN(replica->verified, log->written), start);
+    tiered_verify(world, server, partition, log, end);
     for (uint32_t i = 0; i < log->segment_count && replica->verified < end; i++) {
         if (i + 1 < log->segment_count && log->segments[i + 1]->base <= replica->verified) continue;
         if (log->segments[i]->swapping) return;

@@ -235,6 +235,7 @@ void shape_world(struct world *world, const struct run_options *options)
                 world->controller_count, world->dynamic_quorum ? "dynamic" : "static",
                 world->first_broker + 1, world->server_count,
                 world->unsynced ? "replicated" : "sync");
+    tiered_configure(world);
     for (uint32_t i = 0; i < world->server_count; i++)
         configure(world, &world->servers[i].base);
     world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));

@@ -39,6 +39,7 @@ void world_tick(struct world *world)
 {
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
     faults_tick(world);
+    tiered_tick(world);
     for (uint32_t turns = 0; !history_violated(&world->history); turns++) {
         struct io *io = NULL;
         enum sim_next next = sim_step(world->sim, until_us, &io);
@@ -130,6 +131,7 @@ static void audit(struct world *world)
     actor_audit_all(world);
     world_await(world, "audit", clients_finished);
     cleanup_await(world);
+    if (world->features[FEATURE_TIERED_STORAGE]) world_await(world, "tiering", tiered_settled);
 }
 
 static void run_phases(struct world *world)

@@ -14,6 +14,7 @@
 #include "sim/cluster/features.h"
 #include "sim/cluster/keyed.h"
 #include "sim/cluster/reload.h"
+#include "sim/cluster/tiered.h"
 #include "sim/harness/cluster.h"
 #include "sim/run.h"
 
@@ -72,6 +73,7 @@ struct world_partition {
         int64_t end;
         int64_t segment_base;                  /* Of the segment that has `verified`. */
         const struct log_directory *directory; /* Where it was last seen. */
+        bool seen;                             /* By this process. */
         bool keys_checked;                     /* Since it last changed; see storage.h. */
         struct reload_state reload;
     } replicas[WORLD_SERVERS_MAX];
@@ -113,6 +115,7 @@ struct world {
     uint32_t troubles_noted;       /* Of the history, when the clients last ran. */
 
     struct keyed keyed;
+    struct tiered tiered;
     struct world_partition metadata;
     struct world_partition partitions[WORLD_PARTITIONS_MAX];
     uint32_t partition_count;

@@ -100,6 +100,7 @@ static struct node_options cluster_node_options(struct cluster *cluster)
         .cluster_id = cluster->shape.controller || cluster->shape.broker_only ? CLUSTER_ID : NULL,
         .quorum = cluster->shape.quorum,
         .format = cluster->shape.format,
+        .tier = cluster->shape.tier,
         .broker_only = cluster->shape.broker_only,
         .metadata_version = cluster->shape.metadata_version,
         .controller_only = cluster->shape.alone,

@@ -42,6 +42,7 @@ struct cluster_shape {
     bool broker_only;
     enum node_quorum quorum;
     const struct node_format *format;
+    const struct tier_options *tier;
 };
 
 struct cluster {
