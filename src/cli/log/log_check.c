@@ -177,6 +177,7 @@ static void say_partition(const struct check_partition *part,
         out_format(dump->out, "%s: ", part->path);
     dump_number(dump, "segments", part->segment_count);
     dump_number(dump, "bytes", (int64_t)part->bytes);
+    if (part->remote_start >= 0) dump_number(dump, "remoteStart", part->remote_start);
     dump_number(dump, "start", part->start);
     dump_number(dump, "end", part->end);
     if (part->leftovers > 0) dump_number(dump, "leftovers", part->leftovers);
@@ -240,6 +241,9 @@ static void check_partition(struct dump *dump,
     free(entries);
     part.start = part.segment_count > 0 ? part.segments[0] : 0;
     part.start = MAX(part.start, checkpoint_of(&directory->starts, &part, 0));
+    /* After a crash, the checkpoint of any log may lag behind its retention. */
+    part.remote_start = directory->clean ? checkpoint_of(&directory->starts, &part, -1) : -1;
+    if (part.remote_start >= part.start) part.remote_start = -1;
     bool unclean = directory->known && !directory->clean;
     part.recovery = unclean ? checkpoint_of(&directory->recovery, &part, 0) : INT64_MAX;
     check_companions(&part, !unclean);

@@ -1,0 +1,354 @@
+/* remote_test.c - a tiered log on a simulated disk: local retention, exports, restarts from a
+ * remote segment and moves, with a power cut in each of their disk calls. */
+#include "log/format/names.h"
+#include "log/log_remote.h"
+#include "log/partition/partition_dir.h"
+#include "log/retention/retention.h"
+#include "test/storage/rig/jobs.h"
+
+#define PRODUCER 7
+#define END      12
+
+/* Segments at 0, 4, 8 and an empty one at END, each in its own leader epoch. A transaction is open
+ * from offset 1 and aborted at 9. */
+static struct jobs *tiered_log(uint64_t seed)
+{
+    struct jobs *jobs = jobs_new(seed, LOG_ACK_SYNC, false);
+    jobs->rig->config.remote_storage = true;
+    jobs->rig->config.local_retention_bytes = 0;
+    log_configure(jobs->log, &jobs->rig->config);
+    for (int64_t offset = 0; offset < END; offset++) {
+        enum entry_kind kind = offset == 1 ? TRANSACTIONAL : offset == 9 ? ABORT : PLAIN;
+        jobs->epoch = (int32_t)offset / 4 * 2;
+        jobs_append(jobs,
+                    (struct entry){.kind = kind, .producer_id = kind == PLAIN ? 0 : PRODUCER});
+        if (offset % 4 == 3) jobs_roll(jobs);
+    }
+    jobs_commit(jobs);
+    jobs_await(jobs, logs_idle(jobs->rig->logs));
+    return jobs;
+}
+
+static void drop_local(struct jobs *jobs, int64_t end)
+{
+    log_set_remote_end(jobs->log, end);
+    jobs_await(jobs, log_local_start(jobs->log) == end && logs_idle(jobs->rig->logs));
+}
+
+static void expect_history(const struct log *log, int64_t start)
+{
+    assert_int_equal(log_start(log), start);
+    assert_true(log_high_watermark(log) >= log_local_start(log));
+    for (int64_t offset = start; offset < log_end_assigned(log); offset++)
+        assert_int_equal(log_epoch_at(log, offset), offset / 4 * 2);
+}
+
+static void exported(struct log_export *export)
+{
+    (void)export;
+}
+
+static int export_segment(struct jobs *jobs, int64_t base, struct log_export *export)
+{
+    *export = (struct log_export){.log = jobs->log, .base = base, .done = exported};
+    log_export_start(export);
+    jobs_await(jobs, export->result != LOG_LATER);
+    return export->result;
+}
+
+static struct disk_path path_of(const struct jobs *jobs, int64_t base, const char *suffix)
+{
+    return log_path(jobs->log, names_segment_file(base, suffix).text);
+}
+
+/* Stop the log, and flip the byte at `at`, or remove the file for -1. */
+static void damage(struct jobs *jobs, struct disk_path path, int64_t at)
+{
+    jobs_stop(jobs);
+    sim_node_crash(jobs->node, SIM_CRASH_ALL, 0);
+    struct io *io = sim_node_start(jobs->node);
+    struct disk_bytes bytes;
+    assert_int_equal(disk_read_whole(io, io_mem(io), path.text, 1U << 20, &bytes), 0);
+    if (at >= 0) bytes.data[at] ^= 1;
+    assert_int_equal(at < 0
+                         ? io_disk_unlink(io, path.text)
+                         : disk_write_synced(io, path.text, view_of(bytes.data, bytes.size_bytes)),
+                     0);
+    disk_free(io_mem(io), &bytes);
+    sim_node_crash(jobs->node, SIM_CRASH_ALL, 0);
+    jobs->rig->io = sim_node_start(jobs->node);
+}
+
+static void only_copied_segments_are_deleted(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    jobs->rig->config.retention_bytes = 0;
+    log_configure(jobs->log, &jobs->rig->config);
+    log_set_remote_end(jobs->log, 3);
+    assert_int_equal(log_retention_run(jobs->log), LOG_OK);
+    assert_false(log_oldest_segment_deletable(jobs->log));
+    assert_int_equal(log_segments(jobs->log), 4);
+    log_set_remote_end(jobs->log, 7);
+    assert_true(log_oldest_segment_deletable(jobs->log));
+    assert_int_equal(log_retention_run(jobs->log), LOG_OK);
+    assert_int_equal(log_local_start(jobs->log), 4);
+    struct log_range range;
+    assert_int_equal(log_read(jobs->log, &(struct log_read){3, END, 1, true}, &range),
+                     LOG_E_REMOTE);
+    jobs_delete_records(jobs, 2);
+    assert_int_equal(log_read(jobs->log, &(struct log_read){1, END, 1, true}, &range),
+                     LOG_E_OUT_OF_RANGE);
+    jobs_stop_and_start(jobs);
+    expect_history(jobs->log, 2);
+    assert_int_equal(log_remote_end(jobs->log), 0);
+
+    jobs->rig->config.remote_storage = false;
+    log_configure(jobs->log, &jobs->rig->config);
+    expect_history(jobs->log, 4);
+    jobs_free(jobs);
+}
+
+static void total_retention_applies_without_copying(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    drop_local(jobs, 4);
+    jobs->rig->config.remote_copy_disabled = true;
+    jobs_retain(jobs, LOG_RETENTION_UNLIMITED);
+    assert_int_equal(log_retention_run(jobs->log), LOG_OK);
+    expect_history(jobs->log, 0);
+    jobs_retain(jobs, 0);
+    jobs_await(jobs, log_start(jobs->log) == END);
+    jobs_free(jobs);
+}
+
+static void idle_segment_is_rolled(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    jobs_fill(jobs, 1);
+    jobs_commit(jobs);
+    assert_int_equal(log_retention_run(jobs->log), LOG_OK);
+    assert_int_equal(log_segments(jobs->log), 4); /* Not while others wait for their copy. */
+    drop_local(jobs, END);
+    jobs_await(jobs, log_segments(jobs->log) == 2);
+    assert_int_equal(log_local_start(jobs->log), END);
+    jobs_free(jobs);
+}
+
+/* Recovery loads a log before its config is known. */
+static void recovery_keeps_remote_offsets(void **state)
+{
+    (void)state;
+    for (int tiered = 0; tiered < 2; tiered++) {
+        struct jobs *jobs = tiered_log(1);
+        struct rig *rig = jobs->rig;
+        const char *const paths[] = {rig->dir, rig->other};
+        drop_local(jobs, 8);
+        sim_node_crash(jobs->node, SIM_CRASH_WORST, 0);
+        rig->io = sim_node_start(jobs->node);
+        rig->options.paths = paths;
+        rig->options.config = LOG_CONFIG_DEFAULT;
+        assert_int_equal(logs_open(rig->io, &rig->options, &rig->logs), LOGS_OK);
+        jobs->log = logs_find(rig->logs, VIEW("t"), 0);
+        jobs_await(jobs, log_open(jobs->log) == LOG_OK);
+        jobs_stop(jobs);
+        rig->config.remote_storage = tiered;
+        jobs_start(jobs);
+        expect_history(jobs->log, tiered ? 0 : 8);
+        jobs_free(jobs);
+    }
+}
+
+static void export_equals_the_files(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    struct log_export export;
+    assert_int_equal(export_segment(jobs, 8, &export), LOG_OK);
+    assert_int_equal(export.info.end, END);
+    assert_true(view_is(export.leader_epochs, "0\n3\n0 0\n2 4\n4 8\n"));
+    assert_int_equal(export.txn_index.size, INDEX_TXN_BYTES);
+    const struct view views[] = {export.offset_index, export.time_index, export.txn_index};
+    const char *const suffixes[] = {".index", ".timeindex", ".txnindex"};
+    for (size_t i = 0; i < ARRAY_SIZE(views); i++)
+        assert_true(
+            view_equal(views[i], sim_node_peek(jobs->node, path_of(jobs, 8, suffixes[i]).text)));
+    log_export_release(&export);
+    assert_int_equal(export_segment(jobs, END, &export), LOG_NOT_FOUND);
+    log_export_release(&export);
+    jobs_free(jobs);
+}
+
+static void export_rebuilds_snapshots_and_finds_damage(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    struct log_export export;
+    uint8_t snapshot[64];
+    struct view original = sim_node_peek(jobs->node, path_of(jobs, 8, ".snapshot").text);
+    assert_in_range(original.size, 20, sizeof(snapshot));
+    memcpy(snapshot, original.data, original.size);
+    for (int64_t base = 4; base <= 8; base += 4) {
+        damage(jobs, path_of(jobs, base, ".snapshot"), base == 4 ? -1 : 12);
+        jobs_start(jobs);
+    }
+    assert_int_equal(export_segment(jobs, 4, &export), LOG_OK);
+    assert_true(view_equal(export.producer_snapshot, view_of(snapshot, original.size)));
+    log_export_release(&export);
+
+    const int64_t places[] = {7, 100}; /* The base offset, and a record. */
+    for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+        damage(jobs, path_of(jobs, 4 * (int64_t)i, ".log"), places[i]);
+        jobs_start(jobs);
+        assert_int_equal(export_segment(jobs, 4 * (int64_t)i, &export), LOG_E_DAMAGED);
+        log_export_release(&export);
+    }
+    jobs_free(jobs);
+}
+
+static void truncation_below_local_segments_keeps_the_start(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    drop_local(jobs, 8);
+    jobs_delete_records(jobs, 2);
+    jobs_change(jobs, log_truncate, 9);
+    expect_history(jobs->log, 2);
+    assert_int_equal(log_remote_end(jobs->log), 0);
+    jobs_change(jobs, log_truncate, 6);
+    assert_int_equal(log_start(jobs->log), 2);
+    assert_int_equal(log_end_assigned(jobs->log), 2);
+    jobs_free(jobs);
+}
+
+/* ---- power cuts ------------------------------------------------------------------------------ */
+
+/* Run `step` with a power cut in its first disk call, then in its second, and so on. `step` returns
+ * whether its work is complete. */
+static void cut_everywhere(void (*prepare)(struct jobs *jobs),
+                           bool (*step)(struct jobs *jobs),
+                           void (*check)(struct jobs *jobs, bool complete))
+{
+    bool complete = false;
+    for (uint64_t nth = 1; !complete; nth++) {
+        struct jobs *jobs = tiered_log(nth);
+        (void)snprintf(jobs->context, sizeof(jobs->context), "call %llu", (unsigned long long)nth);
+        prepare(jobs);
+        sim_node_fault(jobs->node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+        jobs_await(jobs, sim_node_crashed(jobs->node) || step(jobs));
+        complete = !sim_node_crashed(jobs->node);
+        jobs->task.result = LOG_LATER; /* `check` judges the end. */
+        jobs_crash_and_start(jobs, nth % 2 == 0 ? SIM_CRASH_WORST : SIM_CRASH_RANDOM, nth);
+        check(jobs, complete);
+        jobs_free(jobs);
+    }
+}
+
+static void copy_all(struct jobs *jobs)
+{
+    log_set_remote_end(jobs->log, END);
+}
+
+static bool all_dropped(struct jobs *jobs)
+{
+    return log_local_start(jobs->log) == END && logs_idle(jobs->rig->logs);
+}
+
+static void check_retention(struct jobs *jobs, bool complete)
+{
+    expect_history(jobs->log, 0);
+    jobs_require(jobs, log_end_assigned(jobs->log) == END);
+    jobs_require(jobs, !complete || log_local_start(jobs->log) == END);
+}
+
+static void local_retention_survives_power_cuts(void **state)
+{
+    (void)state;
+    cut_everywhere(copy_all, all_dropped, check_retention);
+}
+
+static void begin_move(struct jobs *jobs)
+{
+    drop_local(jobs, 8);
+    jobs_move_begin(jobs);
+}
+
+static bool moved(struct jobs *jobs)
+{
+    return log_directory(jobs->log) == 1;
+}
+
+static void check_move(struct jobs *jobs, bool complete)
+{
+    (void)complete;
+    expect_history(jobs->log, 0);
+    jobs_await(jobs, log_move_target(jobs->log) == LOG_DIRECTORY_ANY);
+    jobs_crash_and_start(jobs, SIM_CRASH_WORST, 0);
+    expect_history(jobs->log, 0);
+    jobs_require(jobs, log_local_start(jobs->log) == 8 && log_end_assigned(jobs->log) == END);
+}
+
+static void move_survives_power_cuts(void **state)
+{
+    (void)state;
+    cut_everywhere(begin_move, moved, check_move);
+}
+
+/* The log is cut to offset 2, and restarts with the state of its own segment from 4 to 8. */
+static void begin_restart(struct jobs *jobs)
+{
+    struct log_export export;
+    assert_int_equal(export_segment(jobs, 4, &export), LOG_OK);
+    struct log_remote_state *remote = mem_get(io_mem(jobs->rig->io), 1024);
+    uint8_t *bytes =
+        memcpy(remote + 1, export.producer_snapshot.data, export.producer_snapshot.size);
+    *remote = (struct log_remote_state){0, 8, view_of(bytes, export.producer_snapshot.size),
+                                        VIEW("0\n2\n0 0\n2 4\n")};
+    log_export_release(&export);
+    jobs_change(jobs, log_truncate, 2);
+
+    bytes[12] ^= 1;
+    log_restart_from_remote(jobs->log, remote, &jobs->task);
+    jobs_await(jobs, jobs->task.result != LOG_LATER);
+    jobs_require(jobs, jobs->task.result == LOG_E_INVALID && log_end_assigned(jobs->log) == 2);
+    bytes[12] ^= 1;
+    log_restart_from_remote(jobs->log, remote, &jobs->task);
+}
+
+static bool restarted(struct jobs *jobs)
+{
+    return jobs->task.result == LOG_OK;
+}
+
+static void check_restart(struct jobs *jobs, bool complete)
+{
+    int64_t end = log_end_assigned(jobs->log);
+    jobs_require(jobs, end == 8 || (end <= 2 && !complete));
+    expect_history(jobs->log, 0);
+    if (end == 8) jobs_require(jobs, log_last_stable(jobs->log) == 1);
+}
+
+static void restart_survives_power_cuts(void **state)
+{
+    (void)state;
+    cut_everywhere(begin_restart, restarted, check_restart);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_copied_segments_are_deleted),
+        cmocka_unit_test(total_retention_applies_without_copying),
+        cmocka_unit_test(idle_segment_is_rolled),
+        cmocka_unit_test(recovery_keeps_remote_offsets),
+        cmocka_unit_test(export_equals_the_files),
+        cmocka_unit_test(export_rebuilds_snapshots_and_finds_damage),
+        cmocka_unit_test(truncation_below_local_segments_keeps_the_start),
+        cmocka_unit_test(local_retention_survives_power_cuts),
+        cmocka_unit_test(move_survives_power_cuts),
+        cmocka_unit_test(restart_survives_power_cuts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
