@@ -115,6 +115,18 @@ static void judge_earliest(struct history *history, const struct places_one *one
         wrong(history, one, "P3: the first record's batch has another epoch");
 }
 
+static void judge_tiered(struct history *history, const struct places_one *one)
+{
+    struct known known;
+    int64_t end = history->logs[one->log].high_watermark - (one->timestamp == PLACES_TIERED);
+    if (one->offset == -1 && one->timestamp != PLACES_EARLIEST_LOCAL) return;
+    if (one->offset < one->start_low || one->offset > end)
+        wrong(history, one, "P3: it is outside the committed records");
+    if (one->offset < one->high_low && known_at(history, one->log, one->offset, &known) &&
+        known.epoch >= 0 && known.epoch != one->epoch)
+        wrong(history, one, "P3: the record's batch has another epoch");
+}
+
 /* A record of this epoch is there, and somebody was told that the epoch asked for ends as it says.
  */
 static void judge_epoch_record(struct history *history,
@@ -156,6 +168,11 @@ static void judge(struct history *history, const struct places_one *one)
     if (one->timestamp < 0 && one->timestamp != PLACES_MAX_TIMESTAMP &&
         one->timestamp != PLACES_OF_EPOCH && one->timestamp_ms != -1)
         wrong(history, one, "P3: a time where none was asked for");
+    if (one->tiered && one->timestamp <= PLACES_EARLIEST_LOCAL &&
+        one->timestamp >= PLACES_PENDING) {
+        judge_tiered(history, one);
+        return;
+    }
     switch (one->timestamp) {
     case PLACES_LATEST: judge_latest(history, one); break;
     case PLACES_EARLIEST:

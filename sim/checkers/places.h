@@ -10,7 +10,7 @@
  *   P2  the largest timestamp: the first record that has it; none only where a larger one may lie
  *       above the high watermark
  *   P3  latest is the high watermark, earliest (and earliest local) where the log begins, and there
- *       is nothing tiered
+ *       is nothing tiered; in a tiered log, those three lie within the committed records
  *   P4  an epoch's end lies behind its records and those before, and not behind those of later ones
  *   P5  a leader epoch of the client's own that is too old or too new is refused, and only that; so
  *       is a time that the version does not know
@@ -40,7 +40,8 @@ struct places_one {
     int64_t start_low, start_high, high_low;
     int32_t epoch_low;
     uint32_t restarts;
-    bool quiet; /* Set by the caller: nothing is being written. */
+    bool quiet;  /* Set by the caller: nothing is being written. */
+    bool tiered; /* Likewise. */
 
     /* The answer. */
     int16_t error;

@@ -1,6 +1,7 @@
 /* actor_catalog.c - creates the further data topics, and lists all topics again and again: one that
  * was created stays, with its id and its partitions (I17). It also gives the members of groups a
  * request quota while faults are injected. */
+#include "core/tier/remote_record.h"
 #include "gen/alter_client_quotas_request.h"
 #include "gen/alter_client_quotas_response.h"
 #include "gen/create_topics_response.h"
@@ -77,7 +78,7 @@ static void on_metadata(struct catalog *self, const struct metadata_response *in
         const struct metadata_response_metadata_response_topic *topic = &in->topics.items[i];
         int32_t t = history_find_topic(&world->history, topic->name, topic->topic_id);
         if (!actor_succeeded(&self->actor, topic->error_code)) return;
-        if (t < 0 && !topic->is_internal)
+        if (t < 0 && !topic->is_internal && !view_is(topic->name, REMOTE_METADATA_TOPIC))
             history_violation(&world->history, "I17: Metadata lists a topic that nobody created");
         if (t < 0 || !world_is_data_topic(world, (uint32_t)t)) continue;
         history_topic(&world->history, (uint32_t)t, topic->topic_id, topic->partitions.count);

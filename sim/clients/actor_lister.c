@@ -58,6 +58,8 @@ static void add_query(struct lister *self, uint32_t log, int64_t lookup, int16_t
     places_ask(&world->history, query);
     /* Another leader's log may start earlier, and a late request may still append to it. */
     if (!world_is_single(world)) query->start_low = 0;
+    query->tiered =
+        world->features[FEATURE_TIERED_STORAGE] && log / HISTORY_PARTITIONS_MAX == WORLD_DATA_TOPIC;
     query->quiet = self->auditing && world_is_single(world);
     self->leads[self->count++] = calls_leads(world, log, self->actor.routes[log].leader);
 }
