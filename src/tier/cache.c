@@ -2,8 +2,9 @@
  *
  * An entry that was used in the last PROTECT_MS is not evicted, so that a download is still there
  * when its reader returns. If that leaves no room, one reader gets priority until its call
- * succeeds: it may evict anything that it does not use itself, and exceed the limit. The others get
- * TIER_BUSY. So somebody always makes progress, whatever the sizes of chunks and batches. */
+ * succeeds: it may exceed the limit, after evicting the excess that its predecessor has left. The
+ * others get TIER_BUSY. So somebody always makes progress, whatever the sizes of chunks and
+ * batches. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -228,12 +229,14 @@ static bool admit(struct tier_call *call, uint64_t bytes)
         if (priority_is_taken(cache)) return false;
         cache->priority_reader = call->reader;
         cache->priority_serial++;
+        cache->priority_bytes = 0;
     }
     list_foreach (link, &cache->recent) {
-        if (cache->counts.used_bytes + bytes <= limit_bytes) break;
+        if (cache->counts.used_bytes <= limit_bytes + cache->priority_bytes) break;
         if (entry_of(link)->priority_serial != cache->priority_serial)
             entry_free(cache, entry_of(link));
     }
+    cache->priority_bytes += bytes;
     return true;
 }
 

@@ -85,6 +85,7 @@ struct tier_cache {
     /* The one reader that may evict what others are using, and exceed the limit. */
     uint64_t priority_reader; /* 0: none. */
     uint64_t priority_serial;
+    uint64_t priority_bytes; /* What it has loaded beyond the limit. */
     int64_t priority_used_ms;
 
     struct tier_cursor *cursors; /* TIER_CURSORS of them by `reader`; NULL while idle. */

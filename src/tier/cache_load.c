@@ -170,7 +170,7 @@ static bool index_is_valid(struct tier_load *load, enum tier_index index)
     case TIER_INDEX_TIME: return search_index_valid(load, INDEX_TIME_BYTES);
     case TIER_INDEX_TXN: return txn_index_valid(load);
     case TIER_INDEX_PRODUCERS:
-        return bytes.size > SNAPSHOT_HEADER_BYTES &&
+        return bytes.size > SNAPSHOT_HEADER_BYTES && load_be16(bytes.data) == 1 &&
                load_be32(bytes.data + 2) ==
                    crc_32c(bytes.data + SNAPSHOT_HEADER_BYTES, bytes.size - SNAPSHOT_HEADER_BYTES);
     default: return true;

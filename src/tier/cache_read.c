@@ -309,7 +309,9 @@ static enum tier_result find_batches(struct walk *walk, struct tier_batches *out
     const struct tier_read *in = walk->in;
     struct batch_header first = {0};
     enum tier_result result = seek_by_index(walk);
+    walk->cursor.done_first = walk->cursor.position / walk->block_bytes;
     if (result == TIER_OK) result = skip_batches(walk, &first);
+    walk->cursor.done_end = walk->cursor.position / walk->block_bytes;
     if (walk->indexed_last == INT64_MAX) remember(walk);
     if (result != TIER_OK) return result;
     if (walk->cursor.position == walk->size_bytes || first.base_offset >= in->offset_end) {
@@ -320,14 +322,12 @@ static enum tier_result find_batches(struct walk *walk, struct tier_batches *out
         out->batch_too_big = batch_size(&first);
         return TIER_OK;
     }
-    uint32_t from = walk->cursor.position;
     result = collect(walk, &first, out);
     if (result != TIER_OK) return result;
     struct tier_cursor *cursor = &walk->cursor;
     cursor->previous = cursor->reader;
     cursor->reader = tier_cache_reader(in->ref.partition, out->offset_next);
     cursor->run_bytes = MIN(cursor->run_bytes + out->data.bytes.size, AHEAD_BYTES_MAX);
-    cursor->done_first = from / walk->block_bytes;
     cursor->done_end = cursor->position == walk->size_bytes
                            ? (cursor->position - 1) / walk->block_bytes + 1
                            : cursor->position / walk->block_bytes;
