@@ -147,6 +147,7 @@ class LibrdkafkaSuite:
     others: bool = True  # Also run the tests that `whole` and `parts` do not name.
     nodes: int = 1
     secured: bool = False  # Connect by SASL_SSL with a client certificate.
+    fault: str = ""  # A rule of docs/faults.md.
     toolchain = "rust"  # Its source comes in a crate.
     always = False  # Minutes of waiting.
 

@@ -1,11 +1,13 @@
 """What the libraries' tests expect around them: SASL listeners, users, certificates and Kafka's scripts."""
 import contextlib
 import hashlib
+import json
+import subprocess
 
 import kafka
 import kmsg
 from certificates import PASSWORD, Authority, openssl
-from dohle import Node
+from dohle import DOHLE, Node
 from nodes import Cluster
 
 MODULES = "org.apache.kafka.common.security"
@@ -51,8 +53,8 @@ def add_scram_users(port):
 
 
 @contextlib.contextmanager
-def brokers(count, security, settings):
-    """Yields the bootstrap servers of the plaintext listeners. SASL_SSL is on port 9094 of the first node."""
+def brokers(count, security, settings, fault=""):
+    """Yields the bootstrap servers of the plaintext listeners. SASL_SSL is on port 9094 of the first node. `fault` is a rule for a single node."""
     if count > 1:
         with Cluster(combined=["dohle"] * count, settings={**security, **settings}) as cluster:
             for node in cluster.nodes:
@@ -63,7 +65,12 @@ def brokers(count, security, settings):
             cluster.create_topic("ready")  # Every node that has this topic has the users too.
             yield cluster.bootstrap
         return
-    with Node({**security, **settings}):
+    node = Node({**security, **settings}, options=("--test",) if fault else ())
+    with contextlib.ExitStack() as stack:
+        stack.push(node)
+        ready = node.start()
+        if fault:
+            subprocess.run([DOHLE, "fault", "--control", json.loads(ready)["control"], "add", *fault.split()], check=True, stdout=subprocess.DEVNULL)
         add_scram_users(9092)
         yield "localhost:9092"
 
