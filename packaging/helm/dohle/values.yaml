@@ -37,6 +37,19 @@ external:
   hosts: []
   annotations: {}
 
+# Tiered storage, for topics with remote.storage.enable=true.
+tier:
+  # s3://BUCKET/PREFIX
+  url: ""
+  # For a store other than Amazon S3.
+  endpoint: ""
+  region: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed if the service account has a web identity.
+  secretName: ""
+
+# An existing service account for the nodes.
+serviceAccountName: ""
+
 serviceMonitor:
   enabled: false
   # Or /metrics/kafka, for alerts that use Kafka's names.

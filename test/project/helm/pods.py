@@ -51,6 +51,8 @@ class Pod:
         fields = {"metadata.name": self.name, "metadata.labels['topology.kubernetes.io/zone']": f"zone-{self.name[-1]}"}
         variables = {entry["name"]: entry.get("value") or fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
                      for entry in self.container.get("env", [])}
+        for source in self.container.get("envFrom", []):
+            variables |= {file.name: file.read_text() for file in (self.release.folder / source["secretRef"]["name"]).iterdir()}
         sources = {volume["name"]: volume.get("configMap", {}).get("name") or volume["secret"]["secretName"] for volume in self.spec["volumes"]}
         options = ["--unshare-user", "--uid", self.spec["securityContext"]["runAsUser"], "--unshare-pid", "--as-pid-1", "--die-with-parent",
                    "--unshare-uts", "--hostname", self.name, "--proc", "/proc", "--dev", "/dev", "--ro-bind", "/usr", "/usr",

@@ -1,5 +1,6 @@
 {{- if and .Values.scram.secretName (not .Values.tls.secretName) }}{{ fail "scram.secretName needs tls.secretName: without it the listeners between the nodes admit anybody" }}{{ end }}
 {{- if and .Values.external.hosts (ne (len .Values.external.hosts) (int .Values.brokers.replicas)) }}{{ fail "external.hosts needs one name for each broker" }}{{ end }}
+{{- if and (not .Values.tier.url) (or .Values.tier.endpoint .Values.tier.region .Values.tier.secretName) }}{{ fail "the other values of tier need tier.url" }}{{ end }}
 {{- $nodes := ternary "SSL" "PLAINTEXT" (ne .Values.tls.secretName "") }}
 {{- $clients := ternary "SASL_SSL" $nodes (ne .Values.scram.secretName "") }}
 {{- $copies := min 3 .Values.brokers.replicas }}
@@ -43,6 +44,13 @@ data:
     {{- range list "client" "external" }}
     listener.name.{{ . }}.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
     {{- end }}
+    {{- end }}
+    {{- if .Values.tier.url }}
+    dohle.tier.url={{ .Values.tier.url }}
+    dohle.tier.s3.endpoint={{ .Values.tier.endpoint }}
+    dohle.tier.s3.region={{ .Values.tier.region }}
+    rlmm.config.remote.log.metadata.topic.replication.factor={{ $copies }}
+    rlmm.config.remote.log.metadata.topic.min.isr={{ max 1 (sub $copies 1) }}
     {{- end }}
     {{- range $name, $value := .Values.settings }}
     {{ $name }}={{ if kindIs "float64" $value }}{{ int64 $value }}{{ else }}{{ toString $value | replace "\n" "\\n" }}{{ end }}

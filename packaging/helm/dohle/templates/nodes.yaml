@@ -21,6 +21,9 @@ spec:
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") $ | sha256sum }}
     spec:
       {{- include "dohle.podSecurity" $ | nindent 6 }}
+      {{- with $.Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       terminationGracePeriodSeconds: {{ add $.Values.inSyncWaitSeconds 60 }}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -37,6 +40,9 @@ spec:
             - {name: CLUSTER_ID, value: {{ quote $.Values.clusterId }}}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+          {{- if and $.Values.tier.secretName (eq $role "broker") }}
+          envFrom: [{secretRef: {name: {{ quote $.Values.tier.secretName }}}}]
+          {{- end }}
           ports:
             - {name: http, containerPort: 9644}
           # An empty voter serves no HTTP until all voters have started.
