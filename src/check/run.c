@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/limits.h"
+#include "sys/clock.h"
 #include "sys/memory.h"
 #include "text/frame.h"
 
@@ -271,7 +272,7 @@ const void *run_receive(struct check_run *run,
     if (run->over) return out;
     bool lengthy = run->row != NULL && run->row->when == CHECK_IF_LONG;
     int64_t end_ms = run->start_ms + (lengthy ? RUN_LIMIT_LONG_MS : RUN_LIMIT_MS);
-    limit_ms = MIN(limit_ms, MAX(end_ms - peer_now_ms(), 0));
+    limit_ms = MIN(limit_ms, clock_left_ms(end_ms));
     enum peer_result result = peer_receive(peer, &run->arena, peer_now_ms() + limit_ms, &frame);
     if (result == PEER_OK && !decode(run, peer, &kind, frame, out)) result = PEER_STRANGE;
     if (result == PEER_OK) return out;

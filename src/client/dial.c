@@ -163,7 +163,7 @@ int dial_open(struct dial *dial, const struct dial_address *address, int timeout
 {
     assert(dial->fd < 0);
     dial->timeout_ms = timeout_ms;
-    int fd = dial_connect(address, (int)MAX(dial_limit_ms(dial) - clock_now_ms(), 0));
+    int fd = dial_connect(address, (int)clock_left_ms(dial_limit_ms(dial)));
     if (fd < 0) return fd;
     dial->fd = fd;
     dial->first_size = 0;

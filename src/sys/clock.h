@@ -18,6 +18,14 @@ static inline int64_t clock_now_ms(void)
     return clock_us(CLOCK_MONOTONIC) / 1000;
 }
 
+/* Milliseconds until clock_now_ms() reaches `deadline_ms`; never negative. MAX(..., 0) would read
+ * the clock twice, and can be. */
+static inline int64_t clock_left_ms(int64_t deadline_ms)
+{
+    int64_t now_ms = clock_now_ms();
+    return deadline_ms > now_ms ? deadline_ms - now_ms : 0;
+}
+
 /* Milliseconds since 1970. */
 static inline int64_t clock_wall_ms(void)
 {

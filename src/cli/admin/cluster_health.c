@@ -220,7 +220,7 @@ static int64_t observe(struct health *health, struct quorum_samples *quorum)
         bool in_doubt = cluster_health_brokers_poll(health);
         if (quorum_in_doubt(quorum)) sample_quorum(health, quorum);
         if (last || (!in_doubt && !quorum_in_doubt(quorum))) return clock_now_ms() - began_ms;
-        (void)usleep((useconds_t)MAX(MIN(pause_ms, until_ms - clock_now_ms()), 0) * 1000);
+        (void)usleep((useconds_t)MIN(pause_ms, clock_left_ms(until_ms)) * 1000);
     }
 }
 
@@ -263,7 +263,7 @@ static bool becomes_healthy(struct cli *cli, int64_t deadline_ms)
     int code = CLI_FAILED;
     if (discard != NULL) cli->errors = discard;
     while (clock_now_ms() < deadline_ms && (code = check(cli, deadline_ms)) == CLI_FAILED)
-        (void)usleep((useconds_t)MAX(MIN(RETRY_MS, deadline_ms - clock_now_ms()), 0) * 1000);
+        (void)usleep((useconds_t)MIN(RETRY_MS, clock_left_ms(deadline_ms)) * 1000);
     cli->errors = errors;
     if (discard != NULL) (void)fclose(discard);
     return code == CLI_OK;

@@ -50,7 +50,8 @@ static bool report(struct talk *talk,
  */
 static void await_partitions(struct talk *talk, struct view name, int32_t count)
 {
-    int64_t reserve_ms = MAX(talk_left_ms(talk) - VISIBLE_WAIT_MS, 0);
+    int64_t left_ms = talk_left_ms(talk);
+    int64_t reserve_ms = MAX(left_ms - VISIBLE_WAIT_MS, 0);
     for (bool fresh = talk_try_metadata(talk); fresh; fresh = talk_backoff(talk, reserve_ms))
         if (talk_find_partition(talk, name, count - 1) != NULL) return;
 }

@@ -29,7 +29,7 @@ bool start_cluster_await(struct start_cluster *cluster, int fd, short events, in
     };
     int ready;
     do {
-        int timeout_ms = until_ms == INT64_MAX ? -1 : (int)MAX(until_ms - clock_now_ms(), 0);
+        int timeout_ms = until_ms == INT64_MAX ? -1 : (int)clock_left_ms(until_ms);
         ready = poll(fds, ARRAY_SIZE(fds), timeout_ms);
     } while (ready < 0 && errno == EINTR);
     if (ready < 0 || fds[1].revents != 0 || fds[2].revents != 0) cluster->ending = true;
