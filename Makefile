@@ -227,6 +227,7 @@ $(B)/libbench.a: $(patsubst %.c,$(B)/%.o,$(wildcard bench/lib/*.c))
 $(B)/bench/%: $(B)/bench/%.o $(B)/libbench.a $(B)/libdohle.a $(B)/libgen.a
 	$(CC) $(LDFLAGS) $< $(B)/libbench.a $(LINK_ALL) $(LIBS) -o $@
 
+$(B)/bench/producer: LIBS += -lrdkafka
 bench-%: $(B)/bench/% ;
 .PRECIOUS: $(B)/bench/%
 

@@ -1,5 +1,6 @@
 """The published run: shares its time among the workloads, and saves after each measurement."""
 import argparse
+import contextlib
 import hashlib
 import math
 import os
@@ -13,6 +14,7 @@ from pathlib import Path
 
 import guard
 import kafka
+import loop_devices
 import measure
 import servers
 import tables
@@ -64,10 +66,12 @@ def output(*command: str) -> str:
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
 
 
-def environment() -> dict[str, str]:
+def environment(loop_file_system: str | None = None) -> dict[str, str]:
     models = [line.partition(":")[2].strip() for line in Path("/proc/cpuinfo").read_text().splitlines() if "model name" in line]
     memory_gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / (1 << 30)
     file_system = output("df", "--output=fstype", tempfile.gettempdir()).split()[-1]
+    if loop_file_system:
+        file_system = f"{loop_devices.TITLES[loop_file_system]} on a loop device over {file_system}"
     kafka_version = next(kafka.LIBS.glob("kafka_2*.jar")).stem.partition("-")[2]
     java_version = output("java", "--version").split()[1]
     modified = output("git", "diff", "HEAD", "--", *SOURCES)
@@ -101,7 +105,10 @@ def main(words: list[str]) -> int:
     parser.add_argument("--minutes", type=float, help="another time budget; more of it lets Kafka warm up for longer")
     parser.add_argument("--retry-minutes", type=float, default=RETRY_MINUTES, metavar="MINUTES",
                         help=f"extra time to repeat rounds that other processes or the hypervisor disturbed (default: {RETRY_MINUTES})")
+    parser.add_argument("--file-system", choices=list(loop_devices.MKFS), help="measure on a loop device in TMPDIR with this file system; needs root")
     options = parser.parse_intermixed_args(words)
+    if options.file_system and (reason := loop_devices.unavailable([options.file_system])):
+        parser.error(reason)
     if not (0 <= options.retry_minutes < math.inf and (options.minutes is None or 0 < options.minutes < math.inf)):
         parser.error("--minutes must be a positive number, and --retry-minutes a positive number or 0")
     if unknown := set(options.names) - set(PUBLISHED):
@@ -113,7 +120,7 @@ def main(words: list[str]) -> int:
     if shutil.disk_usage(tempfile.gettempdir()).free < workloads.DISK_LIMIT_BYTES:
         parser.error(f"{tempfile.gettempdir()} has less than {workloads.DISK_LIMIT_BYTES >> 30} GiB free; set TMPDIR to another disk")
     names = [name for name in PUBLISHED if name in options.names] or (SHORT if options.short else PUBLISHED)
-    results: measure.Json = {**environment(), "repeated": [], "workloads": {}}
+    results: measure.Json = {**environment(options.file_system), "repeated": [], "workloads": {}}
     if options.names and (earlier := tables.load()):
         if differing := [key for key in ("sources", "machine", "kafka") if earlier[key] != results[key]]:
             parser.error(f"the recorded run of {earlier['revision']} differs in: {', '.join(differing)}; run all workloads, or use ./dev bench try")
@@ -121,6 +128,8 @@ def main(words: list[str]) -> int:
     print("Building and installing the plotting library.", flush=True)
     subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build", *workloads.PROGRAMS], cwd=ROOT, check=True)
     tables.install_matplotlib()
-    with guard.Guard():
+    with guard.Guard() as directory, contextlib.ExitStack() as mounts:
+        if options.file_system:
+            mounts.enter_context(loop_devices.as_temporary_directory(directory, options.file_system, workloads.DISK_LIMIT_BYTES))
         budget_s = options.minutes * 60 if options.minutes else SHORT_BUDGET_S if options.short else BUDGET_S
         return run_and_publish(names, results, budget_s, options.retry_minutes * 60)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from certificates import Authority
-from dohle import ROOT, Node
+from dohle import DOHLE, ROOT, Node
 from nodes import Cluster, Member, wait_for
 
 Settings = dict[str, object]
@@ -38,6 +38,12 @@ def memory_mib(pid: int, field: str) -> float:
         if line.startswith(field + ":"):
             return int(line.split()[1]) / 1024
     raise RuntimeError("the server has exited")
+
+
+def unknown_setting(keys: list[str]) -> str | None:
+    """The first key that Dohle does not know. A server would only warn of it."""
+    return next((key for key in keys if not key.startswith("listener.name.")
+                 and subprocess.run([DOHLE, "config", "explain", key], capture_output=True, check=False).returncode != 0), None)
 
 
 def new_cluster(server: str, nodes: int, settings: Settings | None = None) -> Cluster:

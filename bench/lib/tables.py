@@ -112,12 +112,22 @@ def rows(results: Json) -> list[tuple[str, str]]:
     return [(name, key) for name in PUBLISHED if measurements(results, name) for key in WORKLOADS[name].rows]
 
 
+def discarded_rounds(results: Json) -> str:
+    """By server, because a busy host may not hit them equally. Empty if there were none."""
+    dropped, kept = dict.fromkeys(SERVER_TITLES, 0), dict.fromkeys(SERVER_TITLES, 0)
+    for server, result in (item for name in PUBLISHED for item in measurements(results, name).items()):
+        dropped[server] += result.get("discarded", 0)
+        kept[server] += len(result.get("rounds", {}).get("foreign_cores", ()))
+    counts = [f"{label} {dropped[server]} of {dropped[server] + kept[server]}" for server, label in SERVER_TITLES.items() if kept[server]]
+    return ", ".join(counts) if any(dropped.values()) else ""
+
+
 def notes(results: Json) -> str:
     lines = ["Measured on {date} at revision {revision}; {kafka}; {machine}.".format(**results)]
     if shares := [share for name in PUBLISHED if (share := median(results, name, "jit_share", "kafka")) is not None]:
         lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of its CPU while it was measured; that time is not counted.")
-    if discarded := sum(result.get("discarded", 0) for name in PUBLISHED for result in measurements(results, name).values()):
-        lines.append(f"Rounds that were repeated because other processes or the hypervisor took over {MAX_FOREIGN_CORES} cores: {discarded}.")
+    if counts := discarded_rounds(results):
+        lines.append(f"Rounds that were dropped and repeated because other processes or the hypervisor took over {MAX_FOREIGN_CORES} cores: {counts}.")
     for label, names in (("Measured separately", results["repeated"]), ("Not run", [n for n in PUBLISHED if not measurements(results, n)])):
         if names:
             lines.append(f"{label}: {', '.join(f'`{name}`' for name in names)}.")

@@ -1,6 +1,5 @@
 """Runs workloads briefly and prints all their figures. Builds and publishes nothing. DOHLE=PATH selects the binary."""
 import argparse
-import subprocess
 from pathlib import Path
 
 import guard
@@ -51,9 +50,8 @@ def main(words: list[str]) -> int:
         return Plan(warmup_s, warmup_s, options.seconds, options.rounds)
 
     settings, failed = dict(setting.split("=", 1) for setting in options.set), False
-    for key in (key for key in settings if not key.startswith("listener.name.")):  # A server only warns of an unknown setting.
-        if subprocess.run([DOHLE, "config", "explain", key], capture_output=True, check=False).returncode != 0:
-            parser.error(f"unknown setting {key}; see dohle config list")
+    if unknown := servers.unknown_setting(list(settings)):
+        parser.error(f"unknown setting {unknown}; see dohle config list")
     chosen = {name: servers.Server(name, settings, options.small) for name in named_servers or ("default", "replicated", "floor")}
     with guard.Guard():
         for name, server, result in measure.run(names, chosen, plan):

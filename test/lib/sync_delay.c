@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STEP_MS 10
+#define STEP_US 10000
 
 static long delay_ms(const char *link)
 {
@@ -19,11 +19,11 @@ static long delay_ms(const char *link)
     return readlink(link, target, sizeof(target) - 1) < 0 ? 0 : strtol(target, NULL, 10);
 }
 
-static long now_ms(void)
+static long now_us(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
 /* Wait as the link with this suffix says, if the path of `fd` contains `name`. */
@@ -35,8 +35,12 @@ static void delay(int fd, const char *name, const char *suffix)
     if (disk == NULL || strstr(disk, name) == NULL) return;
     int size = (int)(disk + 1 - path) + (int)strcspn(disk + 1, "/");
     (void)snprintf(link, sizeof(link), "%.*s%s", size, path, suffix);
-    for (long began_ms = now_ms(), ms = 0; (ms = delay_ms(link)) < 0 || now_ms() - began_ms < ms;)
-        (void)usleep(STEP_MS * 1000);
+    for (long began_us = now_us();;) {
+        long ms = delay_ms(link);
+        long left_us = ms < 0 ? STEP_US : began_us + ms * 1000 - now_us();
+        if (left_us <= 0) return;
+        (void)usleep((useconds_t)(left_us < STEP_US ? left_us : STEP_US));
+    }
 }
 
 ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
