@@ -13,6 +13,7 @@ static const struct {
     [FEATURE_DYNAMIC_QUORUM] = {"dynamic-quorum",        60},
     [FEATURE_VOTER_REMOVAL] = {"voter-removal",         60},
     [FEATURE_REPLICATED_DURABILITY] = {"replicated-durability", 20},
+    [FEATURE_SEVERAL_FETCHERS] = {"several-fetchers",      25},
 
     [FEATURE_TRANSACTIONS] = {"transactions",          60},
     [FEATURE_OFFSET_COMMITS] = {"offset-commits",        28},
@@ -74,6 +75,7 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_DYNAMIC_QUORUM:
     case FEATURE_VOTER_REMOVAL:
     case FEATURE_REPLICATED_DURABILITY:
+    case FEATURE_SEVERAL_FETCHERS:
     case FEATURE_UNCLEAN_ELECTIONS:
     case FEATURE_LONG_ABSENCE:
     case FEATURE_SLOW_SYNCS:

@@ -13,6 +13,7 @@ enum feature {
     FEATURE_DYNAMIC_QUORUM,
     FEATURE_VOTER_REMOVAL, /* Without it, one voter of a dynamic quorum may be wiped. */
     FEATURE_REPLICATED_DURABILITY,
+    FEATURE_SEVERAL_FETCHERS, /* num.replica.fetchers keeps changing during the faults. */
 
     /* Clients. */
     FEATURE_TRANSACTIONS,

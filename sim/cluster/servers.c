@@ -208,3 +208,19 @@ bool servers_directory_id(const struct server *server, struct uuid *out)
     const char *at = file.size == 0 ? NULL : memmem(file.data, file.size, key, strlen(key));
     return at != NULL && log_uuid_parse(view_of(at + strlen(key), 22), out);
 }
+
+void servers_set_fetchers(struct world *world, uint32_t count)
+{
+    world_trace(world, "num.replica.fetchers=%u", count);
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        struct cluster *base = &world->servers[i].base;
+        uint32_t at = 0;
+        while (at < base->setting_count &&
+               !view_is(base->settings[at].name, "num.replica.fetchers"))
+            at++;
+        if (at == base->setting_count) cluster_set(base, "num.replica.fetchers", count);
+        (void)snprintf(base->settings[at].value, CLUSTER_VALUE_BYTES, "%u", count);
+        for (uint32_t shard = 0; base->node != NULL && shard < base->shape.shards; shard++)
+            if (base->node->peers[shard] != NULL) base->node->peers[shard]->config_changes++;
+    }
+}

@@ -27,3 +27,6 @@ bool servers_lose_indexes(struct world *world, struct server *server);
 
 /* The id in its meta.properties. False: it has none. */
 bool servers_directory_id(const struct server *server, struct uuid *out);
+
+/* Change num.replica.fetchers on all nodes, as a dynamic config does. */
+void servers_set_fetchers(struct world *world, uint32_t count);

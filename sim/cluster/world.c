@@ -13,11 +13,12 @@
 #include "sim/cluster/sick_disk.h"
 #include "sim/cluster/single.h"
 
-#define STORM_US       2000000 /* Twice as long in some seeds. */
-#define RECOVERY_US    30000000
-#define OPERATOR_US    15000000 /* The last part of that time, in which an operator may help. */
-#define TICK_US        5000
-#define TICK_TURNS_MAX 100000U
+#define FETCHERS_STREAM 0xfe7c  /* Of random numbers. */
+#define STORM_US        2000000 /* Twice as long in some seeds. */
+#define RECOVERY_US     30000000
+#define OPERATOR_US     15000000 /* The last part of that time, in which an operator may help. */
+#define TICK_US         5000
+#define TICK_TURNS_MAX  100000U
 
 void world_trace(const struct world *world, const char *format, ...)
 {
@@ -134,6 +135,17 @@ static void audit(struct world *world)
     if (world->features[FEATURE_TIERED_STORAGE]) world_await(world, "tiering", tiered_settled);
 }
 
+/* The last number stays, also after restarts. */
+static void vary_fetchers(struct world *world, int64_t end_us)
+{
+    struct chance chance = chance_of(world->seed, FETCHERS_STREAM);
+    while (!history_violated(&world->history) && sim_now_us(world->sim) < end_us) {
+        servers_set_fetchers(world, 1 + chance_below(&chance, 6));
+        int64_t duration_us = chance_below(&chance, 800000);
+        world_pass(world, MIN(duration_us, end_us - sim_now_us(world->sim)));
+    }
+}
+
 static void run_phases(struct world *world)
 {
     /* Most seeds let the cluster form first, so that the faults meet data. */
@@ -145,6 +157,7 @@ static void run_phases(struct world *world)
     if (chance_percent(&world->faults, 10) || world->features[FEATURE_LONG_ABSENCE])
         end_us += STORM_US;
     faults_begin(world);
+    if (world->features[FEATURE_SEVERAL_FETCHERS]) vary_fetchers(world, end_us);
     world_pass(world, world_is_single(world) ? SINGLE_STORM_US : end_us - sim_now_us(world->sim));
     if (history_violated(&world->history)) return;
     faults_end(world);

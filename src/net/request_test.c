@@ -116,6 +116,62 @@ static void produce_pipeline(void **state)
     close(fd);
 }
 
+/* Send `count` Produce requests of `size` bytes, as far as the shard reads. Returns how many have
+ * started. */
+static uint32_t pipeline_depth(struct rig *rig, int fd, uint32_t count, size_t size)
+{
+    uint8_t *frame = calloc(1, size);
+    assert_in_range(frame_make(frame, 0, 9, 0), 1, size);
+    store_be32(frame, (uint32_t)size - 4);
+    uint32_t before = rig->parked_count;
+    int64_t until_us = io_now_us(rig->io) + 60000000;
+    size_t sent = 0;
+    const struct connection *connection = newest_connection(rig->shard);
+    while (rig->parked_count - before < count && !(connection->holds & CONNECTION_IN_PROCESS)) {
+        assert_true(io_now_us(rig->io) < until_us);
+        ssize_t more = 0;
+        if (sent < count * size)
+            more = send(fd, frame + sent % size, size - sent % size, MSG_DONTWAIT);
+        sent += (size_t)MAX(more, 0);
+        rig_turn(rig);
+    }
+    free(frame);
+    return rig->parked_count - before;
+}
+
+static void produce_pipeline_limits(void **state)
+{
+    enum { KIB = 1024, MIB = 1024 * 1024 };
+    static const struct {
+        uint32_t budget_bytes, frame_bytes, least, most;
+        enum shard_charging charging;
+        bool throttled;
+    } cases[] = {
+        {256 * MIB, 64,        NET_PIPELINE_MAX, NET_PIPELINE_MAX, SHARD_CHARGE_NOTHING,  false},
+        {256 * MIB, 256 * KIB, 64,               64,               SHARD_CHARGE_NOTHING,  false},
+        {256 * MIB, 800 * KIB, NET_PIPELINE_MIN, NET_PIPELINE_MIN, SHARD_CHARGE_NOTHING,  false},
+        {1 * MIB,   64,        100,              128,              SHARD_CHARGE_NOTHING,  false},
+        {256 * MIB, 8 * KIB,   128,              128,              SHARD_CHARGE_REQUESTS, false},
+        {256 * MIB, 64,        NET_PIPELINE_MIN, NET_PIPELINE_MIN, SHARD_CHARGE_REQUESTS, true },
+    };
+    struct rig *rig = *state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct shard_settings settings = default_settings();
+        settings.receive_budget_bytes = cases[i].budget_bytes;
+        rig_close(rig);
+        rig_open(rig, settings);
+        int fd = client_connect(rig);
+        while (shard_connection_count(rig->shard) == 0)
+            rig_turn(rig);
+        newest_connection(rig->shard)->muted_ms = cases[i].throttled;
+        shard_charge(rig->shard, cases[i].charging);
+        assert_in_range(pipeline_depth(rig, fd, cases[i].most + 1, cases[i].frame_bytes),
+                        cases[i].least, cases[i].most);
+        shard_charge(rig->shard, SHARD_CHARGE_NOTHING);
+        close(fd);
+    }
+}
+
 /* So are Heartbeats, where nothing else is among those in process. */
 static void heartbeat_pipeline(void **state)
 {
@@ -417,6 +473,7 @@ int main(void)
         RIG_TEST(order),
         RIG_TEST(behind_a_join),
         RIG_TEST(produce_pipeline),
+        RIG_TEST(produce_pipeline_limits),
         RIG_TEST(heartbeat_pipeline),
         RIG_TEST(heartbeats_that_a_quota_counts),
         RIG_TEST(answer_without_a_part),

@@ -31,7 +31,7 @@
 #include "net/inside.h"
 #include "sys/memory.h"
 
-enum { PARKED_MAX = 64, RIG_SHARDS = 3 };
+enum { PARKED_MAX = NET_PIPELINE_MAX + 64, RIG_SHARDS = 3 };
 
 struct rig {
     struct mem mem;

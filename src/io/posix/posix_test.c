@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <setjmp.h>
 
@@ -17,6 +18,7 @@
 #include "io/io.h"
 #include "io/posix/posix.h"
 #include "sys/memory.h"
+#include "sys/say.h"
 
 #define FILES 40
 
@@ -555,6 +557,53 @@ static void test_refused(void **state)
     assert_int_equal(io_listen(rig->io, &wrong, &accept_events, NULL, &listener, &bound), -EINVAL);
 }
 
+static void write_sysctl(struct rig *rig, const char *name, const char *value)
+{
+    FILE *file = fopen(path_of(rig, name), "we");
+    assert_non_null(file);
+    assert_true(fputs(value, file) >= 0);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void count_line(void *context, const char *line, size_t size)
+{
+    assert_non_null(memmem(line, size, "net.core.wmem_max", strlen("net.core.wmem_max")));
+    ++*(uint32_t *)context;
+}
+
+static void test_buffers_never_shrink_below_automatic_tuning(void **state)
+{
+    enum { MIB = 1024 * 1024 };
+    static const struct {
+        const char *wmem_max;
+        int32_t wanted, chosen;
+        uint32_t lines;
+    } cases[] = {
+        {"16777216\n", -1,       0,        0},
+        {"16777216\n", 102400,   0,        0},
+        {"16777216\n", 2 * MIB,  0,        0},
+        {"16777216\n", 8 * MIB,  8 * MIB,  0},
+        {"16777216\n", 32 * MIB, 16 * MIB, 1},
+        {"212992\n",   1 * MIB,  0,        0},
+        {"212992\n",   8 * MIB,  0,        1},
+    };
+    static const char *const names[] = {"ipv4", "core", "tcp_wmem", "wmem_max"};
+    struct rig *rig = *state;
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(symlink(".", path_of(rig, names[i])), 0);
+    write_sysctl(rig, "tcp_wmem", "4096\t16384\t4194304\n");
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        uint32_t lines = 0;
+        struct say log = {.fd = -1, .sink = count_line, .context = &lines};
+        struct posix_buffer_setting setting = {"socket.send.buffer.bytes", cases[i].wanted, true};
+        write_sysctl(rig, "wmem_max", cases[i].wmem_max);
+        assert_int_equal(posix_buffer_size(&setting, rig->dir, &log), cases[i].chosen);
+        assert_int_equal(lines, cases[i].lines);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        assert_int_equal(unlink(path_of(rig, names[i])), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -574,6 +623,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_descriptors, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_peer_gone, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_refused, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_buffers_never_shrink_below_automatic_tuning, rig_open,
+                                        rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
