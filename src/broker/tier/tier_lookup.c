@@ -59,14 +59,14 @@ enum tier_lookup tier_find_time(struct replica *replica,
     enum tier_lookup result = begin(replica, &p, &lineage);
     if (result != TIER_FOUND) return result;
     bool largest = timestamp_ms == LOG_MAX_TIMESTAMP;
-    struct tier_found next = {.offset_end = offset};
+    struct remote_cursor cursor = {.offset = offset};
     *out = (struct tier_found){0};
     while (largest || out->segment == NULL) {
-        next.segment = remote_index_find(&p->index, &lineage, next.offset_end, &next.offset_end);
-        if (next.segment == NULL) break;
-        if (next.segment->max_timestamp_ms < timestamp_ms) continue;
-        if (out->segment == NULL || next.segment->max_timestamp_ms > out->segment->max_timestamp_ms)
-            *out = next;
+        const struct remote_segment *segment = remote_index_next(&p->index, &lineage, &cursor);
+        if (segment == NULL) break;
+        if (segment->max_timestamp_ms < timestamp_ms) continue;
+        if (out->segment == NULL || segment->max_timestamp_ms > out->segment->max_timestamp_ms)
+            *out = (struct tier_found){segment, cursor.offset};
     }
     return end(p, out->segment != NULL);
 }

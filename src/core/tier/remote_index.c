@@ -223,12 +223,13 @@ static bool finished_later(const struct remote_segment *a, const struct remote_s
     return b == NULL || entry_of(a)->finish_order > entry_of(b)->finish_order;
 }
 
-const struct remote_segment *remote_index_find(const struct remote_index *index,
-                                               const struct remote_lineage *lineage,
-                                               int64_t offset,
-                                               int64_t *end)
+/* `above` is position_above(offset). */
+static const struct remote_segment *find(const struct remote_index *index,
+                                         const struct remote_lineage *lineage,
+                                         int64_t offset,
+                                         uint32_t above,
+                                         int64_t *end)
 {
-    uint32_t above = position_above(index, offset);
     const struct remote_segment *best = NULL;
     const struct remote_segment *segment;
     *end = offset;
@@ -246,6 +247,25 @@ const struct remote_segment *remote_index_find(const struct remote_index *index,
         if (*end > segment->offset_first) best = segment;
     }
     return best;
+}
+
+const struct remote_segment *remote_index_find(const struct remote_index *index,
+                                               const struct remote_lineage *lineage,
+                                               int64_t offset,
+                                               int64_t *end)
+{
+    return find(index, lineage, offset, position_above(index, offset), end);
+}
+
+const struct remote_segment *remote_index_next(const struct remote_index *index,
+                                               const struct remote_lineage *lineage,
+                                               struct remote_cursor *cursor)
+{
+    if (cursor->position == 0) cursor->position = position_above(index, cursor->offset);
+    while (cursor->position < remote_index_count(index) &&
+           remote_index_at(index, cursor->position)->offset_first <= cursor->offset)
+        cursor->position++;
+    return find(index, lineage, cursor->offset, cursor->position, &cursor->offset);
 }
 
 const struct remote_segment *remote_index_find_epoch(const struct remote_index *index,

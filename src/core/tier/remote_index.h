@@ -60,6 +60,18 @@ const struct remote_segment *remote_index_find(const struct remote_index *index,
                                                int64_t offset,
                                                int64_t *end);
 
+/* Walks a lineage through its remote segments. Start with only `offset` set. */
+struct remote_cursor {
+    int64_t offset;
+    uint32_t position; /* Private. */
+};
+
+/* remote_index_find() at cursor->offset, which becomes the end of the usable part. Amortized O(1)
+ * after the first call. The index must not change between calls. */
+const struct remote_segment *remote_index_next(const struct remote_index *index,
+                                               const struct remote_lineage *lineage,
+                                               struct remote_cursor *cursor);
+
 /* The most recently finished readable segment that has `epoch` at `offset`, or NULL. O(log n). */
 const struct remote_segment *remote_index_find_epoch(const struct remote_index *index,
                                                      int32_t epoch,

@@ -23,25 +23,29 @@ uint64_t remote_policy_bytes_from(uint64_t size_bytes, int64_t first, int64_t en
 
 /* A walk over the remote records of the log, from its start to copied_end. */
 struct walk {
-    int64_t offset; /* The end of the present step. */
+    struct remote_cursor cursor; /* Its offset is the end of the present step. */
     const struct remote_segment *segment;
     uint64_t bytes; /* Of the step's offsets. */
 };
 
+static struct walk walk_from(int64_t offset)
+{
+    return (struct walk){.cursor.offset = offset};
+}
+
 static bool walk_next(const struct remote_log *log, struct walk *walk)
 {
-    int64_t end = 0;
-    if (walk->offset >= log->copied_end) return false;
+    int64_t from = walk->cursor.offset;
+    if (from >= log->copied_end) return false;
     const struct remote_segment *segment =
-        remote_index_find(log->index, &log->lineage, walk->offset, &end);
+        remote_index_next(log->index, &log->lineage, &walk->cursor);
     if (segment == NULL || segment->offset_first >= log->copied_end) return false;
-    end = MIN(end, log->copied_end);
+    walk->cursor.offset = MIN(walk->cursor.offset, log->copied_end);
     int64_t first = segment->offset_first;
-    walk->bytes =
-        remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, walk->offset) -
-        remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, end);
+    walk->bytes = remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, from) -
+                  remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end,
+                                           walk->cursor.offset);
     walk->segment = segment;
-    walk->offset = end;
     return true;
 }
 
@@ -50,13 +54,13 @@ int64_t remote_policy_log_start(const struct remote_log *log,
                                 uint64_t uncopied_bytes)
 {
     assert(log->log_start <= log->local_start && log->local_start <= log->copied_end);
-    struct walk walk = {.offset = log->log_start};
+    struct walk walk = walk_from(log->log_start);
     int64_t start = log->local_start;
     if (walk_next(log, &walk)) start = MAX(log->log_start, MIN(start, walk.segment->offset_first));
     uint64_t total = uncopied_bytes;
-    for (walk.offset = start; retention.bytes >= 0 && walk_next(log, &walk);)
+    for (walk = walk_from(start); retention.bytes >= 0 && walk_next(log, &walk);)
         total += walk.bytes;
-    for (walk.offset = start; walk_next(log, &walk); start = walk.offset) {
+    for (walk = walk_from(start); walk_next(log, &walk); start = walk.cursor.offset) {
         bool old =
             retention.ms >= 0 && walk.segment->max_timestamp_ms < log->wall_ms - retention.ms;
         bool excess = retention.bytes >= 0 && total - walk.bytes >= (uint64_t)retention.bytes;

@@ -46,7 +46,7 @@ uint64_t remote_policy_bytes_from(uint64_t size_bytes, int64_t first, int64_t en
 
 /* The log start offset after applying the total retention; at least the present one. It also skips
  * leading offsets that neither tier has. `uncopied_bytes` is the size of the local records from
- * copied_end on. No offset counts twice, however many segments have it. O(n log n). */
+ * copied_end on. No offset counts twice, however many segments have it. O(n). */
 int64_t remote_policy_log_start(const struct remote_log *log,
                                 struct remote_limits retention,
                                 uint64_t uncopied_bytes);
