@@ -45,6 +45,7 @@ static const struct {
     [FEATURE_IDLE_PARTITIONS] = {"idle-partitions",       40},
     [FEATURE_LONG_ABSENCE] = {"long-absence",          5 },
     [FEATURE_CONFIG_CHANGES] = {"config-changes",        25},
+    [FEATURE_JOURNAL] = {"journal",               30},
     [FEATURE_FEW_OPEN_FILES] = {"few-open-files",        15},
     [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
     [FEATURE_SICK_DISKS] = {"sick-disks",            30},

@@ -47,6 +47,7 @@ enum feature {
     FEATURE_IDLE_PARTITIONS,
     FEATURE_LONG_ABSENCE,
     FEATURE_CONFIG_CHANGES,
+    FEATURE_JOURNAL,
     FEATURE_FEW_OPEN_FILES,
     FEATURE_PARTIAL_RECOVERY, /* Recovery resumes inside a segment, as it does in large ones. */
     FEATURE_SICK_DISKS,

@@ -182,6 +182,11 @@ static void configure(const struct world *world, struct cluster *base)
     cluster_set(base, "transaction.state.log.replication.factor",
                 (uint32_t)world->replication_factor);
     sick_disk_configure(world, base);
+    if (world->features[FEATURE_JOURNAL] && !world->unsynced) {
+        cluster_set_text(base, "dohle.journal.enable", "true");
+        /* The small ring is often full, and the large one has long replays. */
+        cluster_set(base, "dohle.journal.bytes", world->seed / 2 % 2 == 0 ? 32768 : 524288);
+    }
     if (world->features[FEATURE_INTERNAL_COMPACTION]) {
         cluster_set(base, "log.roll.ms", 300);
         cluster_set(base, "log.cleaner.delete.retention.ms", 500);

@@ -42,6 +42,7 @@ extern const struct cli_command command_group_list;
 extern const struct cli_command command_group_reset_offsets;
 extern const struct cli_command command_group_delete_offsets;
 extern const struct cli_command command_log_check;
+extern const struct cli_command command_log_replay;
 extern const struct cli_command command_log_dump;
 extern const struct cli_command command_man;
 extern const struct cli_command command_produce;
@@ -125,6 +126,7 @@ const struct cli_command *const cli_commands[] = {
     &command_explain_partition,
     &command_explain_quorum,
     &command_log_check,
+    &command_log_replay,
     &command_log_dump,
     &command_wire_list,
     &command_wire_show,
@@ -153,7 +155,7 @@ const struct cli_family cli_families[] = {
     {"quota", CLI_TALK, "client quotas: set, list, delete"},
     {"cluster", CLI_TALK, "clusters: status, rebalancing, members, features, defaults"},
     {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},
-    {"log", CLI_LOOK, "log segments and indexes: dump, check"},
+    {"log", CLI_LOOK, "log segments and indexes: dump, check, replay"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
     {"check", CLI_CHECK, "a server's conformance with Kafka; a node's migration"},
 };

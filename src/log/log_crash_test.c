@@ -12,7 +12,7 @@
  * After the worst outcome, or after all with CRASH_RELOADS=1, it also passes
  * recovery/reload_check.h. The environment variable CRASH_SEEDS (1) says how many seeds;
  * CRASH_ONLY=script:nth shows one; CRASH_TEST=crash_x runs one script. By default the calls are
- * sampled: test/storage/rig/stride.h. */
+ * sampled: test/storage/rig/stride.h. Each script also runs with a journal, as script+journal. */
 #include "test/storage/rig/script.h"
 #include "test/storage/rig/stride.h"
 
@@ -31,6 +31,8 @@ static void judge_outcome(const struct crash_run *of,
     struct sim_node *node = sim_node_fork(world, of->node, outcome->kind, outcome->choice);
     struct model *model = malloc(sizeof(*model));
     *model = *of->model;
+    /* A journal must also be replayed by a node that has turned it off. */
+    model->journal &= outcome->kind == SIM_CRASH_ALL;
     struct rig *rig = rig_on(node);
     struct crash_run run = {.rig = rig, .node = node, .model = model};
     run.reloads = outcome->kind == SIM_CRASH_WORST || getenv("CRASH_RELOADS") != NULL;
@@ -47,6 +49,7 @@ static void judge_outcome(const struct crash_run *of,
 struct script {
     const char *name;
     void (*run)(struct crash_run *run);
+    bool journal;
 };
 
 /* Run the script with a crash in its nth disk call. False: it came to its end before. */
@@ -60,6 +63,7 @@ static bool crash_at(const struct script *script,
     struct model *model = calloc(1, sizeof(*model));
     struct rig *rig = rig_on(node);
     struct crash_run run = {.rig = rig, .node = node, .model = model};
+    model->journal = script->journal;
     format(rig);
     sim_node_fault(node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
     if (start(&run) && open_log(&run, true)) script->run(&run);
@@ -98,13 +102,13 @@ static void crash_everywhere(const struct script *script)
     uint64_t seeds = setting("CRASH_SEEDS", 1);
     for (uint64_t seed = 0; seed < seeds; seed++) {
         const char *only = getenv("CRASH_ONLY"); /* script:nth */
-        uint64_t first = stride_first(script->name, seed);
+        uint64_t first = stride_first(script->name, seed, script->journal);
         if (only != NULL) {
             size_t size = strlen(script->name);
             if (strncmp(only, script->name, size) != 0 || only[size] != ':') return;
             first = strtoull(only + size + 1, NULL, 10);
         }
-        for (uint64_t nth = first;; nth += stride_step()) {
+        for (uint64_t nth = first;; nth += stride_step(script->journal)) {
             verdict.text[0] = '\0';
             bool crashed = crash_at(script, seed, nth, &verdict);
             points++;
@@ -122,7 +126,9 @@ static void crash_everywhere(const struct script *script)
     static void crash_##name(void **state)                                                         \
     {                                                                                              \
         (void)state;                                                                               \
-        crash_everywhere(&(struct script){#name, script_##name});                                  \
+        if (stride_covers(false)) crash_everywhere(&(struct script){#name, script_##name, false}); \
+        if (stride_covers(true))                                                                   \
+            crash_everywhere(&(struct script){#name "+journal", script_##name, true});             \
     }
 CRASH_TEST(append_and_roll)
 CRASH_TEST(stop_and_start)

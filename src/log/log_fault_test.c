@@ -15,6 +15,7 @@ struct trouble {
     uint32_t calls; /* Set of enum sim_call; 0: any. */
     bool for_good;
     bool heals; /* After healing, the process itself must go on. */
+    bool journal;
 };
 
 struct script {
@@ -56,6 +57,7 @@ static void judge_disk(const struct crash_run *of, enum sim_crash kind, struct v
     struct sim_node *node = sim_node_fork(world, of->node, kind, 1);
     struct model *model = malloc(sizeof(*model));
     *model = *of->model;
+    model->journal = false; /* It is replayed all the same. */
     struct rig *rig = rig_on(node);
     struct crash_run run = {.rig = rig, .node = node, .model = model};
     verdict->outcomes++;
@@ -105,6 +107,7 @@ static bool trouble_at(const struct script *script,
     struct model *model = calloc(1, sizeof(*model));
     struct rig *rig = rig_on(node);
     struct crash_run run = {.rig = rig, .node = node, .model = model, .trouble = true};
+    model->journal = trouble->journal;
     format(rig);
     uint64_t calls = sim_node_io_count(node);
     uint64_t allocations = sim_node_allocations(node);
@@ -142,20 +145,20 @@ static bool trouble_at(const struct script *script,
     return came;
 }
 
-static void trouble_everywhere(const struct trouble *trouble)
+static void trouble_in_all_scripts(const struct trouble *trouble)
 {
     uint64_t bad = 0;
     uint64_t runs = 0;
     struct verdict verdict = {0};
     for (size_t i = 0; i < ARRAY_SIZE(scripts); i++) {
         const char *only = getenv("FAULT_ONLY"); /* script:nth */
-        uint64_t first = stride_first(trouble->name, i);
+        uint64_t first = stride_first(trouble->name, i, trouble->journal);
         if (only != NULL) {
             size_t size = strlen(scripts[i].name);
             if (strncmp(only, scripts[i].name, size) != 0 || only[size] != ':') continue;
             first = strtoull(only + size + 1, NULL, 10);
         }
-        for (uint64_t nth = first;; nth += stride_step()) {
+        for (uint64_t nth = first;; nth += stride_step(trouble->journal)) {
             verdict.text[0] = '\0';
             bool came = trouble_at(&scripts[i], trouble, nth, &verdict);
             runs++;
@@ -171,6 +174,17 @@ static void trouble_everywhere(const struct trouble *trouble)
                   (unsigned long long)runs, (unsigned long long)verdict.outcomes,
                   (unsigned long long)bad);
     assert_int_equal(bad, 0);
+}
+
+static void trouble_everywhere(const struct trouble *trouble)
+{
+    if (stride_covers(false)) trouble_in_all_scripts(trouble);
+    char name[64];
+    (void)snprintf(name, sizeof(name), "%s, with a journal", trouble->name);
+    struct trouble with_journal = *trouble;
+    with_journal.name = name;
+    with_journal.journal = true;
+    if (stride_covers(true)) trouble_in_all_scripts(&with_journal);
 }
 
 #define WRITING                                                                                    \

@@ -51,7 +51,8 @@ struct logs_options {
     enum log_ack ack;
     uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */
     uint32_t unsynced_max_bytes; /* Per directory. 0: LOG_UNSYNCED_MAX. */
-    uint64_t disk_max_bytes;     /* dohle.disk.max.bytes: of all segments together. 0: no bound. */
+    uint64_t journal_bytes;  /* Per directory, of all shards. 0: no journal. Needs LOG_ACK_SYNC. */
+    uint64_t disk_max_bytes; /* dohle.disk.max.bytes: of all segments together. 0: no bound. */
     int64_t retention_interval_ms;  /* log.retention.check.interval.ms. 0: 300000. */
     int64_t initial_delay_ms;       /* log.initial.task.delay.ms: of the first check. 0: 30000. */
     int64_t expiry_interval_ms;     /* producer.id.expiration.check.interval.ms. 0: 600000. */
@@ -83,8 +84,9 @@ enum logs_result {
 };
 
 /* Open all directories. One that cannot be read goes offline. One without meta.properties is
- * formatted, if another has the file. Problems are reported through `say`. Returns an enum
- * logs_result. Blocks: O(partitions). */
+ * formatted, if another has the file. Journals that a crash has left are replayed, whatever the
+ * options are. Problems are reported through `say`. Returns an enum logs_result. Blocks:
+ * O(partitions + journal size). */
 MUST_USE int logs_open(struct io *io, const struct logs_options *options, struct logs **out);
 
 /* Submit writes, start commits and run due tasks. Returns the deadline for io_turn(), in monotonic
@@ -98,7 +100,7 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms);
  * at most `bytes_per_second` on average (0: no limit). */
 void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_second);
 
-/* Nothing is in flight and nothing waits to be written or synced. */
+/* Nothing is in flight and all records are durable. After logs_stop(), they are also flushed. */
 bool logs_idle(const struct logs *logs);
 
 /* Clean shutdown. After logs_stop(), appends get LOG_E_BUSY; keep calling logs_turn() and io_turn()
@@ -132,8 +134,9 @@ struct log_dir_info {
     uint32_t partitions;      /* Replicas in it. */
     uint32_t unrecovered;     /* Of these, not yet recovered after an unclean shutdown. */
     uint64_t unsynced_bytes;  /* Appended and not yet flushed. */
-    uint64_t commits;         /* Completed group commits. */
+    uint64_t commits;         /* Completed group commits, including those of the journal. */
     uint64_t commit_files;    /* Files that they have synced. */
+    uint64_t journal_commits;
 };
 
 /* Excludes a separate metadata directory, whose index is this number. */

@@ -244,12 +244,17 @@ static void run_pair(const struct job *first,
                      int delay,
                      uint64_t seed)
 {
+    bool journal = variant >= 4;
+    variant %= 4;
     enum log_ack ack = variant % 2 == 0 ? LOG_ACK_SYNC : LOG_ACK_REPLICATED;
     struct jobs *jobs = jobs_new(seed, ack, variant >= 2);
     struct pair_run run = {.jobs = jobs};
-    (void)snprintf(jobs->context, sizeof(jobs->context), "%s, then %s after %d iterations; %s, %s",
-                   first->name, second->name, delay, ack == LOG_ACK_SYNC ? "sync" : "replicated",
-                   variant >= 2 ? "compact,delete" : "delete");
+    jobs->journal = journal;
+    (void)snprintf(jobs->context, sizeof(jobs->context),
+                   "%s, then %s after %d iterations; %s, %s%s", first->name, second->name, delay,
+                   ack == LOG_ACK_SYNC ? "sync" : "replicated",
+                   variant >= 2 ? "compact,delete" : "delete", jobs->journal ? ", journal" : "");
+    if (jobs->journal) jobs_stop_and_start(jobs);
     jobs->rig->logs->options.resume_bytes = 1;
     fill(jobs);
     first->begin(&run);
@@ -284,6 +289,9 @@ static void test_pairs(void **state)
             for (int i = 0; i < 2 * delays; i++)
                 run_pair(first, second, i % 2 + 2 * (compacts || i / 2 % 2 == 1),
                          text == NULL ? sampled[i / 2] : i / 2, (uint64_t)i);
+            for (int i = 0; i < delays; i += text == NULL ? 2 : 1) /* With a journal. */
+                run_pair(first, second, compacts ? 6 : 4, text == NULL ? sampled[i] : i,
+                         (uint64_t)i);
         }
 }
 

@@ -92,19 +92,18 @@ static uint64_t setting(const char *name, uint64_t usual)
     return text == NULL ? usual : strtoull(text, NULL, 10);
 }
 
-static void test_random_sequences(void **state)
+static void run_sequences(bool journal, uint64_t count)
 {
-    (void)state;
     uint64_t first = setting("RELOAD_FIRST", 1);
-    for (uint64_t seed = first; seed < first + setting("RELOAD_SEEDS", 60); seed++) {
-        struct jobs *jobs = jobs_new(seed, (enum log_ack)(seed % 2), seed % 4 >= 2);
+    for (uint64_t seed = first; seed < first + setting("RELOAD_SEEDS", count); seed++) {
+        enum log_ack ack = journal ? LOG_ACK_SYNC : (enum log_ack)(seed % 2);
+        struct jobs *jobs = jobs_new(seed, ack, seed % 4 >= 2);
         uint64_t random = seed;
         (void)snprintf(jobs->context, sizeof(jobs->context), "RELOAD_FIRST=%llu",
                        (unsigned long long)seed);
-        if (seed % 3 == 0) {
-            jobs->resume_bytes = 1;
-            jobs_stop_and_start(jobs);
-        }
+        jobs->journal = journal;
+        jobs->resume_bytes = seed % 3 == 0;
+        if (journal || seed % 3 == 0) jobs_stop_and_start(jobs);
         for (int i = 0; i < 250; i++)
             random_step(jobs, &random);
         jobs_check(jobs);
@@ -112,8 +111,21 @@ static void test_random_sequences(void **state)
     }
 }
 
+static void test_random_sequences(void **state)
+{
+    (void)state;
+    run_sequences(false, 60);
+}
+
+static void test_random_sequences_with_a_journal(void **state)
+{
+    (void)state;
+    run_sequences(true, 16);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_random_sequences)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_random_sequences),
+                                       cmocka_unit_test(test_random_sequences_with_a_journal)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

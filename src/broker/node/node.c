@@ -29,6 +29,7 @@
 #include "broker/telemetry/client_metrics.h"
 #include "broker/tier/tier.h"
 #include "broker/transaction/transaction_coordinator.h"
+#include "core/config.h"
 
 /* What a part that would take `usual` bytes in all gets of dohle.memory.max; 0: the usual. */
 static uint32_t node_memory_share(const struct node *node, uint32_t usual)
@@ -43,6 +44,21 @@ static void node_log_says(void *context, const char *text)
 {
     struct node *node = context;
     say(node->say, SAY_WARN, SAY_IN_LOG, "%s", text);
+}
+
+static uint64_t node_journal_bytes(const struct node *node)
+{
+    bool enabled = false;
+    if (!config_parse_bool(broker_setting(node, VIEW("dohle.journal.enable")), &enabled) ||
+        !enabled)
+        return 0;
+    if (!node->options.ack_replicated && !node->options.controller_only)
+        return (uint64_t)broker_setting_number(node, "dohle.journal.bytes");
+    if (node->index == 0)
+        say(node->say, SAY_WARN, SAY_IN_LOG, "dohle.journal.enable has no effect %s",
+            node->options.controller_only ? "on a node without the broker role"
+                                          : "with dohle.ack.durability=replicated");
+    return 0;
 }
 
 static int node_logs(struct node *node)
@@ -65,6 +81,7 @@ static int node_logs(struct node *node)
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,
         .unsynced_max_bytes = node_memory_share(node, LOG_UNSYNCED_MAX),
+        .journal_bytes = node_journal_bytes(node),
         .cleaner_map_bytes = node_memory_share(node, LOG_CLEANER_MAP_BYTES),
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),

@@ -1,6 +1,7 @@
 /* log_check.c - `dohle log check`: read everything in a log directory or a partition's folder, say
  * what does not hold, and what a start of the server would do about it. Changes nothing. */
 #include "cli/log/log_check.h"
+#include "cli/log/log_journals.h"
 #include "log/format/checkpoint.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
@@ -278,10 +279,28 @@ static bool has_file(const char *folder, const char *name)
     return used > 0 && used < CHECK_PATH_BYTES && access(path, F_OK) == 0;
 }
 
+static void report_journal(void *context, enum journals_finding finding, const char *text)
+{
+    struct check_partition *root = context;
+    struct dump_file whole = {.path = root->path};
+    if (finding != JOURNALS_STALE)
+        dump_problem(root->dump, &whole, -1, "%s", text);
+    else if (!root->dump->json)
+        out_format(root->dump->out, "%s\n", text);
+}
+
+static void check_journals(struct dump *dump, const char *path)
+{
+    struct check_partition root = {.dump = dump};
+    (void)snprintf(root.path, sizeof(root.path), "%s", path);
+    journals_check(dump->cli->mem, path, report_journal, &root);
+}
+
 static struct check_directory open_directory(struct dump *dump, const char *path)
 {
     struct check_directory directory = {.known = has_file(path, "meta.properties"),
                                         .clean = has_file(path, LOG_MARK_NAME)};
+    if (directory.known) check_journals(dump, path);
     open_checkpoint(dump, path, CHECKPOINT_RECOVERY, &directory.recovery);
     open_checkpoint(dump, path, CHECKPOINT_START, &directory.starts);
     return directory;
@@ -421,7 +440,7 @@ const struct cli_command command_log_check = {
              "indexes, leader epochs, producer snapshots, aborted transactions and checkpoints.\n\n"
              "After an unclean shutdown it shows for each partition where log recovery would start "
              "and what it would truncate. It also finds corruption below the recovery point, which "
-             "recovery does not read.\n\n"
+             "recovery does not read. A journal that needs `dohle log replay` is a problem.\n\n"
              "The server may be running, but its newest batches can then appear incomplete.",
     .options = options,
     .words_min = 1,

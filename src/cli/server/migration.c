@@ -13,6 +13,7 @@
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/raft_format.h"
 #include "broker/security/sasl_node.h"
+#include "cli/log/log_journals.h"
 #include "cli/server/migration_sources.h"
 #include "cli/server/start.h"
 #include "core/metadata/feature.h"
@@ -61,6 +62,16 @@ static void put_finding(void *context, const char *line, size_t size)
 
 /* ---- directories ----------------------------------------------------------------------------- */
 
+/* Dohle replays a journal itself, so only a return to Kafka needs the command. */
+static void report_journal(void *context, enum journals_finding finding, const char *text)
+{
+    struct migration *m = context;
+    if (finding == JOURNALS_UNUSABLE)
+        REPORT(m, ERROR, "%s", text);
+    else
+        REPORT(m, WARN, "%s", text);
+}
+
 static void check_directory(struct migration *m, const char *path)
 {
     struct log_meta meta;
@@ -79,6 +90,7 @@ static void check_directory(struct migration *m, const char *path)
                meta.node_id, meta.cluster_id, *id, cluster);
     if (access(path, W_OK) != 0)
         REPORT(m, WARN, "this user cannot write %s; run Dohle as Kafka's user", path);
+    journals_check(m->cli->mem, path, report_journal, m);
 }
 
 /* ---- the metadata log ------------------------------------------------------------------------ */

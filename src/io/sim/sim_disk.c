@@ -233,6 +233,10 @@ int64_t sim_write(struct io *io,
     if (!file->writable) return sim_visit_end(&visit, -EBADF);
     uint64_t part = size;
     if (visit.torn) part = sim_draw_below(visit.shard->node, SIM_SITE_TORN, size + 1);
+    /* The kernel copies page by page, so an overwrite of whole pages fails between two of them. */
+    if (offset % SIM_PAGE_BYTES == 0 && size % SIM_PAGE_BYTES == 0 &&
+        offset + size <= file->inode->now.size)
+        part -= part % SIM_PAGE_BYTES;
     if (visit.error == 0 || visit.torn) {
         touch(&visit, file->inode);
         int error = part == 0 ? 0 : sim_inode_write(file->inode, offset, bytes, part);

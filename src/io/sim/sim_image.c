@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #define SECTOR_BYTES 512u
-#define PAGE_BYTES   4096u
+#define PAGE_BYTES   SIM_PAGE_BYTES
 
 uint64_t sim_rng_below(struct sim_rng *rng, uint64_t bound)
 {

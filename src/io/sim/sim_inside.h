@@ -34,7 +34,8 @@ enum sim_site {
 #define SIM_CHANGES_MAX      512u
 #define SIM_NAME_CHANGES_MAX 256u
 
-#define SIM_NAME_MAX 255u
+#define SIM_NAME_MAX   255u
+#define SIM_PAGE_BYTES 4096u
 
 /* ---- the disk -------------------------------------------------------------------------------- */
 

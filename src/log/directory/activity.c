@@ -5,6 +5,7 @@
 
 #include "log/directory/ballast.h"
 #include "log/directory/commit.h"
+#include "log/directory/journal_commit.h"
 #include "log/partition/partition.h"
 
 _Static_assert(LOG_DIRS_MAX <= IO_DISKS_MAX, "each directory has its own worker threads");
@@ -28,8 +29,9 @@ int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index)
     assert(index < logs->directory_count);
     const struct log_directory *directory = &logs->directories[index];
     const struct log_activity *activity = directory->activity;
-    return sooner_ms(directory->commit->running ? activity->commit_started_ms : INT64_MAX,
-                     activity->probe.in_flight ? activity->probe_started_ms : INT64_MAX);
+    int64_t started_ms = directory->journal != NULL ? log_journal_started_ms(directory) : INT64_MAX;
+    if (directory->commit->running) started_ms = MIN(started_ms, activity->commit_started_ms);
+    return activity->probe.in_flight ? MIN(started_ms, activity->probe_started_ms) : started_ms;
 }
 
 /* Named like a ballast file, so that the next start removes it after a crash. */

@@ -5,12 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "log/format/names.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/write.h"
 #include "log/replica/replica.h"
 
-#define BALLAST_NAME       ".dohle-ballast"
 #define BALLAST_MIN        (1024u * 1024u)
 #define BALLAST_LAST_ROOM  (1024u * 1024u)
 #define BALLAST_START_ROOM (256u * 1024u)
@@ -20,15 +20,15 @@
 static struct disk_path ballast_path(const struct log_directory *directory)
 {
     const struct logs_part *part = directory->logs->options.part;
-    char name[sizeof(BALLAST_NAME) + 12];
-    if (part == NULL || part->index == 0) return disk_join(directory->path, BALLAST_NAME);
-    (void)snprintf(name, sizeof(name), BALLAST_NAME "-%u", part->index);
+    char name[sizeof(LOG_BALLAST_NAME) + 12];
+    if (part == NULL || part->index == 0) return disk_join(directory->path, LOG_BALLAST_NAME);
+    (void)snprintf(name, sizeof(name), LOG_BALLAST_NAME "-%u", part->index);
     return disk_join(directory->path, name);
 }
 
 bool log_ballast_remove_leftover(struct log_directory *directory, const char *name)
 {
-    if (strncmp(name, BALLAST_NAME "-", sizeof(BALLAST_NAME)) != 0) return true;
+    if (strncmp(name, LOG_BALLAST_NAME "-", sizeof(LOG_BALLAST_NAME)) != 0) return true;
     int error = disk_unlink_if_there(directory->logs->io, disk_join(directory->path, name).text);
     if (error < 0 && !disk_is_bad_path(error))
         log_directory_error(directory, error, "remove", disk_join(directory->path, name).text);

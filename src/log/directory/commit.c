@@ -5,6 +5,7 @@
  * list, or in the commit, from its first written byte until all are flushed. It is first written
  * after its predecessor is flushed (partition/write.c), so the flushed offset never skips a gap. A
  * new file's directory is on the names list before the file's first byte is written.
+ * A segment whose unflushed bytes are all in the journal joins the list only at a checkpoint.
  *
  * A failed sync takes the log directory offline, because the kernel may have dropped the pages and
  * report success the next time. A commit that only lacked a descriptor to open a directory has lost
@@ -17,6 +18,7 @@
 #include "log/directory/activity.h"
 #include "log/directory/flush.h"
 #include "log/partition/failure.h"
+#include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
@@ -59,9 +61,10 @@ static void commit_segment(struct log_directory *directory, struct segment *segm
     segment->flushed_end = segment->commit_end;
     commit_release(segment);
     log_seal_if_synced(segment);
-    if (segment->written_bytes > segment->flushed_bytes)
+    if (segment->written_bytes > segment->flushed_bytes && !log_journal_covers(segment))
         list_prepend(&directory->dirty, &segment->dirty);
     if (!log->unsyncable) log_mark_flushed(log, segment->flushed_end);
+    if (directory->journal != NULL) log_journal_acknowledge(segment);
     if (!list_empty(&log->writes)) log_writes_submit(log); /* After a roll it waits for this. */
 }
 

@@ -14,6 +14,9 @@
 
 #include "base/view.h"
 
+/* The names of the ballast files of a log directory begin with this (directory/ballast.h). */
+#define LOG_BALLAST_NAME ".dohle-ballast"
+
 enum dir_name_kind {
     NAMES_PARTITION,
     NAMES_DELETE,

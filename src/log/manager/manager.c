@@ -143,6 +143,7 @@ void logs_abandon(struct logs *logs)
         log_missing_free(directory);
         log_checkpoint_free(directory);
         log_commit_free(directory);
+        if (directory->journal != NULL) log_journal_free(directory);
         if (lock != NULL) io_disk_close(logs->io, lock);
     }
     assert(logs->space.used == logs->disk_limit->ballast_bytes);
@@ -184,14 +185,22 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
 {
     int64_t next_ms = INT64_MAX;
     turn_offline(directory);
+    if (directory->journal != NULL) next_ms = log_journal_turn(directory, now_ms);
     if (!list_empty(&directory->dirty) || !list_empty(&directory->names) ||
         directory->commit_postponed)
-        next_ms = log_commit_turn(directory, now_ms);
+        next_ms = sooner_ms(next_ms, log_commit_turn(directory, now_ms));
     if (directory->full) next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
     if (!list_empty(&directory->removals.delayed) || !list_empty(&directory->removals.emptied))
         next_ms = sooner_ms(next_ms, log_removal_turn(directory, now_ms));
     if (!list_empty(&directory->missing.removed_order)) log_missing_turn(directory);
     return next_ms;
+}
+
+/* Checkpoint files and journal checkpoints come last, because every other step can ask for them. */
+static int64_t turn_checkpoints(struct log_directory *directory, int64_t now_ms)
+{
+    int64_t next_ms = log_checkpoint_turn(directory, now_ms);
+    return directory->journal != NULL && log_journal_needs_turn(directory) ? now_ms : next_ms;
 }
 
 /* The periodic tasks. Returns their next deadline. */
@@ -240,7 +249,7 @@ int64_t logs_turn(struct logs *logs)
         next_ms = sooner_ms(next_ms, logs_moves_turn(logs, now_ms));
     next_ms = sooner_ms(next_ms, turn_tasks(logs, now_ms));
     for (uint32_t i = 0; i < logs->directory_count; i++)
-        next_ms = sooner_ms(next_ms, log_checkpoint_turn(&logs->directories[i], now_ms));
+        next_ms = sooner_ms(next_ms, turn_checkpoints(&logs->directories[i], now_ms));
     if (!list_empty(&queues->deferred)) next_ms = sooner_ms(next_ms, log_works_turn(logs, now_ms));
     if (!list_empty(&queues->grouped)) logs_recovery_group_turn(logs);
     if (!list_empty(&queues->write_queue) || !list_empty(&queues->read_queue))
@@ -259,6 +268,7 @@ bool logs_idle(const struct logs *logs)
         const struct log_directory *directory = &logs->directories[i];
         if (directory->error != 0) continue;
         if (!list_empty(&directory->dirty) || !list_empty(&directory->names)) return false;
+        if (directory->journal != NULL && !log_journal_idle(directory)) return false;
     }
     map_foreach (node, &logs->map) {
         const struct log *log = container_of(node, struct log, node);
@@ -273,6 +283,7 @@ void logs_dir_info(const struct logs *logs, uint32_t index, struct log_dir_info 
 {
     assert(index < logs->directory_count);
     const struct log_directory *directory = &logs->directories[index];
+    uint64_t journal_commits = directory->journal != NULL ? log_journal_commits(directory) : 0;
     *out = (struct log_dir_info){
         .path = directory->path,
         .directory_id = directory->id,
@@ -283,8 +294,9 @@ void logs_dir_info(const struct logs *logs, uint32_t index, struct log_dir_info 
         .partitions = directory->partitions,
         .unrecovered = directory->unrecovered,
         .unsynced_bytes = directory->unsynced_bytes,
-        .commits = directory->commit->total_commits,
-        .commit_files = directory->commit->total_files,
+        .commits = directory->commit->total_commits + journal_commits,
+        .commit_files = directory->commit->total_files + journal_commits,
+        .journal_commits = journal_commits,
     };
 }
 

@@ -7,6 +7,7 @@
 #include "log/directory/checkpointer.h"
 #include "log/directory/commit.h"
 #include "log/directory/flush.h"
+#include "log/directory/journal_commit.h"
 #include "log/directory/shards.h"
 #include "log/recovery/recovery.h"
 #include "log/replica/replica.h"
@@ -20,6 +21,7 @@
 /* What the opaque pointers of a struct log_directory point to. */
 struct managed_directory {
     struct log_commit commit;
+    struct journal_committer journal;
     struct log_ballast ballast;
     struct log_activity activity;
     struct checkpointer checkpointer;

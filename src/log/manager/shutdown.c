@@ -2,7 +2,7 @@
  *
  * It leaves each directory as Kafka would: complete indexes, a producer snapshot at each log's end,
  * leader epochs, checkpoints, and last the clean shutdown file. That file is written only if every
- * log was recovered, nothing has failed and nothing is unflushed.
+ * log was recovered, nothing has failed, nothing is unflushed and the journal is empty.
  *
  * Logs are closed in batches. A batch goes through the steps of close_batch() together, with one
  * sync after each step, so the files of each log become durable in the order that recovery
@@ -11,6 +11,7 @@
 
 #include "log/directory/ballast.h"
 #include "log/directory/checkpointer.h"
+#include "log/directory/journal_commit.h"
 #include "log/directory/shards.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/names.h"
@@ -157,7 +158,7 @@ static bool directory_is_flushed(const struct log_directory *directory)
 {
     return directory->error == 0 && directory->unrecovered == 0 &&
            !directory->metadata_unrecovered && list_empty(&directory->dirty) &&
-           list_empty(&directory->names);
+           list_empty(&directory->names) && directory->journal == NULL;
 }
 
 static void close_batch(struct closing *closing)
@@ -220,6 +221,7 @@ static void close_logs(struct closing *closing)
 static void close_directory(struct log_directory *directory, int64_t broker_epoch)
 {
     struct logs *logs = directory->logs;
+    if (directory->journal != NULL) log_journal_close(directory);
     if (!directory_is_flushed(directory)) return;
     log_ballast_free(directory); /* Its blocks may be needed for what follows. */
     log_files_shed(logs);

@@ -1,13 +1,15 @@
 /* startup.c - opens the log directories of a shard.
  *
  * For each directory, in order: take the lock, check meta.properties, remove the clean shutdown
- * file, list the partitions, read the checkpoints, and reserve the ballast. No log is loaded. */
+ * file, list the partitions, replay the journals of the last run, read the checkpoints, reserve the
+ * ballast, and create a new journal. No log is loaded. */
 #include <errno.h>
 #include <string.h>
 
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
 #include "log/format/names.h"
+#include "log/journal/journal_replay.h"
 #include "log/manager/manager.h"
 #include "log/partition/failure.h"
 #include "log/replica/outdated.h"
@@ -152,6 +154,7 @@ static int open_identity(struct logs *logs)
 struct listing {
     struct log_directory *directory;
     int result; /* enum logs_result. */
+    struct journal_set journals;
 };
 
 static bool list_partition(struct listing *listing, const struct dir_name *parsed)
@@ -202,6 +205,7 @@ static bool list_name(void *context, const char *name)
     struct listing *listing = context;
     struct log_directory *directory = listing->directory;
     struct logs *logs = directory->logs;
+    if (journal_set_add(&listing->journals, name)) return true;
     struct io_stat stat;
     int error = io_disk_stat(logs->io, disk_join(directory->path, name).text, &stat);
     if (error == 0 && !stat.is_directory)
@@ -295,6 +299,25 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
     return enough ? LOGS_OK : LOGS_E_MEMORY;
 }
 
+static int open_replay(struct log_directory *directory, uint32_t index)
+{
+    struct logs *logs = directory->logs;
+    struct journal_replay replay = {
+        .directory = directory->path, .index = index, .clean = directory->clean};
+    int error = journal_replay_run(logs->io, &replay);
+    if (error < 0) /* The path is in the directory. */
+        return open_failed(directory, error,
+                           "replay the journal:", replay.path.text + strlen(directory->path) + 1);
+    if (journal_is_refused(&replay)) {
+        logs_say(logs, "%s", journal_describe_state(&replay).text);
+        log_directory_fail(directory, -EBADMSG, "replay",
+                           journal_path(directory->path, index).text);
+    } else if (replay.state != JOURNAL_EMPTY) {
+        logs_say(logs, "%s", journal_describe_result(&replay).text);
+    }
+    return LOGS_OK;
+}
+
 static int open_contents(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
@@ -303,10 +326,15 @@ static int open_contents(struct log_directory *directory)
         error =
             log_mark_take(logs->io, directory->path, &directory->clean, &directory->previous_epoch);
     if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
-    struct listing listing = {directory, LOGS_OK};
+    struct listing listing = {.directory = directory, .result = LOGS_OK};
     error = io_disk_list(logs->io, directory->path, list_name, &listing);
     if (error < 0 && listing.result == LOGS_OK)
         listing.result = open_failed(directory, error, "list", NULL);
+    /* Those of all shards, however many there were, before another shard opens the directory. */
+    for (uint32_t i = 0; i < JOURNAL_INDEXES_MAX && logs_is_first_shard(logs); i++)
+        if (listing.result == LOGS_OK && directory->error == 0 &&
+            journal_set_has(&listing.journals, i))
+            listing.result = open_replay(directory, i);
     return listing.result;
 }
 
@@ -317,7 +345,10 @@ static int open_offsets(struct log_directory *directory)
         if (result != LOGS_OK || directory->error != 0) return result;
     }
     int error = log_ballast_take(directory);
-    return error < 0 ? open_failed(directory, error, "reserve space in", NULL) : LOGS_OK;
+    if (error < 0) return open_failed(directory, error, "reserve space in", NULL);
+    error = log_journal_open(
+        directory, &log_manager_of(directory->logs)->directories[directory->index].journal);
+    return error < 0 ? open_failed(directory, error, "create a journal in", NULL) : LOGS_OK;
 }
 
 static int open_all(struct logs *logs)

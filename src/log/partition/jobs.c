@@ -18,9 +18,9 @@
 #define ANY_STATE ((1u << LOG_STATES) - 1)
 #define USABLE    (ANY_STATE & ~(IN(OFFLINE) | IN(DELETED)))
 
-/* Jobs that use the log's files, and appends that are not flushed yet. */
+/* Jobs that use the log's files, and appends that are not flushed or are in the journal. */
 #define FILE_JOBS (JOB(QUEUED) | JOB(LOOKUP) | JOB(COMPACTION))
-#define APPENDS   (JOB(WRITE) | JOB(COMMIT))
+#define APPENDS   (JOB(WRITE) | JOB(COMMIT) | JOB(JOURNAL))
 
 _Static_assert(LOG_JOB_KINDS <= 32, "a set of jobs has 32 bits");
 
@@ -51,9 +51,9 @@ static const struct job_rule rules[LOG_JOB_KINDS] = {
     [LOG_JOB_MOVE_PREPARE]    = {READABLE,       FILE_JOBS | APPENDS},
     [LOG_JOB_MOVE_SWAP]       = {ANY_STATE,      FILE_JOBS},
     [LOG_JOB_DELETION]        = {IN(DELETED),    FILE_JOBS | JOB(WRITE) | JOB(MOVE) |
-                                                 JOB(TRUNCATION)},
+                                                 JOB(TRUNCATION) | JOB(JOURNAL)},
     [LOG_JOB_CLOSE]           = {IN(READY),      FILE_JOBS | JOB(WRITE) | JOB(MOVE) |
-                                                 JOB(TRUNCATION)},
+                                                 JOB(TRUNCATION) | JOB(JOURNAL)},
     [LOG_JOB_SHUTDOWN]        = {ANY_STATE,      JOB(QUEUED) | JOB(LOOKUP) | JOB(WRITE)},
 };
 /* clang-format on */
@@ -66,6 +66,8 @@ static uint32_t running_jobs(const struct log *log)
         jobs |= JOB(WRITE);
     if (log_is_loaded(log) && (log->flushed < log->end || !list_empty(&log->names)))
         jobs |= JOB(COMMIT);
+    /* No checkpoint comes in an offline directory, but no file is changed there either. */
+    if (log->journaled_segments > 0 && log->directory->error == 0) jobs |= JOB(JOURNAL);
     if (!list_empty(&log->works)) jobs |= JOB(QUEUED);
     if (log->move != NULL) jobs |= JOB(MOVE);
     if (log->truncation.task != NULL) jobs |= JOB(TRUNCATION);

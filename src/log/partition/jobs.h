@@ -9,10 +9,11 @@
 
 enum log_job_kind {
     /* These follow from the log's fields. */
-    LOG_JOB_WRITE,  /* Appended bytes are not written yet. */
-    LOG_JOB_COMMIT, /* Records or directory entries are not flushed yet. */
-    LOG_JOB_QUEUED, /* The queue is not empty. */
-    LOG_JOB_MOVE,   /* It has a move, which may still wait for its turn. */
+    LOG_JOB_WRITE,   /* Appended bytes are not written yet. */
+    LOG_JOB_COMMIT,  /* Records or directory entries are not flushed yet. */
+    LOG_JOB_JOURNAL, /* A replay of the journal would write to its files. */
+    LOG_JOB_QUEUED,  /* The queue is not empty. */
+    LOG_JOB_MOVE,    /* It has a move, which may still wait for its turn. */
 
     /* These count as running while they are in the queue. */
     LOG_JOB_LOAD,

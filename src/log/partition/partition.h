@@ -105,6 +105,7 @@ struct log {
     bool commit_eager;             /* See log_commit_eagerly(). */
     bool names_dirty;              /* It has directory entries that no commit covers yet. */
     bool unsyncable;               /* Its directory could not be synced: `flushed` stays. */
+    uint32_t journaled_segments;   /* Those with entries in the journal. */
     struct list writes;            /* struct log_write, in order. */
     struct list ready;             /* On log_queues.ready or on the write queue. */
     struct list names;             /* On directory->names, or in a commit. */

@@ -54,12 +54,12 @@ static int64_t seal_run(struct io *io, void *argument)
 }
 
 /* Retention and compaction take only sealed segments, so neither removes one that a write or a
- * commit still needs. */
+ * commit still needs, or that a replay of the journal would write to. */
 void log_seal_if_synced(struct segment *segment)
 {
     struct log *log = segment->log;
     if (!segment->seal_awaits_sync) return;
-    if (segment->flushed_bytes < segment->size_bytes) {
+    if (segment->flushed_bytes < segment->size_bytes || !list_empty(&segment->journal.link)) {
         log->directory->commit_wanted = true;
         return;
     }

@@ -47,6 +47,7 @@ void segment_snapshot_free(struct mem *mem, struct segment *segment)
 void log_segment_free(struct mem *mem, struct segment *segment)
 {
     if (segment == NULL) return;
+    segment->log->journaled_segments -= !list_empty(&segment->journal.link);
     segment_snapshot_free(mem, segment);
     index_cache_remove(segment->log->logs, segment);
     segment_free(mem, segment);

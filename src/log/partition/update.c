@@ -68,8 +68,7 @@ void log_mark_written(struct log *log, int64_t offset)
     log_notify(log, LOG_EVENT_WRITTEN);
 }
 
-/* The records below `offset` may be acknowledged. */
-static void mark_durable(struct log *log, int64_t offset)
+void log_mark_durable(struct log *log, int64_t offset)
 {
     if (offset <= log->durable) return;
     assert(offset <= log->written);
@@ -79,7 +78,7 @@ static void mark_durable(struct log *log, int64_t offset)
 
 void log_mark_flushed(struct log *log, int64_t offset)
 {
-    mark_durable(log, offset);
+    log_mark_durable(log, offset);
     log->flushed = MAX(log->flushed, offset);
 }
 

@@ -31,6 +31,9 @@ void log_replayed_to(struct log *log, int64_t offset);
 void log_mark_written(struct log *log, int64_t offset);
 void log_mark_flushed(struct log *log, int64_t offset);
 
+/* The records below `offset` are flushed or in the journal, and may be acknowledged. */
+void log_mark_durable(struct log *log, int64_t offset);
+
 /* Raise the log start offset, and drop the epochs and ended transactions below it. */
 void log_raise_start(struct log *log, int64_t offset);
 

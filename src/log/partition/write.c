@@ -5,6 +5,7 @@
 
 #include "log/partition/failure.h"
 #include "log/partition/file_slots.h"
+#include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
@@ -102,11 +103,15 @@ static void write_finished(struct log_write *write)
     segment->written_end = write->offset_end;
     assert(segment->written_bytes <= segment->size_bytes);
     log_mark_written(log, write->offset_end);
-    if (list_empty(&segment->dirty)) {
+    bool journaled = directory->journal != NULL && log_journal_add(write);
+    if (!journaled && list_empty(&segment->dirty)) {
         if (list_empty(&directory->dirty)) directory->dirty_since_ms = io_now_ms(log->logs->io);
         list_append(&directory->dirty, &segment->dirty);
     }
-    if (log->commit_eager || segment->written_bytes - segment->flushed_bytes >= WRITE_BEHIND_BYTES)
+    /* With a journal, a direct write is committed at once, and this would ask for a checkpoint. */
+    if (directory->journal == NULL &&
+        (log->commit_eager ||
+         segment->written_bytes - segment->flushed_bytes >= WRITE_BEHIND_BYTES))
         directory->commit_wanted = true;
     write_release(log->logs, write);
 }
@@ -122,7 +127,8 @@ static void write_done(struct io_op *op)
         write_finished(write);
     } else {
         write->in_flight = false;
-        if (list_empty(&write->segment->dirty)) log_file_set_dirty(write->file, false);
+        if (write->segment->written_bytes == write->segment->flushed_bytes)
+            log_file_set_dirty(write->file, false);
         log_file_release(write->file);
         write->file = NULL;
         log_directory_error(directory, op->result, "write", segment_path(write->segment).text);

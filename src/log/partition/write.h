@@ -2,7 +2,8 @@
  *
  * The appends of one turn, and those made while a write is in flight, become one vectored write. A
  * log has one write in flight, so after ENOSPC the same bytes can be written again before any that
- * follow them. Written segments go on their directory's dirty list. Thread: the shard's. */
+ * follow them. Written segments go on their directory's dirty list, unless the journal takes the
+ * write (journaling.h). Thread: the shard's. */
 #pragma once
 
 #include "log/partition/partition.h"

@@ -24,14 +24,15 @@ void disk_limit_init(struct logs *logs)
         (uint32_t)MIN((uint64_t)logs->options.unsynced_max_bytes, MAX(max / 16, 1024 * 1024));
 }
 
-/* Recount the ballast. Segment bytes are counted wherever a log's size changes. */
+/* Recount the ballast and the journal. Segment bytes are counted wherever a log's size changes. */
 static void space_count_ballast(struct logs *logs)
 {
     assert(logs->space.used >= logs->disk_limit->ballast_bytes);
     logs->space.used -= logs->disk_limit->ballast_bytes;
     logs->disk_limit->ballast_bytes = 0;
     for (uint32_t i = 0; i < logs->directory_count; i++)
-        logs->disk_limit->ballast_bytes += logs->directories[i].ballast_bytes;
+        logs->disk_limit->ballast_bytes +=
+            logs->directories[i].ballast_bytes + logs->directories[i].journal_bytes;
     logs->space.used += logs->disk_limit->ballast_bytes;
 }
 

@@ -25,6 +25,7 @@ struct segment *segment_new(struct mem *mem, struct log *log, int64_t base)
     segment->times_known = true;
     segment->first_known = true;
     list_init(&segment->dirty);
+    list_init(&segment->journal.link);
     list_init(&segment->indexed);
     return segment;
 }
@@ -34,6 +35,7 @@ void segment_free(struct mem *mem, struct segment *segment)
     assert(segment->snapshot == NULL);
     assert(list_empty(&segment->indexed));
     list_remove(&segment->dirty);
+    list_remove(&segment->journal.link);
     log_file_drop(segment);
     index_unload(mem, &segment->offsets);
     index_unload(mem, &segment->times);

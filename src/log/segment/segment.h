@@ -13,6 +13,17 @@ struct segment_times {
     int64_t max_offset;
 };
 
+/* A segment's entries in the journal (partition/journaling.h). */
+struct segment_journal {
+    struct list link;          /* On log_journal.segments while it has any. */
+    uint64_t position;         /* Of the commit with the latest. */
+    int64_t added_end;         /* The end offset of the latest, */
+    int64_t writing_end;       /* of the latest that a commit has taken, */
+    int64_t durable_end;       /* and of the latest that is synced. */
+    uint32_t direct_bytes;     /* The end of the last write that skipped the journal. */
+    uint32_t checkpoint_bytes; /* The latest checkpoint needs this much flushed. */
+};
+
 struct segment {
     struct log *log;                     /* Its owner; opaque here. */
     struct producers_snapshot *snapshot; /* The owner's: to be stored when it is sealed. */
@@ -27,6 +38,7 @@ struct segment {
     int64_t commit_end;
     int64_t flushed_end;
     struct list dirty; /* On its directory's dirty list or in a commit, until it is flushed. */
+    struct segment_journal journal; /* If that covers its unflushed bytes, it is on neither. */
 
     struct list indexed; /* In the index cache. */
     struct index offsets;

@@ -48,9 +48,13 @@ struct log_directory {
     int64_t dirty_since_ms;  /* Monotonic: since when something waits for a commit. */
     uint64_t unsynced_bytes; /* Appended and not flushed. */
     uint64_t unsynced_max;   /* Appends wait above this. At most the size of the ballast. */
-    bool commit_wanted;      /* Do not delay the next commit. */
+    bool commit_wanted;      /* Flush everything without delay. */
     bool commit_postponed;   /* The last commit could not open a directory and is repeated. */
     struct list parked;      /* Logs that have left the write queue while it is `stalled`. */
+
+    /* Published by directory/journal_commit.c. */
+    struct log_journal *journal; /* NULL: it has none. */
+    uint64_t journal_bytes;      /* The size of its file. */
 
     /* Published by directory/ballast.c. */
     uint64_t ballast_bytes; /* Reserved blocks, released when the disk is full. */

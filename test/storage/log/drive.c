@@ -40,6 +40,7 @@ void drive_open(struct driver *driver, const char *directory)
                                    .path_count = 1,
                                    .node_id = meta.node_id,
                                    .config = driver->config,
+                                   .journal_bytes = getenv("LOG_JOURNAL") != NULL ? 1 << 20 : 0,
                                    .cleaner_backoff_ms = 20,
                                    .cleaner_map_bytes = 1 << 20,
                                    .say = said};

@@ -30,6 +30,7 @@ struct jobs {
     struct logs_moves moves;
     int64_t move_rate;
     uint32_t resume_bytes; /* For the next start; 0: the default. */
+    bool journal;          /* For the next start. */
     uint32_t assigned;
     struct log_task task;
     int32_t epoch, appends;
@@ -101,6 +102,7 @@ static inline void jobs_start(struct jobs *jobs)
         .ack = jobs->ack,
         .config = rig->config,
         .unsynced_max_bytes = 4U << 20,
+        .journal_bytes = jobs->journal ? RIG_JOURNAL_BYTES : 0,
         .cleaner_backoff_ms = 5,
         .cleaner_off = true,
         .retention_interval_ms = 5,

@@ -20,6 +20,9 @@
 #include "record/control.h"
 #include "sys/memory.h"
 
+/* The smallest ring: it holds eight commits. */
+#define RIG_JOURNAL_BYTES 32768u
+
 struct rig {
     struct mem mem;
     struct io *io;

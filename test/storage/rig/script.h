@@ -21,6 +21,7 @@ struct model {
     struct rig_batch last;
     int64_t last_offset;
     bool indexed;      /* Ask for times and aborted transactions, too. */
+    bool journal;      /* The logs start with a journal. */
     bool two;          /* There is a second directory. */
     uint32_t assigned; /* The metadata has the replica in this one. */
     struct {
@@ -178,6 +179,7 @@ static inline bool start(struct crash_run *run)
         .node_id = 1,
         .config = rig->config,
         .unsynced_max_bytes = 4u << 20,
+        .journal_bytes = run->model->journal ? RIG_JOURNAL_BYTES : 0,
         .cleaner_backoff_ms = 5,
         .retention_interval_ms = run->retention_interval_ms,
         .cleaner_map_bytes = 1,

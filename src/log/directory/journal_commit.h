@@ -1,0 +1,67 @@
+/* journal_commit.h - writes a log directory's journal, and empties it by checkpoints.
+ *
+ * One commit is in flight, and what is written meanwhile joins the next. A commit is one job that
+ * writes and syncs the journal. Its completion makes the records durable.
+ *
+ * A checkpoint hands every segment with entries to the group commit. Once those are flushed, the
+ * next commit also moves the start in the header past their entries. Only when that is synced may
+ * the ring be overwritten there, and the segments be changed.
+ *
+ * A failed sync takes the log directory offline, and the next start replays the journal. A write
+ * that lacks space or memory is repeated. Thread: the shard's. */
+#pragma once
+
+#include "log/partition/journaling.h"
+
+struct journal_committer {
+    struct log_journal journal; /* log_directory.journal points here while it is open. */
+    struct log_directory *directory;
+    struct io_file *file;
+
+    /* The commit. Its job reads these while `running`. */
+    struct io_op op;
+    bool running;
+    bool syncing;                  /* Set by the job: its writes have succeeded. */
+    struct journal_buffer writing; /* Kept after a failed write. May be empty. */
+    uint64_t writing_position;
+    struct journal_header writing_header;
+
+    int64_t started_ms, started_us; /* Monotonic. */
+    int64_t retry_ms;               /* Monotonic: no commit starts earlier. */
+    int64_t gather_until_us; /* Monotonic: the next commit may wait for appends until then. */
+    uint32_t gathered_bytes; /* The payload at the last iteration of that wait. */
+
+    bool checkpoint_wanted;
+    uint64_t checkpoint_position; /* The latest checkpoint covers the commits below this. */
+    uint64_t flushed_position;    /* The segments are flushed for the commits below this. */
+    uint64_t total_commits;
+};
+
+/* At startup, after the replay and the ballast: create the journal if the options ask for one and
+ * the disk has room. 0 or -errno. Blocks. */
+MUST_USE int log_journal_open(struct log_directory *directory, struct journal_committer *committer);
+
+/* The rest is for directories with a journal. */
+
+/* Start the commit and the checkpoint that are due. Call it before log_commit_turn(). Returns the
+ * next deadline, in monotonic milliseconds. */
+int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms);
+
+/* Whether something has asked for a checkpoint that log_journal_turn() could start now. */
+bool log_journal_needs_turn(const struct log_directory *directory);
+
+/* No commit or checkpoint is running or asked for. While the logs stop, the journal is then empty.
+ */
+bool log_journal_idle(const struct log_directory *directory);
+
+/* When the running commit began, in monotonic milliseconds, or INT64_MAX. */
+int64_t log_journal_started_ms(const struct log_directory *directory);
+
+/* How many commits with entries have completed. */
+uint64_t log_journal_commits(const struct log_directory *directory);
+
+/* At a clean shutdown: remove the journal if it is empty. Blocks. */
+void log_journal_close(struct log_directory *directory);
+
+/* Free it without writing. It must have no segments, or they must be freed already. */
+void log_journal_free(struct log_directory *directory);

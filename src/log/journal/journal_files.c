@@ -1,0 +1,160 @@
+/* journal_files.c - see journal_files.h. */
+#include "log/journal/journal_files.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PREFIX ".dohle-journal"
+
+/* Earlier releases first remove the files whose names begin with an offset. */
+#define GUARD_FILE "00000000000000000000.guard"
+
+enum file_kind { FILE_JOURNAL, FILE_TEMPORARY, FILE_GUARD, FILE_KINDS };
+
+struct file_name {
+    char text[80];
+};
+
+static struct file_name name_of(enum file_kind kind, uint32_t index)
+{
+    static const char *const suffixes[FILE_KINDS] = {"", ".tmp",
+                                                     ".00000000000000000000000000000000-delete"};
+    struct file_name name;
+    (void)snprintf(name.text, sizeof(name.text), PREFIX "%c%u%s", kind == FILE_GUARD ? '-' : '.',
+                   index, suffixes[kind]);
+    return name;
+}
+
+static struct disk_path path_of(const char *directory, enum file_kind kind, uint32_t index)
+{
+    return disk_join(directory, name_of(kind, index).text);
+}
+
+struct disk_path journal_path(const char *directory, uint32_t index)
+{
+    return path_of(directory, FILE_JOURNAL, index);
+}
+
+bool journal_set_add(struct journal_set *set, const char *name)
+{
+    size_t prefix = strlen(PREFIX);
+    if (strncmp(name, PREFIX, prefix) != 0 || name[prefix] == '\0') return false;
+    unsigned long index = strtoul(name + prefix + 1, NULL, 10);
+    for (int kind = 0; kind < FILE_KINDS && index < JOURNAL_INDEXES_MAX; kind++) {
+        if (strcmp(name, name_of((enum file_kind)kind, (uint32_t)index).text) != 0) continue;
+        set->bits[index / 8] |= (uint8_t)(1U << (index % 8));
+        return true;
+    }
+    return false;
+}
+
+static bool list_name(void *context, const char *name)
+{
+    (void)journal_set_add(context, name);
+    return true;
+}
+
+int journal_set_list(struct io *io, const char *directory, struct journal_set *out)
+{
+    *out = (struct journal_set){{0}};
+    return io_disk_list(io, directory, list_name, out);
+}
+
+/* ---- the guard ------------------------------------------------------------------------------- */
+
+struct guard_listing {
+    struct io *io;
+    struct disk_path path;
+    uint32_t own, foreign; /* Entries. */
+    int error;
+};
+
+static bool guard_count(void *context, const char *name)
+{
+    struct guard_listing *listing = context;
+    if (strcmp(name, GUARD_FILE) == 0)
+        listing->own++;
+    else
+        listing->foreign++;
+    return true;
+}
+
+int journal_guard_check(struct io *io, const char *directory, uint32_t index, bool *intact)
+{
+    struct guard_listing listing = {.path = path_of(directory, FILE_GUARD, index)};
+    int error = io_disk_list(io, listing.path.text, guard_count, &listing);
+    *intact = error == 0 && listing.own == 1 && listing.foreign == 0;
+    return error == -ENOENT ? 0 : error;
+}
+
+static int guard_create(struct io *io, const char *directory, uint32_t index)
+{
+    struct disk_path guard = path_of(directory, FILE_GUARD, index);
+    struct io_file *file = NULL;
+    int error = io_disk_mkdir(io, guard.text);
+    if (error == 0)
+        error = disk_write_unsynced(io, disk_join(guard.text, GUARD_FILE).text, VIEW_EMPTY, &file);
+    if (error < 0) return error;
+    const struct io_sync parts[] = {{.file = file}, {.folder = guard.text}, {.folder = directory}};
+    error = io_disk_sync_all(io, parts, ARRAY_SIZE(parts));
+    io_disk_close(io, file);
+    return error;
+}
+
+static bool guard_unlink(void *context, const char *name)
+{
+    struct guard_listing *listing = context;
+    listing->error = io_disk_unlink(listing->io, disk_join(listing->path.text, name).text);
+    return listing->error == 0;
+}
+
+/* Its own file goes first: without Kafka's files, the guard would be intact again. */
+static int guard_remove(struct io *io, const char *directory, uint32_t index)
+{
+    struct guard_listing listing = {.io = io, .path = path_of(directory, FILE_GUARD, index)};
+    int error = disk_unlink_if_there(io, disk_join(listing.path.text, GUARD_FILE).text);
+    if (error == 0) error = io_disk_sync_dir(io, listing.path.text);
+    if (error == 0) error = io_disk_list(io, listing.path.text, guard_unlink, &listing);
+    if (error == 0) error = listing.error;
+    if (error == 0) error = io_disk_rmdir(io, listing.path.text);
+    return error == -ENOENT ? 0 : error;
+}
+
+/* ---- the journal ----------------------------------------------------------------------------- */
+
+int journal_create(struct io *io,
+                   const char *directory,
+                   uint32_t index,
+                   const struct journal_header *header,
+                   struct journal_buffer *scratch,
+                   struct io_file **out)
+{
+    assert(index < JOURNAL_INDEXES_MAX);
+    struct disk_path temporary = path_of(directory, FILE_TEMPORARY, index);
+    struct io_file *file = NULL;
+    int error = disk_create(io, temporary.text, IO_OPEN_TRUNCATE, &file);
+    if (error < 0) return error;
+    error = journal_write_empty(io, file, header, scratch);
+    if (error == 0) error = io_disk_sync(io, file);
+    if (error == 0) error = io_disk_rename(io, temporary.text, journal_path(directory, index).text);
+    if (error == 0) error = io_disk_sync_dir(io, directory);
+    if (error == 0) error = guard_create(io, directory, index);
+    if (error == 0)
+        *out = file;
+    else
+        io_disk_close(io, file);
+    return error;
+}
+
+int journal_remove(struct io *io, const char *directory, uint32_t index, bool keep)
+{
+    struct disk_path path = journal_path(directory, index);
+    int error = guard_remove(io, directory, index);
+    if (error == 0)
+        error = disk_unlink_if_there(io, path_of(directory, FILE_TEMPORARY, index).text);
+    if (error == 0)
+        error = keep ? disk_set_aside(io, path.text) : disk_unlink_if_there(io, path.text);
+    return error < 0 ? error : io_disk_sync_dir(io, directory);
+}

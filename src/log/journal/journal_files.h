@@ -1,0 +1,59 @@
+/* journal_files.h - names, creates and removes the files of a journal.
+ *
+ * Shard N has these in each log directory, from its startup to its clean shutdown:
+ *
+ * | Name                            | What it is                                        |
+ * | ------------------------------- | ------------------------------------------------- |
+ * | .dohle-journal.N                | The journal (journal_format.h)                    |
+ * | .dohle-journal.N.tmp            | The journal while it is being created             |
+ * | .dohle-journal-N.000...0-delete | Its guard: a directory with one empty file        |
+ *
+ * The guard detects that a server which knows no journal has used the log directory. To such a
+ * server it is a deleted partition. Apache Kafka creates a segment in it while it loads its logs,
+ * and removes it later. Earlier releases of Dohle remove its file at startup. So the guard is
+ * intact only if that file is its one entry.
+ *
+ * The journal is durable before its guard is created, and outlasts it. So an intact guard without a
+ * journal means that the journal is lost. Calls block. */
+#pragma once
+
+#include "log/journal/journal_format.h"
+
+#define JOURNAL_INDEXES_MAX 1024U
+
+/* The indexes of the journals that have files in a log directory. */
+struct journal_set {
+    uint8_t bits[JOURNAL_INDEXES_MAX / 8];
+};
+
+static inline bool journal_set_has(const struct journal_set *set, uint32_t index)
+{
+    return (set->bits[index / 8] >> (index % 8) & 1U) != 0;
+}
+
+/* If `name` is one of the names above, add its index and return true. */
+bool journal_set_add(struct journal_set *set, const char *name);
+
+/* Fill the set from a listing of `directory`. 0 or -errno. */
+MUST_USE int journal_set_list(struct io *io, const char *directory, struct journal_set *out);
+
+struct disk_path journal_path(const char *directory, uint32_t index);
+
+/* Create an empty journal and its guard, durably. `scratch` is overwritten. 0: the caller owns
+ * `*out`. -errno: journal_remove() removes what is left. */
+MUST_USE int journal_create(struct io *io,
+                            const char *directory,
+                            uint32_t index,
+                            const struct journal_header *header,
+                            struct journal_buffer *scratch,
+                            struct io_file **out);
+
+/* 0 or -errno. */
+MUST_USE int journal_guard_check(struct io *io,
+                                 const char *directory,
+                                 uint32_t index,
+                                 bool *intact);
+
+/* Remove whichever of the files exist, durably. With `keep`, the journal is renamed to NAME.stray
+ * instead. 0 or -errno. */
+MUST_USE int journal_remove(struct io *io, const char *directory, uint32_t index, bool keep);

@@ -1,0 +1,139 @@
+/* journal_format.h - the file format of the journal, version 1.
+ *
+ * A journal holds copies of bytes that were appended to segment files and may not be synced there.
+ * It is a header page and a ring of 512-byte sectors, written in full when it is created.
+ * Integers are unsigned and big-endian. Unlisted bytes are zero.
+ *
+ * The header is the first sector of a 4096-byte page:
+ *
+ *     at size
+ *      0    4  CRC-32C of bytes 4..511
+ *      4    8  "DOHLEJNL"
+ *     12    4  version: 1. Later versions keep these first 16 bytes.
+ *     16    8  R: the number of sectors in the ring, a multiple of 8
+ *     24    8  start: the position of the oldest commit to replay
+ *
+ * A position counts sectors, begins at 8 and never decreases. Position P is stored at byte
+ * 4096 + (P mod R) * 512 of the file. A sector of the ring is:
+ *
+ *      0    4  CRC-32C of bytes 4..511
+ *      4    8  the position of the first sector of its commit; 0: never used
+ *     12    4  the payload size of its commit, in bytes
+ *     16  496  the next part of that payload
+ *
+ * A commit has the smallest multiple of 8 sectors that holds its payload, and at most 1024. So it
+ * shares no page with another. The next commit follows it directly. A payload is one or more
+ * entries:
+ *
+ *      0    4  partition
+ *      4    8  base offset of the segment
+ *     12    1  T: the length of the topic name
+ *     13    T  topic name
+ *   13+T    4  byte position in the segment's .log file
+ *   17+T    4  N: the number of bytes
+ *   21+T    N  the bytes: whole record batches
+ *
+ * Reading begins at `start` and ends at the first commit with a sector that names another commit.
+ * A commit is written only after the previous one is synced, and a disk writes a sector completely
+ * or not at all. So a power failure can leave only the last commit incomplete, and cannot cause a
+ * CRC error. The journal is damaged if the header or a sector that is read has a wrong CRC, if a
+ * payload is malformed, or if any sector of the ring names a commit beyond the end.
+ *
+ * Thread: any. Calls that take an `io` block. */
+#pragma once
+
+#include "base/limits.h"
+#include "log/format/disk.h"
+
+#define JOURNAL_VERSION            1U
+#define JOURNAL_SECTOR_BYTES       512U
+#define JOURNAL_PAGE_SECTORS       8U
+#define JOURNAL_PAGE_BYTES         4096U
+#define JOURNAL_COMMIT_SECTORS_MAX 1024U
+#define JOURNAL_FIRST_POSITION     8U
+
+/* The part of an entry that names its segment. */
+#define JOURNAL_KEY_BYTES_MAX (13U + TOPIC_NAME_MAX)
+
+/* Results besides 0 and -errno. */
+enum journal_result {
+    JOURNAL_END = 1,
+    JOURNAL_E_DAMAGED,
+    JOURNAL_E_VERSION,
+};
+
+struct journal_header {
+    uint64_t ring_sectors;
+    uint64_t start;
+};
+
+struct journal_entry {
+    struct view topic;
+    int32_t partition;
+    int64_t base;
+    uint32_t at_bytes;
+    uint32_t size_bytes;
+    struct view key;      /* When read: equal for the entries of one segment. */
+    const uint8_t *bytes; /* When read. */
+};
+
+/* The sectors of one commit, in memory. */
+struct journal_buffer {
+    uint8_t *sectors;
+    uint32_t sectors_max; /* A multiple of JOURNAL_PAGE_SECTORS. */
+    uint32_t payload_bytes;
+};
+
+/* False: no memory. */
+MUST_USE bool journal_buffer_init(struct journal_buffer *buffer, struct mem *mem, uint32_t sectors);
+void journal_buffer_free(struct journal_buffer *buffer, struct mem *mem);
+
+/* How many sectors a commit with this payload has. */
+uint32_t journal_commit_sectors(uint32_t payload_bytes);
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* Add an entry whose bytes are `pieces`. False, with nothing added: the commit would exceed the
+ * buffer or `free_sectors`. */
+MUST_USE bool journal_buffer_add(struct journal_buffer *buffer,
+                                 const struct journal_entry *entry,
+                                 const struct iovec *pieces,
+                                 uint64_t free_sectors);
+
+/* These write without syncing, and return 0 or -errno. */
+MUST_USE int journal_write_header(struct io *io,
+                                  struct io_file *file,
+                                  const struct journal_header *header);
+MUST_USE int journal_write_commit(struct io *io,
+                                  struct io_file *file,
+                                  const struct journal_header *header,
+                                  uint64_t position,
+                                  struct journal_buffer *buffer);
+
+/* A whole journal without commits. `scratch` is overwritten. */
+MUST_USE int journal_write_empty(struct io *io,
+                                 struct io_file *file,
+                                 const struct journal_header *header,
+                                 struct journal_buffer *scratch);
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* The caller sets the first three fields. The buffer has JOURNAL_COMMIT_SECTORS_MAX sectors. */
+struct journal_reader {
+    struct io *io;
+    struct io_file *file;
+    struct journal_buffer buffer;
+    struct journal_header header;
+    uint64_t position;     /* Of the next commit. */
+    uint32_t used_bytes;   /* Of the payload in `buffer`. */
+    uint64_t damage_bytes; /* After JOURNAL_E_DAMAGED: where in the file. */
+};
+
+/* Read the header and go to the first entry. 0, JOURNAL_E_DAMAGED, JOURNAL_E_VERSION or -errno. */
+MUST_USE int journal_read_header(struct journal_reader *reader);
+
+/* 0: `out` is valid until the next call. Or JOURNAL_END, JOURNAL_E_DAMAGED or -errno. */
+MUST_USE int journal_read_entry(struct journal_reader *reader, struct journal_entry *out);
+
+/* After JOURNAL_END: search the whole ring for later commits. 0, JOURNAL_E_DAMAGED or -errno. */
+MUST_USE int journal_verify_end(struct journal_reader *reader);

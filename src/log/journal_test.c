@@ -1,0 +1,572 @@
+/* journal_test.c - the journal on a simulated disk: what it acknowledges, what a replay restores
+ * and leaves alone, and how damage is reported. The crash and fault tests also run with it. */
+#include "test/storage/rig/script.h"
+
+#include "log/directory/activity.h"
+#include "log/format/clean_shutdown.h"
+#include "log/journal/journal_replay.h"
+#include "log/partition/partition.h"
+
+#define JOURNAL "/tmp/d/.dohle-journal.0"
+#define GUARD   "/tmp/d/.dohle-journal-0.00000000000000000000000000000000-delete"
+#define SEGMENT "/tmp/d/t-0/00000000000000000000.log"
+
+#define SMALL_BYTES 100U
+#define LARGE_BYTES 40000U
+
+struct fixture {
+    struct sim_world *world;
+    struct crash_run run;
+    struct model model;
+};
+
+static void fixture_attach(struct fixture *f, struct sim_node *node)
+{
+    f->run = (struct crash_run){.rig = rig_on(node), .node = node, .model = &f->model};
+    f->run.rig->config.segment_bytes = 1U << 20;
+}
+
+static void append_settled(struct fixture *f, int count, uint32_t value_bytes)
+{
+    for (int i = 0; i < count; i++)
+        assert_true(append_next(&f->run, 1, value_bytes));
+}
+
+/* The first batch is flushed, and the next three are only in the journal. */
+static struct fixture *fixture_new(bool two_directories)
+{
+    struct fixture *f = calloc(1, sizeof(*f));
+    f->world = rig_world(1);
+    f->model.journal = true;
+    f->model.two = two_directories;
+    fixture_attach(f, sim_node_new(f->world, "n"));
+    if (two_directories) assert_int_equal(io_disk_mkdir(f->run.rig->io, f->run.rig->other), 0);
+    format(f->run.rig);
+    assert_true(start(&f->run) && open_log(&f->run, true));
+    append_settled(f, 4, SMALL_BYTES);
+    assert_int_equal(f->run.log->flushed, 1);
+    return f;
+}
+
+/* Empty the journal. Otherwise the next commit fills half of it, which starts a checkpoint. */
+static void checkpoint(struct fixture *f)
+{
+    f->run.log->directory->commit_wanted = true;
+    settle(&f->run);
+    assert_int_equal(f->run.log->journaled_segments, 0);
+}
+
+static void fixture_free(struct fixture *f)
+{
+    sim_world_free(f->world);
+    free(f->run.rig);
+    free(f);
+}
+
+/* A copy of the disk as a crash leaves it, on which nothing runs yet. */
+static struct fixture *crash_as(const struct fixture *of, enum sim_crash kind, uint64_t choice)
+{
+    struct fixture *f = calloc(1, sizeof(*f));
+    f->world = rig_world(2);
+    f->model = of->model;
+    f->model.journal = false;
+    fixture_attach(f, sim_node_fork(f->world, of->run.node, kind, choice));
+    return f;
+}
+
+/* Nothing is left that was not synced. */
+static struct fixture *power_cut(const struct fixture *of)
+{
+    return crash_as(of, SIM_CRASH_WORST, 0);
+}
+
+static void expect_all_records(struct fixture *f)
+{
+    struct verdict verdict = {0};
+    if (!judge(&f->run, &verdict)) fail_msg("%s", verdict.text);
+}
+
+static void expect_survival(struct fixture *f)
+{
+    struct fixture *cut = power_cut(f);
+    expect_all_records(cut);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void expect_said(const struct fixture *f, const char *text)
+{
+    if (strstr(f->run.rig->said, text) == NULL)
+        fail_msg("no \"%s\" in: %s", text, f->run.rig->said);
+}
+
+static int64_t size_of(const struct fixture *f, const char *path)
+{
+    struct io_stat stat;
+    return io_disk_stat(f->run.rig->io, path, &stat) == 0 ? (int64_t)stat.size_bytes : -1;
+}
+
+static uint64_t journal_commits(const struct fixture *f)
+{
+    struct log_dir_info info;
+    logs_dir_info(f->run.rig->logs, 0, &info);
+    return info.journal_commits;
+}
+
+static void copy_bytes(const struct fixture *f, uint64_t from, uint64_t to, uint8_t flipped_bits)
+{
+    struct io *io = f->run.rig->io;
+    struct io_file *file = NULL;
+    uint8_t bytes[JOURNAL_SECTOR_BYTES];
+    assert_int_equal(io_disk_open(io, JOURNAL, IO_OPEN_WRITE, &file), 0);
+    assert_int_equal(io_disk_read(io, file, bytes, sizeof(bytes), from), sizeof(bytes));
+    bytes[from / JOURNAL_SECTOR_BYTES * 37 % sizeof(bytes)] ^= flipped_bits;
+    assert_int_equal(io_disk_write(io, file, bytes, sizeof(bytes), to), sizeof(bytes));
+    io_disk_close(io, file);
+}
+
+/* The byte position of the nth commit, while each has one page and the ring has not wrapped. */
+static uint64_t commit_at(uint32_t nth)
+{
+    return (uint64_t)(2 + nth) * JOURNAL_PAGE_BYTES;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void records_that_only_the_journal_has_survive(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    assert_int_equal(journal_commits(f), 3);
+    struct fixture *cut = power_cut(f);
+    assert_true(size_of(cut, SEGMENT) < size_of(f, SEGMENT));
+    expect_all_records(cut);
+    expect_said(cut, "was replayed");
+    assert_int_equal(size_of(cut, JOURNAL), -1);
+    assert_int_equal(size_of(cut, GUARD), -1);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void one_commit_serves_all_partitions(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct rig *rig = f->run.rig;
+    struct log *logs[20];
+    struct rig_batch batch = {.count = 1, .value_bytes = SMALL_BYTES};
+    for (int32_t i = 0; i < (int32_t)ARRAY_SIZE(logs); i++) {
+        struct logs_replica replica = {
+            .topic = VIEW("u"), .partition = i, .config = &rig->config, .is_new = true};
+        assert_int_equal(logs_replica(rig->logs, &replica, &logs[i]), LOG_OK);
+        rig_append(rig, logs[i], &batch);
+    }
+    rig_settle(rig);
+    checkpoint(f);
+    uint64_t before = journal_commits(f);
+    struct io_counts counts = io_counts(rig->io);
+    sim_node_slow_disk(f->run.node, 0, 100); /* The other writes complete during the first sync. */
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++)
+        rig_append(rig, logs[i], &batch);
+    rig_settle(rig);
+    assert_in_range(journal_commits(f) - before, 1, 2);
+    assert_int_equal(io_counts(rig->io).commit_files, counts.commit_files);
+    struct fixture *cut = power_cut(f);
+    assert_true(start(&cut->run));
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+        char path[64];
+        (void)snprintf(path, sizeof(path), "/tmp/d/u-%zu/00000000000000000000.log", i);
+        assert_int_equal(log_end_durable(logs[i]), 2);
+        assert_int_equal(size_of(cut, path), size_of(f, path));
+    }
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void a_large_write_skips_the_journal(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    append_settled(f, 2, LARGE_BYTES);
+    assert_int_equal(journal_commits(f), 3);
+    assert_int_equal(f->run.log->flushed, 6);
+    expect_survival(f);
+}
+
+static void a_small_write_waits_for_the_large_one_before_it(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct crash_run *run = &f->run;
+    checkpoint(f);
+    sim_node_fault(run->node, &(struct sim_fault){.kind = SIM_FAULT_STALL,
+                                                  .calls = SIM_CALL_SYNC,
+                                                  .nth = 1,
+                                                  .stall_ms = 2000});
+    f->model.has_last = false;
+    assert_true(append(run, &(struct rig_batch){.count = 1, .value_bytes = LARGE_BYTES}));
+    while (log_end_written(run->log) < 5)
+        rig_turn(run->rig);
+    assert_true(append(run, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES}));
+    for (int i = 0; i < 50 && journal_commits(f) == 3; i++)
+        rig_turn(run->rig);
+    assert_int_equal(journal_commits(f), 4);
+    assert_int_equal(log_end_durable(run->log), 4);
+    struct fixture *cut = power_cut(f);
+    expect_all_records(cut);
+    fixture_free(cut);
+    settle(run);
+    assert_int_equal(log_end_durable(run->log), 6);
+    assert_int_equal(run->log->flushed, 5);
+    expect_survival(f);
+}
+
+static void the_ring_is_reused(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (uint32_t i = 0; i < 30; i++) { /* Commits of one and of two pages; some of those wrap. */
+        append_settled(f, 1, i % 3 == 0 ? SMALL_BYTES : 5000);
+        struct fixture *cut = power_cut(f);
+        expect_all_records(cut);
+        fixture_free(cut);
+    }
+    assert_int_equal(journal_commits(f), 33);
+    fixture_free(f);
+}
+
+static void a_full_ring_makes_writes_direct(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct crash_run *run = &f->run;
+    sim_node_fault(run->node, &(struct sim_fault){.kind = SIM_FAULT_STALL,
+                                                  .calls = SIM_CALL_SYNC,
+                                                  .nth = 1,
+                                                  .stall_ms = 5000});
+    f->model.has_last = false;
+    for (int i = 0; i < 8; i++) {
+        assert_true(append(run, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES}));
+        for (int k = 0; k < 12; k++)
+            rig_turn(run->rig);
+    }
+    assert_int_equal(journal_commits(f), 8);
+    f->model.durable = log_end_durable(run->log);
+    assert_int_equal(f->model.durable, 9);
+    struct fixture *cut = power_cut(f);
+    expect_all_records(cut);
+    fixture_free(cut);
+    settle(run);
+    assert_int_equal(log_end_durable(run->log), 12);
+    expect_survival(f);
+}
+
+static void an_idle_journal_is_emptied(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct rig *rig = f->run.rig;
+    for (int64_t until_ms = io_now_ms(rig->io) + 11000; io_now_ms(rig->io) < until_ms;)
+        io_turn(rig->io, MIN(logs_turn(rig->logs), until_ms));
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(size_of(cut, SEGMENT), size_of(f, SEGMENT));
+    expect_all_records(cut);
+    assert_string_equal(cut->run.rig->said, "");
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void a_clean_shutdown_leaves_no_journal(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    stop(&f->run);
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(size_of(cut, JOURNAL), -1);
+    assert_int_equal(size_of(cut, GUARD), -1);
+    assert_true(size_of(cut, "/tmp/d/" LOG_MARK_NAME) > 0);
+    fixture_free(cut);
+    expect_survival(f);
+}
+
+/* ---- what a replay must not undo ------------------------------------------------------------- */
+
+/* The large batch takes the place of the journal's entries, and is not in the journal itself. */
+static void replay_keeps_a_truncation(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct log_task task = {.done = task_over};
+    log_truncate(f->run.log, 2, &task);
+    wait_for(&f->run, &task);
+    assert_int_equal(task.result, LOG_OK);
+    model_cut(&f->model, 2);
+    f->run.sequence = 2;
+    append_settled(f, 1, LARGE_BYTES);
+    expect_survival(f);
+}
+
+static void replay_keeps_a_deletion(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct log_task task = {.done = task_over};
+    logs_delete(f->run.rig->logs, f->run.log, &task);
+    task.result = LOG_LATER;
+    wait_for(&f->run, &task);
+    f->model = (struct model){.journal = true};
+    f->run.sequence = 0;
+    assert_true(open_log(&f->run, true));
+    append_settled(f, 1, LARGE_BYTES);
+    expect_survival(f);
+}
+
+static void a_move_leaves_no_entries(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(true);
+    assert_int_equal(logs_move(f->run.rig->logs, f->run.log, 1), LOG_OK);
+    settle_move(&f->run);
+    assert_int_equal(log_directory(f->run.log), 1);
+    append_settled(f, 2, SMALL_BYTES);
+    struct fixture *cut = power_cut(f);
+    expect_all_records(cut);
+    expect_said(cut, "\"/tmp/e/.dohle-journal.0\" was replayed");
+    assert_null(strstr(cut->run.rig->said, JOURNAL));
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+/* Retention and compaction take only sealed segments. */
+static void a_sealed_segment_has_no_entries(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    append_settled(f, 1, LARGE_BYTES); /* It is flushed, but its entries remain. */
+    assert_int_equal(log_roll(f->run.log), LOG_OK);
+    for (int i = 0; i < 1000 && !f->run.log->segments[0]->sealed; i++)
+        rig_turn(f->run.rig);
+    assert_true(f->run.log->segments[0]->sealed);
+    struct fixture *cut = power_cut(f);
+    struct journal_replay replay = {.directory = "/tmp/d"};
+    assert_int_equal(journal_examine(cut->run.rig->io, &replay), 0);
+    assert_int_equal(replay.state, JOURNAL_EMPTY);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void a_stale_journal_is_set_aside(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (int sign = 0; sign < 4; sign++) {
+        struct fixture *cut = power_cut(f);
+        struct io *io = cut->run.rig->io;
+        const char *created =
+            sign == 0 ? GUARD "/00000000000000000000.log" : "/tmp/d/" LOG_MARK_NAME;
+        if (sign < 2) assert_int_equal(disk_write_synced(io, created, VIEW_EMPTY), 0);
+        if (sign >= 2) assert_int_equal(io_disk_unlink(io, GUARD "/00000000000000000000.guard"), 0);
+        if (sign == 3) assert_int_equal(io_disk_rmdir(io, GUARD), 0);
+        int64_t size = size_of(cut, SEGMENT);
+        cut->model.journal = true;
+        assert_true(start(&cut->run));
+        expect_said(cut, "is stale");
+        assert_int_equal(size_of(cut, SEGMENT), size);
+        assert_true(size_of(cut, JOURNAL ".stray") > 0);
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+static void a_missing_segment_is_reported(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(io_disk_unlink(cut->run.rig->io, SEGMENT), 0);
+    assert_true(start(&cut->run));
+    expect_said(cut, "3 writes were skipped because their segment is missing, such as \"" SEGMENT);
+    assert_int_equal(size_of(cut, SEGMENT), -1);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void expect_survival_of_any_crash(const struct fixture *of, uint64_t choice)
+{
+    const enum sim_crash kinds[] = {SIM_CRASH_KILL, SIM_CRASH_WORST, SIM_CRASH_NAMES,
+                                    SIM_CRASH_SECTORS, SIM_CRASH_RANDOM};
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        struct fixture *cut = crash_as(of, kinds[i], choice);
+        expect_all_records(cut);
+        assert_null(strstr(cut->run.rig->said, "stale"));
+        fixture_free(cut);
+    }
+}
+
+/* Commits that wrap, direct writes, checkpoints and the shutdown. */
+static void writing_survives_a_crash_at_every_call(void **state)
+{
+    (void)state;
+    static const uint32_t sizes[] = {5000, SMALL_BYTES, LARGE_BYTES, SMALL_BYTES, 7000, 5000};
+    bool crashed = true;
+    for (uint64_t nth = 1; crashed; nth++) {
+        struct fixture *f = fixture_new(false);
+        sim_node_fault(f->run.node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+        for (size_t i = 0; i < 2 * ARRAY_SIZE(sizes); i++)
+            (void)append_next(&f->run, 1, sizes[i % ARRAY_SIZE(sizes)]);
+        stop(&f->run);
+        crashed = dead(&f->run);
+        expect_survival_of_any_crash(f, nth);
+        fixture_free(f);
+    }
+}
+
+static void a_replay_survives_a_crash_at_every_call(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    bool crashed = true;
+    for (uint64_t nth = 1; crashed; nth++) {
+        struct fixture *cut = power_cut(f);
+        cut->model.journal = true;
+        sim_node_fault(cut->run.node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+        (void)start(&cut->run);
+        crashed = dead(&cut->run);
+        expect_survival_of_any_crash(cut, nth);
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+/* ---- damage and faults ----------------------------------------------------------------------- */
+
+/* The start fails and changes no segment. Frees the fixture. */
+static void expect_refusal(struct fixture *cut, const char *text, int64_t end_after_loss)
+{
+    int64_t size = size_of(cut, SEGMENT);
+    for (int attempt = 0; attempt < 2; attempt++)
+        assert_false(start(&cut->run));
+    expect_said(cut, text);
+    assert_int_equal(size_of(cut, SEGMENT), size);
+    struct journal_replay replay = {.directory = "/tmp/d", .accept_loss = true};
+    assert_int_equal(journal_replay_run(cut->run.rig->io, &replay), 0);
+    assert_true(start(&cut->run) && open_log(&cut->run, false));
+    assert_int_equal(log_end_assigned(cut->run.log), end_after_loss);
+    fixture_free(cut);
+}
+
+static void a_flipped_bit_in_any_sector_is_reported_or_harmless(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (uint64_t at = 0; at < (uint64_t)size_of(f, JOURNAL); at += JOURNAL_SECTOR_BYTES) {
+        struct fixture *cut = power_cut(f);
+        char text[64];
+        (void)snprintf(text, sizeof(text), "is corrupt at byte %llu", (unsigned long long)at);
+        copy_bytes(cut, at, at, 1);
+        if (at == 0) {
+            expect_refusal(cut, text, 1);
+        } else if (at >= commit_at(0) && at < commit_at(4)) { /* The next page may be a commit. */
+            expect_refusal(cut, text, 1 + (int64_t)((at - commit_at(0)) / JOURNAL_PAGE_BYTES));
+        } else {
+            expect_all_records(cut);
+            fixture_free(cut);
+        }
+    }
+    fixture_free(f);
+}
+
+static void lost_parts_are_reported(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    copy_bytes(cut, commit_at(5), commit_at(1), 0); /* The disk has dropped a synced write. */
+    expect_refusal(cut, "is corrupt at byte 12288", 2);
+
+    cut = power_cut(f);
+    struct io_file *file = NULL;
+    assert_int_equal(io_disk_open(cut->run.rig->io, JOURNAL, IO_OPEN_WRITE, &file), 0);
+    assert_int_equal(io_disk_truncate(cut->run.rig->io, file, commit_at(2)), 0);
+    io_disk_close(cut->run.rig->io, file);
+    expect_refusal(cut, "is corrupt at byte 16384", 3);
+
+    cut = power_cut(f);
+    assert_int_equal(io_disk_unlink(cut->run.rig->io, JOURNAL), 0);
+    expect_refusal(cut, "is missing", 1);
+    fixture_free(f);
+}
+
+static void a_failed_sync_acknowledges_nothing(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    checkpoint(f);
+    f->run.trouble = true;
+    sim_node_fault(f->run.node,
+                   &(struct sim_fault){.calls = SIM_CALL_SYNC, .nth = 1, .error = -ENOSPC});
+    assert_false(append_next(&f->run, 1, SMALL_BYTES));
+    expect_said(f, "is offline: could not sync \"" JOURNAL);
+    assert_int_equal(log_end_durable(f->run.log), 4);
+    stop(&f->run);
+    expect_survival(f);
+}
+
+static void a_running_commit_counts_for_a_hung_disk(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct rig *rig = f->run.rig;
+    assert_int_equal(logs_dir_sync_started_ms(rig->logs, 0), INT64_MAX);
+    assert_true(append(&f->run, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES}));
+    while (log_end_written(f->run.log) < 5)
+        rig_turn(rig);
+    (void)logs_turn(rig->logs);
+    assert_int_equal(logs_dir_sync_started_ms(rig->logs, 0), io_now_ms(rig->io));
+    fixture_free(f);
+}
+
+static void without_space_there_is_no_journal(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    struct io_space space;
+    assert_int_equal(io_disk_space(cut->run.rig->io, "/tmp/d", &space), 0);
+    sim_node_space(cut->run.node, space.total_bytes - space.free_bytes + 8192);
+    cut->model.journal = true;
+    assert_true(start(&cut->run) && open_log(&cut->run, false));
+    expect_said(cut, "has too little space for a journal");
+    assert_int_equal(log_end_assigned(cut->run.log), 4);
+    assert_int_equal(size_of(cut, JOURNAL), -1);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(records_that_only_the_journal_has_survive),
+        cmocka_unit_test(one_commit_serves_all_partitions),
+        cmocka_unit_test(a_large_write_skips_the_journal),
+        cmocka_unit_test(a_small_write_waits_for_the_large_one_before_it),
+        cmocka_unit_test(the_ring_is_reused),
+        cmocka_unit_test(a_full_ring_makes_writes_direct),
+        cmocka_unit_test(an_idle_journal_is_emptied),
+        cmocka_unit_test(a_clean_shutdown_leaves_no_journal),
+        cmocka_unit_test(replay_keeps_a_truncation),
+        cmocka_unit_test(replay_keeps_a_deletion),
+        cmocka_unit_test(a_move_leaves_no_entries),
+        cmocka_unit_test(a_sealed_segment_has_no_entries),
+        cmocka_unit_test(a_stale_journal_is_set_aside),
+        cmocka_unit_test(a_missing_segment_is_reported),
+        cmocka_unit_test(writing_survives_a_crash_at_every_call),
+        cmocka_unit_test(a_replay_survives_a_crash_at_every_call),
+        cmocka_unit_test(a_flipped_bit_in_any_sector_is_reported_or_harmless),
+        cmocka_unit_test(lost_parts_are_reported),
+        cmocka_unit_test(a_failed_sync_acknowledges_nothing),
+        cmocka_unit_test(a_running_commit_counts_for_a_hung_disk),
+        cmocka_unit_test(without_space_there_is_no_journal),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

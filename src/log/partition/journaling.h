@@ -1,0 +1,40 @@
+/* journaling.h - decides which writes go to the journal, and when their records are durable.
+ *
+ * Every write goes to its segment file. A small one is also copied into the journal's next commit,
+ * and its segment then needs no sync before the next checkpoint (directory/journal_commit.h). Any
+ * other write is *direct*: the group commit syncs its segment at once, as without a journal.
+ *
+ * A replay writes an entry's bytes at the entry's position in the file of that name. So while a
+ * segment has entries it is not sealed, and its log is not truncated, moved or deleted
+ * (LOG_JOB_JOURNAL). Thread: the shard's. */
+#pragma once
+
+#include "log/journal/journal_format.h"
+#include "log/partition/write.h"
+
+/* The journal of one shard in one log directory. */
+struct log_journal {
+    struct journal_header header;  /* As it is on disk. */
+    uint64_t head;                 /* The position of the next commit. */
+    struct journal_buffer filling; /* That commit. */
+    struct list segments;          /* struct segment with entries, by their latest one. */
+    int64_t oldest_ms; /* Monotonic: since when there are entries that no checkpoint covers. */
+};
+
+/* A write to a directory with a journal has completed. False: it is direct. */
+bool log_journal_add(const struct log_write *write);
+
+/* Raise the durable offset to what the journal has of this segment, unless a direct write before it
+ * is not flushed. */
+void log_journal_acknowledge(const struct segment *segment);
+
+/* Whether the group commit may leave the segment's unflushed bytes to a later checkpoint. */
+static inline bool log_journal_covers(const struct segment *segment)
+{
+    return !list_empty(&segment->journal.link) &&
+           segment->flushed_bytes >= segment->journal.direct_bytes &&
+           segment->flushed_bytes >= segment->journal.checkpoint_bytes;
+}
+
+/* The journal has no more entries of this segment. */
+void log_journal_release(struct segment *segment);
