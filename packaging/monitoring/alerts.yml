@@ -110,6 +110,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node is more than a second behind in reading requests.
+      - alert: DohleEventLoopSaturated
+        expr: dohle_event_loop_idle_ratio < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Shard {{ $labels.shard }} is more than 90% busy; raise dohle.shards, or move partitions to other brokers.
       - alert: DohleConsumerLagGrowing
         expr: dohle_group_lag > 10000 and deriv(dohle_group_lag[10m]) > 0
         for: 15m

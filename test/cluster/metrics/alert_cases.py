@@ -61,6 +61,9 @@ CASES = {
     "DohleOverloaded": [
         ('dohle_horizon_lag_ms{instance="a"}', "0x60", "2000x60"),
     ],
+    "DohleEventLoopSaturated": [
+        ('dohle_event_loop_idle_ratio{instance="a",shard="0"}', "0.3x60", "0.05x60"),
+    ],
     "DohleConsumerLagGrowing": [
         ('dohle_group_lag{instance="a"}', "90000-100x60", "20000+100x60"),
     ],
