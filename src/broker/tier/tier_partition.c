@@ -260,7 +260,7 @@ static void delete_next(struct tier_partition *p,
     if (segment == NULL && start == state->log_start && !p->tiered &&
         view_is(topic_setting(replica->node, p->name.topic, VIEW("remote.log.delete.on.disable")),
                 "true"))
-        segment = remote_index_at(&p->index, 0);
+        segment = remote_policy_discard(state);
     delete_segment(p, segment);
 }
 

@@ -193,6 +193,7 @@ static void test_a_deposed_leader_leaves_later_epochs_alone(void **state)
     copy(rig, 2, 50, EPOCHS({0, 0}, {40, 1}));
     lead(rig, 120, 200, EPOCHS({120, 0}));
     assert_int_equal(garbage(rig, 120), NONE);
+    assert_null(remote_policy_discard(&rig->log));
 }
 
 static void test_a_deleted_segment_is_not_counted_as_copied(void **state)

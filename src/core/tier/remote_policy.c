@@ -70,14 +70,23 @@ int64_t remote_policy_log_start(const struct remote_log *log,
     return start;
 }
 
+static int32_t last_epoch(const struct remote_segment *segment)
+{
+    return segment->epochs[segment->epoch_count - 1].epoch;
+}
+
+/* This leader has been replaced and does not know it yet. */
+static bool is_of_successor(const struct remote_log *log, const struct remote_segment *segment)
+{
+    return last_epoch(segment) > log->leader_epoch;
+}
+
 static bool is_garbage(const struct remote_log *log,
                        const struct remote_segment *segment,
                        int64_t common_start)
 {
     if (segment->state == REMOTE_DELETE_STARTED || remote_index_condemned(segment)) return true;
-    /* A later epoch means that this leader has been replaced and does not know it yet. */
-    int32_t last_epoch = segment->epochs[segment->epoch_count - 1].epoch;
-    if (last_epoch > log->leader_epoch) return false;
+    if (is_of_successor(log, segment)) return false;
     int64_t end = remote_index_usable_end(segment, &log->lineage);
     bool abandoned = end == segment->offset_first;
     /* A former leader may still finish this copy, and replicas would then rely on it. So it goes
@@ -86,7 +95,7 @@ static bool is_garbage(const struct remote_log *log,
     if (!abandoned) return end <= common_start;
     /* Another unclean election can bring a branch back, so it stays until retention passes it. */
     return segment->offset_first < common_start ||
-           (log->lineage.epoch_count > 0 && last_epoch < log->lineage.epochs[0].epoch &&
+           (log->lineage.epoch_count > 0 && last_epoch(segment) < log->lineage.epochs[0].epoch &&
             log->lineage.epochs[0].start <= common_start);
 }
 
@@ -99,4 +108,11 @@ const struct remote_segment *remote_policy_garbage(const struct remote_log *log,
         if (is_garbage(log, segment, common_start)) return segment;
     }
     return NULL;
+}
+
+const struct remote_segment *remote_policy_discard(const struct remote_log *log)
+{
+    if (remote_index_count(log->index) == 0) return NULL;
+    const struct remote_segment *segment = remote_index_at(log->index, 0);
+    return is_of_successor(log, segment) ? NULL : segment;
 }

@@ -55,3 +55,6 @@ int64_t remote_policy_log_start(const struct remote_log *log,
  * log start offset in the ISR. O(n). */
 const struct remote_segment *remote_policy_garbage(const struct remote_log *log,
                                                    int64_t common_start);
+
+/* The same after tiering was switched off with remote.log.delete.on.disable. */
+const struct remote_segment *remote_policy_discard(const struct remote_log *log);
