@@ -68,10 +68,12 @@ static void retry(struct tier_metadata *metadata, int16_t error)
     if (metadata->error == KAFKA_NONE) metadata->failing_since_ms = now_ms;
     metadata->error = error;
     const char *problem = tier_metadata_problem(metadata);
-    if (problem != NULL && !list_empty(&metadata->partitions) &&
-        say_allowed(&tier->failure_log, now_ms, &dropped))
+    if (problem != NULL && problem != metadata->logged && !list_empty(&metadata->partitions) &&
+        say_allowed(&tier->failure_log, now_ms, &dropped)) {
+        metadata->logged = problem;
         say(tier->node->say, SAY_WARN, SAY_IN_LOG, "could not read %s-%d (%s): %s",
             REMOTE_METADATA_TOPIC, metadata->index, kafka_error_name(error), problem);
+    }
     int64_t pause_ms = MIN(RETRY_MIN_MS + now_ms - metadata->failing_since_ms, RETRY_MAX_MS);
     shard_timer_set(tier->node->shard, &metadata->timer, now_ms + pause_ms);
 }
@@ -109,6 +111,7 @@ static void complete(struct tier_metadata *metadata)
     uint64_t before = metadata->completed;
     metadata->completed = metadata->started;
     metadata->error = KAFKA_NONE;
+    metadata->logged = NULL;
     if (metadata->wanted) shard_timer_set(tier->node->shard, &metadata->timer, tier_now_ms(tier));
     list_foreach (link, &metadata->partitions) {
         struct tier_partition *p = container_of(link, struct tier_partition, of_metadata);

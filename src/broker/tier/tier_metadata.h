@@ -26,6 +26,7 @@ struct tier_metadata {
     bool outdated; /* Its response belongs to a state from before a reset. */
     int16_t error; /* Of the last attempt; a Kafka error code. */
     int64_t failing_since_ms;
+    const char *logged; /* The problem last logged since then, or NULL. */
     struct shard_timer timer;
 
     struct rpc_call rpc;
