@@ -49,6 +49,8 @@ extern const struct cli_command command_produce;
 extern const struct cli_command command_ready;
 extern const struct cli_command command_start;
 extern const struct cli_command command_completions;
+extern const struct cli_command command_tier_check;
+extern const struct cli_command command_tier_restore;
 extern const struct cli_command command_topic_alter;
 extern const struct cli_command command_topic_usage;
 extern const struct cli_command command_topic_create;
@@ -140,6 +142,8 @@ const struct cli_command *const cli_commands[] = {
     &command_check_liveness,
     &command_check_broker_liveness,
     &command_check_migration,
+    &command_tier_check,
+    &command_tier_restore,
     &command_completions,
     &command_man,
 };
@@ -158,6 +162,7 @@ const struct cli_family cli_families[] = {
     {"log", CLI_LOOK, "log segments and indexes: dump, check, replay"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
     {"check", CLI_CHECK, "a server's conformance with Kafka; a node's migration"},
+    {"tier", CLI_CHECK, "tiered storage: check, restore"},
 };
 /* clang-format on */
 const int cli_family_count = ARRAY_SIZE(cli_families);

@@ -26,6 +26,9 @@
 #define IO_OBJECT_ERROR_BYTES 384u
 #define IO_OBJECT_LIST_MAX    1000u /* Entries of one page. */
 
+/* In a folder, an unfinished upload is listed as its key, this and 16 digits. */
+#define IO_OBJECT_UPLOAD_SUFFIX ".upload-"
+
 struct io_object_store;
 struct io_object_upload;
 

@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "cli/client/client_config.h"
+#include "cli/tier/session.h"
 #include "gen/api_versions_response.h"
 #include "gen/errors.h"
 #include "gen/metadata_request.h"
@@ -402,7 +403,10 @@ static void print_end(struct doctor *doctor)
     const struct doctor_diagnosis *found = &doctor->diagnosis;
 
     if (found->cause == NULL) {
-        out_format(out, "all checks passed: clients can bootstrap from %s\n", doctor->target_text);
+        out_format(out, "all checks passed: %s %s\n",
+                   doctor->security == NULL ? "tiered storage can use"
+                                            : "clients can bootstrap from",
+                   doctor->target_text);
         return;
     }
     out_format(out, "\n%s: %s\n  ", doctor->warned ? "some clients fail at" : "failed at",
@@ -450,7 +454,11 @@ static void json_end(struct doctor *doctor)
     out_text(out, "}\n");
 }
 
-static int diagnose(struct cli *cli, const char *where, const struct client_security *security)
+/* Of the store if there is a `session`, else of the broker. */
+static int diagnose(struct cli *cli,
+                    const char *where,
+                    const struct client_security *security,
+                    struct session *session)
 {
     long long timeout_s = 5;
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 300}, &timeout_s);
@@ -464,13 +472,17 @@ static int diagnose(struct cli *cli, const char *where, const struct client_secu
     doctor->json = cli_has(cli, "json");
     doctor->timeout_ms = (int)timeout_s * 1000;
     int result = CLI_OK;
-    if (!dial_host_parse(where, &doctor->target)) {
+    if (session == NULL && !dial_host_parse(where, &doctor->target)) {
         result = cli_fail(cli, CLI_USAGE, "invalid address \"%s\": expected HOST:PORT", where);
     } else {
         arena_init(&doctor->arena, cli->mem, 0);
-        dial_host_text(&doctor->target, doctor->target_text);
+        (void)snprintf(doctor->target_text, sizeof(doctor->target_text), "%s", where);
+        if (session == NULL) dial_host_text(&doctor->target, doctor->target_text);
         if (!doctor->json) out_format(&cli->out, "dohle doctor: %s\n", doctor->target_text);
-        walk(doctor);
+        if (session == NULL)
+            walk(doctor);
+        else
+            doctor_tier(doctor, session);
         if (doctor->json) {
             json_end(doctor);
         } else {
@@ -483,6 +495,25 @@ static int diagnose(struct cli *cli, const char *where, const struct client_secu
     return result;
 }
 
+static int run_on_store(struct cli *cli)
+{
+    static const char *const others[] = {"bootstrap", "write", "client-config", "set"};
+    bool mixed = cli->word_count > 0;
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+        mixed = mixed || cli_has(cli, others[i]);
+    if (mixed)
+        return cli_fail(
+            cli, CLI_USAGE,
+            "--tier and --config test a store; test a broker in a separate run, with -F for client properties");
+    struct session session;
+    int code = (int)session_open(cli, true, &session);
+    if (code == CLI_OK)
+        code =
+            diagnose(cli, session_location(session.settings.tier, &session.arena), NULL, &session);
+    session_close(&session);
+    return code;
+}
+
 /* The target is the argument, or else the first bootstrap server. */
 static int run(struct cli *cli)
 {
@@ -490,6 +521,7 @@ static int run(struct cli *cli)
     struct client_config config;
     struct client_security security = {0};
     char first[300];
+    if (cli_has(cli, "tier") || cli_has(cli, "config")) return run_on_store(cli);
     if (cli->word_count > 0 && cli_has(cli, "bootstrap"))
         return cli_fail(cli, CLI_USAGE, "HOST:PORT and --bootstrap cannot be used together");
     arena_init(&arena, cli->mem, 0);
@@ -497,7 +529,7 @@ static int run(struct cli *cli)
     if (code == CLI_OK) code = client_security_open(cli, &config, &arena, &security);
     const char *servers = cli->word_count > 0 ? cli->words[0] : config.bootstrap;
     (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(servers, ","), servers);
-    int result = code == CLI_OK ? diagnose(cli, first, &security) : (int)code;
+    int result = code == CLI_OK ? diagnose(cli, first, &security, NULL) : (int)code;
     client_security_close(&security);
     arena_free(&arena);
     return result;
@@ -509,6 +541,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("timeout", 0, "SECONDS", "Timeout of each step (default: 5)."),
     CLI_FLAG("json", 'j', "Print the findings as one line of JSON."),
     CLIENT_CONFIG_OPTIONS,
+    SESSION_OPTIONS,
     CLI_OPTIONS_END,
 };
 
@@ -517,7 +550,8 @@ const struct cli_command command_doctor = {
     .name = "doctor",
     .group = CLI_CHECK,
     .summary = "diagnose why a client cannot connect to a broker",
-    .arguments = "[HOST:PORT] [--write [--topic NAME]] [--timeout SECONDS] [--json]",
+    .arguments =
+        "[HOST:PORT] [--write [--topic NAME]] [--timeout SECONDS] [--json]\n--config FILE|--tier URL [--timeout SECONDS] [--json]",
     .about =
         "Follows a client's steps against any Kafka broker: resolves the host name, connects, "
         "sends ApiVersions and Metadata, connects to each advertised listener, and with "
@@ -525,6 +559,8 @@ const struct cli_command command_doctor = {
         "and possible fixes. HOST:PORT defaults to the first bootstrap server.\n\n"
         "Uses TLS and SASL as -F and -X say. Recognizes a wrong security protocol, an expired "
         "certificate, a wrong host name, an unknown CA and a wrong SASL mechanism.\n\n"
+        "With --config or --tier, it tests the store of tiered storage instead: it lists, "
+        "writes, reads and deletes a temporary object.\n\n"
         "The exit code is 0 if clients can connect, even with warnings, and 1 otherwise.",
     .options = options,
     .words_max = 1,

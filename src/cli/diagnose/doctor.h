@@ -3,6 +3,7 @@
  *   doctor.c        the command, the walk up to the advertised addresses, what is printed
  *   doctor_why.c    which words belong to a failure, and what to change
  *   doctor_write.c  --write: one record there and back
+ *   doctor_tier.c   --tier and --config: the store of tiered storage instead of a broker
  *
  * A finding is printed when it is made. The first one that fails is the hop that is named at the
  * end; its cause and the changes that mend it are collected beside it. */
@@ -119,3 +120,9 @@ void doctor_why_error(struct doctor *doctor, const char *hop, int16_t code, stru
 /* Produce a record and fetch it again, through the advertised address of the leader. `dial` is
  * connected to the target. */
 void doctor_write(struct doctor *doctor, struct dial *dial);
+
+/* ---- tiered storage (doctor_tier.c) --------------------------------------------------------- */
+
+/* List, write, read and delete a temporary object. */
+struct session;
+void doctor_tier(struct doctor *doctor, struct session *session);

@@ -10,32 +10,26 @@
 #include "broker/node/listener_tls.h"
 #include "broker/node/listening.h"
 #include "broker/node/tiered_topics.h"
-#include "broker/raft/metadata_log.h"
 #include "broker/raft/raft_format.h"
 #include "broker/security/sasl_node.h"
 #include "cli/log/log_journals.h"
 #include "cli/server/migration_sources.h"
 #include "cli/server/start.h"
+#include "cli/server/stored_metadata.h"
+#include "cli/tier/session.h"
 #include "core/metadata/feature.h"
-#include "gen/voters_record.h"
 #include "io/posix/posix.h"
-#include "record/control.h"
 #include "security/java_options.h"
 
 struct migration {
     struct cli *cli;
     struct say say;
-    struct arena config, scratch;
+    struct arena config;
     struct settings settings;
     struct process process; /* With `node`: as much of a node as the shared checks read. */
     struct node node;
     uint32_t errors, warnings;
-
-    char log[METADATA_PATH_BYTES];
-    int64_t next_offset;
-    int32_t voter_count; /* Of the latest voter set; 0 in a static quorum. */
-    int read_result;     /* Of the last file of the metadata log. */
-    const char *fault;
+    struct stored_metadata stored;
 };
 
 #define REPORT(m, level, ...) say(&(m)->say, SAY_##level, SAY_IN_NODE, __VA_ARGS__)
@@ -95,77 +89,6 @@ static void check_directory(struct migration *m, const char *path)
 
 /* ---- the metadata log ------------------------------------------------------------------------ */
 
-static bool read_control(struct migration *m, struct view key, struct view value)
-{
-    struct voters_record record;
-    struct reader in = reader_of(value);
-    if (key.size < CONTROL_KEY_BYTES || load_be16(key.data + 2) != CONTROL_KRAFT_VOTERS)
-        return true;
-    if (!wire_decode(&in, wire_form(&wire_voters_record, 0), &m->scratch, &record)) return false;
-    m->voter_count = record.voters.count;
-    return true;
-}
-
-static bool apply_record(void *context,
-                         const struct batch_header *batch,
-                         int64_t offset,
-                         bool control,
-                         struct view key,
-                         struct view value)
-{
-    struct migration *m = context;
-    struct step_record record;
-    if (offset < m->next_offset) return true; /* The snapshot contains it. */
-    m->fault = "records are missing";
-    if (offset > m->next_offset) return false;
-    m->fault = "a record of an unknown type or version";
-    arena_reset(&m->scratch);
-    if (control ? !read_control(m, key, value) : !step_decode(value, &m->scratch, &record))
-        return false;
-    enum image_result result =
-        control ? IMAGE_OK : image_apply(m->node.image, &record, offset, batch->base_offset);
-    m->fault = result == IMAGE_E_FAULT ? image_fault(m->node.image) : "out of memory";
-    m->next_offset += result == IMAGE_OK;
-    return result == IMAGE_OK;
-}
-
-/* An incomplete batch may end the last segment. Elsewhere it shows as missing records. */
-static bool read_segment(void *context, const char *name)
-{
-    struct migration *m = context;
-    if (strspn(name, "0123456789") != 20 || strcmp(name + 20, ".log") != 0) return true;
-    m->read_result =
-        metadata_file_read(m->node.io, m->log, name, &(struct metadata_reader){apply_record, m});
-    return m->read_result == 0 || m->read_result == -EBADMSG;
-}
-
-static bool load_metadata(struct migration *m)
-{
-    struct metadata_checkpoint oldest, newest = {0};
-    (void)snprintf(m->log, sizeof(m->log), "%s/" QUORUM_TOPIC "-0",
-                   m->settings.log_dirs[m->settings.metadata_dir]);
-    int result = metadata_checkpoint_range(m->node.io, m->log, &oldest, &newest);
-    if (result == 0) {
-        result = metadata_checkpoint_read(m->node.io, m->log, newest,
-                                          &(struct metadata_reader){apply_record, m});
-        m->next_offset = newest.end;
-    }
-    if (result == 0 || result == -ENOENT)
-        result = io_disk_list(m->node.io, m->log, read_segment, m);
-    if (result == -ENOENT && m->settings.broker_only) return true; /* It has never run. */
-    if (result == 0 && m->read_result == -EBADMSG)
-        REPORT(
-            m, WARN,
-            "%s: the batch at offset %lld is incomplete or corrupt; later metadata was not checked",
-            m->log, (long long)m->next_offset);
-    else if (result == 0)
-        result = m->read_result;
-    if (result != 0)
-        REPORT(m, ERROR, "could not read %s at offset %lld: %s", m->log, (long long)m->next_offset,
-               result == -ECANCELED ? m->fault : say_errno(result));
-    return result == 0;
-}
-
 static void check_features(struct migration *m)
 {
     for (const struct image_object *object = NULL;
@@ -218,10 +141,11 @@ static void check_metadata(struct migration *m)
         REPORT(m, ERROR, DIRECTORIES_ZOOKEEPER, path);
         return;
     }
-    if (!load_metadata(m)) return;
+    m->stored = (struct stored_metadata){.io = m->node.io, .image = m->node.image};
+    if (!stored_metadata_load(&m->stored, path, m->settings.broker_only, &m->say)) return;
     if (image_metadata_version(m->node.image) == 0)
-        REPORT(m, WARN, "%s is empty, so no topics or dynamic configs were checked", m->log);
-    if (m->voter_count > 1 && m->settings.quorum == NODE_QUORUM_STANDALONE)
+        REPORT(m, WARN, "%s is empty, so no topics or dynamic configs were checked", m->stored.log);
+    if (m->stored.voter_count > 1 && m->settings.quorum == NODE_QUORUM_STANDALONE)
         REPORT(m, ERROR, RAFT_FORMAT_UNLISTED_VOTERS);
     check_features(m);
     (void)!tiered_topics_check(&m->node);
@@ -239,7 +163,7 @@ static void check_metadata(struct migration *m)
 static bool has_peers(const struct migration *m)
 {
     return m->settings.broker_only || m->settings.quorum == NODE_QUORUM_JOIN ||
-           m->settings.voter_count > 1 || m->voter_count > 1 ||
+           m->settings.voter_count > 1 || m->stored.voter_count > 1 ||
            (!m->settings.controller_only && image_count(m->node.image, IMAGE_BROKER) > 1);
 }
 
@@ -282,6 +206,7 @@ static int check(struct migration *m, const char *file)
     bool opens = loaded == CLI_OK && listener_security_check(&m->node);
     check_metadata(m);
     check_security(m, opens);
+    if (settings->tier != NULL) session_check_store(m->cli, settings->tier, &m->say);
     if (!settings->controller_only && settings_given(settings, VIEW("dohle.ack.durability")).null)
         REPORT(
             m, INFO,
@@ -314,10 +239,9 @@ static int run(struct cli *cli)
     m.node = (struct node){.process = &m.process, .io = io, .mem = cli->mem, .say = &m.say};
     m.node.image = image_new(cli->mem, io_random(io, IO_RANDOM_HASH));
     arena_init(&m.config, cli->mem, 0);
-    arena_init(&m.scratch, cli->mem, 0);
     int code = m.node.image != NULL ? check(&m, file) : cli_fail(cli, CLI_FAILED, "out of memory");
     image_free(m.node.image);
-    arena_free(&m.scratch);
+    settings_close(&m.settings);
     arena_free(&m.config);
     io_free(io);
     return code;
@@ -339,7 +263,7 @@ const struct cli_command command_check_migration = {
         "Kafka may be running. The exit code is 1 if there is an error. Warnings and notes "
         "name what would behave differently. Run it as Kafka's user and with its KAFKA_OPTS, "
         "because it opens key stores and JAAS files, downloads the JWKS, and obtains the node's "
-        "own token or Kerberos ticket.",
+        "own token or Kerberos ticket. It also lists the store of tiered storage.",
     .options = options,
     .run = run,
 };

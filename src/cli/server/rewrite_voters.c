@@ -300,33 +300,12 @@ static int plan_sole(struct rewrite *r, bool *changes)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-struct ownership {
-    const char *dir;
-    struct stat owner;
-};
-
-static bool give_file(void *context, const char *name)
-{
-    const struct ownership *to = context;
-    return lchown(disk_join(to->dir, name).text, to->owner.st_uid, to->owner.st_gid) == 0;
-}
-
-/* Under sudo, new files must still belong to the node's user. */
-static void restore_owner(struct rewrite *r, const char *dir)
-{
-    struct ownership to = {.dir = r->log_dir};
-    if (geteuid() != 0 || stat(r->log_dir, &to.owner) != 0) return;
-    (void)give_file(&to, ".lock");
-    to.dir = dir;
-    if (give_file(&to, ".")) (void)io_disk_list(r->log.io, dir, give_file, &to);
-}
-
 static int execute(struct rewrite *r)
 {
     struct disk_path copy;
     int result = voter_log_copy(&r->log, r->log_dir, &copy);
     if (result != 0) return fail_on_file(r, "make a copy, and changed nothing:", result);
-    restore_owner(r, copy.text);
+    start_restore_owner(r->log.io, r->log_dir, copy.text);
     out_format(&r->cli->out, "The previous metadata log is kept in %s\n", copy.text);
     if (cli_flush(r->cli) != CLI_OK) return CLI_FAILED;
     int32_t epoch = MAX(r->log.last_epoch, r->log.stored_epoch);
@@ -370,7 +349,7 @@ static int run(struct cli *cli)
     int code = load_settings(&r, &say);
     if (code == CLI_OK) code = open_log(&r);
     if (code == CLI_OK) code = plan_and_execute(&r);
-    if (r.lock != NULL) restore_owner(&r, r.log.dir.text);
+    if (r.lock != NULL) start_restore_owner(r.log.io, r.log_dir, r.log.dir.text);
     io_disk_close(io, r.lock);
     voter_log_free(&r.log);
     settings_close(&r.settings);

@@ -10,6 +10,10 @@
  */
 void start_restrict_permissions(const struct settings *settings);
 
+/* Under sudo, new files must still belong to the node's user: gives `dir`, its files and the lock
+ * file to the owner of `log_dir`. */
+void start_restore_owner(struct io *io, const char *log_dir, const char *dir);
+
 /* Read `source.file`, if any, load the settings and call start_restrict_permissions(). Errors are
  * printed. */
 MUST_USE enum cli_exit start_load_settings(struct cli *cli,

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/server/start.h"
+#include "log/format/disk.h"
 
 static bool is_secured(const struct settings *settings)
 {
@@ -38,4 +40,24 @@ void start_restrict_permissions(const struct settings *settings)
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
             "every local user can enter %s, which holds credentials; run `chmod o-rwx` on each log directory",
             log);
+}
+
+struct ownership {
+    const char *dir;
+    struct stat owner;
+};
+
+static bool give_file(void *context, const char *name)
+{
+    const struct ownership *to = context;
+    return lchown(disk_join(to->dir, name).text, to->owner.st_uid, to->owner.st_gid) == 0;
+}
+
+void start_restore_owner(struct io *io, const char *log_dir, const char *dir)
+{
+    struct ownership to = {.dir = log_dir};
+    if (geteuid() != 0 || stat(log_dir, &to.owner) != 0) return;
+    (void)give_file(&to, ".lock");
+    to.dir = dir;
+    if (give_file(&to, ".")) (void)io_disk_list(io, dir, give_file, &to);
 }

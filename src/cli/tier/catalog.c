@@ -1,0 +1,189 @@
+/* catalog.c - see catalog.h. */
+#include "cli/tier/catalog.h"
+
+#include "gen/fetch_request.h"
+#include "gen/fetch_response.h"
+#include "record/batch.h"
+
+#define FETCH_VERSION_MAX 12 /* The last one with topic names. */
+#define FETCH_BYTES       (4 * 1024 * 1024)
+
+void catalog_init(struct catalog *catalog, struct arena *arena)
+{
+    *catalog = (struct catalog){.arena = arena, .last = &catalog->first};
+    map_init(&catalog->segments, arena->mem, 1);
+    map_init(&catalog->partitions, arena->mem, 1);
+}
+
+void catalog_free(struct catalog *catalog)
+{
+    map_free(&catalog->segments);
+    map_free(&catalog->partitions);
+}
+
+struct catalog_segment *catalog_segment(const struct catalog *catalog, struct uuid id)
+{
+    struct map_node *node = map_find(&catalog->segments, view_of(&id, sizeof(id)));
+    return node == NULL ? NULL : container_of(node, struct catalog_segment, by_id);
+}
+
+struct catalog_partition *catalog_partition(const struct catalog *catalog,
+                                            const struct remote_partition *name)
+{
+    struct catalog_partition wanted = {
+        .key = {name->topic_id, name->partition}
+    };
+    struct map_node *node =
+        map_find(&catalog->partitions, view_of(&wanted.key, sizeof(wanted.key)));
+    return node == NULL ? NULL : container_of(node, struct catalog_partition, by_key);
+}
+
+static struct catalog_partition *add_partition(struct catalog *catalog,
+                                               const struct remote_partition *name)
+{
+    struct catalog_partition *partition = catalog_partition(catalog, name);
+    if (partition != NULL) return partition;
+    partition = arena_get(catalog->arena, sizeof(*partition));
+    if (partition == NULL) return NULL;
+    *partition = (struct catalog_partition){
+        .key = {name->topic_id, name->partition},
+          .name = *name, .last = &partition->first
+    };
+    partition->by_key.key = view_of(&partition->key, sizeof(partition->key));
+    if (!map_insert(&catalog->partitions, &partition->by_key)) return NULL;
+    *catalog->last = partition;
+    catalog->last = &partition->next;
+    return partition;
+}
+
+/* False: out of memory. */
+static bool apply(struct catalog *catalog, struct view value)
+{
+    struct remote_record record;
+    if (!remote_record_decode(arena_copy(catalog->arena, value), catalog->arena, &record)) {
+        catalog->invalid_records++;
+        return !catalog->arena->failed;
+    }
+    struct catalog_segment *known = catalog_segment(catalog, record.segment.id);
+    uint8_t state = record.segment.state;
+    if (known != NULL && state > known->segment.state &&
+        (state != REMOTE_DELETE_FINISHED || known->segment.state == REMOTE_DELETE_STARTED)) {
+        known->segment.state = state;
+        known->segment.custom_metadata = record.segment.custom_metadata;
+    }
+    if (known != NULL || state != REMOTE_COPY_STARTED) return true;
+    struct catalog_partition *partition = add_partition(catalog, &record.partition);
+    struct catalog_segment *added =
+        partition == NULL ? NULL : arena_get(catalog->arena, sizeof(*added));
+    if (added == NULL) return false;
+    *added = (struct catalog_segment){.partition = partition, .segment = record.segment};
+    added->by_id.key = view_of(&added->segment.id, sizeof(added->segment.id));
+    *partition->last = added;
+    partition->last = &added->next;
+    return map_insert(&catalog->segments, &added->by_id);
+}
+
+static bool apply_batches(struct catalog *catalog,
+                          struct cli *cli,
+                          struct view batches,
+                          int64_t *position)
+{
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct compress_work work;
+    struct view batch;
+    bool memory = true, intact = true;
+    compress_work_init(&work, cli->mem);
+    while (memory && intact && batch_next(&scan, &header, &batch)) {
+        struct record_iter iter;
+        struct record record;
+        intact = header.magic == 2 && batch_crc_valid(&header, batch);
+        if (intact && (header.attributes & BATCH_CONTROL) == 0) {
+            record_iter_begin(&iter, &work, &header, batch);
+            while (memory && record_next(&iter, &record))
+                memory = record.offset < *position || apply(catalog, record.value);
+            intact = record_iter_end(&iter) == RECORD_OK;
+        }
+        if (intact) *position = MAX(*position, batch_last_offset(&header) + 1);
+    }
+    compress_work_free(&work);
+    if (!memory)
+        (void)cli_fail(cli, CLI_FAILED, "out of memory");
+    else if (!intact)
+        (void)cli_fail(cli, CLI_FAILED, REMOTE_METADATA_TOPIC " has a corrupt batch at offset %lld",
+                       (long long)*position);
+    return memory && intact;
+}
+
+static bool fetch(struct catalog *catalog,
+                  struct talk *talk,
+                  const struct offset_row *row,
+                  int64_t *position)
+{
+    struct fetch_request request;
+    struct fetch_request_fetch_topic topic;
+    struct fetch_request_fetch_partition partition;
+    wire_defaults(&wire_fetch_request, &request);
+    wire_struct_defaults(&wire_fetch_request_fetch_topic_shape, &topic);
+    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &partition);
+    partition.partition = row->partition;
+    partition.fetch_offset = *position;
+    partition.partition_max_bytes = request.max_bytes = FETCH_BYTES;
+    topic.topic = row->topic;
+    topic.partitions.items = &partition;
+    topic.partitions.count = 1;
+    request.replica_id = -1;
+    request.min_bytes = 1;
+    request.max_wait_ms = 500;
+    request.session_epoch = -1;
+    request.topics.items = &topic;
+    request.topics.count = 1;
+    struct dial *leader = talk_broker(talk, row->leader);
+    const struct fetch_response *response =
+        leader == NULL ? NULL
+                       : talk_ask(talk, leader,
+                                  &(struct talk_question){&wire_fetch_request, &request,
+                                                          FETCH_VERSION_MAX, NULL});
+    if (response == NULL) return false;
+    const struct fetch_response_partition_data *data =
+        response->responses.count == 1 && response->responses.items[0].partitions.count == 1
+            ? response->responses.items[0].partitions.items
+            : NULL;
+    int16_t error = data != NULL ? data->error_code : response->error_code;
+    int64_t before = *position;
+    if (error == 0 && data != NULL && !apply_batches(catalog, talk->cli, data->records, position))
+        return false;
+    if (*position > before || (error == 0 && talk_backoff(talk, 0))) return true;
+    (void)talk_fail(talk, "reading " REMOTE_METADATA_TOPIC,
+                    error != 0 ? error : KAFKA_REQUEST_TIMED_OUT);
+    return false;
+}
+
+bool catalog_read(struct catalog *catalog, struct talk *talk)
+{
+    struct offset_rows rows = {0};
+    if (talk_find_topic(talk, VIEW(REMOTE_METADATA_TOPIC)) == NULL && catalog->positions == NULL)
+        return true;
+    if (!offsets_add_topic(talk, &rows, REMOTE_METADATA_TOPIC) ||
+        !offsets_list(talk, &rows, OFFSETS_START) || !offsets_list(talk, &rows, OFFSETS_END) ||
+        !offsets_report(talk, &rows))
+        return false;
+    if (catalog->positions == NULL) {
+        catalog->positions = arena_get(catalog->arena, (rows.count + 1) * sizeof(int64_t));
+        catalog->position_count = rows.count;
+    }
+    if (catalog->positions == NULL || rows.count != catalog->position_count) {
+        (void)cli_fail(talk->cli, CLI_FAILED, "%s",
+                       catalog->positions == NULL ? "out of memory"
+                                                  : REMOTE_METADATA_TOPIC
+                           " has changed; run the command again");
+        return false;
+    }
+    for (uint32_t i = 0; i < rows.count; i++) {
+        int64_t *position = &catalog->positions[i];
+        *position = MAX(*position, rows.items[i].start);
+        while (*position < rows.items[i].end)
+            if (!fetch(catalog, talk, &rows.items[i], position)) return false;
+    }
+    return true;
+}

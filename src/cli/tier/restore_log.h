@@ -1,0 +1,54 @@
+/* restore_log.h - writes restored batches into the empty log of a stopped node.
+ *
+ * Offsets, timestamps and records are kept. Leader epochs become 0, which every leader's epoch
+ * follows. Producer ids are moved out of the range that the new cluster assigns, or a new producer
+ * could be mistaken for an old one. Segments are staged under names that a starting node deletes.
+ *
+ * Functions return 0 or -errno. */
+#pragma once
+
+#include "base/map.h"
+#include "log/format/disk.h"
+#include "record/batch.h"
+#include "text/out.h"
+
+struct restore_log {
+    struct io *io;
+    struct arena *arena;
+    struct disk_path path;            /* Of the partition's directory. */
+    int64_t offset_first, offset_end; /* Both -1 while it is empty. */
+    uint64_t size_bytes;
+    uint32_t aborted; /* Transactions that restore_log_finish() has ended. */
+    /* Private: */
+    struct io_file *file;
+    uint64_t file_bytes;
+    struct out pending;
+    struct map producers;
+    int64_t max_timestamp_ms;
+};
+
+/* Creates the directory if it is missing. -ENOTEMPTY: the log has or had records.
+ * restore_log_close() is needed in any case. */
+MUST_USE int restore_log_open(struct restore_log *log,
+                              struct io *io,
+                              struct arena *arena,
+                              struct disk_path path,
+                              struct uuid topic_id);
+
+/* Appends a verified batch whose offsets follow the last one's. */
+MUST_USE int restore_log_append(struct restore_log *log,
+                                const struct batch_header *header,
+                                struct view batch);
+
+/* Makes the current segment durable; the next batch starts another. */
+MUST_USE int restore_log_roll(struct restore_log *log);
+
+/* Aborts the transactions that have no marker, which would block read_committed for ever. */
+MUST_USE int restore_log_finish(struct restore_log *log);
+
+/* Replaces the empty log by the staged segments. The node must then recover it, so the caller
+ * removes the clean shutdown file first. */
+MUST_USE int restore_log_commit(struct restore_log *log);
+
+/* Deletes what is still staged. */
+void restore_log_close(struct restore_log *log);

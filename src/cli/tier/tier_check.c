@@ -1,0 +1,352 @@
+/* tier_check.c - `dohle tier check`: compares the store with a running cluster's remote metadata.
+ *
+ * The metadata is read before and after the store. A segment must be intact only if it is finished
+ * both times. An object is judged by the second reading: since a copy is recorded before it starts,
+ * no upload in progress can look like an orphan. */
+#include "cli/tier/catalog.h"
+#include "cli/tier/session.h"
+#include "security/sasl/text.h"
+
+enum finding { MISSING, DAMAGED, ORPHANED, UNKNOWN, FINDINGS };
+
+static const char *const finding_names[] = {"missing", "damaged", "orphaned", "unknown"};
+
+/* An object that was not expected when it was listed. */
+struct extra {
+    struct extra *next;
+    uint64_t size_bytes;
+    char key[];
+};
+
+struct check {
+    struct cli *cli;
+    struct session session;
+    struct catalog catalog;
+    const char *topic; /* NULL: all. */
+    bool json;
+    struct extra *extras, **last_extra;
+    uint64_t segments, objects, object_bytes, deleted;
+    uint64_t counts[FINDINGS];
+};
+
+static bool is_chosen(const struct check *c, struct view topic)
+{
+    return c->topic == NULL || view_is(topic, c->topic);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static enum cli_exit read_catalog(struct check *c)
+{
+    struct talk talk;
+    enum cli_exit code = talk_open(c->cli, &talk);
+    if (code == CLI_OK && !catalog_read(&c->catalog, &talk)) code = CLI_FAILED;
+    if (code == CLI_OK && c->topic != NULL) {
+        const struct catalog_partition *p = c->catalog.first;
+        while (p != NULL && !is_chosen(c, p->name.topic))
+            p = p->next;
+        if (p == NULL && talk_topic(&talk, c->topic) == NULL) code = CLI_FAILED;
+    }
+    talk_close(&talk);
+    return code;
+}
+
+/* Also parses the key of an unfinished upload to a directory, and sets `*temporary` for it. */
+static bool parse_key(const struct check *c,
+                      const char *key,
+                      char room[IO_OBJECT_KEY_BYTES],
+                      struct tier_parsed_key *out,
+                      bool *temporary)
+{
+    (void)snprintf(room, IO_OBJECT_KEY_BYTES, "%s", key);
+    char *suffix = strrchr(room, '.');
+    *temporary = suffix != NULL &&
+                 strncmp(suffix, IO_OBJECT_UPLOAD_SUFFIX, strlen(IO_OBJECT_UPLOAD_SUFFIX)) == 0;
+    if (*temporary) *suffix = '\0';
+    return tier_format_parse_key(c->session.store.format, room, out);
+}
+
+static bool is_key_of(const struct check *c,
+                      const struct catalog_segment *s,
+                      enum tier_object object,
+                      const char *key)
+{
+    char own[IO_OBJECT_KEY_BYTES];
+    tier_format_key(c->session.store.format, &s->partition->name, &s->segment, object, own);
+    return strcmp(own, key) == 0;
+}
+
+static bool note_object(void *context, const struct io_object_entry *entry)
+{
+    struct check *c = context;
+    struct tier_parsed_key parsed;
+    char room[IO_OBJECT_KEY_BYTES];
+    bool temporary, valid = parse_key(c, entry->key, room, &parsed, &temporary);
+    if (c->topic != NULL && !(valid && is_chosen(c, parsed.partition.topic))) return true;
+    c->objects++;
+    c->object_bytes += entry->size_bytes;
+    struct catalog_segment *s = valid ? catalog_segment(&c->catalog, parsed.segment_id) : NULL;
+    if (s != NULL && s->expected && is_key_of(c, s, parsed.object, entry->key)) {
+        s->found |= 1u << parsed.object;
+        return true;
+    }
+    size_t key_size = strlen(entry->key) + 1;
+    struct extra *extra = arena_get(&c->session.arena, sizeof(*extra) + key_size);
+    if (extra == NULL) {
+        (void)cli_fail(c->cli, CLI_FAILED, "out of memory");
+        return false;
+    }
+    extra->size_bytes = entry->size_bytes;
+    memcpy(extra->key, entry->key, key_size);
+    *c->last_extra = extra;
+    c->last_extra = &extra->next;
+    return true;
+}
+
+/* A bit for each object that the segment needs and the listing lacks. */
+static uint32_t missing_objects(const struct check *c, const struct catalog_segment *s)
+{
+    uint32_t needed = 0;
+    for (uint32_t object = 0; object < TIER_OBJECT_COUNT; object++)
+        if (tier_format_has(c->session.store.format, object) &&
+            object != TIER_OBJECT_FIRST_INDEX + TIER_INDEX_TXN)
+            needed |= 1u << object;
+    return needed & ~s->found;
+}
+
+static enum tier_result read_segment(struct session *session, struct tier_ref ref)
+{
+    enum tier_result result = TIER_OK;
+    struct tier_read read = {.ref = ref,
+                             .offset = ref.segment->offset_first,
+                             .offset_end = INT64_MAX,
+                             .max_bytes = UINT32_MAX / 4,
+                             .min_one = true};
+    for (uint32_t index = 0; index < TIER_INDEX_COUNT && result == TIER_OK; index++) {
+        struct tier_bytes bytes = {0};
+        while (session_must_repeat(session,
+                                   result = tier_cache_index(session->cache, ref, index, &bytes)))
+            continue;
+        if (result == TIER_OK && bytes.buf != NULL) buf_release(bytes.buf);
+    }
+    while (result == TIER_OK && read.offset < ref.segment->offset_end) {
+        struct tier_batches batches = {0};
+        while (
+            session_must_repeat(session, result = tier_cache_read(session->cache, &read, &batches)))
+            continue;
+        if (result != TIER_OK || batches.data.buf == NULL) break;
+        buf_release(batches.data.buf);
+        read.offset = batches.offset_next;
+    }
+    return result;
+}
+
+static enum cli_exit verify_segments(struct check *c)
+{
+    struct session *session = &c->session;
+    for (struct catalog_partition *p = c->catalog.first; p != NULL; p = p->next) {
+        for (struct catalog_segment *s = p->first; s != NULL; s = s->next) {
+            if (!s->expected || missing_objects(c, s) != 0) continue;
+            enum tier_result result =
+                read_segment(session, (struct tier_ref){&p->name, &s->segment});
+            if (result == TIER_OK) continue;
+            const char *error = tier_cache_error(session->cache);
+            if (result != TIER_E_DAMAGED && result != TIER_E_MISSING)
+                return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not check a segment: %s",
+                                               error);
+            s->damage = sasl_string(sasl_format(&session->arena, "%s", error));
+        }
+    }
+    return CLI_OK;
+}
+
+/* ---- findings -------------------------------------------------------------------------------- */
+
+static void report(struct check *c, enum finding kind, const char *subject, const char *detail)
+{
+    struct out *out = &c->cli->out;
+    bool first =
+        c->counts[MISSING] + c->counts[DAMAGED] + c->counts[ORPHANED] + c->counts[UNKNOWN] == 0;
+    c->counts[kind]++;
+    if (c->json) {
+        out_format(out, "%s{\"kind\":\"%s\",\"key\":", first ? "" : ",", finding_names[kind]);
+        out_quoted(out, view_of_string(subject));
+        out_text(out, ",\"detail\":");
+        out_quoted(out, view_of_string(detail));
+        out_char(out, '}');
+        return;
+    }
+    out_format(out, "%-9s ", finding_names[kind]);
+    out_escaped(out, view_of_string(subject));
+    out_text(out, ": ");
+    out_escaped(out, view_of_string(detail));
+    out_char(out, '\n');
+}
+
+static void report_segment(struct check *c, const struct catalog_segment *s)
+{
+    const struct remote_partition *name = &s->partition->name;
+    char key[IO_OBJECT_KEY_BYTES], detail[TIER_ERROR_BYTES + 400];
+    (void)snprintf(detail, sizeof(detail), "offsets %lld to %lld of %.*s-%d%s%s",
+                   (long long)s->segment.offset_first, (long long)s->segment.offset_end - 1,
+                   (int)MIN(name->topic.size, 249u), (const char *)name->topic.data,
+                   name->partition, s->damage == NULL ? "" : ": ",
+                   s->damage == NULL ? "" : s->damage);
+    c->segments++;
+    enum tier_object damaged = TIER_OBJECT_LOG;
+    for (uint32_t object = 0; object < TIER_OBJECT_COUNT; object++) {
+        if (!tier_format_has(c->session.store.format, object)) continue;
+        tier_format_key(c->session.store.format, name, &s->segment, object, key);
+        if ((missing_objects(c, s) >> object & 1) != 0) report(c, MISSING, key, detail);
+        if (s->damage != NULL && strstr(s->damage, key) != NULL) damaged = object;
+    }
+    tier_format_key(c->session.store.format, name, &s->segment, damaged, key);
+    if (s->damage != NULL) report(c, DAMAGED, key, detail);
+}
+
+static bool is_covered(const struct check *c,
+                       const struct catalog_partition *partition,
+                       int64_t offset)
+{
+    for (const struct catalog_segment *s = partition->first; s != NULL; s = s->next)
+        if (s->expected && s->segment.state == REMOTE_COPY_FINISHED && s->damage == NULL &&
+            missing_objects(c, s) == 0 && s->segment.offset_first <= offset &&
+            offset < s->segment.offset_end)
+            return true;
+    return false;
+}
+
+/* FINDINGS: the object is in use. What the metadata cannot account for is never an orphan: it may
+ * belong to another cluster, or be the only copy after metadata was lost. */
+static enum finding judge(const struct check *c, const char *key, const char **reason)
+{
+    struct tier_parsed_key parsed;
+    char room[IO_OBJECT_KEY_BYTES];
+    bool temporary;
+    *reason = "it is not part of a segment";
+    if (!parse_key(c, key, room, &parsed, &temporary)) return UNKNOWN;
+    const struct catalog_partition *partition = catalog_partition(&c->catalog, &parsed.partition);
+    const struct catalog_segment *s = catalog_segment(&c->catalog, parsed.segment_id);
+    *reason = "this cluster has no remote metadata for its partition";
+    if (partition == NULL) return UNKNOWN;
+    if (s == NULL) {
+        bool covered = is_covered(c, partition, parsed.offset_first);
+        *reason = covered ? "its segment was never recorded, and another one has that offset"
+                          : "its segment was never recorded, and no intact one has that offset";
+        return covered ? ORPHANED : UNKNOWN;
+    }
+    *reason = "its segment is recorded with another key";
+    if (!is_key_of(c, s, parsed.object, room)) return UNKNOWN;
+    *reason = temporary ? "its upload was interrupted" : "its segment was deleted";
+    return s->deleted_before || (temporary && s->expected) ? ORPHANED : FINDINGS;
+}
+
+static enum cli_exit delete_orphans(struct check *c)
+{
+    struct session *session = &c->session;
+    const char *reason;
+    if (c->counts[ORPHANED] == 0 || !cli_has(c->cli, "delete-orphans")) return CLI_OK;
+    if (!c->json && cli_flush(c->cli) != CLI_OK) return CLI_FAILED;
+    enum cli_exit code = cli_confirm(c->cli, "Delete the orphaned objects?");
+    for (const struct extra *extra = c->extras; extra != NULL && code == CLI_OK;
+         extra = extra->next) {
+        if (judge(c, extra->key, &reason) != ORPHANED) continue;
+        io_object_delete(session->store.objects, &session->op, extra->key);
+        if (session_wait(session, 0) < 0)
+            return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not delete an orphan: %s",
+                                           session->op.error);
+        c->deleted++;
+    }
+    return code;
+}
+
+static void print_summary(struct check *c)
+{
+    struct out *out = &c->cli->out;
+    out_format(out, c->json ? "],\"segments\":%llu" : "segments: %llu",
+               (unsigned long long)c->segments);
+    const char *const names[] = {"objects",  "bytes",   "missing", "damaged",
+                                 "orphaned", "unknown", "deleted"};
+    const uint64_t values[] = {c->objects,         c->object_bytes,     c->counts[MISSING],
+                               c->counts[DAMAGED], c->counts[ORPHANED], c->counts[UNKNOWN],
+                               c->deleted};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        out_format(out, c->json ? ",\"%s\":%llu" : ", %s: %llu", names[i],
+                   (unsigned long long)values[i]);
+    out_text(out, c->json ? "}\n" : "\n");
+}
+
+static enum cli_exit report_all(struct check *c)
+{
+    if (c->json) out_text(&c->cli->out, "{\"findings\":[");
+    for (const struct catalog_partition *p = c->catalog.first; p != NULL; p = p->next)
+        for (const struct catalog_segment *s = p->first; s != NULL; s = s->next)
+            if (s->expected && s->segment.state == REMOTE_COPY_FINISHED) report_segment(c, s);
+    for (const struct extra *extra = c->extras; extra != NULL; extra = extra->next) {
+        const char *reason;
+        enum finding kind = judge(c, extra->key, &reason);
+        if (kind != FINDINGS) report(c, kind, extra->key, reason);
+    }
+    if (c->catalog.invalid_records > 0)
+        cli_warn(c->cli, "skipped %llu invalid records of " REMOTE_METADATA_TOPIC,
+                 (unsigned long long)c->catalog.invalid_records);
+    enum cli_exit code = delete_orphans(c);
+    print_summary(c);
+    bool clean = c->counts[MISSING] + c->counts[DAMAGED] == 0 && c->counts[ORPHANED] == c->deleted;
+    return code == CLI_OK && !clean ? CLI_FAILED : code;
+}
+
+static enum cli_exit check_all(struct check *c)
+{
+    enum cli_exit code = read_catalog(c);
+    if (code != CLI_OK) return code;
+    for (struct catalog_partition *p = c->catalog.first; p != NULL; p = p->next) {
+        for (struct catalog_segment *s = p->first; s != NULL; s = s->next) {
+            s->expected = s->segment.state == REMOTE_COPY_FINISHED && is_chosen(c, p->name.topic);
+            s->deleted_before = s->segment.state == REMOTE_DELETE_FINISHED;
+        }
+    }
+    if (!session_list(&c->session, c->topic == NULL ? "" : c->topic, note_object, c))
+        return CLI_FAILED;
+    if (!cli_has(c->cli, "quick")) code = verify_segments(c);
+    if (code == CLI_OK) code = read_catalog(c);
+    return code == CLI_OK ? report_all(c) : code;
+}
+
+static int run(struct cli *cli)
+{
+    struct check c = {.cli = cli,
+                      .topic = cli->word_count > 0 ? cli->words[0] : NULL,
+                      .json = cli_has(cli, "json"),
+                      .last_extra = &c.extras};
+    enum cli_exit code = session_open(cli, false, &c.session);
+    catalog_init(&c.catalog, &c.session.arena);
+    if (code == CLI_OK) code = check_all(&c);
+    catalog_free(&c.catalog);
+    session_close(&c.session);
+    return (int)code;
+}
+
+static const struct cli_option options[] = {
+    SESSION_OPTIONS,
+    CLI_FLAG("quick", 0, "Only compare the keys; download nothing."),
+    CLI_FLAG("delete-orphans", 0, "Delete the orphaned objects."),
+    CLI_FLAG("yes", 'y', "Do not ask before deleting."),
+    TALK_OPTIONS,
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_tier_check;
+const struct cli_command command_tier_check = {
+    .name = "tier check",
+    .group = CLI_CHECK,
+    .summary = "list missing, damaged and orphaned objects of tiered storage",
+    .arguments = "[TOPIC] --config FILE|--tier URL [--quick] [--delete-orphans [--yes]]",
+    .about = "Compares the store with the topic __remote_log_metadata of a running cluster, and "
+             "downloads and verifies every segment. Objects that the cluster's metadata cannot "
+             "account for are listed as unknown, and are never deleted.\n\n"
+             "The exit code is 1 if an object is missing or damaged, or if an orphan remains.",
+    .options = options,
+    .words_max = 1,
+    .run = run,
+};
