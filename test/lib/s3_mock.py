@@ -9,7 +9,6 @@ size of parts.
 """
 import base64
 import calendar
-import contextlib
 import hashlib
 import hmac
 import json
@@ -17,6 +16,7 @@ import re
 import socket
 import ssl
 import struct
+import sys
 import threading
 import time
 import uuid
@@ -239,8 +239,8 @@ class S3Mock(ThreadingHTTPServer):
         self.storage_classes: dict[str, str] = {}
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        with contextlib.suppress(OSError):  # A client may hang up or refuse the certificate.
-            raise
+        if not isinstance(sys.exc_info()[1], OSError):  # A client may hang up or refuse the certificate.
+            super().handle_error(request, client_address)
 
     def inject(self, operation: str, *faults: str) -> None:
         """Faults: 503, reset, short, error in 200, web page, ignore range, other range, part of range, empty page."""

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "broker/tier_options.h"
 #include "core/config.h"
 #include "net/listener.h"
 #include "sys/memory.h"
@@ -361,6 +362,60 @@ static void unsafe_settings(void **state)
     expect(true, "queued.max.requests=1000", "limit is not enforced");
 }
 
+#define TIERED  "remote.log.storage.system.enable=true\n"
+#define PLUGIN  TIERED "remote.log.storage.manager.class.name="
+#define AIVEN   PLUGIN "io.aiven.kafka.tieredstorage.RemoteStorageManager\n"
+#define BACKEND "storage.backend.class=io.aiven.kafka.tieredstorage.storage."
+#define S3      "dohle.tier.url=s3://b/p\n"
+
+static void tiered_storage_options(void **state)
+{
+    struct rig rig;
+    rig_open(&rig);
+    assert_true(load(&rig, "dohle.tier.url = s3://bucket/a/b \nrsm.config.chunk.size = 512 \n"
+                           "rsm.config.upload.rate.limit.bytes.per.second=2000000\n"));
+    const struct tier_options *tier = rig.settings.tier;
+    assert_string_equal(tier->store.s3.bucket, "bucket");
+    assert_string_equal(tier->format.prefix, "a/b/");
+    assert_int_equal(tier->format.chunk_bytes, 512);
+    assert_false(tier->store.s3.instance_metadata);
+    assert_true(settings_switch(&rig.settings, "remote.log.storage.system.enable"));
+    assert_int_equal(settings_number(&rig.settings, "remote.log.manager.copy.max.bytes.per.second"),
+                     2000000);
+    assert_true(load(&rig,
+                     AIVEN "remote.log.storage.manager.impl.prefix=x.\nx.key.prefix=k\n"
+                           "x." BACKEND "filesystem.FileSystemStorage\nx.storage.root=/r/\n"));
+    assert_string_equal(rig.settings.tier->store.root, "/r");
+    assert_string_equal(rig.settings.tier->format.prefix, "k");
+    assert_string_equal(rig.said, "");
+    assert_true(load(&rig, CONTROLLER("") VOTERS "1@:9093\n" TIERED));
+    assert_null(rig.settings.tier);
+    rig_close(&rig);
+}
+
+static void tiered_storage_mistakes(void **state)
+{
+    expect(false, TIERED, "also needs dohle.tier.url");
+    expect(false, PLUGIN "com.example.Tiering", "com.example.Tiering is not supported");
+    expect(false, AIVEN, "storage.backend.class: must be set");
+    expect(false, AIVEN "rsm.config." BACKEND "gcs.GcsStorage", "GcsStorage is not supported");
+    expect(false, AIVEN S3, "cannot be combined");
+    expect(false, S3 "remote.log.storage.system.enable=false", "cannot be combined");
+    expect(false, S3 "remote.log.metadata.manager.class.name=a.B", "a.B is not supported");
+    expect(false, S3 "rsm.config.segment.format=iceberg", "only the format kafka");
+    expect(false, S3 "rsm.config.chunk.size=0", "from 1 to");
+    expect(false, S3 "rsm.config.encryption.enabled=true", "encryption.key.pair.id: must be set");
+    expect(false, S3 "rsm.config.storage.aws.secret.access.key=hunter2", "must be set together");
+    expect(false, S3 "dohle.tier.s3.endpoint=https://me:hunter2@host", "only a host");
+    expect(false, "dohle.tier.url=s3://me:hunter2@bucket", "a bucket's name");
+    expect(false, "dohle.tier.url=s3://b/../c", "invalid key prefix");
+    expect(false, "dohle.tier.url=file://relative", "must be s3://");
+    expect(false, "dohle.tier.url=file:///d/tier\nlog.dirs=/d/", "inside the log directory");
+    expect(true, S3 "rsm.config.chunk.sise=hunter2", "warn config: s.properties:2:");
+    expect(true, "rsm.config.chunk.size=1", "this node has no tiered storage");
+    expect(true, "dohle.tier.url=file:///t\ndohle.tier.s3.region=r", "does not use S3");
+}
+
 static void secrets_are_not_logged(void **state)
 {
     (void)state;
@@ -421,6 +476,8 @@ int main(void)
         cmocka_unit_test(warned),
         cmocka_unit_test(quorum_membership),
         cmocka_unit_test(unsafe_settings),
+        cmocka_unit_test(tiered_storage_options),
+        cmocka_unit_test(tiered_storage_mistakes),
         cmocka_unit_test(secrets_are_not_logged),
         cmocka_unit_test(values_are_normalized),
         cmocka_unit_test(refused),

@@ -120,7 +120,8 @@ static void refuse_class(const struct reading *r,
 {
     char shown[160] = "[hidden]";
     const struct property *property = properties_find(&r->settings->given, view_of_string(name));
-    if (property != NULL && !property->from_provider && config_name_quotable(view_of_string(value)))
+    if (property != NULL && !property->from_provider &&
+        config_quotable(config_find(CONFIG_BROKER, VIEW(STORAGE_CLASS)), view_of_string(value)))
         (void)say_bytes(view_of_string(value), shown, sizeof(shown));
     settings_fault(r->settings, name, "the Java class %s is not supported; built in: %s", shown,
                    known);
