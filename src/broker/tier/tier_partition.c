@@ -224,9 +224,12 @@ static bool apply_retention(struct tier_partition *p,
     p->retention_ms = tier_now_ms(p->tier) + tier_interval_ms(p->tier);
     int64_t start = remote_policy_log_start(state, retention, uncopied_bytes);
     if (start == state->log_start || log_delete_records(replica->log, start) != LOG_OK) return true;
-    say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
-        "%s-%d: remote retention raised the log start offset from %lld to %lld", p->topic,
-        p->name.partition, (long long)state->log_start, (long long)start);
+    bool gap = remote_policy_log_start(state, (struct remote_limits){-1, -1}, 0) > state->log_start;
+    say(p->tier->node->say, gap ? SAY_WARN : SAY_INFO, SAY_IN_LOG,
+        "%s-%d: raised the log start offset from %lld to %lld, because %s", p->topic,
+        p->name.partition, (long long)state->log_start, (long long)start,
+        gap ? REMOTE_METADATA_TOPIC " has no segment for the first offsets"
+            : "of the total retention");
     return false;
 }
 
