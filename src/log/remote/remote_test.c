@@ -137,6 +137,28 @@ static void idle_segment_is_rolled(void **state)
     jobs_free(jobs);
 }
 
+static void disk_limit_spares_the_remote_metadata(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    jobs->rig->config.remote_storage = false;
+    const char *const topics[] = {"other", "__remote_log_metadata"};
+    for (size_t i = 0; i < ARRAY_SIZE(topics); i++) {
+        struct logs_replica replica = {.topic = view_of_string(topics[i]),
+                                       .config = &jobs->rig->config,
+                                       .directory = LOG_DIRECTORY_ANY,
+                                       .is_new = true};
+        assert_int_equal(logs_replica(jobs->rig->logs, &replica, &jobs->log), LOG_OK);
+        jobs_fill(jobs, 1);
+        jobs_roll(jobs);
+        jobs_commit(jobs);
+        jobs_await(jobs, logs_idle(jobs->rig->logs));
+        assert_int_equal(log_segments(jobs->log), 2);
+        assert_int_equal(log_oldest_segment_deletable(jobs->log), i == 0);
+    }
+    jobs_free(jobs);
+}
+
 /* Recovery loads a log before its config is known. */
 static void recovery_keeps_remote_offsets(void **state)
 {
@@ -342,6 +364,7 @@ int main(void)
         cmocka_unit_test(only_copied_segments_are_deleted),
         cmocka_unit_test(total_retention_applies_without_copying),
         cmocka_unit_test(idle_segment_is_rolled),
+        cmocka_unit_test(disk_limit_spares_the_remote_metadata),
         cmocka_unit_test(recovery_keeps_remote_offsets),
         cmocka_unit_test(export_equals_the_files),
         cmocka_unit_test(export_rebuilds_snapshots_and_finds_damage),

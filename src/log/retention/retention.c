@@ -283,7 +283,8 @@ bool log_oldest_segment_deletable(const struct log *log)
     if (!log_job_may_start(log, LOG_JOB_RETENTION) || !log->configured || log->retention.failed)
         return false;
     if (log->kind == LOG_KIND_METADATA || log->kind == LOG_KIND_FUTURE) return false;
-    if (log->segment_count < 2) return false;
+    /* Without its records, nobody would find the remote segments of any topic. */
+    if (log->segment_count < 2 || view_is(log->topic, "__remote_log_metadata")) return false;
     if (log->config.remote_storage ? retention_copied(log, 1) == 0 : !log->config.cleanup_delete)
         return false;
     const struct segment *first = log->segments[0];
