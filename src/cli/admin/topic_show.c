@@ -150,19 +150,63 @@ static uint64_t describe_partitions(struct replication *replication,
     return retained;
 }
 
+static void tiered_row(struct cli *cli, const struct offset_row *row, bool first)
+{
+    struct out *out = &cli->out;
+    int64_t uncopied = MAX(row->end - MAX(row->last_tiered + 1, row->local_start), 0);
+    bool json = cli_has(cli, "json");
+    if (json && row->error != KAFKA_NONE)
+        out_format(out, "%s{\"partition\":%d,\"error\":\"%s\"}", first ? "" : ",", row->partition,
+                   kafka_error_name(row->error));
+    else if (json)
+        out_format(out,
+                   "%s{\"partition\":%d,\"firstLocalOffset\":%" PRId64
+                   ",\"lastRemoteOffset\":%" PRId64 ",\"uncopiedOffsets\":%" PRId64 "}",
+                   first ? "" : ",", row->partition, row->local_start, row->last_tiered, uncopied);
+    else if (row->error != KAFKA_NONE)
+        out_format(out, "%11d  offsets unavailable: %s\n", row->partition,
+                   kafka_error_name(row->error));
+    else
+        out_format(out, "%11d  %18" PRId64 "  %18" PRId64 "  %10" PRId64 "\n", row->partition,
+                   row->local_start, row->last_tiered, uncopied);
+}
+
+/* False: out of memory, or some offsets are unavailable. */
+static bool describe_tiers(struct talk *talk, const char *topic)
+{
+    struct out *out = &talk->cli->out;
+    struct offset_rows rows = {0};
+    bool json = cli_has(talk->cli, "json"), complete = true;
+    if (!offsets_add_topic(talk, &rows, topic)) return false;
+    offsets_sort(&rows);
+    if (!offsets_list(talk, &rows, OFFSETS_LOCAL_START) ||
+        !offsets_list(talk, &rows, OFFSETS_LAST_TIERED) || !offsets_list(talk, &rows, OFFSETS_END))
+        return false;
+    out_text(out, json ? ",\"tieredStorage\":["
+                       : "  tiered storage (`dohle explain partition` has the sizes):\n"
+                         "  partition  first local offset  last remote offset  not copied\n");
+    for (uint32_t i = 0; i < rows.count; i++) {
+        tiered_row(talk->cli, &rows.items[i], i == 0);
+        complete = complete && rows.items[i].error == KAFKA_NONE;
+    }
+    if (json) out_char(out, ']');
+    return complete;
+}
+
 /* Reading a topic does not need the permission for its configs, so a denial is no failure. */
 static bool describe_overrides(struct talk *talk, const char *topic)
 {
     struct out *out = &talk->cli->out;
     struct configs_resource resource = {CONFIGS_TOPIC, topic};
     struct configs configs;
-    bool json = cli_has(talk->cli, "json"), first = true;
+    bool json = cli_has(talk->cli, "json"), first = true, tiered = false;
     bool described = configs_describe(talk, resource, &configs);
     if (json) out_text(out, ",\"settings\":{");
     for (const configs_entry *entry = configs.items;
          described && entry < configs.items + configs.count; entry++) {
         if (!configs_is_override(resource, entry)) continue;
         struct view value = entry->value.null ? VIEW_EMPTY : entry->value;
+        tiered |= view_is(entry->name, "remote.storage.enable") && view_is(value, "true");
         if (json) {
             out_text(out, first ? "" : ",");
             out_quoted(out, entry->name);
@@ -178,7 +222,7 @@ static bool describe_overrides(struct talk *talk, const char *topic)
         first = false;
     }
     if (json) out_char(out, '}');
-    return described || configs.denied;
+    return tiered ? describe_tiers(talk, topic) : described || configs.denied;
 }
 
 static bool describe(struct replication *replication,
@@ -266,8 +310,8 @@ const struct cli_command command_topic_describe = {
     .about =
         "--json prints one line per topic. Retained offsets is the next minus the "
         "first offset, summed over all partitions; a compacted topic may have fewer "
-        "records. The next offset is the high watermark, also behind an open transaction. The exit code "
-        "is 1 if a partition's offsets are unavailable.",
+        "records. The next offset is the high watermark, also behind an open transaction. For a tiered topic it also shows "
+        "which offsets are local and which are copied. The exit code is 1 if a partition's offsets are unavailable.",
     .options = describe_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

@@ -13,12 +13,14 @@ struct offset_row {
     int32_t partition;
     int32_t leader; /* That was last queried. */
     int16_t error;
-    bool reported;     /* By offsets_report(). */
-    int64_t committed; /* Of a share group: its start offset. */
-    int64_t start;     /* The log start offset. */
-    int64_t end;       /* The high watermark. */
-    int64_t stable;    /* The last stable offset. */
-    int64_t target;    /* Found by time, or chosen by the caller. */
+    bool reported;       /* By offsets_report(). */
+    int64_t committed;   /* Of a share group: its start offset. */
+    int64_t start;       /* The log start offset. */
+    int64_t end;         /* The high watermark. */
+    int64_t stable;      /* The last stable offset. */
+    int64_t local_start; /* Of a tiered topic: the first offset on the leader's disk, */
+    int64_t last_tiered; /* and the last one in tiered storage. */
+    int64_t target;      /* Found by time, or chosen by the caller. */
     int64_t lag;
 };
 
@@ -61,7 +63,13 @@ MUST_USE bool offsets_fetch_committed(struct talk *talk,
 
 /* Each sets that field of every row, with one request per leader. Leader changes are waited for
  * during half of the time budget. False: out of memory. */
-enum offsets_field { OFFSETS_START, OFFSETS_END, OFFSETS_STABLE };
+enum offsets_field {
+    OFFSETS_START,
+    OFFSETS_END,
+    OFFSETS_STABLE,
+    OFFSETS_LOCAL_START,
+    OFFSETS_LAST_TIERED
+};
 MUST_USE bool offsets_list(struct talk *talk, struct offset_rows *rows, enum offsets_field field);
 
 /* Sets `target` to the first offset at or after the time, or else to `end`. */

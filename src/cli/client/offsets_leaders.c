@@ -8,6 +8,9 @@
 #define LIST_OFFSETS_VERSION 7
 #define TIME_LATEST          (-1)
 #define TIME_EARLIEST        (-2)
+#define TIERED_VERSION       9 /* For the next two. */
+#define TIME_EARLIEST_LOCAL  (-4)
+#define TIME_LATEST_TIERED   (-5)
 #define READ_COMMITTED       1
 
 /* One kind of request, and the rows of one leader that it is sent for. */
@@ -65,9 +68,10 @@ static void send_list(struct leader_call *call, struct dial *leader)
         }
         topics[request.topics.count - 1].partitions.count++;
     }
-    const struct list_offsets_response *response = talk_try(
-        call->talk, leader,
-        &(struct talk_question){&wire_list_offsets_request, &request, LIST_OFFSETS_VERSION, NULL});
+    int16_t version = call->time_ms <= TIME_EARLIEST_LOCAL ? TIERED_VERSION : LIST_OFFSETS_VERSION;
+    const struct list_offsets_response *response =
+        talk_try(call->talk, leader,
+                 &(struct talk_question){&wire_list_offsets_request, &request, version, NULL});
     for (int32_t t = 0; response != NULL && t < response->topics.count; t++)
         for (int32_t p = 0; p < response->topics.items[t].partitions.count; p++) {
             const struct list_offsets_response_list_offsets_partition_response *in =
@@ -177,16 +181,23 @@ static bool run_call(struct leader_call call)
 
 bool offsets_list(struct talk *talk, struct offset_rows *rows, enum offsets_field field)
 {
-    static const size_t fields[] = {[OFFSETS_START] = offsetof(struct offset_row, start),
-                                    [OFFSETS_END] = offsetof(struct offset_row, end),
-                                    [OFFSETS_STABLE] = offsetof(struct offset_row, stable)};
+    static const struct {
+        int64_t time_ms;
+        size_t at;
+    } fields[] = {
+        [OFFSETS_START] = {TIME_EARLIEST,       offsetof(struct offset_row, start)      },
+        [OFFSETS_END] = {TIME_LATEST,         offsetof(struct offset_row, end)        },
+        [OFFSETS_STABLE] = {TIME_LATEST,         offsetof(struct offset_row, stable)     },
+        [OFFSETS_LOCAL_START] = {TIME_EARLIEST_LOCAL, offsetof(struct offset_row, local_start)},
+        [OFFSETS_LAST_TIERED] = {TIME_LATEST_TIERED,  offsetof(struct offset_row, last_tiered)},
+    };
     return run_call((struct leader_call){
         .talk = talk,
         .rows = rows,
         .send = send_list,
-        .time_ms = field == OFFSETS_START ? TIME_EARLIEST : TIME_LATEST,
+        .time_ms = fields[field].time_ms,
         .isolation_level = field == OFFSETS_STABLE ? READ_COMMITTED : 0,
-        .field = fields[field],
+        .field = fields[field].at,
     });
 }
 
