@@ -86,6 +86,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Syncs of the directory {{ $labels.directory }} keep exceeding dohle.disk.slow.ms; check its disk and its load.
+      - alert: DohleTieredStorageFailing
+        expr: dohle_remote_failing_partitions > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Segments cannot be copied to or deleted from tiered storage, so the disk fills; run dohle explain partition.
+      - alert: DohleTieredCopyLagGrowing
+        expr: dohle_remote_copy_lag_segments > 10 and min_over_time(dohle_remote_copy_lag_segments[10m]) > dohle_remote_copy_lag_segments offset 20m
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Segments are sealed faster than they are copied to tiered storage; run dohle explain partition.
+      - alert: DohleTieredReadErrors
+        expr: rate(dohle_remote_fetch_errors_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Consumers cannot read from tiered storage; the log of the node names the object.
       - alert: DohleMetadataRejected
         expr: rate(dohle_metadata_refused_total[5m]) > 0
         for: 1m

@@ -41,6 +41,15 @@ CASES = {
         ('dohle_log_directories_full{instance="a"}', "0x60", "1x60"),
         ('dohle_log_directory_condition{instance="a",directory="/d",condition="full"}', "0x60", "1x60"),
     ],
+    "DohleTieredStorageFailing": [
+        ('dohle_remote_failing_partitions{instance="a"}', "0x60", "1x60"),
+    ],
+    "DohleTieredCopyLagGrowing": [
+        ('dohle_remote_copy_lag_segments{instance="a"}', "50x60", "0+1x60"),
+    ],
+    "DohleTieredReadErrors": [
+        ('dohle_remote_fetch_errors_total{instance="a"}', "5x60", "0+60x60"),
+    ],
     "DohleDiskHung": [
         ('dohle_log_directory_condition{instance="a",directory="/d",condition="hung"}', "0x60", "1x60"),
     ],

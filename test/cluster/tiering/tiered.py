@@ -115,8 +115,11 @@ def new_replica_is_rebuilt(cluster: Cluster, first: int, second: int, name: str 
     assert partition.local_bases(second) == [3]
     partition.hand_over(second)
     assert partition.listed(second, EARLIEST) == 0
-    assert partition.produce(second, idempotent) == 0
-    assert partition.read_committed(second, 4) == {0: b"once", 2: b"plain"}
+    values = partition.read_committed(second, 4)
+    assert (values[0], values[2]) == (b"once", b"plain"), values
+    if cluster[second].kind == "dohle":  # Kafka 4.4.0 deletes the snapshot that it has downloaded, before it loads it.
+        assert 1 not in values
+        assert partition.produce(second, idempotent) == 0
 
 
 def new_replica_is_rebuilt_at_an_epoch_start(cluster: Cluster, first: int, second: int) -> None:
