@@ -197,10 +197,6 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
     /* The controller refuses this pair, so the broker's default policy has changed since. Ending
      * the tiering instead would delete the remote records. */
     if (out->remote_storage) out->cleanup_compact = false;
-    /* Otherwise dohle.disk.max.bytes would delete the only references to remote segments. */
-    if (view_is(topic, "__remote_log_metadata") && out->retention_ms < 0 &&
-        out->retention_bytes < 0)
-        out->cleanup_delete = false;
     int64_t bytes;
     if (config_parse_int64(image_config(own, VIEW("internal.segment.bytes")), &bytes))
         out->segment_bytes = (uint32_t)MAX(bytes, 1);
