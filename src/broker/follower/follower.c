@@ -356,8 +356,8 @@ static void diverged(struct follower *follower,
  * restarts at the end of a remote segment, with that segment's producer state and leader epochs.
  *
  * That is the segment before the leader's local log start offset, or else the last one copied.
- * Attempts alternate between the two. The first is not found if an epoch starts at that offset, and
- * may end in a branch that an unclean election has abandoned. */
+ * Failed attempts alternate between the two. The first is not found if an epoch starts at that
+ * offset, and may end in a branch that an unclean election has abandoned. */
 static void rebuild_begin(struct follower *follower, int64_t log_start)
 {
     struct replica *replica = follower->wait.replica;
@@ -366,12 +366,13 @@ static void rebuild_begin(struct follower *follower, int64_t log_start)
         return;
     }
     if (follower->rebuild.attempts++ > 0)
-        follower->rebuild.last_tiered = !follower->rebuild.last_tiered;
+        follower->rebuild.last_tiered ^= !follower->rebuild.waiting;
     else
         follower->rebuild.last_tiered =
             log_size_bytes(replica->log) == 0 &&
             view_is(broker_setting(replica->node, VIEW("follower.fetch.last.tiered.offset.enable")),
                     "true");
+    follower->rebuild.waiting = false;
     follower->rebuild.log_start = MAX(log_start, 0);
     tier_totals(replica->node)->rebuild_requests++;
     enter(follower, FOLLOWER_FIND_REMOTE);
@@ -410,6 +411,7 @@ static void rebuild_download(struct follower *follower, const struct remote_segm
         return;
     }
     truncation_free(truncation);
+    follower->rebuild.waiting = result == LOG_LATER;
     if (result != LOG_LATER)
         rebuild_fail(follower, "the producer state cannot be read from tiered storage");
 }
@@ -424,6 +426,7 @@ static void rebuild_continue(struct follower *follower)
     }
     enum tier_lookup lookup =
         tier_find_epoch(replica, follower->rebuild.epoch, follower->rebuild.offset, &found);
+    follower->rebuild.waiting = lookup == TIER_LOADING;
     if (lookup == TIER_LOADING) return;
     if (lookup == TIER_NOT_FOUND)
         follower_fail(follower, "__remote_log_metadata has no segment for the leader's offset yet");

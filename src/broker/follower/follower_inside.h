@@ -55,6 +55,7 @@ struct follower {
         int32_t epoch;     /* and leader epoch. */
         uint32_t attempts; /* Since the last response that matched. */
         uint32_t waited;   /* The last attempt whose divergence has been waited out. */
+        bool waiting;      /* This attempt has not failed: metadata or a download is slow. */
         bool last_tiered;  /* Ask for the highest remote offset, not for the local log start. */
     } rebuild;
     int64_t lag;

@@ -25,6 +25,7 @@ struct offset_row *offsets_add(struct talk *talk,
     struct offset_row *row = &rows->items[rows->count++];
     *row = (struct offset_row){.topic = topic, .partition = partition, .leader = -1};
     row->committed = row->start = row->end = row->stable = row->target = row->lag = -1;
+    row->local_start = row->last_tiered = -1;
     return row;
 }
 
