@@ -42,6 +42,8 @@ struct tier_reads {
     struct shard_timer expiry;
     bool expiry_set, stopped;
     struct say_limit failures;
+    uint64_t last_failure; /* The hash of the last message, logged at `last_failure_ms`. */
+    int64_t last_failure_ms;
     struct setting_number rate;
     /* The first shard's are the node's, under process->quota_lock. */
     double debt_bytes;
@@ -167,10 +169,17 @@ static void log_failure_of(struct replica *replica, const char *why)
     struct view topic = log_topic(replica->log);
     char note[SAY_DROPPED_NOTE_BYTES];
     uint32_t dropped;
+    struct tier_reads *reads = node->tier_reads;
+    int64_t now_ms = io_now_ms(node->io);
+    uint64_t failure = map_hash((uint64_t)replica->partition, view_of_string(why));
     tier_totals(node)->fetch_errors++;
-    if (say_allowed(&node->tier_reads->failures, io_now_ms(node->io), &dropped))
-        say(node->say, SAY_WARN, SAY_IN_LOG, "%.*s-%d: could not read from remote storage: %s%s",
-            (int)topic.size, topic.data, replica->partition, why, say_dropped_note(dropped, note));
+    /* One consumer's retries must not use up the lines that other failures need. */
+    if (failure == reads->last_failure && now_ms - reads->last_failure_ms < SAY_LIMIT_MS) return;
+    if (!say_allowed(&reads->failures, now_ms, &dropped)) return;
+    reads->last_failure = failure;
+    reads->last_failure_ms = now_ms;
+    say(node->say, SAY_WARN, SAY_IN_LOG, "%.*s-%d: could not read from remote storage: %s%s",
+        (int)topic.size, topic.data, replica->partition, why, say_dropped_note(dropped, note));
 }
 
 /* The enum log_result for a call of the cache. */
