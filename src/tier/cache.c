@@ -240,6 +240,12 @@ static bool admit(struct tier_call *call, uint64_t bytes)
     return true;
 }
 
+void tier_cache_set_limit(struct tier_cache *cache, uint64_t limit_bytes)
+{
+    cache->options.limit_bytes = limit_bytes;
+    (void)make_room(cache, 0, limit_bytes);
+}
+
 static void expire_list(struct tier_cache *cache, struct list *list, int64_t before_ms)
 {
     while (!list_empty(list) && entry_of(list->next)->used_ms < before_ms)

@@ -40,6 +40,9 @@ void tier_cache_stop(struct tier_cache *cache);
 bool tier_cache_idle(const struct tier_cache *cache);
 void tier_cache_free(struct tier_cache *cache);
 
+/* Change the limit. What is in use is evicted only by later calls. */
+void tier_cache_set_limit(struct tier_cache *cache, uint64_t limit_bytes);
+
 /* Free what has not been used for a while. Returns when to call again, on the monotonic clock. */
 int64_t tier_cache_expire(struct tier_cache *cache);
 

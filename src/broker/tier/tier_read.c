@@ -14,7 +14,7 @@
 
 #define AHEAD_SEGMENTS 16U /* Read-ahead crosses at most this many. */
 #define CLEAN_SPANS    64U
-#define EXPIRE_MS      10000
+#define REVIEW_MS      500
 /* A consumer needs aborted transactions only for transactional batches. Kafka lists them for other
  * batches too; so does this, but it looks no further than this many segments. */
 #define COURTESY_SEGMENTS 8U
@@ -39,14 +39,15 @@ struct tier_reads {
     struct node *node;
     struct tier_cache *cache;
     struct map wakes;
-    struct shard_timer expiry;
-    bool expiry_set, stopped;
+    struct shard_timer review; /* Runs while `active`: the cache has entries. */
+    bool active, stopped;
     struct say_limit failures;
     uint64_t last_failure; /* The hash of the last message, logged at `last_failure_ms`. */
     int64_t last_failure_ms;
     struct setting_number rate;
-    /* The first shard's are the node's, under process->quota_lock. */
-    double debt_bytes;
+    /* The first shard's are the node's. */
+    _Atomic uint32_t active_count;
+    double debt_bytes; /* Of the fetch quota at `debt_ms`; under process->quota_lock. */
     int64_t debt_ms;
     struct clean_span clean[CLEAN_SPANS];
 };
@@ -98,12 +99,22 @@ void tier_read_wake_at(struct replica *replica, int64_t at_ms)
 
 /* ---- lifetime -------------------------------------------------------------------------------- */
 
-static void expire(struct shard *shard, struct shard_timer *timer)
+/* dohle.tier.cache.bytes is divided among the shards whose caches are in use. */
+static void share_memory(struct tier_reads *reads, bool active)
 {
-    struct tier_reads *reads = container_of(timer, struct tier_reads, expiry);
-    int64_t at_ms = tier_cache_expire(reads->cache);
-    reads->expiry_set = at_ms != INT64_MAX;
-    if (reads->expiry_set) shard_timer_set(shard, timer, at_ms);
+    struct node *node = reads->node;
+    _Atomic uint32_t *count = &node->process->peers[0]->tier_reads->active_count;
+    if (active != reads->active) *count += active ? 1 : -1;
+    reads->active = active;
+    if (!active) return;
+    tier_cache_set_limit(reads->cache, node->options.tier->cache_bytes / *count);
+    shard_timer_set(node->shard, &reads->review, io_now_ms(node->io) + REVIEW_MS);
+}
+
+static void review(struct shard *shard, struct shard_timer *timer)
+{
+    struct tier_reads *reads = container_of(timer, struct tier_reads, review);
+    share_memory(reads, tier_cache_expire(reads->cache) != INT64_MAX);
 }
 
 bool tier_read_open(struct node *node, const struct tier_store *store)
@@ -124,7 +135,7 @@ bool tier_read_open(struct node *node, const struct tier_store *store)
     reads->node = node;
     reads->rate.name = "remote.log.manager.fetch.max.bytes.per.second";
     map_init(&reads->wakes, node->mem, io_random(node->io, IO_RANDOM_HASH));
-    shard_timer_init(&reads->expiry, expire);
+    shard_timer_init(&reads->review, review);
     node->tier_reads = reads;
     return true;
 }
@@ -134,7 +145,7 @@ void tier_read_stop(struct node *node)
     struct tier_reads *reads = node->tier_reads;
     if (reads == NULL) return;
     reads->stopped = true;
-    shard_timer_cancel(&reads->expiry);
+    shard_timer_cancel(&reads->review);
     while (reads->wakes.count > 0)
         wake_free(container_of(map_next(&reads->wakes, NULL), struct wake, node));
     tier_cache_stop(reads->cache);
@@ -187,10 +198,7 @@ static int result_of(struct replica *replica, enum tier_result result)
 {
     struct tier_reads *reads = replica->node->tier_reads;
     int64_t now_ms = io_now_ms(reads->node->io);
-    if (!reads->expiry_set && !reads->stopped) {
-        reads->expiry_set = true;
-        shard_timer_set(reads->node->shard, &reads->expiry, now_ms + EXPIRE_MS);
-    }
+    if (!reads->active && !reads->stopped) share_memory(reads, true);
     if (result == TIER_OK) return LOG_OK;
     if (result == TIER_BUSY) tier_read_wake_at(replica, now_ms + TIER_BUSY_RETRY_MS);
     if (result == TIER_BUSY || result == TIER_LATER || reads->stopped) return LOG_LATER;
