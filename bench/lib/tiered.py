@@ -198,7 +198,7 @@ def producer(options: argparse.Namespace) -> None:
     """The other producer runs in both cases, so only the uploads and the remote reads differ."""
     with single_node(lambda bucket: {"dohle.tier.url": f"file://{bucket}"}) as (node, _):
         end = fill(node, options.mib)
-        limits = {"segment.bytes": 16 * MIB, "retention.bytes": 128 * MIB, "retention.ms": -1}
+        limits: dict[str, object] = {"segment.bytes": 16 * MIB, "retention.bytes": 128 * MIB, "retention.ms": -1}
         for topic, configs in (("probe", {}), ("untiered", limits), ("tiered", TIERED | limits)):
             create(node, topic, configs)
         found: dict[str, list[float]] = {"untiered": [], "tiered": []}
