@@ -160,6 +160,7 @@ def latency(options: argparse.Namespace) -> None:
         store.start()
         node.settings = {"dohle.tier.url": f"s3://{bucket.name}", "dohle.tier.s3.endpoint": f"http://127.0.0.1:{port}",
                          "dohle.tier.s3.region": "us-east-1", "dohle.tier.s3.access.key.id": "bench", "dohle.tier.s3.secret.access.key": "bench"}
+        node.environment = {"no_proxy": "*"}
         node.start()
         consume(node, end)
         pairs = [(consume(node, end), range_requests(port, bucket)) for _ in range(options.rounds)]

@@ -225,7 +225,7 @@ bool tier_read_is_remote(const struct replica *replica, int64_t offset)
 /* ---- records --------------------------------------------------------------------------------- */
 
 /* Charge the fetch quota. Returns how long the next read must wait. */
-static int64_t charge_quota(struct node *node, uint32_t bytes)
+static int64_t charge_quota(struct node *node, double bytes)
 {
     int64_t rate = broker_setting_kept(node, &node->tier_reads->rate);
     if (rate == INT64_MAX) return 0;
@@ -406,6 +406,8 @@ int tier_read_aborted(struct replica *replica,
         result = log_aborted_in(replica->log, &rest, stored < capacity ? out + stored : NULL,
                                 capacity - stored, &local);
     *count = scan.count + local;
+    if (result == LOG_LATER) /* The batches will be read again. */
+        (void)charge_quota(replica->node, -(double)remote->data.bytes.size);
     return result;
 }
 
