@@ -217,12 +217,12 @@ class Handler(BaseHTTPRequestHandler):
 class S3Mock(ThreadingHTTPServer):
     request_queue_size = 128
 
-    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, tls: ssl.SSLContext | None = None, host: str = "127.0.0.1") -> None:
+        super().__init__((host, 0), Handler)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         self.tls = tls is not None
-        self.url = f"http{'s' * self.tls}://127.0.0.1:{self.server_port}"
+        self.url = f"http{'s' * self.tls}://{host}:{self.server_port}"
         self.lock = threading.Lock()
         self.objects: dict[str, bytes] = {}
         self.uploads: dict[str, dict[str, bytes]] = {}

@@ -15,6 +15,7 @@ from dohle import DOHLE, ROOT
 from nodes import wait_for
 
 ADDRESSES = itertools.count(2)
+HOST = "10.9.0.1"  # Where the pods reach the test itself.
 
 
 def run(*command):
@@ -24,7 +25,7 @@ def run(*command):
 def make_network():
     run("ip", "link", "set", "lo", "up")
     run("ip", "link", "add", "pods", "type", "bridge")
-    run("ip", "address", "add", "10.9.0.1/24", "dev", "pods")
+    run("ip", "address", "add", f"{HOST}/24", "dev", "pods")
     run("ip", "link", "set", "pods", "up")
 
 
