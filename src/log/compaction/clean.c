@@ -93,6 +93,16 @@ static int clean_gather_active(struct clean *clean)
     return clean->active == NULL ? -ENOMEM : 0;
 }
 
+/* The last offset of the producer's latest committed batch, or else of its oldest; -1: it has none.
+ * A later batch can still be lost, and recovery would then find no sequence to continue from. */
+static int64_t clean_last_committed(const struct log *log, const struct producer *producer)
+{
+    uint32_t count = producer->batch_count;
+    while (count > 1 && producer->batches[count - 1].offset_last >= log->watermark)
+        count--;
+    return count == 0 ? -1 : producer->batches[count - 1].offset_last;
+}
+
 static void clean_copy_producer(void *context, struct map_node *node)
 {
     struct clean *clean = context;
@@ -100,9 +110,7 @@ static void clean_copy_producer(void *context, struct map_node *node)
     if (producer->epoch < 0 || clean->active_count == clean->active_room) return;
     clean->active[clean->active_count++] = (struct clean_active){
         .producer_id = producer->id,
-        .last_offset = producer->batch_count == 0
-                           ? -1
-                           : producer->batches[producer->batch_count - 1].offset_last,
+        .last_offset = clean_last_committed(clean->log, producer),
         .epoch = producer->epoch,
     };
 }

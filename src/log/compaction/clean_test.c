@@ -180,6 +180,24 @@ static void active_producers_keep_their_last(void **state)
     assert_int_equal(out.offset_first, 0);
 }
 
+/* A crash or a truncation can remove it, and the producer then sends it again. */
+static void an_uncommitted_batch_is_not_a_producers_last(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    rig_append(rig, log, &(struct rig_batch){.count = 5, .producer_id = 9, .sequence = 7});
+    rig_append(rig, log, &(struct rig_batch){.count = 5});
+    rig_settle(rig);
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = 9, .sequence = 12});
+    rig_settle(rig);
+    log_set_high_watermark(log, 10);
+    for (int i = 0; i < 10000 && rig->logs->cleaner->passes == 0; i++)
+        rig_turn(rig);
+    rig_settle(rig);
+    assert_string_equal(contents(rig, log, FIRST), "[0-4][5-9 5 6 7 8 9]");
+}
+
 static void producers_are_copied_in_slices(void **state)
 {
     struct rig *rig = *state;
@@ -548,6 +566,7 @@ int main(void)
         CLEAN_TEST(newest_of_each_key),
         CLEAN_TEST(tombstones_go),
         CLEAN_TEST(active_producers_keep_their_last),
+        CLEAN_TEST(an_uncommitted_batch_is_not_a_producers_last),
         CLEAN_TEST(producers_are_copied_in_slices),
         CLEAN_TEST(aborted_transactions_go),
         CLEAN_TEST(markers_go_behind_their_horizon),
