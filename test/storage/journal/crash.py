@@ -99,6 +99,10 @@ def consume(node: Node) -> Records:
     return records
 
 
+def server_log(node: Node) -> str:
+    return Path(node.log.name).read_text(errors="replace")
+
+
 def dohle(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run([DOHLE, *map(str, arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
 
