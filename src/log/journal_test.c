@@ -291,6 +291,20 @@ static void a_clean_shutdown_leaves_no_journal(void **state)
 
 /* ---- what a replay must not undo ------------------------------------------------------------- */
 
+/* For a second, checkpoints flush the segments but cannot write the journal's header. */
+static void expect_no_change_before_the_checkpoint(struct fixture *f)
+{
+    struct rig *rig = f->run.rig;
+    int64_t size = size_of(f, SEGMENT);
+    struct sim_fault fault = {
+        .calls = SIM_CALL_WRITE, .under = JOURNAL, .for_good = true, .error = -ENOMEM};
+    sim_node_fault(f->run.node, &fault);
+    for (int64_t until_ms = io_now_ms(rig->io) + 1000; io_now_ms(rig->io) < until_ms;)
+        rig_turn(rig);
+    assert_int_equal(size_of(f, SEGMENT), size);
+    sim_node_heal(f->run.node);
+}
+
 /* The large batch takes the place of the journal's entries, and is not in the journal itself. */
 static void replay_keeps_a_truncation(void **state)
 {
@@ -298,6 +312,7 @@ static void replay_keeps_a_truncation(void **state)
     struct fixture *f = fixture_new(false);
     struct log_task task = {.done = task_over};
     log_truncate(f->run.log, 2, &task);
+    expect_no_change_before_the_checkpoint(f);
     wait_for(&f->run, &task);
     assert_int_equal(task.result, LOG_OK);
     model_cut(&f->model, 2);
@@ -313,6 +328,7 @@ static void replay_keeps_a_deletion(void **state)
     struct log_task task = {.done = task_over};
     logs_delete(f->run.rig->logs, f->run.log, &task);
     task.result = LOG_LATER;
+    expect_no_change_before_the_checkpoint(f);
     wait_for(&f->run, &task);
     f->model = (struct model){.journal = true};
     f->run.sequence = 0;
@@ -326,6 +342,7 @@ static void a_move_leaves_no_entries(void **state)
     (void)state;
     struct fixture *f = fixture_new(true);
     assert_int_equal(logs_move(f->run.rig->logs, f->run.log, 1), LOG_OK);
+    expect_no_change_before_the_checkpoint(f);
     settle_move(&f->run);
     assert_int_equal(log_directory(f->run.log), 1);
     append_settled(f, 2, SMALL_BYTES);
