@@ -7,6 +7,7 @@
 
 #include "base/sort.h"
 #include "base/uuid.h"
+#include "cli/log/log_journals.h"
 #include "cli/server/start.h"
 #include "cli/server/stored_metadata.h"
 #include "cli/tier/restore_log.h"
@@ -282,6 +283,11 @@ static enum cli_exit download(struct restore *r, struct target *target)
 
 /* ---- the node's directories ------------------------------------------------------------------ */
 
+static void note_journal(void *context, enum journals_finding finding, const char *text)
+{
+    *(bool *)context = true;
+}
+
 static enum cli_exit lock_directories(struct restore *r)
 {
     struct io *io = r->session.store.io;
@@ -297,6 +303,11 @@ static enum cli_exit lock_directories(struct restore *r)
         if (d->meta.node_id != r->dirs[0].meta.node_id ||
             strcmp(d->meta.cluster_id, r->dirs[0].meta.cluster_id) != 0)
             return FAIL(r, "%s and %s belong to different nodes", r->dirs[0].path, dir);
+        bool has_journal = false; /* It may hold records of a partition that looks empty. */
+        journals_check(r->cli->mem, dir, note_journal, &has_journal);
+        if (has_journal)
+            return FAIL(r, "a crash has left a journal in %s; start the node and stop it again",
+                        dir);
         error = io_disk_lock(io, disk_join(dir, ".lock").text, &d->lock);
         if (error == -EWOULDBLOCK) return FAIL(r, "%s is in use; stop the node first", dir);
         if (error != 0) return FAIL(r, "could not lock %s: %s", dir, say_errno(error));

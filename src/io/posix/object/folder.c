@@ -114,7 +114,8 @@ static int create_temporary(struct folder *folder, struct object_upload *upload)
     uint64_t random = 0;
     char *name;
     if (getrandom(&random, sizeof(random), 0) < 0) return errno;
-    if (asprintf(&name, "%s" IO_OBJECT_UPLOAD_SUFFIX "%016" PRIx64, folder->path, random) < 0) return ENOMEM;
+    if (asprintf(&name, "%s" IO_OBJECT_UPLOAD_SUFFIX "%016" PRIx64, folder->path, random) < 0)
+        return ENOMEM;
     int error = ENOENT;
     for (int i = 0; i < CREATE_ATTEMPTS && error == ENOENT; i++) {
         if (i > 0) create_parents(folder->path, folder->root_size, false);

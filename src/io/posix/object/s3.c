@@ -7,9 +7,10 @@
 
 #include "io/posix/object/s3_request.h"
 
-#define PARTS_MAX       10000u
-#define EMPTY_PAGES_MAX 10000u /* A bucket with many deleted versions returns pages without keys.  \
-                                */
+#define PARTS_MAX 10000u
+#define EMPTY_PAGES_MAX                                                                            \
+    10000u /* A bucket with many deleted versions returns pages without keys.                      \
+            */
 
 struct operation {
     struct s3 *s3;

@@ -223,7 +223,7 @@ static int from_web_identity(const struct lookup *l)
                                       .url = s3_environment("AWS_ENDPOINT_URL_STS"),
                                       .body = form,
                                       .body_size = strlen(form),
-                                      .ca_file = s3_environment("AWS_CA_BUNDLE")};
+                                      .ca_file = s3_default_ca_file()};
     if (request.url == NULL) request.url = s3_environment("AWS_ENDPOINT_URL");
     if (request.url != NULL && l->config->ca_file != NULL) request.ca_file = l->config->ca_file;
     if (request.url == NULL)
@@ -288,7 +288,7 @@ static int from_container(const struct lookup *l)
     const char *relative = s3_environment("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
     struct s3_http_request request = {.method = "GET",
                                       .url = s3_environment("AWS_CONTAINER_CREDENTIALS_FULL_URI"),
-                                      .ca_file = s3_environment("AWS_CA_BUNDLE"),
+                                      .ca_file = s3_default_ca_file(),
                                       .direct = true};
     if (relative != NULL) request.url = s3_format(l->arena, "http://169.254.170.2%s", relative);
     if (request.url == NULL) return NOT_CONFIGURED;

@@ -43,7 +43,7 @@ struct attempt {
 static const char *first_of(const char *given, const char *variable, const char *fallback_variable)
 {
     if (given == NULL) given = s3_environment(variable);
-    return given != NULL || fallback_variable == NULL ? given : s3_environment(fallback_variable);
+    return given != NULL ? given : s3_environment(fallback_variable);
 }
 
 static const char *choose_region(struct s3 *s3)
@@ -72,7 +72,7 @@ int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OB
     }
     s3->config = config;
     s3->endpoint = first_of(config->endpoint, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-    s3->ca_file = first_of(config->ca_file, "AWS_CA_BUNDLE", NULL);
+    s3->ca_file = config->ca_file != NULL ? config->ca_file : s3_default_ca_file();
     s3_credentials_init(&s3->credentials, config);
     pthread_mutex_init(&s3->lock, NULL);
     const char *subject = "the region in AWS_REGION or the AWS profile";

@@ -74,6 +74,12 @@ const char *s3_environment(const char *name)
     return value == NULL || value[0] == '\0' ? NULL : value;
 }
 
+const char *s3_default_ca_file(void)
+{
+    const char *path = s3_environment("AWS_CA_BUNDLE");
+    return path != NULL ? path : s3_environment("SSL_CERT_FILE");
+}
+
 /* ---- XML ------------------------------------------------------------------------------------- */
 
 struct parsing {

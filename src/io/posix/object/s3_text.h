@@ -19,6 +19,9 @@ int64_t s3_parse_time(const char *text);
 /* The value of an environment variable; NULL if it is unset or empty. */
 const char *s3_environment(const char *name);
 
+/* The CA file that the environment names, or NULL. */
+const char *s3_default_ca_file(void);
+
 /* One element, without namespaces. */
 struct s3_element {
     const char *name;
