@@ -2,11 +2,13 @@
  *
  * As in Kafka, plugin properties are not in the table of settings, so their values never appear in
  * DescribeConfigs or in messages. */
+#include <dirent.h>
 #include <stdio.h>
 
 #include "broker/settings/settings.h"
 #include "broker/tier_options.h"
 #include "core/config.h"
+#include "core/tier/remote_record.h"
 #include "security/sasl/text.h"
 #include "sys/file.h"
 #include "tier/keyring.h"
@@ -128,6 +130,21 @@ static void refuse_class(const struct reading *r,
 }
 
 /* ---- the store ------------------------------------------------------------------------------- */
+
+/* Once segments may have been copied, a missing directory means that its file system is not
+ * mounted. Creating it would put further copies on the local disk, to be hidden by the mount. */
+static bool has_remote_metadata(const struct settings *settings)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < settings->log_dir_count && !found; i++) {
+        DIR *directory = opendir(settings->log_dirs[i]);
+        if (directory == NULL) continue;
+        for (const struct dirent *entry; !found && (entry = readdir(directory)) != NULL;)
+            found = starts_with(view_of_string(entry->d_name), VIEW(REMOTE_METADATA_TOPIC "-"));
+        (void)closedir(directory);
+    }
+    return found;
+}
 
 static void set_folder(const struct reading *r, const char *name, const char *path)
 {
@@ -263,7 +280,7 @@ static void read_url(const struct reading *r, struct view url)
     struct view path = url, rest = url;
     if (sasl_skip(&path, "file://") && path.size > 1 && path.data[0] == '/') {
         set_folder(r, URL, sasl_string(path));
-        r->out->store.create_root = true;
+        r->out->store.create_root = !has_remote_metadata(r->settings);
     } else if (sasl_skip(&rest, "s3://") && rest.size > 0 && rest.data[0] != '/' &&
                strpbrk(sasl_string(rest), "?#") == NULL) {
         set_bucket(r, URL, sasl_string(sasl_copy(arena, sasl_until(&rest, '/'))));
@@ -412,7 +429,7 @@ static const char *read_storage_manager(struct reading *r, struct view url)
         struct view root =
             sasl_format(settings->config, "%s/kafka-tiered-storage", required(r, "dir"));
         set_folder(r, full_name(r, "dir"), sasl_string(root));
-        r->out->store.create_root = true;
+        r->out->store.create_root = !has_remote_metadata(r->settings);
         r->out->format.layout = TIER_LAYOUT_LOCAL;
         return NULL;
     } else {
