@@ -98,11 +98,14 @@ int restore_log_commit(struct restore_log *log)
 {
     assert(log->file == NULL);
     if (log->offset_end < 0) return 0;
-    int result =
-        disk_unlink_if_there(log->io, disk_join(log->path.text, "leader-epoch-checkpoint").text);
-    if (result == 0) result = each_file(log, delete_others);
+    char epochs[48]; /* A tiered log takes its start offset from them. */
+    (void)snprintf(epochs, sizeof(epochs), "0\n1\n0 %lld\n", (long long)log->offset_first);
+    int result = each_file(log, delete_others);
     if (result == 0) result = io_disk_sync_dir(log->io, log->path.text);
     if (result == 0) result = each_file(log, publish);
+    if (result == 0)
+        result = disk_replace(log->io, log->path.text, "leader-epoch-checkpoint",
+                              view_of_string(epochs));
     return result != 0 ? result : io_disk_sync_dir(log->io, log->path.text);
 }
 
