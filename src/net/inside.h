@@ -182,7 +182,9 @@ struct shard_state {
 
     struct buf *receive; /* What all connections receive into first. NULL until one does. */
     struct buffer_pool buffers;
-    struct buf *copies; /* Short file ranges during a send; NULL until the first. */
+    struct buf *copies;  /* Short file ranges during a send; NULL until the first. */
+    uint64_t deep_parts; /* The sum of request.deep_parts. */
+    uint32_t deep_requests[UINT8_MAX + 1]; /* Requests that have some, by request.deep_slot. */
     struct latency latency;
     struct utilization utilization;
     uint64_t budget_used_bytes;
@@ -277,6 +279,9 @@ void connection_start_tls(struct connection *connection, const struct io_stream_
 /* Whether this frame may start now. The connection has requests in flight. */
 bool pipeline_admits(const struct connection *connection, struct view frame);
 void pipeline_append(struct connection *connection, struct request *request);
+/* Count a decoded Produce request beyond NET_PIPELINE_MIN, and release one with `deep_parts`. */
+void pipeline_charge(struct request *request);
+void pipeline_release(struct request *request);
 
 /* hangup.c */
 void hangup_end_of_file(struct connection *connection);

@@ -92,6 +92,7 @@ void request_free(struct request *request)
     struct shard_state *state = shard->state;
     assert(state->request_count > 0);
     state->request_count--;
+    if (request->deep_parts > 0) pipeline_release(request);
     list_init(&request->answer); /* Pieces in the arena. */
     if (state->working == request) state->working = NULL;
     while (!list_empty(&request->ranges))
@@ -691,6 +692,7 @@ static void body_decoded(struct request *request)
     if (reader_left(in) > 0) metric_add(&shard->metrics, METRIC_TRAILING_BYTES, 1);
     request->handled_ms = io_now_ms(shard->io);
     request->local_ms = 0; /* Decoding on a worker counts as queue time. */
+    if (connection->request_count > NET_PIPELINE_MIN) pipeline_charge(request);
     size_t decoded_bytes = request->arena.used_bytes;
     handler_of(connection, request->api->key)->handle(shard, request);
     slice_spend(shard, decoded_bytes / BYTES_PER_SLICE_UNIT);

@@ -84,6 +84,8 @@ struct request {
     int64_t work_ns;          /* When the work at hand began, by the same clock; 0: none is. */
     int64_t paused_ms;        /* When it last yielded or went to a worker thread. */
     uint64_t pipelined_bytes; /* The frames before it, since its connection was last idle. */
+    uint32_t deep_parts;      /* Its partitions, if it is beyond NET_PIPELINE_MIN; else 0. */
+    uint8_t deep_slot;        /* Stands for the first of them (pipeline.c). */
     struct list ranges;       /* of struct net_range, not released yet */
     struct list answer;       /* Encoded output that waits for its turn. */
 

@@ -6,12 +6,15 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "io/posix/posix_inside.h"
 #include "sys/say.h"
 
 /* Kafka's defaults are below this, and any kernel tunes beyond it. */
-#define ALWAYS_TUNED_BYTES (128 * 1024)
+#define ALWAYS_TUNED_BYTES  (128 * 1024)
+#define USUALLY_TUNED_BYTES INT64_C(6291456) /* Assumed if the limit cannot be read. */
 
 /* The last number of the file's first line. 0: unknown. */
 static int64_t read_limit(const char *directory, const char *name)
@@ -31,6 +34,20 @@ static int64_t read_limit(const char *directory, const char *name)
     return last;
 }
 
+/* Older kernels hide net.core in a network namespace. 0: unknown. */
+static int64_t probe_limit(bool send)
+{
+    int option = send ? SO_SNDBUF : SO_RCVBUF;
+    int bytes = INT_MAX / 2;
+    socklen_t size = sizeof(bytes);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return 0;
+    bool known = setsockopt(fd, SOL_SOCKET, option, &bytes, size) == 0 &&
+                 getsockopt(fd, SOL_SOCKET, option, &bytes, &size) == 0;
+    close(fd);
+    return known ? bytes / 2 : 0;
+}
+
 int32_t posix_buffer_size(const struct posix_buffer_setting *setting,
                           const char *sysctl_directory,
                           const struct say *log)
@@ -38,7 +55,9 @@ int32_t posix_buffer_size(const struct posix_buffer_setting *setting,
     if (setting->bytes <= ALWAYS_TUNED_BYTES) return 0;
     int64_t tuned = read_limit(sysctl_directory, setting->send ? "ipv4/tcp_wmem" : "ipv4/tcp_rmem");
     int64_t most = read_limit(sysctl_directory, setting->send ? "core/wmem_max" : "core/rmem_max");
-    int64_t allowed = most > 0 ? MIN(setting->bytes, most) : setting->bytes;
+    if (most == 0) most = probe_limit(setting->send);
+    if (tuned == 0) tuned = USUALLY_TUNED_BYTES;
+    int64_t allowed = MIN(setting->bytes, most);
     if (allowed < setting->bytes && 2 * setting->bytes > tuned)
         say(log, SAY_INFO, SAY_IN_CONFIG,
             "%s: the kernel allows only %lld bytes; raise the sysctl net.core.%s", setting->name,

@@ -602,6 +602,8 @@ static void test_buffers_never_shrink_below_automatic_tuning(void **state)
     }
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         assert_int_equal(unlink(path_of(rig, names[i])), 0);
+    struct posix_buffer_setting huge = {"socket.send.buffer.bytes", INT32_MAX, true};
+    assert_in_range(posix_buffer_size(&huge, rig->dir, &(struct say){.fd = -1}), 0, INT32_MAX / 2);
 }
 
 int main(void)

@@ -3,8 +3,18 @@
  * Only consecutive Produce requests, or consecutive Heartbeats, run together. A Produce request
  * stays in flight until its commit ends, and librdkafka sends one for each partition. A limit of N
  * requests would therefore allow only N batches per commit, however long the sync takes, and the
- * rest would queue in the socket. So beyond NET_PIPELINE_MIN requests, memory is the limit. */
+ * rest would queue in the socket. So beyond NET_PIPELINE_MIN requests, memory is the limit.
+ *
+ * Each event of a log also visits every request that waits for it, so those for one partition are
+ * limited too. They are counted by a hash of their first partition. */
 #include "net/inside.h"
+
+#include "gen/api/keys.h"
+#include "gen/produce_request.h"
+
+#define PART_OVERHEAD_BYTES 1024U /* Of a partition in a request, including a subrequest's copy.   \
+                                   */
+#define SLOT_REQUESTS_MAX 256U
 
 static struct request *first_of(const struct connection *connection)
 {
@@ -22,6 +32,7 @@ static bool shard_has_room(const struct shard_state *state)
     uint64_t budget = state->settings.receive_budget_bytes;
     uint64_t used =
         state->budget_used_bytes + (uint64_t)state->request_count * NET_REQUEST_OVERHEAD_BYTES;
+    used += state->deep_parts * PART_OVERHEAD_BYTES;
     return used < (budget > 0 ? budget : NET_RECEIVE_BUDGET_BYTES) / 2;
 }
 
@@ -34,6 +45,8 @@ static bool may_deepen(const struct connection *connection, struct view frame)
     uint64_t bytes = last->pipelined_bytes + last->frame_bytes + frame.size -
                      first_of(connection)->pipelined_bytes;
     if (connection->request_count >= NET_PIPELINE_MAX || (quotas && connection->muted_ms > 0))
+        return false;
+    if (last->deep_parts > 0 && state->deep_requests[last->deep_slot] >= SLOT_REQUESTS_MAX)
         return false;
     return bytes <= (quotas ? NET_PIPELINE_QUOTA_BYTES : NET_PIPELINE_BYTES) &&
            shard_has_room(state);
@@ -62,4 +75,32 @@ void pipeline_append(struct connection *connection, struct request *request)
             last_of(connection)->pipelined_bytes + last_of(connection)->frame_bytes;
     list_append(&connection->requests, &request->link);
     connection->request_count++;
+}
+
+void pipeline_charge(struct request *request)
+{
+    struct shard_state *state = request->shard->state;
+    const struct produce_request *in = request->message;
+    if (request->api->key != API_PRODUCE) return;
+    for (int32_t t = 0; t < in->topic_data.count; t++) {
+        const struct produce_request_topic_produce_data *topic = &in->topic_data.items[t];
+        if (topic->partition_data.count <= 0) continue;
+        if (request->deep_parts == 0)
+            request->deep_slot =
+                (uint8_t)(map_hash(0, topic->name) +
+                          map_hash(0, view_of(&topic->topic_id, sizeof(topic->topic_id))) +
+                          (uint32_t)topic->partition_data.items[0].index);
+        request->deep_parts += (uint32_t)topic->partition_data.count;
+    }
+    state->deep_parts += request->deep_parts;
+    state->deep_requests[request->deep_slot] += request->deep_parts > 0;
+}
+
+void pipeline_release(struct request *request)
+{
+    struct shard_state *state = request->shard->state;
+    assert(state->deep_parts >= request->deep_parts &&
+           state->deep_requests[request->deep_slot] > 0);
+    state->deep_parts -= request->deep_parts;
+    state->deep_requests[request->deep_slot]--;
 }
