@@ -106,6 +106,11 @@ def seed_jaas():
             yield f"Client {{ {entry} }};\r\nKafkaServer {{ {entry} {entry} }};".encode()
 
 
+def seed_manifest():
+    for path in sorted((ROOT / "test/golden/tiered").rglob("*.rsm-manifest")):
+        yield path.read_bytes()
+
+
 def seed_sasl():
     yield from (b"\0\0alice\0secret", b"\0bob\0alice\0secret", b"\0alice")
     for mechanism, proof in ((b"\1", b"A" * 43 + b"="), (b"\2", b"A" * 86 + b"==")):

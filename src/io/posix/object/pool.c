@@ -12,7 +12,7 @@
 
 #include "io/posix/object/s3.h"
 
-#define READ_THREADS       16u
+#define READ_THREADS       32u
 #define WRITE_THREADS      8u
 #define FOLDER_PART_BYTES  (1024u * 1024)
 #define DISCARD_MS         30000 /* To abort an upload, */
