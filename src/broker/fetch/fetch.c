@@ -29,6 +29,8 @@ _Static_assert(FETCH_COPY_BYTES >= SCAN_UNVERIFIED_BYTES_MAX, "unverified ranges
 #define FETCH_RECORDS_UNITS 5u
 /* Remote records are also copied and checksummed. */
 #define REMOTE_BYTES_PER_UNIT 4096u
+/* They stay in memory until they are sent, so no further partition adds any beyond this. */
+#define REMOTE_BYTES_MAX (8u * 1024u * 1024u)
 
 /* request_yield_if_due() that also stops the CPU clock which fetches_resume() has started. */
 static bool fetch_yield(struct request *request, void (*resume)(struct request *request))
@@ -130,6 +132,8 @@ static int16_t fetch_find_range(struct fetch *fetch,
 {
     struct replica *replica = item->wait.replica;
     int result = LOG_OK;
+    if (fetch->pass.remote_bytes >= REMOTE_BYTES_MAX && tier_read_is_remote(replica, read.offset))
+        read.max_bytes = 0;
     if (read.offset < read.offset_end)
         result = tier_read_records(replica, &read, &item->range, &item->remote);
     int64_t reached = item->range.size_bytes > 0 ? item->range.offset_next : read.offset;
@@ -138,7 +142,10 @@ static int16_t fetch_find_range(struct fetch *fetch,
         result = fetch_find_aborted(fetch, item);
     if (result != LOG_OK) fetch_item_release(item);
     item->opening = result == LOG_LATER;
-    if (item->remote.data.buf != NULL) fetch->pass.urgent = true;
+    if (item->remote.data.buf != NULL) {
+        fetch->pass.urgent = true;
+        fetch->pass.remote_bytes += item->range.size_bytes;
+    }
     if (item->opening && tier_read_is_remote(replica, read.offset))
         fetch->pass.downloading = true;
     else if (item->opening)

@@ -48,11 +48,12 @@ enum fetch_phase {
 struct fetch_pass {
     uint32_t next; /* Item. */
     uint64_t found_bytes;
-    bool urgent;      /* The fetcher must act, for example on an error. */
-    bool opening;     /* A log or an index is being loaded. */
-    bool downloading; /* Remote data is. */
-    bool unsynced;    /* Acknowledged records that belong in the response wait for a sync. */
-    bool stale;       /* A partition changed during the pass. */
+    uint64_t remote_bytes; /* Of those, from remote storage. */
+    bool urgent;           /* The fetcher must act, for example on an error. */
+    bool opening;          /* A log or an index is being loaded. */
+    bool downloading;      /* Remote data is. */
+    bool unsynced;         /* Acknowledged records that belong in the response wait for a sync. */
+    bool stale;            /* A partition changed during the pass. */
 };
 
 /* Progress of building the response. */

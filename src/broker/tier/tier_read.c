@@ -99,6 +99,13 @@ void tier_read_wake_at(struct replica *replica, int64_t at_ms)
 
 /* ---- lifetime -------------------------------------------------------------------------------- */
 
+/* Of the node. Producers must not be refused for the sake of a cache. */
+static uint64_t cache_bytes(const struct node *node)
+{
+    uint64_t bytes = node->options.tier->cache_bytes;
+    return node->mem->limit_bytes == 0 ? bytes : MIN(bytes, node->mem->limit_bytes / 4);
+}
+
 /* dohle.tier.cache.bytes is divided among the shards whose caches are in use. */
 static void share_memory(struct tier_reads *reads, bool active)
 {
@@ -107,7 +114,7 @@ static void share_memory(struct tier_reads *reads, bool active)
     if (active != reads->active) *count += active ? 1 : -1;
     reads->active = active;
     if (!active) return;
-    tier_cache_set_limit(reads->cache, node->options.tier->cache_bytes / *count);
+    tier_cache_set_limit(reads->cache, cache_bytes(node) / *count);
     shard_timer_set(node->shard, &reads->review, io_now_ms(node->io) + REVIEW_MS);
 }
 
@@ -123,7 +130,7 @@ bool tier_read_open(struct node *node, const struct tier_store *store)
     if (reads == NULL) return false;
     struct tier_cache_options options = {
         .store = store,
-        .limit_bytes = node->options.tier->cache_bytes / node->count,
+        .limit_bytes = cache_bytes(node) / node->count,
         .ready = nudge,
         .context = reads,
     };
@@ -293,6 +300,12 @@ int tier_read_records(struct replica *replica,
     *range = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
     if (in->max_bytes == 0 && !in->min_one) return LOG_OK;
     int64_t wait_ms = charge_quota(node, 0);
+    /* Responses to slow consumers stay in memory; leave the last of it to others. */
+    uint64_t limit_bytes = node->mem->limit_bytes;
+    if (wait_ms == 0 && limit_bytes != 0 && mem_used(node->mem) > limit_bytes - limit_bytes / 8) {
+        log_failure_of(replica, "not enough memory; raise dohle.memory.max");
+        wait_ms = REVIEW_MS;
+    }
     if (wait_ms > 0) {
         tier_read_wake_at(replica, io_now_ms(node->io) + wait_ms);
         return LOG_LATER;
