@@ -223,6 +223,8 @@ void metadata_auto_create_topic(struct node *node,
 
 void metadata_auto_create(struct node *node, struct view topic, const struct request *client)
 {
+    /* With the default retention, it would forget remote segments. broker/tier creates it. */
+    if (node->tier != NULL && view_is(topic, "__remote_log_metadata")) return;
     /* As in Kafka, the broker's own settings take precedence over the controller's. */
     struct create_topics_request_creatable_topic wanted = {
         .name = topic, .num_partitions = -1, .replication_factor = -1};

@@ -23,12 +23,12 @@
 #include "broker/node/node_inside.h"
 #include "broker/node/reused_id.h"
 #include "broker/node/tiered_topics.h"
-#include "broker/tier/tier.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
 #include "broker/security/sasl_node.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread.h"
+#include "broker/tier/tier.h"
 
 #define DRAIN_MS 200 /* For requests in progress at shutdown; long polls are not waited for. */
 

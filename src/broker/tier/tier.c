@@ -113,13 +113,14 @@ static void create_metadata_topic(struct tier *tier)
         retention_text, sizeof(retention_text), "%lld",
         (long long)(options->metadata_retention_ms > 0 ? options->metadata_retention_ms : -1));
     (void)snprintf(min_isr_text, sizeof(min_isr_text), "%d", min_isr);
-    /* Unlike Kafka, also keep a broker's log.retention.bytes from deleting metadata. */
+    /* Unlike Kafka, inherit no broker default that could lose records. */
     struct create_topics_request_creatable_topic_config configs[] = {
-        {.name = VIEW("cleanup.policy"),        .value = VIEW("delete")                },
-        {.name = VIEW("retention.ms"),          .value = view_of_string(retention_text)},
-        {.name = VIEW("retention.bytes"),       .value = VIEW("-1")                    },
-        {.name = VIEW("min.insync.replicas"),   .value = view_of_string(min_isr_text)  },
-        {.name = VIEW("remote.storage.enable"), .value = VIEW("false")                 },
+        {.name = VIEW("cleanup.policy"),                 .value = VIEW("delete")                },
+        {.name = VIEW("retention.ms"),                   .value = view_of_string(retention_text)},
+        {.name = VIEW("retention.bytes"),                .value = VIEW("-1")                    },
+        {.name = VIEW("min.insync.replicas"),            .value = view_of_string(min_isr_text)  },
+        {.name = VIEW("remote.storage.enable"),          .value = VIEW("false")                 },
+        {.name = VIEW("unclean.leader.election.enable"), .value = VIEW("false")                 },
     };
     struct create_topics_request_creatable_topic topic = {
         .name = VIEW(REMOTE_METADATA_TOPIC),

@@ -218,13 +218,11 @@ static bool apply_retention(struct tier_partition *p,
                             const struct remote_log *state,
                             uint64_t uncopied_bytes)
 {
-    const struct log_config *config = log_config_of(replica->log);
-    struct remote_limits retention = {config->retention_ms, config->retention_bytes};
     if (tier_now_ms(p->tier) < p->retention_ms) return true;
     p->retention_ms = tier_now_ms(p->tier) + tier_interval_ms(p->tier);
-    int64_t start = remote_policy_log_start(state, retention, uncopied_bytes);
+    int64_t start = remote_policy_log_start(state, uncopied_bytes);
     if (start == state->log_start || log_delete_records(replica->log, start) != LOG_OK) return true;
-    bool gap = remote_policy_log_start(state, (struct remote_limits){-1, -1}, 0) > state->log_start;
+    bool gap = remote_policy_first_offset(state) > state->log_start;
     say(p->tier->node->say, gap ? SAY_WARN : SAY_INFO, SAY_IN_LOG,
         "%s-%d: raised the log start offset from %lld to %lld, because %s", p->topic,
         p->name.partition, (long long)state->log_start, (long long)start,
@@ -269,6 +267,26 @@ static void delete_next(struct tier_partition *p,
 
 /* ---- reviews --------------------------------------------------------------------------------- */
 
+/* The log has dropped segments, and the metadata has never heard of the partition. Raising the log
+ * start offset would be final, and a new copy would hide the loss. */
+static bool metadata_is_lost(const struct tier_partition *p, const struct remote_log *state)
+{
+    return !p->has_records && state->log_start < state->local_start &&
+           state->lineage.epoch_count > 0 && state->lineage.epochs[0].start < state->local_start;
+}
+
+static void report_lost_metadata(struct tier_partition *p, const struct remote_log *state)
+{
+    char problem[256];
+    if (p->failures[TIER_COPY].retry_ms > tier_now_ms(p->tier)) return;
+    (void)snprintf(problem, sizeof(problem),
+                   "%s has no record of the offsets %lld to %lld; restore that topic, or give them "
+                   "up by deleting the records before offset %lld",
+                   REMOTE_METADATA_TOPIC, (long long)state->log_start,
+                   (long long)state->local_start - 1, (long long)state->local_start);
+    tier_partition_report(p, TIER_COPY, problem);
+}
+
 static void review_leader(struct tier_partition *p,
                           struct replica *replica,
                           const struct remote_log *state)
@@ -278,6 +296,8 @@ static void review_leader(struct tier_partition *p,
         delete_next(p, replica, state);
     } else if (!measure(p, replica->log, state->copied_end, &backlog)) {
         review_in(p, RETRY_MS);
+    } else if (metadata_is_lost(p, state)) {
+        report_lost_metadata(p, state);
     } else if (!apply_retention(p, replica, state, backlog.uncopied_bytes)) {
         tier_partition_wake(p);
     } else {
@@ -334,6 +354,7 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
         .leader_epoch = p->leader_epoch,
         .log_start = log_start(log),
         .local_start = log_local_start(log),
+        .retention = {log_config_of(log)->retention_ms, log_config_of(log)->retention_bytes},
         .wall_ms = io_wall_ms(p->tier->node->io),
     };
     struct backlog backlog;
@@ -453,6 +474,7 @@ void tier_partition_reset(struct tier_partition *p)
     if (replica != NULL && log_is_tiered(replica->log)) log_set_remote_end(replica->log, 0);
     remote_index_free(&p->index);
     p->load_sync = 0;
+    p->has_records = false;
     p->announced = false;
     tier_partition_wake(p);
 }

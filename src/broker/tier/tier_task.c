@@ -217,7 +217,9 @@ static void exported(struct log_export *export)
 {
     struct tier_task *task = container_of(export, struct tier_task, export);
     struct tier_partition *p = task->partition;
-    if (!tier_partition_may_copy(p, task->leader_epoch)) {
+    if (!tier_partition_may_copy(p, task->leader_epoch) ||
+        (export->result == LOG_OK &&
+         export->info.end <= log_start(tier_partition_replica(p)->log))) {
         end(task);
         return;
     }

@@ -23,6 +23,7 @@ static int set_up(void **state)
     rig_mem_init(&rig->mem);
     remote_index_init(&rig->index, &rig->mem.mem, 1);
     rig->log.index = &rig->index;
+    rig->log.retention = (struct remote_limits){-1, -1};
     *state = rig;
     return 0;
 }
@@ -121,7 +122,9 @@ static void delete_segment(struct rig *rig, int64_t number)
 
 static int64_t retain(struct rig *rig, int64_t ms, int64_t bytes, uint64_t uncopied_bytes)
 {
-    return remote_policy_log_start(&rig->log, (struct remote_limits){ms, bytes}, uncopied_bytes);
+    struct remote_log log = rig->log;
+    log.retention = (struct remote_limits){ms, bytes};
+    return remote_policy_log_start(&log, uncopied_bytes);
 }
 
 static void test_invalid_and_repeated_steps_are_skipped(void **state)
@@ -164,6 +167,8 @@ static void test_an_abandoned_branch_is_never_served_and_finally_deleted(void **
     assert_int_equal(garbage(rig, 0), NONE);
 
     lead(rig, 180, 220, EPOCHS({180, 2}));
+    rig->log.retention.ms = 1000;
+    rig->log.wall_ms = 1301;
     for (int64_t expected = 1; expected <= 4; expected++) {
         assert_int_not_equal(garbage(rig, 180), NONE);
         delete_segment(rig, garbage(rig, 180));
@@ -177,6 +182,8 @@ static void test_a_former_leaders_copy_is_deleted_only_when_others_cover_it(void
     start(rig, 1, 100, EPOCHS({0, 0}));
     copy(rig, 2, 60, EPOCHS({0, 0}));
     lead(rig, 0, 200, EPOCHS({0, 0}, {150, 1}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    lead(rig, 100, 200, EPOCHS({0, 0}, {150, 1})); /* Neither has the local log. */
     assert_int_equal(garbage(rig, 0), NONE);
     copy(rig, 3, 120, EPOCHS({60, 0}));
     lead(rig, 0, 200, EPOCHS({0, 0}, {150, 1}));
@@ -251,6 +258,14 @@ static void test_a_lost_epoch_checkpoint_loses_no_segment(void **state)
     assert_int_equal(garbage(rig, 50), NONE);
 }
 
+static void test_a_leader_that_lost_its_log_deletes_nothing(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    lead(rig, 0, 0, EPOCHS({0, 1}));
+    assert_int_equal(garbage(rig, 0), NONE);
+}
+
 static void test_copy_lags(void **state)
 {
     static const struct {
@@ -322,6 +337,7 @@ int main(void)
         TEST(test_size_retention_counts_each_offset_once),
         TEST(test_deletion_waits_for_the_log_start_of_the_isr),
         TEST(test_a_lost_epoch_checkpoint_loses_no_segment),
+        TEST(test_a_leader_that_lost_its_log_deletes_nothing),
         TEST(test_copy_lags),
         TEST(test_a_failed_allocation_changes_nothing),
         TEST(test_100000_segments_take_under_20_mib),

@@ -49,22 +49,30 @@ static bool walk_next(const struct remote_log *log, struct walk *walk)
     return true;
 }
 
-int64_t remote_policy_log_start(const struct remote_log *log,
-                                struct remote_limits retention,
-                                uint64_t uncopied_bytes)
+int64_t remote_policy_first_offset(const struct remote_log *log)
 {
     assert(log->log_start <= log->local_start && log->local_start <= log->copied_end);
     struct walk walk = walk_from(log->log_start);
-    int64_t start = log->local_start;
-    if (walk_next(log, &walk)) start = MAX(log->log_start, MIN(start, walk.segment->offset_first));
+    if (!walk_next(log, &walk)) return log->local_start;
+    return MAX(log->log_start, MIN(log->local_start, walk.segment->offset_first));
+}
+
+static bool is_expired(const struct remote_log *log, const struct remote_segment *segment)
+{
+    return log->retention.ms >= 0 && segment->max_timestamp_ms < log->wall_ms - log->retention.ms;
+}
+
+int64_t remote_policy_log_start(const struct remote_log *log, uint64_t uncopied_bytes)
+{
+    struct remote_limits retention = log->retention;
+    struct walk walk;
+    int64_t start = remote_policy_first_offset(log);
     uint64_t total = uncopied_bytes;
     for (walk = walk_from(start); retention.bytes >= 0 && walk_next(log, &walk);)
         total += walk.bytes;
     for (walk = walk_from(start); walk_next(log, &walk); start = walk.cursor.offset) {
-        bool old =
-            retention.ms >= 0 && walk.segment->max_timestamp_ms < log->wall_ms - retention.ms;
         bool excess = retention.bytes >= 0 && total - walk.bytes >= (uint64_t)retention.bytes;
-        if (!old && !excess) break;
+        if (!excess && !is_expired(log, walk.segment)) break;
         if (retention.bytes >= 0) total -= walk.bytes;
     }
     return start;
@@ -89,14 +97,16 @@ static bool is_garbage(const struct remote_log *log,
     if (is_of_successor(log, segment)) return false;
     int64_t end = remote_index_usable_end(segment, &log->lineage);
     bool abandoned = end == segment->offset_first;
-    /* A former leader may still finish this copy, and replicas would then rely on it. So it goes
-     * only when other segments have its records. */
-    if (segment->state == REMOTE_COPY_STARTED) return abandoned || end <= log->copied_end;
+    /* A former leader may still finish this copy, and replicas would then rely on it. Or the record
+     * of its end was lost. So it goes only when other segments have its records. */
+    if (segment->state == REMOTE_COPY_STARTED) {
+        int64_t first = MAX(segment->offset_first, log->log_start);
+        return abandoned || end <= remote_index_covered_end(log->index, &log->lineage, first);
+    }
     if (!abandoned) return end <= common_start;
-    /* Another unclean election can bring a branch back, so it stays until retention passes it. */
-    return segment->offset_first < common_start ||
-           (log->lineage.epoch_count > 0 && last_epoch(segment) < log->lineage.epochs[0].epoch &&
-            log->lineage.epochs[0].start <= common_start);
+    /* Another unclean election can bring a branch back, and after the loss of a disk it is the only
+     * copy of its records. So it stays until retention passes it. */
+    return segment->offset_first < common_start || is_expired(log, segment);
 }
 
 const struct remote_segment *remote_policy_garbage(const struct remote_log *log,

@@ -8,19 +8,20 @@
 
 #include "core/tier/remote_index.h"
 
+/* A limit by age and one by size. Negative: unlimited. */
+struct remote_limits {
+    int64_t ms, bytes;
+};
+
 /* The leader's log. */
 struct remote_log {
     const struct remote_index *index;
     struct remote_lineage lineage;
     int32_t leader_epoch;
     int64_t log_start, local_start;
-    int64_t copied_end; /* remote_index_covered_end() from local_start. */
+    int64_t copied_end;             /* remote_index_covered_end() from local_start. */
+    struct remote_limits retention; /* Of both tiers together. */
     int64_t wall_ms;
-};
-
-/* A limit by age and one by size. Negative: unlimited. */
-struct remote_limits {
-    int64_t ms, bytes;
 };
 
 /* The local segment that contains copied_end. It is not the active one. */
@@ -47,9 +48,10 @@ uint64_t remote_policy_bytes_from(uint64_t size_bytes, int64_t first, int64_t en
 /* The log start offset after applying the total retention; at least the present one. It also skips
  * leading offsets that neither tier has. `uncopied_bytes` is the size of the local records from
  * copied_end on. No offset counts twice, however many segments have it. O(n). */
-int64_t remote_policy_log_start(const struct remote_log *log,
-                                struct remote_limits retention,
-                                uint64_t uncopied_bytes);
+int64_t remote_policy_log_start(const struct remote_log *log, uint64_t uncopied_bytes);
+
+/* The first offset that either tier has; at least the log start offset. */
+int64_t remote_policy_first_offset(const struct remote_log *log);
 
 /* A segment to delete, or NULL. No copy of this leader may be running. `common_start` is the lowest
  * log start offset in the ISR. O(n). */

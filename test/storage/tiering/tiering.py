@@ -37,15 +37,17 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def values_of(records: bytes) -> Iterator[tuple[int, bytes]]:
-    """The offset and value of each batch's only record."""
+    """The offset and value of each record of uncompressed batches."""
     while len(records) >= 12:
-        offset, length = struct.unpack_from(">qi", records)
-        at = read_varint(records, 61)[1] + 1
-        for _ in range(2):
-            at = read_varint(records, at)[1]
-        size, at = read_varint(records, at)
-        size, at = read_varint(records, at + max(size, 0))
-        yield offset, records[at:at + max(size, 0)]
+        base, length = struct.unpack_from(">qi", records)
+        end = 61
+        while end < 12 + length:
+            size, at = read_varint(records, end)
+            end = at + size
+            delta, at = read_varint(records, read_varint(records, at + 1)[1])
+            size, at = read_varint(records, at)
+            size, at = read_varint(records, at + max(size, 0))
+            yield base + delta, records[at:at + max(size, 0)]
         records = records[12 + length:]
 
 
@@ -92,11 +94,15 @@ class Broker:
             history.setdefault(record["RemoteLogSegmentId"]["Id"], {})[record["RemoteLogSegmentState"]] = None
         return [list(states) for states in history.values()]
 
-    def write_metadata(self, record: dict[str, Any]) -> None:
-        update = record["RemoteLogSegmentState"] != COPY_STARTED
-        name = "RemoteLogSegmentMetadataUpdateRecord" if update else "RemoteLogSegmentMetadataRecord"
-        record = {field["name"]: record[field["name"]] for field in kmsg.schema(name)["fields"]}
-        Partition(self, METADATA).send(batches.batch(values=[bytes([1, update, 0]) + kmsg.encode(name, 0, record)], first_ms=now_ms()))
+    def write_metadata(self, *records: dict[str, Any]) -> None:
+        """In one batch, so that the broker applies them together."""
+        values = []
+        for record in records:
+            update = record["RemoteLogSegmentState"] != COPY_STARTED
+            name = "RemoteLogSegmentMetadataUpdateRecord" if update else "RemoteLogSegmentMetadataRecord"
+            fields = {field["name"]: record[field["name"]] for field in kmsg.schema(name)["fields"]}
+            values.append(bytes([1, update, 0]) + kmsg.encode(name, 0, fields))
+        Partition(self, METADATA).send(batches.batch(values=values, first_ms=now_ms()))
 
 
 def now_ms() -> int:
