@@ -85,6 +85,7 @@ struct tier_partition {
     uint8_t last_kind; /* enum tier_task_kind: the other one goes first next time. */
     bool tiered;       /* The log was tiered at the last run. */
     bool has_records;  /* The metadata has had a record of it. */
+    bool prepaid;      /* The quota was charged for a copy that has to start again. */
     bool topic_seen;   /* The image has had the topic. */
     bool announced;    /* The replica's waits know that the metadata is loaded. */
     char topic[];

@@ -201,7 +201,8 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
     }
     if (!backlog->next.sealed) review_in(p, RETRY_MS);
     if (!backlog->next.sealed || !may_start(p, TIER_COPY)) return;
-    int64_t wait_ms = charge_quota(p->tier, backlog->next.size_bytes);
+    int64_t wait_ms = p->prepaid ? 0 : charge_quota(p->tier, backlog->next.size_bytes);
+    p->prepaid = false;
     if (wait_ms == 0) {
         tier_task_copy(p, log, backlog->next.base);
         return;

@@ -224,6 +224,7 @@ static void exported(struct log_export *export)
         return;
     }
     if (export->result == LOG_NOT_FOUND || export->result == LOG_E_BUSY) {
+        p->prepaid = true;
         p->failures[TIER_COPY].retry_ms = tier_now_ms(p->tier) + 100;
         end(task);
         return;
