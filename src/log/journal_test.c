@@ -376,14 +376,13 @@ static void a_stale_journal_is_set_aside(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(false);
-    for (int sign = 0; sign < 4; sign++) {
+    for (int sign = 0; sign < 3; sign++) {
         struct fixture *cut = power_cut(f);
         struct io *io = cut->run.rig->io;
         const char *created =
             sign == 0 ? GUARD "/00000000000000000000.log" : "/tmp/d/" LOG_MARK_NAME;
         if (sign < 2) assert_int_equal(disk_write_synced(io, created, VIEW_EMPTY), 0);
-        if (sign >= 2) assert_int_equal(io_disk_unlink(io, GUARD "/00000000000000000000.guard"), 0);
-        if (sign == 3) assert_int_equal(io_disk_rmdir(io, GUARD), 0);
+        if (sign == 2) assert_int_equal(io_disk_unlink(io, GUARD "/00000000000000000000.guard"), 0);
         int64_t size = size_of(cut, SEGMENT);
         cut->model.journal = true;
         assert_true(start(&cut->run));
@@ -395,16 +394,67 @@ static void a_stale_journal_is_set_aside(void **state)
     fixture_free(f);
 }
 
-static void a_missing_segment_is_reported(void **state)
+static void without_its_guard_the_operator_decides(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(false);
-    struct fixture *cut = power_cut(f);
-    assert_int_equal(io_disk_unlink(cut->run.rig->io, SEGMENT), 0);
-    assert_true(start(&cut->run));
-    expect_said(cut, "3 writes were skipped because their segment is missing, such as \"" SEGMENT);
-    assert_int_equal(size_of(cut, SEGMENT), -1);
-    fixture_free(cut);
+    for (int force = 0; force < 2; force++) {
+        struct fixture *cut = power_cut(f);
+        struct io *io = cut->run.rig->io;
+        rig_remove(io, GUARD);
+        assert_false(start(&cut->run));
+        expect_said(cut, "its guard directory is gone");
+        struct journal_replay replay = {
+            .directory = "/tmp/d", .accept_loss = !force, .force = force};
+        assert_int_equal(journal_replay_run(io, &replay), 0);
+        assert_true(start(&cut->run) && open_log(&cut->run, false));
+        assert_int_equal(log_end_assigned(cut->run.log), force ? 4 : 1);
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+/* As when the partition is on a volume that is not mounted yet. */
+static void the_journal_waits_for_a_missing_segment(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (int returns = 0; returns < 2; returns++) {
+        struct fixture *cut = power_cut(f);
+        struct io *io = cut->run.rig->io;
+        assert_int_equal(io_disk_rename(io, SEGMENT, "/tmp/away"), 0);
+        assert_false(start(&cut->run));
+        expect_said(cut, "needs the missing segment \"" SEGMENT);
+        if (returns) {
+            assert_int_equal(io_disk_rename(io, "/tmp/away", SEGMENT), 0);
+            expect_all_records(cut);
+        } else {
+            struct journal_replay replay = {.directory = "/tmp/d", .accept_loss = true};
+            assert_int_equal(journal_replay_run(io, &replay), 0);
+            assert_true(size_of(cut, JOURNAL ".stray") > 0);
+            assert_true(start(&cut->run));
+        }
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+static void skipped_entries_are_reported(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (int removed = 0; removed < 2; removed++) {
+        struct fixture *cut = power_cut(f);
+        if (removed)
+            rig_remove(cut->run.rig->io, "/tmp/d/t-0");
+        else
+            assert_int_equal(disk_write_synced(cut->run.rig->io, SEGMENT, VIEW_EMPTY), 0);
+        assert_true(start(&cut->run));
+        expect_said(cut, "(0 bytes of records); 3 writes were skipped");
+        expect_said(cut, SEGMENT);
+        assert_int_equal(size_of(cut, SEGMENT), removed ? -1 : 0);
+        fixture_free(cut);
+    }
     fixture_free(f);
 }
 
@@ -576,7 +626,9 @@ int main(void)
         cmocka_unit_test(a_move_leaves_no_entries),
         cmocka_unit_test(a_sealed_segment_has_no_entries),
         cmocka_unit_test(a_stale_journal_is_set_aside),
-        cmocka_unit_test(a_missing_segment_is_reported),
+        cmocka_unit_test(without_its_guard_the_operator_decides),
+        cmocka_unit_test(the_journal_waits_for_a_missing_segment),
+        cmocka_unit_test(skipped_entries_are_reported),
         cmocka_unit_test(writing_survives_a_crash_at_every_call),
         cmocka_unit_test(a_replay_survives_a_crash_at_every_call),
         cmocka_unit_test(a_flipped_bit_in_any_sector_is_reported_or_harmless),

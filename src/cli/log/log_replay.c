@@ -20,7 +20,8 @@ static int replay_one(struct cli *cli, struct io *io, const char *directory, uin
     struct journal_replay replay = {.directory = directory,
                                     .index = index,
                                     .clean = has_file(directory, LOG_MARK_NAME),
-                                    .accept_loss = cli_has(cli, "accept-loss")};
+                                    .accept_loss = cli_has(cli, "accept-loss"),
+                                    .force = cli_has(cli, "force")};
     int error = journal_replay_run(io, &replay);
     if (error < 0)
         return cli_fail(cli, CLI_FAILED, "could not replay the journal: \"%s\": %s",
@@ -84,9 +85,11 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_FLAG("accept-loss",
-             0,
-             "Replay a corrupt journal up to the corruption, and give up a missing one."),
+    CLI_FLAG("accept-loss", 0, "Replay what can be replayed safely, and give up the rest."),
+    CLI_FLAG(
+        "force",
+        0,
+        "Replay a journal whose guard is gone. This corrupts segments if Apache Kafka or an earlier release has run since the crash."),
     CLI_OPTIONS_END,
 };
 
@@ -95,7 +98,7 @@ const struct cli_command command_log_replay = {
     .name = "log replay",
     .group = CLI_CHECK,
     .summary = "write the journal of a crashed node into its segments",
-    .arguments = "DIR... [--accept-loss]",
+    .arguments = "DIR... [--accept-loss] [--force]",
     .about =
         "DIR is an entry of log.dirs of a stopped node. With dohle.journal.enable=true, a "
         "power failure can leave acknowledged records only in the journal. This command writes "

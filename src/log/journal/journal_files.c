@@ -81,12 +81,12 @@ static bool guard_count(void *context, const char *name)
     return true;
 }
 
-int journal_guard_check(struct io *io, const char *directory, uint32_t index, bool *intact)
+int journal_guard_check(struct io *io, const char *directory, uint32_t index)
 {
     struct guard_listing listing = {.path = path_of(directory, FILE_GUARD, index)};
     int error = io_disk_list(io, listing.path.text, guard_count, &listing);
-    *intact = error == 0 && listing.own == 1 && listing.foreign == 0;
-    return error == -ENOENT ? 0 : error;
+    if (error < 0) return error == -ENOENT ? JOURNAL_GUARD_GONE : error;
+    return listing.own == 1 && listing.foreign == 0 ? JOURNAL_GUARD_INTACT : JOURNAL_GUARD_CHANGED;
 }
 
 static int guard_create(struct io *io, const char *directory, uint32_t index)
@@ -110,13 +110,19 @@ static bool guard_unlink(void *context, const char *name)
     return listing->error == 0;
 }
 
-/* Its own file goes first: without Kafka's files, the guard would be intact again. */
+/* Durably remove its own file, so that it is no longer intact. */
+static int guard_change(struct io *io, const char *directory, uint32_t index)
+{
+    struct disk_path guard = path_of(directory, FILE_GUARD, index);
+    int error = disk_unlink_if_there(io, disk_join(guard.text, GUARD_FILE).text);
+    if (error == 0) error = io_disk_sync_dir(io, guard.text);
+    return error == -ENOENT ? 0 : error;
+}
+
 static int guard_remove(struct io *io, const char *directory, uint32_t index)
 {
     struct guard_listing listing = {.io = io, .path = path_of(directory, FILE_GUARD, index)};
-    int error = disk_unlink_if_there(io, disk_join(listing.path.text, GUARD_FILE).text);
-    if (error == 0) error = io_disk_sync_dir(io, listing.path.text);
-    if (error == 0) error = io_disk_list(io, listing.path.text, guard_unlink, &listing);
+    int error = io_disk_list(io, listing.path.text, guard_unlink, &listing);
     if (error == 0) error = listing.error;
     if (error == 0) error = io_disk_rmdir(io, listing.path.text);
     return error == -ENOENT ? 0 : error;
@@ -151,10 +157,12 @@ int journal_create(struct io *io,
 int journal_remove(struct io *io, const char *directory, uint32_t index, bool keep)
 {
     struct disk_path path = journal_path(directory, index);
-    int error = guard_remove(io, directory, index);
+    int error = guard_change(io, directory, index);
     if (error == 0)
         error = disk_unlink_if_there(io, path_of(directory, FILE_TEMPORARY, index).text);
     if (error == 0)
         error = keep ? disk_set_aside(io, path.text) : disk_unlink_if_there(io, path.text);
+    if (error == 0) error = io_disk_sync_dir(io, directory);
+    if (error == 0) error = guard_remove(io, directory, index);
     return error < 0 ? error : io_disk_sync_dir(io, directory);
 }

@@ -11,10 +11,10 @@
  * The guard detects that a server which knows no journal has used the log directory. To such a
  * server it is a deleted partition. Apache Kafka creates a segment in it while it loads its logs,
  * and removes it later. Earlier releases of Dohle remove its file at startup. So the guard is
- * intact only if that file is its one entry.
+ * intact only if that file is its one entry. If it is gone, an operator may have removed it too.
  *
- * The journal is durable before its guard is created, and outlasts it. So an intact guard without a
- * journal means that the journal is lost. Calls block. */
+ * The journal is durable before its guard is created, and until that is changed. So an intact guard
+ * without a journal means that the journal is lost. Calls block. */
 #pragma once
 
 #include "log/journal/journal_format.h"
@@ -48,11 +48,10 @@ MUST_USE int journal_create(struct io *io,
                             struct journal_buffer *scratch,
                             struct io_file **out);
 
-/* 0 or -errno. */
-MUST_USE int journal_guard_check(struct io *io,
-                                 const char *directory,
-                                 uint32_t index,
-                                 bool *intact);
+enum journal_guard { JOURNAL_GUARD_INTACT, JOURNAL_GUARD_CHANGED, JOURNAL_GUARD_GONE };
+
+/* An enum journal_guard, or -errno. */
+MUST_USE int journal_guard_check(struct io *io, const char *directory, uint32_t index);
 
 /* Remove whichever of the files exist, durably. With `keep`, the journal is renamed to NAME.stray
  * instead. 0 or -errno. */

@@ -27,7 +27,8 @@ struct replayer {
     struct io_sync *syncs; /* Their files. */
     uint32_t sync_count;
     uint32_t segments_max;
-    struct disk_path orphan; /* The last segment that was missing. */
+    struct disk_path skipped; /* The segment of a skipped entry; the one that blocks, if any. */
+    bool blocked;             /* A segment is missing, but its partition directory is not. */
 };
 
 /* ---- examining ------------------------------------------------------------------------------- */
@@ -48,14 +49,15 @@ static int examine(struct replayer *replayer, int open_flags)
 {
     struct journal_replay *replay = replayer->replay;
     struct journal_reader *reader = &replayer->reader;
-    bool guarded = false;
     replay->path = journal_path(replay->directory, replay->index);
-    int result = journal_guard_check(replayer->io, replay->directory, replay->index, &guarded);
-    if (result < 0) return result;
-    bool stale = !guarded || replay->clean;
-    result = io_disk_open(replayer->io, replay->path.text, open_flags, &reader->file);
+    int guard = journal_guard_check(replayer->io, replay->directory, replay->index);
+    if (guard < 0) return guard;
+    bool unguarded = guard == JOURNAL_GUARD_GONE && !replay->force;
+    bool stale =
+        replay->clean || guard == JOURNAL_GUARD_CHANGED || (unguarded && replay->accept_loss);
+    int result = io_disk_open(replayer->io, replay->path.text, open_flags, &reader->file);
     if (result == -ENOENT) {
-        replay->state = stale ? JOURNAL_EMPTY : JOURNAL_MISSING;
+        replay->state = stale || guard == JOURNAL_GUARD_GONE ? JOURNAL_EMPTY : JOURNAL_MISSING;
         return 0;
     }
     if (result < 0) return result;
@@ -68,6 +70,8 @@ static int examine(struct replayer *replayer, int open_flags)
         replay->state = JOURNAL_EMPTY;
     else if (stale)
         replay->state = JOURNAL_STALE;
+    else if (unguarded)
+        replay->state = JOURNAL_UNGUARDED;
     else if (result == 0)
         replay->state = JOURNAL_PENDING;
     else
@@ -96,8 +100,10 @@ int journal_examine(struct io *io, struct journal_replay *replay)
 
 bool journal_is_refused(const struct journal_replay *replay)
 {
-    bool lost = replay->state == JOURNAL_DAMAGED || replay->state == JOURNAL_MISSING;
-    return replay->state == JOURNAL_NEWER || (lost && !replay->accept_loss);
+    if (replay->state == JOURNAL_DAMAGED || replay->state == JOURNAL_MISSING)
+        return !replay->accept_loss;
+    return replay->state == JOURNAL_NEWER || replay->state == JOURNAL_UNGUARDED ||
+           replay->state == JOURNAL_BLOCKED;
 }
 
 /* ---- writing the segments -------------------------------------------------------------------- */
@@ -133,6 +139,33 @@ static int sync_segments(struct replayer *replayer)
     return error;
 }
 
+struct name_search {
+    char name[TOPIC_NAME_MAX + 16];
+    bool found;
+};
+
+static bool search_name(void *context, const char *name)
+{
+    struct name_search *search = context;
+    search->found = strcmp(name, search->name) == 0;
+    return !search->found;
+}
+
+/* Deletion waits for the journal, so a segment is missing only by an operator's doing. One who has
+ * removed the whole replica means to lose it. But a broken link or an empty mount point may get its
+ * files back, and only a listing shows a broken link. */
+static int note_missing(struct replayer *replayer, const struct journal_entry *entry)
+{
+    if (replayer->blocked) return 0;
+    struct name_search search = {.found = false};
+    (void)snprintf(search.name, sizeof(search.name), "%.*s-%d", (int)entry->topic.size,
+                   (const char *)entry->topic.data, entry->partition);
+    int error = io_disk_list(replayer->io, replayer->replay->directory, search_name, &search);
+    replayer->blocked = search.found;
+    replayer->skipped = entry_path(replayer, entry);
+    return error;
+}
+
 static int open_segment(struct replayer *replayer,
                         const struct journal_entry *entry,
                         struct open_segment **out)
@@ -150,8 +183,7 @@ static int open_segment(struct replayer *replayer,
     *out = segment;
     struct disk_path path = entry_path(replayer, entry);
     error = io_disk_open(replayer->io, path.text, IO_OPEN_WRITE, &segment->file);
-    if (error == -ENOENT) replayer->orphan = path;
-    if (error < 0) return error == -ENOENT ? 0 : error;
+    if (error < 0) return error == -ENOENT ? note_missing(replayer, entry) : error;
     replayer->syncs[replayer->sync_count++] = (struct io_sync){.file = segment->file};
     int64_t size = io_disk_size(replayer->io, segment->file);
     segment->size_bytes = (uint64_t)MAX(size, 0);
@@ -167,12 +199,13 @@ static int apply_entry(struct replayer *replayer, const struct journal_entry *en
         node == NULL ? NULL : container_of(node, struct open_segment, node);
     int error = segment != NULL ? 0 : open_segment(replayer, entry, &segment);
     if (error < 0) return error;
-    if (segment->file == NULL) {
-        replayer->replay->orphans++;
+    /* An entry beyond the end may follow a direct write that was lost, and not be acknowledged. */
+    if (segment->file == NULL || entry->at_bytes > segment->size_bytes) {
+        if (replayer->skipped.text[0] == '\0') replayer->skipped = entry_path(replayer, entry);
+        replayer->replay->skipped++;
+        replayer->replay->size_bytes -= entry->size_bytes;
         return 0;
     }
-    /* It follows a write that skipped the journal and was lost, so it was not acknowledged. */
-    if (entry->at_bytes > segment->size_bytes) return 0;
     segment->size_bytes = MAX(segment->size_bytes, (uint64_t)entry->at_bytes + entry->size_bytes);
     int64_t put = io_disk_write(replayer->io, segment->file, entry->bytes, entry->size_bytes,
                                 entry->at_bytes);
@@ -234,11 +267,17 @@ int journal_replay_run(struct io *io, struct journal_replay *replay)
     int error = examine(&replayer, IO_OPEN_WRITE);
     bool proceed = error == 0 && !journal_is_refused(replay);
     if (proceed && replay->state != JOURNAL_STALE && replay->entries > 0) error = apply(&replayer);
-    if (error == 0 && replay->state == JOURNAL_PENDING) error = make_empty(&replayer.reader);
+    if (replayer.blocked && !replay->accept_loss) {
+        replay->state = JOURNAL_BLOCKED;
+        proceed = false;
+    }
+    bool keep =
+        replay->state == JOURNAL_STALE || replay->state == JOURNAL_DAMAGED || replayer.blocked;
+    if (error == 0 && replay->state == JOURNAL_PENDING && !keep)
+        error = make_empty(&replayer.reader);
     replayer_close(&replayer);
-    bool keep = replay->state == JOURNAL_STALE || replay->state == JOURNAL_DAMAGED;
     if (proceed && error == 0) error = journal_remove(io, replay->directory, replay->index, keep);
-    if (error == 0) replay->path = replayer.orphan;
+    if (error == 0) replay->path = replayer.skipped;
     return error;
 }
 
@@ -267,6 +306,18 @@ struct journal_message journal_describe_state(const struct journal_replay *repla
         break;
     case JOURNAL_STALE:
         (void)snprintf(text, size, "is stale and will be set aside: " STALE_REASON);
+        break;
+    case JOURNAL_UNGUARDED:
+        (void)snprintf(
+            text, size,
+            "may be stale, because its guard directory is gone; if Apache Kafka or an "
+            "earlier release has run since the crash, run `dohle log replay --accept-loss "
+            "%s`; if not, run it with --force instead",
+            replay->directory);
+        break;
+    case JOURNAL_BLOCKED:
+        (void)snprintf(text, size, "needs the missing segment \"%s\"; restore it, or " ACCEPT_LOSS,
+                       replay->path.text, replay->directory);
         break;
     case JOURNAL_DAMAGED:
         (void)snprintf(text, size, "is corrupt at byte %llu: " ACCEPT_LOSS,
@@ -304,12 +355,12 @@ struct journal_message journal_describe_result(const struct journal_replay *repl
     else if (replay->state == JOURNAL_MISSING)
         (void)snprintf(text, size, "is missing and was given up; its records may be lost");
     else
-        (void)snprintf(text, size, "was replayed (%llu bytes of records) and removed", bytes);
+        (void)snprintf(text, size, "was replayed (%llu bytes of records)", bytes);
     used = strlen(out.text);
-    if (replay->orphans > 0)
+    if (replay->skipped > 0)
         (void)snprintf(
             out.text + used, sizeof(out.text) - used,
-            "; %llu writes were skipped because their segment is missing, such as \"%s\"",
-            (unsigned long long)replay->orphans, replay->path.text);
+            "; %llu writes were skipped because their segment is missing or too short, such as \"%s\"",
+            (unsigned long long)replay->skipped, replay->path.text);
     return out;
 }
