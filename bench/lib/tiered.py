@@ -107,7 +107,9 @@ def folder(options: argparse.Namespace) -> None:
         for kind in ("dohle", "kafka"):
             node.stop()
             node.start(kind)
-            for _ in range(options.warm_up if kind == "kafka" else 1):
+            consume(node, end)
+            warm_at = time.monotonic() + options.warm_up
+            while kind == "kafka" and time.monotonic() < warm_at:
                 consume(node, end)
             print(f"folder, {kind}: {median_of(options.rounds, lambda: consume(node, end)):.0f} MiB/s", flush=True)
 
@@ -220,7 +222,7 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench tiered", description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(parts)}; default: all")
     for name, default, text in (("mib", 1024, "size of the remote records"), ("rounds", 5, "the median of so many is printed"),
-                                ("warm-up", 20, "passes over the records before Kafka is measured"), ("latency-ms", 30, "of the slow store"),
+                                ("warm-up", 60, "seconds of reading before Kafka is measured"), ("latency-ms", 30, "of the slow store"),
                                 ("seconds", 5, "of each round of the producer"), ("background-mib", 50, "MiB/s beside the producer")):
         parser.add_argument(f"--{name}", type=int, default=default, help=f"{text} ({default})")
     options = parser.parse_args(words)

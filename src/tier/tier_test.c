@@ -545,6 +545,20 @@ static void a_wrong_index_skips_no_record(void **state)
     }
 }
 
+static void a_corrupt_length_causes_no_large_download(void **state)
+{
+    struct rig *rig = *state;
+    make(rig, 1, 3 * MIB, 0);
+    upload(rig);
+    assert_int_equal(read_from(rig, BASE, 1, -1), TIER_OK);
+    make(rig, 10, 350000, 0);
+    store_be32(rig->made.log.data + BATCH_AT_LENGTH, 9 * MIB);
+    upload(rig);
+    new_cache(rig, 64 * MIB);
+    assert_int_equal(read_from(rig, BASE, MIB, 1), TIER_E_DAMAGED);
+    assert_in_range(tier_cache_counts(rig->cache).download_bytes, MIB, 2 * MIB);
+}
+
 static void an_unknown_key_pair_is_named(void **state)
 {
     struct rig *rig = *state;
@@ -665,6 +679,7 @@ int main(void)
         CASE(writes_the_manifest_that_the_plugin_wrote),
         CASE(damage_gives_an_error_never_wrong_data),
         CASE(a_wrong_index_skips_no_record),
+        CASE(a_corrupt_length_causes_no_large_download),
         CASE(an_unknown_key_pair_is_named),
         CASE(many_readers_progress_in_bounded_memory),
         CASE(reads_ahead_and_downloads_once),
