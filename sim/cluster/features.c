@@ -82,12 +82,12 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_SLOW_SYNCS:
     case FEATURE_RETURNING_LEADER:
     case FEATURE_LASTING_SICK_DISK:
-    case FEATURE_TIERED_STORAGE:
     case FEATURE_STORE_FAULTS:
     case FEATURE_LAST_TIERED_OFFSET:
     case FEATURE_REASSIGNMENTS:
     case FEATURE_THROTTLES:
     case FEATURE_PREFERRED_ELECTIONS: return 0;
+    case FEATURE_TIERED_STORAGE: return 4;
     case FEATURE_TRANSACTIONS: return 30;
     case FEATURE_CLASSIC_GROUPS:
     case FEATURE_CONSUMER_GROUPS:
