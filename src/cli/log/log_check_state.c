@@ -275,10 +275,10 @@ void check_state(struct check_partition *part)
     struct replay replay = {.part = part, .epoch_said = -1};
     producers_init(&replay.producers, mem, 1);
     load_epochs(&replay);
-    if (part->remote_start >= 0 && !replay.has_epochs)
+    if (part->remote_start >= 0 && epochs_at(&replay.epochs, part->remote_start) < 0)
         check_problem(
             part,
-            "leader-epoch-checkpoint is missing or malformed: offsets %lld to %lld cannot "
+            "leader-epoch-checkpoint is missing or incomplete: offsets %lld to %lld cannot "
             "be found in tiered storage, and the partition will go offline",
             (long long)part->remote_start, (long long)part->start - 1);
     bool sound = true;

@@ -31,8 +31,12 @@ int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
     }
     if (!log_is_loaded(log)) return log->checkpoint.start;
     /* A truncation below the log start lowers it. */
-    if (log->truncation.task != NULL && log->truncation.task->offset < log->start)
-        return log->truncation.task->offset;
+    const struct log_task *task = log->truncation.task;
+    if (task != NULL && task->offset < log->start) return task->offset;
+    /* A restart drops the epochs, without which a tiered log must not have remote offsets. */
+    if (task != NULL && task->kind == LOG_TRUNCATE_FULLY && task->remote == NULL &&
+        log->config.remote_storage)
+        return task->offset;
     bool files_below = log_job_is_running(log, LOG_JOB_RETENTION) || log->retention.failed;
     bool implied = log->start == log->segments[0]->base && !log->config.remote_storage;
     return implied && !files_below ? -1 : log->start;

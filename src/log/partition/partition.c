@@ -294,6 +294,7 @@ uint32_t log_segments(const struct log *log)
 
 void log_configure(struct log *log, const struct log_config *config)
 {
+    log->logs->changed.start_offsets |= config->remote_storage && !log->config.remote_storage;
     log->config = *config;
     log->configured = true;
     log_apply_tiering(log);
@@ -307,11 +308,12 @@ void log_apply_tiering(struct log *log)
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);
     log->epochs_lost &= log->start < log->local_start;
     if (!log->epochs_lost || log->state != LOG_READY) return;
-    log_report(log,
-               "is offline: \"%s\" is missing or corrupt, and offsets %lld to %lld cannot be found "
-               "in remote storage without it",
-               log_path(log, CHECKPOINT_EPOCHS).text, (long long)log->start,
-               (long long)log->local_start - 1);
+    log_report(
+        log,
+        "is offline: \"%s\" is missing or incomplete, and offsets %lld to %lld cannot be found "
+        "in remote storage without it",
+        log_path(log, CHECKPOINT_EPOCHS).text, (long long)log->start,
+        (long long)log->local_start - 1);
     log_fail(log, LOG_E_DAMAGED);
 }
 

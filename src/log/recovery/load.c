@@ -257,14 +257,18 @@ static int load_begin_at(struct load *load, int64_t base)
     return segment_create_empty(load->io, log, base);
 }
 
-/* The log start offset, given the checkpointed one or 0. Remote offsets begin where both files say
- * that they do: either may lag behind a rise, and the checkpoint may not list the log yet. */
+/* The log start offset, given the checkpointed one or 0. Guessing too high would delete remote
+ * records. If the epochs do not reach down to the result, the log goes offline instead. */
 static int64_t load_start(const struct load *load, int64_t checkpointed)
 {
     const struct log *log = load->log;
     int64_t local_start = MAX(checkpointed, log->segments[0]->base);
-    int64_t start = MAX(log->checkpoint.start, load->epochs_start);
-    return load->tiered && !load->stray && start >= 0 ? MIN(start, local_start) : local_start;
+    if (!load->tiered || load->stray) return local_start;
+    if (log->checkpoint.start < 0 && !load->epochs_rebuild) /* It was not tiered until lately. */
+        return load->epochs_start < 0 ? local_start : MIN(load->epochs_start, local_start);
+    /* After a crash, the epochs may have a rise that the checkpoint lacks. */
+    bool lags = load->unclean && load->epochs_start <= local_start;
+    return lags ? MAX(checkpointed, load->epochs_start) : checkpointed;
 }
 
 static int load_ends(struct load *load)
@@ -400,7 +404,7 @@ static void load_ready(struct load *load)
         log_retention_catch_up(log);
     }
     log_set_state(log, LOG_READY);
-    log->epochs_lost = load->epochs_rebuild;
+    log->epochs_lost = load->epochs_start < 0 || load->epochs_start > log->start;
     log_apply_tiering(log);
 }
 

@@ -1,5 +1,6 @@
 /* remote_test.c - a tiered log on a simulated disk: local retention, exports, restarts from a
  * remote segment and moves, with a power cut in each of their disk calls. */
+#include "log/format/checkpoint.h"
 #include "log/format/names.h"
 #include "log/log_remote.h"
 #include "log/partition/partition_dir.h"
@@ -183,6 +184,34 @@ static void recovery_keeps_remote_offsets(void **state)
     }
 }
 
+/* Raising the log start offset instead would delete all remote segments. */
+static void lost_epochs_take_the_log_offline(void **state)
+{
+    (void)state;
+    const char *const contents[] = {NULL, "", "0\n0\n", "0\n1\n4 8\n"};
+    for (size_t i = 0; i < ARRAY_SIZE(contents); i++) {
+        struct jobs *jobs = tiered_log(1);
+        struct rig *rig = jobs->rig;
+        const char *const paths[] = {rig->dir, rig->other};
+        drop_local(jobs, 8);
+        struct disk_path epochs = log_path(jobs->log, CHECKPOINT_EPOCHS);
+        damage(jobs, contents[i] == NULL ? disk_join(rig->dir, CHECKPOINT_START) : epochs, -1);
+        assert_int_equal(contents[i] == NULL
+                             ? io_disk_unlink(rig->io, epochs.text)
+                             : disk_write_synced(rig->io, epochs.text, view_of_string(contents[i])),
+                         0);
+        sim_node_crash(jobs->node, SIM_CRASH_ALL, 0);
+        rig->io = sim_node_start(jobs->node);
+        rig->options.paths = paths;
+        assert_int_equal(logs_open(rig->io, &rig->options, &rig->logs), LOGS_OK);
+        struct log *log = logs_find(rig->logs, VIEW("t"), 0);
+        log_configure(log, &rig->config);
+        jobs_await(jobs, log_open(log) != LOG_LATER);
+        assert_int_equal(log_open(log), LOG_E_DAMAGED);
+        jobs_free(jobs);
+    }
+}
+
 static void export_equals_the_files(void **state)
 {
     (void)state;
@@ -358,6 +387,24 @@ static void restart_survives_power_cuts(void **state)
     cut_everywhere(begin_restart, restarted, check_restart);
 }
 
+static void begin_empty_restart(struct jobs *jobs)
+{
+    drop_local(jobs, 8);
+    jobs_change_begin(jobs, log_restart, END + 5);
+}
+
+static void check_empty_restart(struct jobs *jobs, bool complete)
+{
+    jobs_require(jobs, !complete || log_start(jobs->log) == END + 5);
+    expect_history(jobs->log, log_start(jobs->log) == 0 ? 0 : END + 5);
+}
+
+static void empty_restart_survives_power_cuts(void **state)
+{
+    (void)state;
+    cut_everywhere(begin_empty_restart, restarted, check_empty_restart);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,12 +413,14 @@ int main(void)
         cmocka_unit_test(idle_segment_is_rolled),
         cmocka_unit_test(disk_limit_spares_the_remote_metadata),
         cmocka_unit_test(recovery_keeps_remote_offsets),
+        cmocka_unit_test(lost_epochs_take_the_log_offline),
         cmocka_unit_test(export_equals_the_files),
         cmocka_unit_test(export_rebuilds_snapshots_and_finds_damage),
         cmocka_unit_test(truncation_below_local_segments_keeps_the_start),
         cmocka_unit_test(local_retention_survives_power_cuts),
         cmocka_unit_test(move_survives_power_cuts),
         cmocka_unit_test(restart_survives_power_cuts),
+        cmocka_unit_test(empty_restart_survives_power_cuts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,6 +45,7 @@ struct truncation {
     uint32_t keep; /* Segments that stay; the last of them is cut. */
     struct sink epochs;
     const struct log_remote_state *remote; /* The task's, or NULL. */
+    int64_t remote_start; /* Its log start offset, raised to where its epochs begin. */
 };
 
 /* ---- the job --------------------------------------------------------------------------------- */
@@ -228,7 +229,7 @@ static void truncation_finish(struct log_work *work, int64_t result)
         return;
     }
     log->checkpoint.start = restart && result == 0 ? offset : MIN(log->start, offset);
-    if (job->remote != NULL && result == 0) log->checkpoint.start = job->remote->start;
+    if (job->remote != NULL && result == 0) log->checkpoint.start = job->remote_start;
     log->remote_end = 0;
     log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
     log->checkpoint.watermark = MIN(log->watermark, offset);
@@ -281,7 +282,9 @@ static int truncation_prepare_remote(struct log *log, struct truncation *job)
     int result = epochs_read(mem, &epochs, job->remote->leader_epochs);
     epochs_cut_start(&epochs, job->remote->start);
     epochs_write(&epochs, job->offset, &job->epochs);
-    bool valid = epochs.count > 0 && producers_snapshot_is_valid(job->remote->producer_snapshot);
+    job->remote_start = epochs.count > 0 ? epochs.entries[0].start : INT64_MAX;
+    bool valid = job->remote_start <= job->offset &&
+                 producers_snapshot_is_valid(job->remote->producer_snapshot);
     epochs_free(mem, &epochs);
     if (result == LOG_E_MEMORY) return result;
     return valid && log->config.remote_storage ? LOG_OK : LOG_E_INVALID;
