@@ -33,7 +33,7 @@ struct log_epoch {
 
 /* The leader epoch cache, oldest first. Epochs and offsets rise strictly. The last epoch may start
  * at the log end offset. The first starts at the log start offset, unless the oldest records have
- * no epoch or leader-epoch-checkpoint was lost: then remote segments cannot be judged by it. */
+ * no epoch. A log whose remote offsets have none is offline. */
 uint32_t log_epoch_count(const struct log *log);
 struct log_epoch log_epoch_get(const struct log *log, uint32_t index);
 

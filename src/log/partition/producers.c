@@ -286,6 +286,13 @@ bool producers_apply_batch(struct producers *producers,
 
 /* ---- stability and expiry -------------------------------------------------------------------- */
 
+bool producers_have_markers(const struct producers *producers)
+{
+    map_foreach (node, &producers->map)
+        if (container_of(node, struct producer, node)->coordinator_epoch >= 0) return true;
+    return false;
+}
+
 int64_t producers_first_unstable(const struct producers *producers)
 {
     int64_t first = -1;

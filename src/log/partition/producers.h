@@ -141,6 +141,9 @@ bool producers_apply_batch(struct producers *producers,
                            struct view batch,
                            struct index_txn *aborted);
 
+/* Whether a transaction marker has been applied for any known producer. O(n). */
+bool producers_have_markers(const struct producers *producers);
+
 /* -1: none. O(ended transactions). */
 int64_t producers_first_unstable(const struct producers *producers);
 

@@ -267,8 +267,7 @@ static int64_t load_start(const struct load *load, int64_t checkpointed)
     if (log->checkpoint.start < 0 && !load->epochs_rebuild) /* It was not tiered until lately. */
         return load->epochs_start < 0 ? local_start : MIN(load->epochs_start, local_start);
     /* After a crash, the epochs may have a rise that the checkpoint lacks. */
-    bool lags = load->unclean && load->epochs_start <= local_start;
-    return lags ? MAX(checkpointed, load->epochs_start) : checkpointed;
+    return load->unclean ? MIN(MAX(checkpointed, load->epochs_start), local_start) : checkpointed;
 }
 
 static int load_ends(struct load *load)
@@ -405,6 +404,8 @@ static void load_ready(struct load *load)
     }
     log_set_state(log, LOG_READY);
     log->epochs_lost = load->epochs_start < 0 || load->epochs_start > log->start;
+    log->transactions_lost = load->no_snapshot && (!list_empty(&log->producers.open) ||
+                                                   producers_have_markers(&log->producers));
     log_apply_tiering(log);
 }
 

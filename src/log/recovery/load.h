@@ -43,6 +43,7 @@ struct load {
     bool has_dir;        /* The partition directory exists. */
     bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
     bool tiered;         /* log_may_be_tiered(). */
+    bool no_snapshot;    /* A replay has started without a producer snapshot. */
     bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
     bool damaged;        /* A batch below the recovery point is corrupt. */

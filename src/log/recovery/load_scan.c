@@ -437,5 +437,6 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         if (error < 0) return error;
         at->kinds &= ~LOAD_SNAPSHOT;
     }
+    load->no_snapshot = true;
     return 0;
 }

@@ -24,13 +24,6 @@ struct window {
     int64_t offset; /* An offset of that batch, or the base of its segment. */
 };
 
-static bool has_markers(const struct producers *producers)
-{
-    map_foreach (node, &producers->map)
-        if (container_of(node, struct producer, node)->coordinator_epoch >= 0) return true;
-    return false;
-}
-
 /* About the last `bytes` of the log. LOG_NOT_FOUND: the offset index is unusable. Or -errno. */
 static int window_find(struct load *load, uint32_t bytes, struct window *out)
 {
@@ -108,7 +101,7 @@ int load_unstable_transactions(struct load *load)
     struct log *log = load->log;
     const struct producers *producers = &log->producers;
     int64_t watermark = MAX(log->checkpoint.watermark, log->local_start);
-    if (watermark >= producers->snapshot_end || !has_markers(producers)) return 0;
+    if (watermark >= producers->snapshot_end || !producers_have_markers(producers)) return 0;
     for (uint32_t bytes = WINDOW_BYTES_MIN; bytes <= WINDOW_BYTES_MAX; bytes *= WINDOW_GROWTH) {
         struct window window;
         int result = window_find(load, bytes, &window);

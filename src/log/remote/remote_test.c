@@ -212,6 +212,28 @@ static void lost_epochs_take_the_log_offline(void **state)
     }
 }
 
+/* The start of the transaction that is aborted at offset 9 is known only from that snapshot. */
+static void lost_snapshot_asks_for_repair(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    drop_local(jobs, 8);
+    for (int64_t base = 8; base <= END; base += 4) {
+        damage(jobs, path_of(jobs, base, ".snapshot"), -1);
+        if (base < END) jobs_start(jobs);
+    }
+    struct rig *rig = jobs->rig;
+    const char *const paths[] = {rig->dir, rig->other};
+    rig->options.paths = paths;
+    assert_int_equal(logs_open(rig->io, &rig->options, &rig->logs), LOGS_OK);
+    struct log *log = logs_find(rig->logs, VIEW("t"), 0);
+    log_configure(log, &rig->config);
+    jobs_await(jobs, log_open(log) == LOG_OK);
+    assert_non_null(strstr(rig->said, "has no producer snapshot at offset 8"));
+    assert_int_equal(log_require_complete(log), LOG_E_DAMAGED);
+    jobs_free(jobs);
+}
+
 static void export_equals_the_files(void **state)
 {
     (void)state;
@@ -320,6 +342,35 @@ static void local_retention_survives_power_cuts(void **state)
     cut_everywhere(copy_all, all_dropped, check_retention);
 }
 
+/* The checkpoint may lag behind the epochs and the segments. */
+static void delete_all(struct jobs *jobs)
+{
+    drop_local(jobs, 4);
+    sim_node_fault(jobs->node, &(struct sim_fault){.kind = SIM_FAULT_ERROR,
+                                                   .calls = SIM_CALL_OPEN,
+                                                   .under = "/tmp/d/" CHECKPOINT_START,
+                                                   .for_good = true,
+                                                   .error = -EMFILE});
+    jobs_delete_records(jobs, END);
+}
+
+static bool all_renamed(struct jobs *jobs)
+{
+    return log_segments(jobs->log) == 1 && list_empty(&jobs->log->works);
+}
+
+static void check_deletion(struct jobs *jobs, bool complete)
+{
+    jobs_require(jobs, !complete || log_start(jobs->log) == END);
+    expect_history(jobs->log, log_start(jobs->log));
+}
+
+static void delete_records_survives_power_cuts(void **state)
+{
+    (void)state;
+    cut_everywhere(delete_all, all_renamed, check_deletion);
+}
+
 static void begin_move(struct jobs *jobs)
 {
     drop_local(jobs, 8);
@@ -414,10 +465,12 @@ int main(void)
         cmocka_unit_test(disk_limit_spares_the_remote_metadata),
         cmocka_unit_test(recovery_keeps_remote_offsets),
         cmocka_unit_test(lost_epochs_take_the_log_offline),
+        cmocka_unit_test(lost_snapshot_asks_for_repair),
         cmocka_unit_test(export_equals_the_files),
         cmocka_unit_test(export_rebuilds_snapshots_and_finds_damage),
         cmocka_unit_test(truncation_below_local_segments_keeps_the_start),
         cmocka_unit_test(local_retention_survives_power_cuts),
+        cmocka_unit_test(delete_records_survives_power_cuts),
         cmocka_unit_test(move_survives_power_cuts),
         cmocka_unit_test(restart_survives_power_cuts),
         cmocka_unit_test(empty_restart_survives_power_cuts),

@@ -112,9 +112,10 @@ static bool retention_delete(struct log *log, uint32_t count, bool at_once)
     int64_t *bases = mem_get(mem, count * sizeof(bases[0]));
     struct sink epochs;
     sink_init(&epochs, mem, UINT32_MAX);
-    int64_t next_base = log->segments[count]->base;
-    if (log->config.remote_storage && log->start < next_base && log->epochs_flushed_end < next_base)
-        epochs_write(&log->epochs, log->end, &epochs);
+    /* With an epoch at the log end offset, which shows where a log without records starts. */
+    if (log->config.remote_storage &&
+        (log->epochs.dirty || log_job_is_running(log, LOG_JOB_STORE_EPOCHS)))
+        epochs_write(&log->epochs, log->end + 1, &epochs);
     if (job == NULL || bases == NULL || epochs.fault != SINK_OK) {
         sink_free(&epochs);
         mem_put(mem, job, sizeof(*job));
