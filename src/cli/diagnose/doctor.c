@@ -506,7 +506,7 @@ static int run_on_store(struct cli *cli)
             cli, CLI_USAGE,
             "--tier and --config test a store; test a broker in a separate run, with -F for client properties");
     struct session session;
-    int code = (int)session_open(cli, true, &session);
+    int code = (int)session_open(cli, &session);
     if (code == CLI_OK)
         code =
             diagnose(cli, session_location(session.settings.tier, &session.arena), NULL, &session);

@@ -57,13 +57,11 @@ static void init(struct cli *cli, struct session *out)
     arena_init(&out->arena, cli->mem, 0);
 }
 
-static const char *connect_store(struct session *session,
-                                 const struct tier_options *options,
-                                 bool create)
+static const char *connect_store(struct session *session, const struct tier_options *options)
 {
     struct tier_store *store = &session->store;
     session->config = options->store;
-    session->config.create_root = create && options->store.create_root;
+    session->config.create_root = false; /* It may be missing because a volume is not mounted. */
     *store = (struct tier_store){.io = posix_new(session->cli->mem), .format = &options->format};
     if (store->io == NULL) return strerror(errno);
     if (io_object_open(store->io, &session->config, &store->objects, session->op.error) != 0)
@@ -73,11 +71,11 @@ static const char *connect_store(struct session *session,
     return session->cache != NULL ? NULL : "out of memory";
 }
 
-enum cli_exit session_open(struct cli *cli, bool create, struct session *out)
+enum cli_exit session_open(struct cli *cli, struct session *out)
 {
     init(cli, out);
     enum cli_exit code = load_settings(out);
-    const char *error = code == CLI_OK ? connect_store(out, out->settings.tier, create) : NULL;
+    const char *error = code == CLI_OK ? connect_store(out, out->settings.tier) : NULL;
     return error == NULL
                ? code
                : (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not open the store: %s", error);
@@ -88,7 +86,7 @@ void session_check_store(struct cli *cli, const struct tier_options *options, co
     struct session session;
     init(cli, &session);
     const char *location = session_location(options, &session.arena),
-               *error = connect_store(&session, options, false);
+               *error = connect_store(&session, options);
     if (error == NULL) {
         io_object_list(session.store.objects, &session.op, options->format.prefix, NULL);
         int64_t result = session_wait(&session, CHECK_TIMEOUT_MS);

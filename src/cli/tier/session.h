@@ -28,9 +28,9 @@ struct session {
     char last_key[IO_OBJECT_KEY_BYTES];
 };
 
-/* Opens the store that SESSION_OPTIONS name. A missing directory is created only with `create`.
+/* Opens the store that SESSION_OPTIONS name. A missing directory is not created.
  * Errors are printed. `out` must not move, and needs session_close() in any case. */
-MUST_USE enum cli_exit session_open(struct cli *cli, bool create, struct session *out);
+MUST_USE enum cli_exit session_open(struct cli *cli, struct session *out);
 void session_close(struct session *session);
 
 /* Logs whether the store can be listed. Changes nothing. */

@@ -319,7 +319,7 @@ static int run(struct cli *cli)
                       .topic = cli->word_count > 0 ? cli->words[0] : NULL,
                       .json = cli_has(cli, "json"),
                       .last_extra = &c.extras};
-    enum cli_exit code = session_open(cli, false, &c.session);
+    enum cli_exit code = session_open(cli, &c.session);
     catalog_init(&c.catalog, &c.session.arena);
     if (code == CLI_OK) code = check_all(&c);
     catalog_free(&c.catalog);

@@ -455,7 +455,7 @@ static int run(struct cli *cli)
     if (id != NULL && !uuid_from_base64(view_of_string(id), &r.topic_id))
         return cli_fail(cli, CLI_USAGE, "--topic-id must have 22 characters of base64");
     out_init(&r.sources, cli->mem);
-    enum cli_exit code = session_open(cli, false, &r.session);
+    enum cli_exit code = session_open(cli, &r.session);
     if (code == CLI_OK) code = restore_all(&r);
     for (struct target *t = r.targets; t != NULL; t = t->next) {
         restore_log_close(&t->log);
