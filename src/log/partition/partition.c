@@ -306,16 +306,16 @@ void log_apply_tiering(struct log *log)
     if (!log->config.remote_storage) log->remote_end = 0;
     if (!log_is_loaded(log) || !log->configured) return;
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);
-    if (log->transactions_lost && log->start < log->local_start) {
+    if (log->lost_transactions && log->start < log->local_start) {
         log_report(log,
                    "has no producer snapshot at offset %lld: read_committed consumers may get "
                    "aborted records of transactions that began below it",
                    (long long)log->local_start);
         log->lost_end = MAX(log->lost_end, log->end); /* Another replica can repair that. */
     }
-    log->transactions_lost = false;
-    log->epochs_lost &= log->start < log->local_start;
-    if (!log->epochs_lost || log->state != LOG_READY) return;
+    log->lost_transactions = false;
+    log->lost_epochs &= log->start < log->local_start;
+    if (!log->lost_epochs || log->state != LOG_READY) return;
     log_report(
         log,
         "is offline: \"%s\" is missing or incomplete, and offsets %lld to %lld cannot be found "

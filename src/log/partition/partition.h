@@ -68,8 +68,8 @@ struct log {
     bool configured;  /* It has its topic's config. No record is deleted before that. */
     bool modified;    /* A clean shutdown has files to write for it. */
     bool background;  /* Only a periodic task has used it, so it may be closed again. */
-    bool epochs_lost; /* Loading found no leader epochs for the offsets below `local_start`. */
-    bool transactions_lost; /* It has transactions, and loading found no producer snapshot. */
+    bool lost_epochs; /* Loading found no leader epochs for the offsets below `local_start`. */
+    bool lost_transactions; /* It has transactions, and loading found no producer snapshot. */
 
     /* Offsets, leader epochs and producers (update.c). */
     int64_t start;        /* Log start offset: the lowest that clients may read. */

@@ -403,8 +403,8 @@ static void load_ready(struct load *load)
         log_retention_catch_up(log);
     }
     log_set_state(log, LOG_READY);
-    log->epochs_lost = load->epochs_start < 0 || load->epochs_start > log->start;
-    log->transactions_lost = load->no_snapshot && (!list_empty(&log->producers.open) ||
+    log->lost_epochs = load->epochs_start < 0 || load->epochs_start > log->start;
+    log->lost_transactions = load->no_snapshot && (!list_empty(&log->producers.open) ||
                                                    producers_have_markers(&log->producers));
     log_apply_tiering(log);
 }
