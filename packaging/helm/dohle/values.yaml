@@ -17,7 +17,8 @@ controllers:
 
 storageClass: ""
 
-# Kafka settings, such as `num.partitions: 6`.
+# Kafka settings, such as `num.partitions: 6`. The chart itself sets the listeners, node ids, roles, voters and log directories,
+# and with tls also config.providers.
 settings: {}
 
 # Set broker.rack to the pod's label topology.kubernetes.io/zone, and spread the pods over zones.
@@ -47,9 +48,16 @@ tier:
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed if the service account has a web identity.
   secretName: ""
 
+# As in a pod's spec.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+imagePullSecrets: []
+
 # An existing service account for the nodes.
 serviceAccountName: ""
 
+# With scram or an authorizer, the metrics name topics and groups only if settings has `dohle.http.trusted: true`. The lag alert needs them.
 serviceMonitor:
   enabled: false
   # Or /metrics/kafka, for alerts that use Kafka's names.

@@ -143,6 +143,8 @@ class Release(contextlib.AbstractContextManager):
             job.execute(*job.container["command"])
         return self
 
-    def __exit__(self, *unused):
+    def __exit__(self, failure, *unused):
         for pod in self.pods + self.jobs:
             pod.kill()
+            if failure and pod.log.exists():
+                print(f"{pod.name}:\n{pod.log.read_text()[-3000:]}")

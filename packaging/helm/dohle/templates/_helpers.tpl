@@ -23,6 +23,10 @@ enableServiceLinks: false
 securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
 {{- end }}
 
+{{- define "dohle.scheduling" -}}
+{{ toYaml (pick .Values "nodeSelector" "tolerations" "affinity" "imagePullSecrets") }}
+{{- end }}
+
 {{- define "dohle.containerSecurity" -}}
 securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}

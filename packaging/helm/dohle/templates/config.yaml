@@ -1,6 +1,12 @@
 {{- if and .Values.scram.secretName (not .Values.tls.secretName) }}{{ fail "scram.secretName needs tls.secretName: without it the listeners between the nodes admit anybody" }}{{ end }}
 {{- if and .Values.external.hosts (ne (len .Values.external.hosts) (int .Values.brokers.replicas)) }}{{ fail "external.hosts needs one name for each broker" }}{{ end }}
 {{- if and (not .Values.tier.url) (or .Values.tier.endpoint .Values.tier.region .Values.tier.secretName) }}{{ fail "the other values of tier need tier.url" }}{{ end }}
+{{- $reserved := list "listeners" "advertised.listeners" "listener.security.protocol.map" "controller.listener.names" "inter.broker.listener.name" "node.id" "process.roles" "log.dir" "log.dirs" "controller.quorum.voters" "dohle.http.listener" (ternary "config.providers" "" (ne .Values.tls.secretName "")) }}
+{{- range $name, $value := .Values.settings }}
+{{- if has $name $reserved }}{{ fail (printf "settings: the chart sets %s itself; remove it" $name) }}{{ end }}
+{{- if and (hasSuffix ".replication.factor" $name) (gt (int $value) (int $.Values.brokers.replicas)) }}{{ fail (printf "settings: %s is above brokers.replicas" $name) }}{{ end }}
+{{- end }}
+{{- if and (get .Values.settings "authorizer.class.name") (not (get .Values.settings "super.users")) }}{{ fail "settings: authorizer.class.name needs super.users with the nodes' principal: the subject of their certificate, or User:ANONYMOUS without tls" }}{{ end }}
 {{- $nodes := ternary "SSL" "PLAINTEXT" (ne .Values.tls.secretName "") }}
 {{- $clients := ternary "SASL_SSL" $nodes (ne .Values.scram.secretName "") }}
 {{- $copies := min 3 .Values.brokers.replicas }}

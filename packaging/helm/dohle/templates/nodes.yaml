@@ -21,6 +21,7 @@ spec:
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") $ | sha256sum }}
     spec:
       {{- include "dohle.podSecurity" $ | nindent 6 }}
+      {{- include "dohle.scheduling" $ | nindent 6 }}
       {{- with $.Values.serviceAccountName }}
       serviceAccountName: {{ quote . }}
       {{- end }}

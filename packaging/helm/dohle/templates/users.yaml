@@ -11,6 +11,7 @@ spec:
   template:
     spec:
       {{- include "dohle.podSecurity" $ | nindent 6 }}
+      {{- include "dohle.scheduling" $ | nindent 6 }}
       restartPolicy: OnFailure
       containers:
         - name: users
