@@ -1,9 +1,11 @@
 /* empty_voters.c - see empty_voters.h.
  *
- * The probe is an ApiVersions v0 request in plaintext, whatever the listener's protocol. A running
- * controller sends a response or a TLS alert. A waiting voter sends "dohle-empty CLUSTER-ID
- * NODE-ID\n" instead, and the prober confirms with one byte. Only answers from the configured
- * addresses count as evidence; a confirmation only tells a voter that it need not keep answering.
+ * The probe is an ApiVersions v0 request in plaintext, whatever the listener's protocol. A waiting
+ * voter sends "dohle-empty CLUSTER-ID NODE-ID\n", and the prober confirms with one byte. A running
+ * controller sends a response or a TLS alert. OpenSSL sends no alert for input that does not look
+ * like TLS, so after silence the prober sends a malformed ClientHello. Only answers from the
+ * configured addresses count as evidence; a confirmation only tells a voter that it need not keep
+ * answering.
  */
 #include "cli/server/empty_voters.h"
 
@@ -35,6 +37,12 @@ static const uint8_t probe_template[] = "\0\0\0\x15"
                                         "dohle-empty";
 #define PROBE_BYTES (sizeof(probe_template) - 1)
 #define PROBE_ID_AT 8
+
+/* A handshake record with a ClientHello that is too short. It is as long as the other probe, so
+ * that a waiting voter does not wait for more. */
+static const uint8_t tls_probe[PROBE_BYTES] = {
+    0x16, 3, 1, 0, PROBE_BYTES - 5, 1, 0, 0, PROBE_BYTES - 9, 3, 3};
+#define TLS_ALERT 0x15
 
 struct peer {
     struct settings_voter voter;
@@ -162,6 +170,19 @@ static enum answer probe_link(const struct node_options *options, int32_t id, st
     return dial_send(link, VIEW("\n"), limit_ms) == DIAL_OK ? ANSWER_EMPTY : ANSWER_NONE;
 }
 
+static bool speaks_tls(const struct dial_address *address)
+{
+    struct dial link = {.fd = -1};
+    uint8_t type = 0;
+    uint32_t size = 0;
+    if (dial_open(&link, address, STEP_MS) != 0) return false;
+    int64_t limit_ms = clock_now_ms() + STEP_MS;
+    if (dial_send(&link, view_of(tls_probe, PROBE_BYTES), limit_ms) == DIAL_OK)
+        (void)!dial_receive(&link, &type, 1, limit_ms, &size);
+    dial_close(&link);
+    return size == 1 && type == TLS_ALERT;
+}
+
 static enum answer probe_voter(const struct node_options *options,
                                const struct settings_voter *voter)
 {
@@ -175,6 +196,7 @@ static enum answer probe_voter(const struct node_options *options,
         if (dial_open(&link, &addresses.items[i], STEP_MS) != 0) continue;
         answer = probe_link(options, voter->id, &link);
         dial_close(&link);
+        if (answer == ANSWER_NONE && speaks_tls(&addresses.items[i])) answer = ANSWER_RUNNING;
     }
     return answer;
 }
