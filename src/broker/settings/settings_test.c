@@ -390,12 +390,15 @@ static void tiered_storage_options(void **state)
     assert_string_equal(rig.said, "");
     assert_true(load(&rig, CONTROLLER("") VOTERS "1@:9093\n" TIERED));
     assert_null(rig.settings.tier);
+    assert_true(load(&rig, TIERED));
+    assert_null(rig.settings.tier);
+    assert_false(settings_switch(&rig.settings, "remote.log.storage.system.enable"));
     rig_close(&rig);
 }
 
 static void tiered_storage_mistakes(void **state)
 {
-    expect(false, TIERED, "also needs dohle.tier.url");
+    expect(true, TIERED, "also needs dohle.tier.url");
     expect(false, PLUGIN "com.example.Tiering", "com.example.Tiering is not supported");
     expect(false, AIVEN, "storage.backend.class: must be set");
     expect(false, AIVEN "rsm.config." BACKEND "gcs.GcsStorage", "GcsStorage is not supported");

@@ -421,8 +421,6 @@ static const char *read_storage_manager(struct reading *r, struct view url)
         settings_fault(settings, URL, "cannot be combined with " STORAGE_CLASS);
     } else if (url.size > 0) {
         read_url(r, url);
-    } else if (class_name.size == 0) {
-        settings_fault(settings, ENABLE, "a broker also needs " URL " or " STORAGE_CLASS);
     } else if (view_is(class_name, AIVEN "RemoteStorageManager")) {
         read_aiven_backend(r);
     } else if (view_is(class_name, LOCAL_CLASS)) {
@@ -473,10 +471,27 @@ static void imply(struct settings *settings, const char *name, const char *value
         settings_fault(settings, name, "out of memory");
 }
 
+/* Earlier releases ignored the switch, so without a store it must not stop the node. It is turned
+ * off, or the node's own controller would accept tiered topics. */
+static void disable_without_store(struct settings *settings)
+{
+    if (settings->controller_only || !settings_switch(settings, ENABLE) ||
+        settings_value(settings, STORAGE_CLASS).size > 0)
+        return;
+    settings_report(settings, SAY_WARN, properties_find(&settings->given, VIEW(ENABLE)),
+                    "accepted but ignored: a broker also needs " URL " or " STORAGE_CLASS);
+    if (properties_set(&settings->given, VIEW(ENABLE), VIEW("false"), settings->config) !=
+        PROPERTIES_OK)
+        settings_fault(settings, ENABLE, "out of memory");
+}
+
 void settings_tier(struct settings *settings, bool strict)
 {
     struct view url = settings_value(settings, URL);
-    if (url.size > 0) imply(settings, ENABLE, "true");
+    if (url.size > 0)
+        imply(settings, ENABLE, "true");
+    else
+        disable_without_store(settings);
     bool enabled = settings_switch(settings, ENABLE);
     if (url.size > 0 && !enabled)
         settings_fault(settings, URL, "cannot be combined with " ENABLE "=false");
