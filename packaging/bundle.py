@@ -17,9 +17,9 @@ from pathlib import Path
 
 from sysroot import PACKAGE_FORMAT, ROOT, read_list
 
-# glibc, the libgcc that glibc itself depends on, and libstdc++, as manylinux allows. Only the libraries for
-# Avro and Protobuf load libstdc++, and a copy of Debian's would need glibc 2.36.
-SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|resolv|gcc_s|stdc\+\+)|ld-linux-[\w-]+)\.so\.\d+")
+# glibc, the libgcc that glibc itself depends on, libstdc++ and Expat, as manylinux allows. A copy of Debian's
+# libstdc++ or Expat would need glibc 2.36. Only Avro and Protobuf need the former, and only S3 the latter.
+SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|resolv|gcc_s|expat|stdc\+\+)|ld-linux-[\w-]+)\.so\.\d+")
 CPUS = {62: "x86_64", 183: "aarch64"}  # By the ELF header's e_machine.
 LICENSES_HEAD = """Dohle is licensed under Apache-2.0: see LICENSE and NOTICE.
 
@@ -73,7 +73,7 @@ def copy_libraries(program: Path, sysroot: Path, cpu: str, lib: Path) -> dict[st
     pending = needed(program) + read_list(ROOT / "packaging/libraries")
     while pending:
         name = pending.pop()
-        if name in origins:
+        if name in origins or SYSTEM.fullmatch(name):
             continue
         origins[name] = find(sysroot, cpu, name)
         shutil.copyfile(origins[name], lib / name)
