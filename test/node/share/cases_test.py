@@ -96,9 +96,13 @@ def several_partitions(client):
 def minimum_bytes(client):
     group = Group(client, "minimum")
     a = Member(group, "a")
+    # Kafka reads the log to locate a new fetch offset, and responds with that read if enough bytes have arrived just after it.
+    group.produce(1)
+    assert (a.take(), acquired(a.fetch(MaxWaitMs=500))) == ([(0, 0, 1)], [])
     a.send("ShareFetch", MaxWaitMs=600000, MinBytes=1000)
     group.produce(1, 1, value=600 * b"x")
-    assert acquired(a.receive()) == [(0, 1, 1)]
+    response = a.receive()
+    assert acquired(response) == [(1, 2, 1)], response
 
 
 def start_offsets(client):
