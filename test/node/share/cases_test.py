@@ -84,6 +84,7 @@ def several_partitions(client):
     group = Group(client, "several")
     a = Member(group, "a", (0, 1, 2))
     for partition in range(3):
+        assert acquired(a.fetch(MaxWaitMs=500)) == []  # See minimum_bytes.
         a.send("ShareFetch", MaxWaitMs=600000)
         group.produce(1, partition=partition, value=20000 * b"x")
         assert [(p["PartitionIndex"], 20000 * b"x" in p["Records"]) for p in partitions_of(a.receive()) if p["Records"]] == [(partition, True)]
