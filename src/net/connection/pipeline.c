@@ -12,9 +12,9 @@
 #include "gen/api/keys.h"
 #include "gen/produce_request.h"
 
-#define PART_OVERHEAD_BYTES 1024U /* Of a partition in a request, including a subrequest's copy.   \
-                                   */
-#define SLOT_REQUESTS_MAX 256U
+/* Of a partition in a request, including a subrequest's copy. */
+#define PART_OVERHEAD_BYTES 1024U
+#define SLOT_REQUESTS_MAX   256U
 
 static struct request *first_of(const struct connection *connection)
 {
