@@ -51,6 +51,7 @@ static void rig_open(struct rig *rig)
 
 static void rig_close(struct rig *rig)
 {
+    settings_close(&rig->settings);
     arena_free(&rig->arena);
     assert_int_equal(rig->mem.used_bytes, 0);
 }
