@@ -4,6 +4,7 @@
 struct remote_entry {
     struct remote_segment segment; /* Owns the bytes of its custom metadata. */
     struct map_node by_id;
+    int64_t highest_end; /* The largest offset_end of this entry and those before it. */
     uint32_t finish_order;
     bool condemned;
     struct remote_epoch epochs[];
@@ -110,6 +111,17 @@ static bool reserve_slot(struct remote_index *index)
     return true;
 }
 
+/* After an entry was inserted or removed at `position`. */
+static void update_highest_ends(struct remote_index *index, uint32_t position)
+{
+    for (; position < remote_index_count(index); position++) {
+        struct remote_entry **slot = index->slots + index->first + position;
+        int64_t end = MAX(slot[0]->segment.offset_end, position > 0 ? slot[-1]->highest_end : 0);
+        if (slot[0]->highest_end == end) return;
+        slot[0]->highest_end = end;
+    }
+}
+
 static bool add(struct remote_index *index, const struct remote_segment *segment)
 {
     struct mem *mem = index->by_id.mem;
@@ -132,7 +144,7 @@ static bool add(struct remote_index *index, const struct remote_segment *segment
     struct remote_entry **slot = index->slots + index->first + position;
     memmove((void *)(slot + 1), (void *)slot, later * sizeof(void *));
     *slot = entry;
-    index->span_max = MAX(index->span_max, segment->offset_end - segment->offset_first);
+    update_highest_ends(index, position);
     return true;
 }
 
@@ -152,6 +164,7 @@ static void drop(struct remote_index *index, struct remote_entry *entry)
     }
     map_remove(&index->by_id, &entry->by_id);
     entry_free(index->by_id.mem, entry);
+    update_highest_ends(index, position);
     if (remote_index_count(index) == 0) remote_index_free(index);
 }
 
@@ -212,7 +225,7 @@ static const struct remote_segment *containing(const struct remote_index *index,
 {
     while (*position > 0) {
         const struct remote_segment *segment = remote_index_at(index, --*position);
-        if (offset - segment->offset_first >= index->span_max) break;
+        if (entry_of(segment)->highest_end <= offset) break;
         if (segment->offset_end > offset && remote_index_readable(segment)) return segment;
     }
     return NULL;

@@ -17,7 +17,6 @@ struct remote_index {
     struct remote_entry **slots; /* From `first` on, by_id.count of them, by first offset. */
     uint32_t first, capacity;
     uint32_t finish_count; /* Copies that have finished so far, which orders them. */
-    int64_t span_max;      /* No segment has more offsets. */
     uint64_t finished_bytes;
     uint32_t finished_segments;
 };

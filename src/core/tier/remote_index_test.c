@@ -325,6 +325,37 @@ static void test_100000_segments_take_under_20_mib(void **state)
     expect_find(rig, 0, 99990, 999910);
 }
 
+/* The walk is linear: one segment's many offsets must not make each step visit all earlier ones. */
+static void test_a_walk_after_a_segment_with_many_offsets(void **state)
+{
+    struct rig *rig = *state;
+    const int64_t wide = 10000000, end = wide + 1000000;
+    copy(rig, 1, wide, EPOCHS({0, 0}));
+    for (int64_t first = wide; first < end; first += 10)
+        copy(rig, first, first + 10, EPOCHS({first, 0}));
+    lead(rig, end, end, EPOCHS({0, 0}));
+    assert_int_equal(retain(rig, -1, 1000, 0), end - 100);
+}
+
+static void test_lookups_find_segments_that_overlap_in_any_order(void **state)
+{
+    enum { SEGMENTS = 12, OFFSETS = 64 };
+    struct rig *rig = *state;
+    int64_t firsts[SEGMENTS] = {0}, ends[SEGMENTS] = {0};
+    for (uint64_t step = 0; step < 2000; step++) {
+        uint64_t random = map_hash(step, VIEW("overlap"));
+        int64_t number = (int64_t)(random % SEGMENTS);
+        delete_segment(rig, number);
+        firsts[number] = (int64_t)(random >> 16 & (OFFSETS - 1));
+        ends[number] = firsts[number] + (INT64_C(1) << (random >> 32) % 6);
+        copy(rig, number, ends[number], EPOCHS({firsts[number], (int32_t)number}));
+        for (int32_t i = 0; i < SEGMENTS; i++)
+            if (ends[i] > 0)
+                assert_int_equal(number_of(remote_index_find_epoch(&rig->index, i, ends[i] - 1)),
+                                 i);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -341,6 +372,8 @@ int main(void)
         TEST(test_copy_lags),
         TEST(test_a_failed_allocation_changes_nothing),
         TEST(test_100000_segments_take_under_20_mib),
+        TEST(test_a_walk_after_a_segment_with_many_offsets),
+        TEST(test_lookups_find_segments_that_overlap_in_any_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
