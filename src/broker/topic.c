@@ -179,6 +179,15 @@ void topic_defaults_refresh(struct node *node)
     node->config.log_defaults_valid = true;
 }
 
+/* The controller checks a topic's own configs, but the broker's defaults may change later. Only
+ * copied segments expire, so a longer local retention or copy lag would extend the total. */
+static void cap_tiered_limits(int64_t total, int64_t *local, int64_t *copy_lag)
+{
+    if (total >= 0 && (*local == -1 || *local > total)) *local = total;
+    int64_t kept = log_local_retention(*local, total);
+    if (kept >= 0) *copy_lag = MIN(*copy_lag, kept);
+}
+
 void topic_log_config(const struct node *node, struct view topic, struct log_config *out)
 {
     *out = node->config.log_defaults_valid ? node->config.log_defaults : log_defaults(node);
@@ -196,7 +205,12 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
         out->remote_storage = false;
     /* The controller refuses this pair, so the broker's default policy has changed since. Ending
      * the tiering instead would delete the remote records. */
-    if (out->remote_storage) out->cleanup_compact = false;
+    if (out->remote_storage) {
+        out->cleanup_compact = false;
+        cap_tiered_limits(out->retention_ms, &out->local_retention_ms, &out->remote_copy_lag_ms);
+        cap_tiered_limits(out->retention_bytes, &out->local_retention_bytes,
+                          &out->remote_copy_lag_bytes);
+    }
     int64_t bytes;
     if (config_parse_int64(image_config(own, VIEW("internal.segment.bytes")), &bytes))
         out->segment_bytes = (uint32_t)MAX(bytes, 1);
