@@ -183,7 +183,10 @@ static void configure(const struct world *world, struct cluster *base)
                 (uint32_t)world->replication_factor);
     sick_disk_configure(world, base);
     if (world->features[FEATURE_JOURNAL] && !world->unsynced) {
-        cluster_set_text(base, "dohle.journal.enable", "true");
+        /* In half of the seeds each run begins without a journal, and creates it under load. */
+        sim_world_set_journaled(world->sim);
+        cluster_set_text(base, "dohle.journal.enable", world->seed / 4 % 2 == 0 ? "true" : "auto");
+        cluster_set(base, "dohle.journal.auto.syncs.per.second", 1);
         /* The small ring is often full, and the large one has long replays. */
         cluster_set(base, "dohle.journal.bytes", world->seed / 2 % 2 == 0 ? 32768 : 524288);
     }

@@ -54,6 +54,7 @@ struct io_backend {
     int (*mkdir)(struct io *io, const char *path);
     int (*rmdir)(struct io *io, const char *path);
     int (*space)(struct io *io, const char *path, struct io_space *out);
+    bool (*is_journaled)(struct io *io, const char *path);
     int (*list)(struct io *io, const char *path, bool (*each)(void *, const char *), void *context);
     int (*lock)(struct io *io, const char *path, struct io_file **out);
 

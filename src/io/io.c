@@ -390,6 +390,11 @@ int io_disk_space(struct io *io, const char *path, struct io_space *out)
     return (int)counted(io, io->backend->space(io, path, out));
 }
 
+bool io_disk_is_journaled(struct io *io, const char *path)
+{
+    return io->backend->is_journaled(io, path);
+}
+
 int io_disk_list(struct io *io,
                  const char *path,
                  bool (*each)(void *context, const char *name),

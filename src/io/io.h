@@ -267,6 +267,9 @@ struct io_space {
     uint64_t free_bytes; /* For who is not root. */
 };
 int io_disk_space(struct io *io, const char *path, struct io_space *out);
+/* Whether the file system of directory `path` is known to journal its metadata, so that syncing an
+ * append writes to its journal too. False on any error, and if syncs are turned off. */
+bool io_disk_is_journaled(struct io *io, const char *path);
 
 /* Names in a directory, sorted, without "." and "..": calls `each` for every one until it returns
  * false. */

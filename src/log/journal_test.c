@@ -1,36 +1,14 @@
 /* journal_test.c - the journal on a simulated disk: what it acknowledges, what a replay restores
  * and leaves alone, and how damage is reported. The crash and fault tests also run with it. */
-#include "test/storage/rig/script.h"
+#include "test/storage/rig/journal.h"
 
 #include "log/directory/activity.h"
 #include "log/format/clean_shutdown.h"
 #include "log/journal/journal_replay.h"
+#include "log/partition/journaling.h"
 #include "log/partition/partition.h"
 
-#define JOURNAL "/tmp/d/.dohle-journal.0"
-#define GUARD   "/tmp/d/.dohle-journal-0.00000000000000000000000000000000-delete"
-#define SEGMENT "/tmp/d/t-0/00000000000000000000.log"
-
-#define SMALL_BYTES 100U
-#define LARGE_BYTES 40000U
-
-struct fixture {
-    struct sim_world *world;
-    struct crash_run run;
-    struct model model;
-};
-
-static void fixture_attach(struct fixture *f, struct sim_node *node)
-{
-    f->run = (struct crash_run){.rig = rig_on(node), .node = node, .model = &f->model};
-    f->run.rig->config.segment_bytes = 1U << 20;
-}
-
-static void append_settled(struct fixture *f, int count, uint32_t value_bytes)
-{
-    for (int i = 0; i < count; i++)
-        assert_true(append_next(&f->run, 1, value_bytes));
-}
+#define PARTITIONS 20
 
 /* The first batch is flushed, and the next three are only in the journal. */
 static struct fixture *fixture_new(bool two_directories)
@@ -54,63 +32,6 @@ static void checkpoint(struct fixture *f)
     f->run.log->directory->commit_wanted = true;
     settle(&f->run);
     assert_int_equal(f->run.log->journaled_segments, 0);
-}
-
-static void fixture_free(struct fixture *f)
-{
-    sim_world_free(f->world);
-    free(f->run.rig);
-    free(f);
-}
-
-/* A copy of the disk as a crash leaves it, on which nothing runs yet. */
-static struct fixture *crash_as(const struct fixture *of, enum sim_crash kind, uint64_t choice)
-{
-    struct fixture *f = calloc(1, sizeof(*f));
-    f->world = rig_world(2);
-    f->model = of->model;
-    f->model.journal = false;
-    fixture_attach(f, sim_node_fork(f->world, of->run.node, kind, choice));
-    return f;
-}
-
-/* Nothing is left that was not synced. */
-static struct fixture *power_cut(const struct fixture *of)
-{
-    return crash_as(of, SIM_CRASH_WORST, 0);
-}
-
-static void expect_all_records(struct fixture *f)
-{
-    struct verdict verdict = {0};
-    if (!judge(&f->run, &verdict)) fail_msg("%s", verdict.text);
-}
-
-static void expect_survival(struct fixture *f)
-{
-    struct fixture *cut = power_cut(f);
-    expect_all_records(cut);
-    fixture_free(cut);
-    fixture_free(f);
-}
-
-static void expect_said(const struct fixture *f, const char *text)
-{
-    if (strstr(f->run.rig->said, text) == NULL)
-        fail_msg("no \"%s\" in: %s", text, f->run.rig->said);
-}
-
-static int64_t size_of(const struct fixture *f, const char *path)
-{
-    struct io_stat stat;
-    return io_disk_stat(f->run.rig->io, path, &stat) == 0 ? (int64_t)stat.size_bytes : -1;
-}
-
-static uint64_t journal_commits(const struct fixture *f)
-{
-    struct log_dir_info info;
-    logs_dir_info(f->run.rig->logs, 0, &info);
-    return info.journal_commits;
 }
 
 static void copy_bytes(const struct fixture *f, uint64_t from, uint64_t to, uint8_t flipped_bits)
@@ -148,38 +69,76 @@ static void records_that_only_the_journal_has_survive(void **state)
     fixture_free(f);
 }
 
+/* Each has one flushed record, and the journal is empty. */
+static void add_partitions(struct fixture *f, struct log *logs[PARTITIONS])
+{
+    struct rig *rig = f->run.rig;
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        struct logs_replica replica = {
+            .topic = VIEW("u"), .partition = i, .config = &rig->config, .is_new = true};
+        assert_int_equal(logs_replica(rig->logs, &replica, &logs[i]), LOG_OK);
+        rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
+    }
+    rig_settle(rig);
+    checkpoint(f);
+}
+
+static void expect_partitions_after_a_power_cut(const struct fixture *f)
+{
+    struct fixture *cut = power_cut(f);
+    assert_true(start(&cut->run));
+    for (int i = 0; i < PARTITIONS; i++) {
+        char path[64];
+        (void)snprintf(path, sizeof(path), "/tmp/d/u-%d/00000000000000000000.log", i);
+        assert_int_equal(size_of(cut, path), size_of(f, path));
+    }
+    fixture_free(cut);
+}
+
 static void one_commit_serves_all_partitions(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(false);
     struct rig *rig = f->run.rig;
-    struct log *logs[20];
-    struct rig_batch batch = {.count = 1, .value_bytes = SMALL_BYTES};
-    for (int32_t i = 0; i < (int32_t)ARRAY_SIZE(logs); i++) {
-        struct logs_replica replica = {
-            .topic = VIEW("u"), .partition = i, .config = &rig->config, .is_new = true};
-        assert_int_equal(logs_replica(rig->logs, &replica, &logs[i]), LOG_OK);
-        rig_append(rig, logs[i], &batch);
-    }
-    rig_settle(rig);
-    checkpoint(f);
+    struct log *logs[PARTITIONS];
+    add_partitions(f, logs);
     uint64_t before = journal_commits(f);
     struct io_counts counts = io_counts(rig->io);
     sim_node_slow_disk(f->run.node, 0, 100); /* The other writes complete during the first sync. */
-    for (size_t i = 0; i < ARRAY_SIZE(logs); i++)
-        rig_append(rig, logs[i], &batch);
+    for (size_t i = 0; i < PARTITIONS; i++)
+        rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
     rig_settle(rig);
     assert_in_range(journal_commits(f) - before, 1, 2);
     assert_int_equal(io_counts(rig->io).commit_files, counts.commit_files);
-    struct fixture *cut = power_cut(f);
-    assert_true(start(&cut->run));
-    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
-        char path[64];
-        (void)snprintf(path, sizeof(path), "/tmp/d/u-%zu/00000000000000000000.log", i);
+    for (size_t i = 0; i < PARTITIONS; i++)
         assert_int_equal(log_end_durable(logs[i]), 2);
-        assert_int_equal(size_of(cut, path), size_of(f, path));
+    expect_partitions_after_a_power_cut(f);
+    fixture_free(f);
+}
+
+/* Nothing waits for this checkpoint, so a commit of the journal never competes with all of it. */
+static void a_timed_checkpoint_flushes_a_few_segments_at_a_time(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct rig *rig = f->run.rig;
+    struct log *logs[PARTITIONS];
+    add_partitions(f, logs);
+    sim_node_slow_disk(f->run.node, 0, 100); /* Few commits, which leave most of the ring free. */
+    for (size_t i = 0; i < PARTITIONS; i++)
+        rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
+    rig_settle(rig);
+    struct io_counts first = io_counts(rig->io);
+    int64_t until_ms = io_now_ms(rig->io) + 11000;
+    while (io_now_ms(rig->io) < until_ms) {
+        uint64_t files = io_counts(rig->io).commit_files;
+        rig_turn(rig);
+        assert_in_range(io_counts(rig->io).commit_files - files, 0, 6);
+        if (io_counts(rig->io).commit_files > files) expect_partitions_after_a_power_cut(f);
     }
-    fixture_free(cut);
+    assert_true(list_empty(&f->run.log->directory->journal->segments));
+    assert_int_equal(io_counts(rig->io).commit_files - first.commit_files, PARTITIONS);
+    expect_partitions_after_a_power_cut(f);
     fixture_free(f);
 }
 
@@ -458,18 +417,6 @@ static void skipped_entries_are_reported(void **state)
     fixture_free(f);
 }
 
-static void expect_survival_of_any_crash(const struct fixture *of, uint64_t choice)
-{
-    const enum sim_crash kinds[] = {SIM_CRASH_KILL, SIM_CRASH_WORST, SIM_CRASH_NAMES,
-                                    SIM_CRASH_SECTORS, SIM_CRASH_RANDOM};
-    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
-        struct fixture *cut = crash_as(of, kinds[i], choice);
-        expect_all_records(cut);
-        assert_null(strstr(cut->run.rig->said, "stale"));
-        fixture_free(cut);
-    }
-}
-
 /* Commits that wrap, direct writes, checkpoints and the shutdown. */
 static void writing_survives_a_crash_at_every_call(void **state)
 {
@@ -615,6 +562,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_that_only_the_journal_has_survive),
         cmocka_unit_test(one_commit_serves_all_partitions),
+        cmocka_unit_test(a_timed_checkpoint_flushes_a_few_segments_at_a_time),
         cmocka_unit_test(a_large_write_skips_the_journal),
         cmocka_unit_test(a_small_write_waits_for_the_large_one_before_it),
         cmocka_unit_test(the_ring_is_reused),

@@ -139,6 +139,8 @@ static void collect_logs(struct scrape *scrape, const struct logs *logs)
         struct log_dir_info directory;
         logs_dir_info(logs, i, &directory);
         offline += directory.error != 0;
+        scrape_add(scrape, COLLECTED_LOG_JOURNAL_SIZE_BYTES, directory.journal_bytes);
+        scrape_add(scrape, COLLECTED_LOG_JOURNAL_COMMITS, directory.journal_commits);
     }
     scrape_max(scrape, COLLECTED_LOG_DIRECTORIES_OFFLINE, offline);
     histogram_merge(&scrape->syncs, log_sync_durations(logs));

@@ -46,19 +46,21 @@ static void node_log_says(void *context, const char *text)
     say(node->say, SAY_WARN, SAY_IN_LOG, "%s", text);
 }
 
-static uint64_t node_journal_bytes(const struct node *node)
+static void node_journal_options(const struct node *node, struct logs_options *options)
 {
-    bool enabled = false;
-    if (!config_parse_bool(broker_setting(node, VIEW("dohle.journal.enable")), &enabled) ||
-        !enabled)
-        return 0;
-    if (!node->options.ack_replicated && !node->options.controller_only)
-        return (uint64_t)broker_setting_number(node, "dohle.journal.bytes");
-    if (node->index == 0)
+    struct view enable = broker_setting(node, VIEW("dohle.journal.enable"));
+    bool automatic = view_is(enable, "auto");
+    /* A journal that appears later would take its space from the records. */
+    if (view_is(enable, "false") || (automatic && options->disk_max_bytes > 0)) return;
+    if (!node->options.ack_replicated && !node->options.controller_only) {
+        int64_t rate = broker_setting_number(node, "dohle.journal.auto.syncs.per.second");
+        options->journal_bytes = (uint64_t)broker_setting_number(node, "dohle.journal.bytes");
+        options->journal_syncs_per_s = automatic ? (uint32_t)rate : 0;
+    } else if (!automatic && node->index == 0) {
         say(node->say, SAY_WARN, SAY_IN_LOG, "dohle.journal.enable has no effect %s",
             node->options.controller_only ? "on a node without the broker role"
                                           : "with dohle.ack.durability=replicated");
-    return 0;
+    }
 }
 
 static int node_logs(struct node *node)
@@ -81,7 +83,6 @@ static int node_logs(struct node *node)
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,
         .unsynced_max_bytes = node_memory_share(node, LOG_UNSYNCED_MAX),
-        .journal_bytes = node_journal_bytes(node),
         .cleaner_map_bytes = node_memory_share(node, LOG_CLEANER_MAP_BYTES),
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),
@@ -99,6 +100,7 @@ static int node_logs(struct node *node)
         .context = node,
         .tell = node->say,
     };
+    node_journal_options(node, &options);
     int result = logs_open(node->io, &options, &node->logs);
     if (result == LOGS_OK) {
         shards_logs_watch(node, &private_of(node)->logs_watch);

@@ -100,7 +100,7 @@ const struct cli_command command_log_replay = {
     .summary = "write the journal of a crashed node into its segments",
     .arguments = "DIR... [--accept-loss] [--force]",
     .about =
-        "DIR is an entry of log.dirs of a stopped node. With dohle.journal.enable=true, a "
+        "DIR is an entry of log.dirs of a stopped node. With a journal (dohle.journal.enable), a "
         "power failure can leave acknowledged records only in the journal. This command writes "
         "them into their segments, syncs those and removes the journal. Apache Kafka or an "
         "earlier release can then use the directory. Dohle does the same when it starts.\n\n"

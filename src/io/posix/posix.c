@@ -527,6 +527,7 @@ const struct io_backend posix_backend = {
     .mkdir = posix_mkdir,
     .rmdir = posix_rmdir,
     .space = posix_space,
+    .is_journaled = posix_is_journaled,
     .list = posix_list,
     .lock = posix_lock,
     .resolve = posix_resolve,

@@ -205,6 +205,7 @@ enum posix_sync_method {
 };
 /* For the file system of `file`; EACH_FILE whenever something cannot be determined. */
 enum posix_sync_method posix_sync_method(const struct io_file *file);
+bool posix_is_journaled(struct io *io, const char *path);
 /* Logs a warning if the file is on an overlay that ignores every sync. */
 void posix_warn_if_volatile(struct io *io, const struct io_file *file, const char *path);
 

@@ -396,6 +396,7 @@ const struct io_backend sim_backend = {
     .mkdir = sim_mkdir,
     .rmdir = sim_rmdir,
     .space = sim_space,
+    .is_journaled = sim_is_journaled,
     .list = sim_list,
     .lock = sim_lock,
     .resolve = sim_resolve,

@@ -59,6 +59,8 @@ struct sim_options {
  * that is exhausted the program stops, here and in every call below. */
 struct sim_world *sim_world_new(uint64_t seed, const struct sim_options *options);
 void sim_world_free(struct sim_world *world); /* With all nodes and handles. NULL: nothing. */
+/* From now on io_disk_is_journaled() is true. A crash leaves the same files as before. */
+void sim_world_set_journaled(struct sim_world *world);
 
 /* Change the option `waits`: for the while in which one process opens or closes. */
 void sim_waits(struct sim_world *world, bool waits);

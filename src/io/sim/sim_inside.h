@@ -246,6 +246,7 @@ struct sim_event {
 struct sim_world {
     uint64_t seed;
     struct sim_options options;
+    bool disks_journaled;
     int64_t now_us;
     uint64_t hash;
     struct sim_event *heap;
@@ -323,6 +324,7 @@ int sim_unlink(struct io *io, const char *path);
 int sim_mkdir(struct io *io, const char *path);
 int sim_rmdir(struct io *io, const char *path);
 int sim_space(struct io *io, const char *path, struct io_space *out);
+bool sim_is_journaled(struct io *io, const char *path);
 int sim_list(struct io *io, const char *path, bool (*each)(void *, const char *), void *context);
 int sim_lock(struct io *io, const char *path, struct io_file **out);
 struct sim_inode *sim_disk_file(struct sim_disk *disk, const char *path); /* Or NULL. */

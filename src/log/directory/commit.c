@@ -55,6 +55,8 @@ static void commit_segment(struct log_directory *directory, struct segment *segm
     struct log *log = segment->log;
     list_remove(&segment->dirty);
     assert(segment->commit_bytes >= segment->flushed_bytes);
+    directory->commit->total_small +=
+        log_journal_suits(segment, segment->commit_bytes - segment->flushed_bytes);
     directory->unsynced_bytes -= segment->commit_bytes - segment->flushed_bytes;
     directory->commit->unmarked_bytes += segment->commit_bytes - segment->flushed_bytes;
     segment->flushed_bytes = segment->commit_bytes;

@@ -1,8 +1,6 @@
 /* journal_commit.c - see journal_commit.h. */
 #include "log/directory/journal_commit.h"
 
-#include <errno.h>
-
 #include "log/directory/activity.h"
 #include "log/directory/commit.h"
 #include "log/journal/journal_files.h"
@@ -10,11 +8,16 @@
 #include "log/replica/replica.h"
 #include "log/truncation/truncation.h"
 
-#define RING_BYTES_MIN (32U * 1024U)
-#define RETRY_MS       20
+#define RETRY_MS 20
 
 /* The longest time between checkpoints. Each writes at least a page of every segment. */
 #define CHECKPOINT_INTERVAL_MS 10000
+
+/* A checkpoint that nothing waits for flushes so many segments at a time, and then pauses for as
+ * long as that took. A commit shares the device with one such slice, not with all unsynced data.
+ * Many more files at once would be synced together with their whole file system. */
+#define SLICE_SEGMENTS     6U
+#define SLICE_PAUSE_MAX_MS 20
 
 /* A sync of less than this costs about the same whatever its size. */
 #define GATHER_BYTES (64U * 1024U)
@@ -30,7 +33,7 @@ static struct segment *segment_of(struct list *node)
     return container_of(node, struct segment, journal.link);
 }
 
-static uint32_t journal_index(const struct log_directory *directory)
+uint32_t log_journal_index(const struct log_directory *directory)
 {
     const struct logs_part *part = directory->logs->options.part;
     return part == NULL ? 0 : part->index;
@@ -55,7 +58,7 @@ static int64_t commit_run(struct io *io, void *argument)
 static void commit_failed(struct journal_committer *committer, int64_t error)
 {
     struct log_directory *directory = committer->directory;
-    struct disk_path path = journal_path(directory->path, journal_index(directory));
+    struct disk_path path = journal_path(directory->path, log_journal_index(directory));
     committer->retry_ms = io_now_ms(directory->logs->io) + RETRY_MS;
     if (committer->syncing)
         log_directory_fail(directory, error, "sync", path.text);
@@ -156,18 +159,31 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
 
 /* ---- checkpoints ----------------------------------------------------------------------------- */
 
-/* Whether something waits for a flush or for an empty journal, or soon will. */
-static bool checkpoint_is_needed(const struct journal_committer *committer)
+/* Whether so many quarters of the ring, or of the limit of unsynced data, are in use. */
+static bool uses_quarters(const struct journal_committer *committer, uint64_t quarters)
 {
     const struct log_journal *journal = &committer->journal;
     const struct log_directory *directory = committer->directory;
+    return directory->unsynced_bytes >= directory->unsynced_max / 4 * quarters ||
+           journal->head - journal->header.start >= journal->header.ring_sectors / 4 * quarters;
+}
+
+/* Whether something waits for a flush or for an empty journal, or soon will. */
+static bool checkpoint_is_urgent(const struct journal_committer *committer)
+{
+    const struct log_directory *directory = committer->directory;
     const struct logs *logs = directory->logs;
-    if (list_empty(&journal->segments)) return false;
     return committer->checkpoint_wanted || directory->commit_wanted || directory->full ||
            logs->stopping || !list_empty(&logs->truncations->waiting) ||
            !list_empty(&logs->replicas->deleted) || !list_empty(&logs->queues->write_queue) ||
-           directory->unsynced_bytes >= directory->unsynced_max / 2 ||
-           journal->head - journal->header.start >= journal->header.ring_sectors / 2;
+           uses_quarters(committer, 3);
+}
+
+static bool checkpoint_is_needed(const struct journal_committer *committer)
+{
+    return !list_empty(&committer->journal.segments) &&
+           (committer->checkpoint_due || uses_quarters(committer, 2) ||
+            checkpoint_is_urgent(committer));
 }
 
 /* One at a time, and between two commits, so that it covers every entry so far. */
@@ -183,27 +199,48 @@ static bool awaits_flush(const struct segment *segment)
            segment->log->state != LOG_DELETED;
 }
 
+/* Hand at most `count` segments of the checkpoint to the group commit. False: all are flushed. */
+static bool checkpoint_flush(struct journal_committer *committer, uint32_t count)
+{
+    bool remains = false;
+    list_foreach (node, &committer->journal.segments) {
+        struct segment *segment = segment_of(node);
+        if (!awaits_flush(segment)) continue;
+        remains = true;
+        if (count-- == 0) break;
+        if (list_empty(&segment->dirty)) list_append(&committer->directory->dirty, &segment->dirty);
+    }
+    return remains;
+}
+
 static void checkpoint_start(struct journal_committer *committer, int64_t now_ms)
 {
     struct log_journal *journal = &committer->journal;
-    committer->checkpoint_wanted = false;
+    committer->hurried = checkpoint_is_urgent(committer);
+    committer->checkpoint_wanted = committer->checkpoint_due = false;
     committer->checkpoint_position = journal->head;
-    journal->oldest_ms = now_ms;
-    list_foreach (node, &journal->segments) {
-        struct segment *segment = segment_of(node);
-        segment->journal.checkpoint_bytes = segment->written_bytes;
-        if (awaits_flush(segment) && list_empty(&segment->dirty))
-            list_append(&committer->directory->dirty, &segment->dirty);
-    }
+    committer->slice_running = false;
+    committer->slice_ms = journal->oldest_ms = now_ms;
+    list_foreach (node, &journal->segments)
+        segment_of(node)->journal.checkpoint_bytes = segment_of(node)->written_bytes;
 }
 
-static void checkpoint_note_flushes(struct journal_committer *committer)
+/* Returns when its next slice is due. */
+static int64_t checkpoint_continue(struct journal_committer *committer, int64_t now_ms)
 {
-    if (committer->flushed_position == committer->checkpoint_position) return;
-    if (committer->directory->commit->running) return; /* A turn follows its completion. */
-    list_foreach (node, &committer->journal.segments)
-        if (awaits_flush(segment_of(node))) return;
-    committer->flushed_position = committer->checkpoint_position;
+    if (committer->flushed_position == committer->checkpoint_position) return INT64_MAX;
+    committer->hurried = committer->hurried || checkpoint_is_urgent(committer);
+    if (committer->directory->commit->running) return INT64_MAX; /* A turn follows its end. */
+    if (committer->slice_running) {
+        committer->slice_running = false;
+        committer->slice_ms = now_ms + MIN(now_ms - committer->slice_ms, SLICE_PAUSE_MAX_MS);
+    }
+    if (!committer->hurried && now_ms < committer->slice_ms) return committer->slice_ms;
+    committer->slice_running =
+        checkpoint_flush(committer, committer->hurried ? UINT32_MAX : SLICE_SEGMENTS);
+    committer->slice_ms = now_ms;
+    if (!committer->slice_running) committer->flushed_position = committer->checkpoint_position;
+    return INT64_MAX;
 }
 
 int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
@@ -212,18 +249,20 @@ int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
     const struct log_journal *journal = &committer->journal;
     if (directory->error != 0) return INT64_MAX;
     int64_t due_ms = journal->oldest_ms + CHECKPOINT_INTERVAL_MS;
+    bool used = !list_empty(&journal->segments);
+    committer->checkpoint_due = used && now_ms >= due_ms;
     committer->checkpoint_wanted =
-        !list_empty(&journal->segments) &&
-        (committer->checkpoint_wanted || directory->commit_wanted || now_ms >= due_ms);
+        used && (committer->checkpoint_wanted || directory->commit_wanted);
     directory->commit_wanted = false; /* With a journal, the group commit is never delayed. */
-    checkpoint_note_flushes(committer);
-    int64_t next_ms = commit_turn(committer, now_ms);
+    int64_t next_ms = checkpoint_continue(committer, now_ms);
+    int64_t commit_ms = commit_turn(committer, now_ms);
     if (log_journal_needs_turn(directory)) {
         checkpoint_start(committer, now_ms);
+        (void)checkpoint_continue(committer, now_ms);
         return now_ms; /* Its segments may be flushed already. */
     }
-    if (list_empty(&journal->segments) || committer->checkpoint_wanted) return next_ms;
-    return MIN(next_ms, due_ms);
+    next_ms = MIN(next_ms, commit_ms);
+    return used && !committer->checkpoint_due ? MIN(next_ms, due_ms) : next_ms;
 }
 
 bool log_journal_needs_turn(const struct log_directory *directory)
@@ -249,90 +288,4 @@ int64_t log_journal_started_ms(const struct log_directory *directory)
 uint64_t log_journal_commits(const struct log_directory *directory)
 {
     return committer_of(directory)->total_commits;
-}
-
-/* ---- opening and closing --------------------------------------------------------------------- */
-
-static uint64_t ring_sectors(const struct logs *logs)
-{
-    uint64_t bytes = logs->options.journal_bytes / (logs_other_shards(logs) + 1);
-    if (logs_counts_space(logs)) bytes = MIN(bytes, logs->space.max / 16);
-    return MAX(bytes, (uint64_t)RING_BYTES_MIN) / JOURNAL_PAGE_BYTES * JOURNAL_PAGE_SECTORS;
-}
-
-/* A commit must leave room in the ring, and its two buffers must suit a small memory limit. */
-static uint32_t commit_sectors_max(const struct log_directory *directory, uint64_t ring)
-{
-    uint64_t sectors = MIN(ring / 4, directory->unsynced_max / 16 / JOURNAL_SECTOR_BYTES);
-    sectors = MIN(sectors, (uint64_t)JOURNAL_COMMIT_SECTORS_MAX);
-    return MAX((uint32_t)sectors / JOURNAL_PAGE_SECTORS, 1U) * JOURNAL_PAGE_SECTORS;
-}
-
-/* The journal must not be what fills the disk. */
-static bool has_room(const struct log_directory *directory, uint64_t size_bytes)
-{
-    struct io_space space;
-    if (directory->full) return false;
-    return io_disk_space(directory->logs->io, directory->path, &space) != 0 ||
-           space.total_bytes == 0 || space.free_bytes / 2 >= size_bytes;
-}
-
-int log_journal_open(struct log_directory *directory, struct journal_committer *committer)
-{
-    struct logs *logs = directory->logs;
-    struct log_journal *journal = &committer->journal;
-    if (logs->options.journal_bytes == 0 || logs->options.ack != LOG_ACK_SYNC ||
-        directory->index >= logs_dir_count(logs))
-        return 0;
-    journal->header = (struct journal_header){ring_sectors(logs), JOURNAL_FIRST_POSITION};
-    journal->head = committer->checkpoint_position = committer->flushed_position =
-        JOURNAL_FIRST_POSITION;
-    list_init(&journal->segments);
-    committer->directory = directory;
-    directory->journal = journal;
-    uint64_t size_bytes = JOURNAL_PAGE_BYTES + journal->header.ring_sectors * JOURNAL_SECTOR_BYTES;
-    uint32_t sectors = commit_sectors_max(directory, journal->header.ring_sectors);
-    int error = has_room(directory, size_bytes) ? 0 : -ENOSPC;
-    if (error == 0 && !(journal_buffer_init(&journal->filling, logs->mem, sectors) &&
-                        journal_buffer_init(&committer->writing, logs->mem, sectors)))
-        error = -ENOMEM;
-    if (error == 0)
-        error = journal_create(logs->io, directory->path, journal_index(directory),
-                               &journal->header, &committer->writing, &committer->file);
-    if (error == 0) {
-        directory->journal_bytes = size_bytes;
-        return 0;
-    }
-    log_journal_free(directory);
-    if (!disk_is_full(error)) return error;
-    /* What stays behind has no entries, and the next start removes it. */
-    (void)!journal_remove(logs->io, directory->path, journal_index(directory), false);
-    logs_say(logs,
-             "log directory \"%s\" has too little space for a journal of %llu bytes; segments are "
-             "synced directly until the next start",
-             directory->path, (unsigned long long)size_bytes);
-    return 0;
-}
-
-void log_journal_close(struct log_directory *directory)
-{
-    if (directory->error != 0 || !list_empty(&directory->journal->segments)) return;
-    log_journal_free(directory);
-    uint32_t index = journal_index(directory);
-    int error = journal_remove(directory->logs->io, directory->path, index, false);
-    if (error < 0)
-        logs_say(directory->logs, "could not remove the empty journal \"%s\": %s",
-                 journal_path(directory->path, index).text, say_errno(error));
-}
-
-void log_journal_free(struct log_directory *directory)
-{
-    struct journal_committer *committer = committer_of(directory);
-    assert(!committer->running);
-    assert(list_empty(&committer->journal.segments));
-    journal_buffer_free(&committer->journal.filling, directory->logs->mem);
-    journal_buffer_free(&committer->writing, directory->logs->mem);
-    io_disk_close(directory->logs->io, committer->file);
-    committer->file = NULL;
-    directory->journal = NULL;
 }

@@ -3,9 +3,10 @@
  * One commit is in flight, and what is written meanwhile joins the next. A commit is one job that
  * writes and syncs the journal. Its completion makes the records durable.
  *
- * A checkpoint hands every segment with entries to the group commit. Once those are flushed, the
- * next commit also moves the start in the header past their entries. Only when that is synced may
- * the ring be overwritten there, and the segments be changed.
+ * A checkpoint hands every segment with entries to the group commit: a few at a time, or all at
+ * once if something waits. Once those are flushed, the next commit also moves the start in the
+ * header past their entries. Only when that is synced may the ring be overwritten there, and the
+ * segments be changed.
  *
  * A failed sync takes the log directory offline, and the next start replays the journal. A write
  * that lacks space or memory is repeated. Thread: the shard's. */
@@ -31,15 +32,18 @@ struct journal_committer {
     int64_t gather_until_us; /* Monotonic: the next commit may wait for appends until then. */
     uint32_t gathered_bytes; /* The payload at the last iteration of that wait. */
 
-    bool checkpoint_wanted;
+    bool checkpoint_wanted; /* Something waits for the next checkpoint. */
+    bool checkpoint_due;    /* The interval has passed. */
+    bool hurried;           /* The running checkpoint does not pause. */
+    bool slice_running;
+    int64_t slice_ms; /* Monotonic: when the running slice began, or else when the next may. */
     uint64_t checkpoint_position; /* The latest checkpoint covers the commits below this. */
     uint64_t flushed_position;    /* The segments are flushed for the commits below this. */
     uint64_t total_commits;
 };
 
-/* At startup, after the replay and the ballast: create the journal if the options ask for one and
- * the disk has room. 0 or -errno. Blocks. */
-MUST_USE int log_journal_open(struct log_directory *directory, struct journal_committer *committer);
+/* The number in the name of this shard's journal. */
+uint32_t log_journal_index(const struct log_directory *directory);
 
 /* The rest is for directories with a journal. */
 
@@ -59,9 +63,3 @@ int64_t log_journal_started_ms(const struct log_directory *directory);
 
 /* How many commits with entries have completed. */
 uint64_t log_journal_commits(const struct log_directory *directory);
-
-/* At a clean shutdown: remove the journal if it is empty. Blocks. */
-void log_journal_close(struct log_directory *directory);
-
-/* Free it without writing. It must have no segments, or they must be freed already. */
-void log_journal_free(struct log_directory *directory);

@@ -130,28 +130,18 @@ static int guard_remove(struct io *io, const char *directory, uint32_t index)
 
 /* ---- the journal ----------------------------------------------------------------------------- */
 
-int journal_create(struct io *io,
-                   const char *directory,
-                   uint32_t index,
-                   const struct journal_header *header,
-                   struct journal_buffer *scratch,
-                   struct io_file **out)
+int journal_create(struct io *io, const char *directory, uint32_t index, struct io_file **out)
 {
     assert(index < JOURNAL_INDEXES_MAX);
-    struct disk_path temporary = path_of(directory, FILE_TEMPORARY, index);
-    struct io_file *file = NULL;
-    int error = disk_create(io, temporary.text, IO_OPEN_TRUNCATE, &file);
-    if (error < 0) return error;
-    error = journal_write_empty(io, file, header, scratch);
-    if (error == 0) error = io_disk_sync(io, file);
-    if (error == 0) error = io_disk_rename(io, temporary.text, journal_path(directory, index).text);
+    return disk_create(io, path_of(directory, FILE_TEMPORARY, index).text, IO_OPEN_TRUNCATE, out);
+}
+
+int journal_install(struct io *io, const char *directory, uint32_t index)
+{
+    int error = io_disk_rename(io, path_of(directory, FILE_TEMPORARY, index).text,
+                               journal_path(directory, index).text);
     if (error == 0) error = io_disk_sync_dir(io, directory);
-    if (error == 0) error = guard_create(io, directory, index);
-    if (error == 0)
-        *out = file;
-    else
-        io_disk_close(io, file);
-    return error;
+    return error < 0 ? error : guard_create(io, directory, index);
 }
 
 int journal_remove(struct io *io, const char *directory, uint32_t index, bool keep)

@@ -1,6 +1,6 @@
 /* journal_files.h - names, creates and removes the files of a journal.
  *
- * Shard N has these in each log directory, from its startup to its clean shutdown:
+ * Shard N has these in each log directory where it uses a journal, until its clean shutdown:
  *
  * | Name                            | What it is                                        |
  * | ------------------------------- | ------------------------------------------------- |
@@ -39,14 +39,15 @@ MUST_USE int journal_set_list(struct io *io, const char *directory, struct journ
 
 struct disk_path journal_path(const char *directory, uint32_t index);
 
-/* Create an empty journal and its guard, durably. `scratch` is overwritten. 0: the caller owns
- * `*out`. -errno: journal_remove() removes what is left. */
+/* Create the temporary file. 0: the caller owns `*out`. Or -errno. */
 MUST_USE int journal_create(struct io *io,
                             const char *directory,
                             uint32_t index,
-                            const struct journal_header *header,
-                            struct journal_buffer *scratch,
                             struct io_file **out);
+
+/* Once that file is an empty journal and is synced: rename it and create its guard, durably. 0, or
+ * -errno: journal_remove() removes what is left. */
+MUST_USE int journal_install(struct io *io, const char *directory, uint32_t index);
 
 enum journal_guard { JOURNAL_GUARD_INTACT, JOURNAL_GUARD_CHANGED, JOURNAL_GUARD_GONE };
 

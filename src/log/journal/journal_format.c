@@ -166,15 +166,19 @@ int journal_write_commit(struct io *io,
 int journal_write_empty(struct io *io,
                         struct io_file *file,
                         const struct journal_header *header,
-                        struct journal_buffer *scratch)
+                        struct journal_buffer *scratch,
+                        uint64_t *done_sectors,
+                        uint64_t until_sectors)
 {
     assert(scratch->payload_bytes == 0);
     buffer_finish(scratch, 0, scratch->sectors_max);
-    int error = journal_write_header(io, file, header);
-    for (uint64_t at = 0; at < header->ring_sectors && error == 0; at += scratch->sectors_max)
+    int error = *done_sectors == 0 ? journal_write_header(io, file, header) : 0;
+    while (*done_sectors < MIN(until_sectors, header->ring_sectors) && error == 0) {
+        uint32_t count = before_wrap(header, *done_sectors, scratch->sectors_max);
         error =
-            write_sectors(io, file, scratch->sectors, before_wrap(header, at, scratch->sectors_max),
-                          file_offset(header, at));
+            write_sectors(io, file, scratch->sectors, count, file_offset(header, *done_sectors));
+        *done_sectors += count;
+    }
     return error;
 }
 

@@ -110,11 +110,14 @@ MUST_USE int journal_write_commit(struct io *io,
                                   uint64_t position,
                                   struct journal_buffer *buffer);
 
-/* A whole journal without commits. `scratch` is overwritten. */
+/* Extend a journal without commits from `*done_sectors` of its ring to at least `until_sectors`,
+ * or to the whole ring. `scratch` is overwritten. */
 MUST_USE int journal_write_empty(struct io *io,
                                  struct io_file *file,
                                  const struct journal_header *header,
-                                 struct journal_buffer *scratch);
+                                 struct journal_buffer *scratch,
+                                 uint64_t *done_sectors,
+                                 uint64_t until_sectors);
 
 /* ---- reading --------------------------------------------------------------------------------- */
 

@@ -186,6 +186,7 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
     int64_t next_ms = INT64_MAX;
     turn_offline(directory);
     if (directory->journal != NULL) next_ms = log_journal_turn(directory, now_ms);
+    if (directory->journal_creator != NULL) log_journal_watch(directory, now_ms);
     if (!list_empty(&directory->dirty) || !list_empty(&directory->names) ||
         directory->commit_postponed)
         next_ms = sooner_ms(next_ms, log_commit_turn(directory, now_ms));
@@ -297,6 +298,7 @@ void logs_dir_info(const struct logs *logs, uint32_t index, struct log_dir_info 
         .commits = directory->commit->total_commits + journal_commits,
         .commit_files = directory->commit->total_files + journal_commits,
         .journal_commits = journal_commits,
+        .journal_bytes = directory->journal_bytes,
     };
 }
 

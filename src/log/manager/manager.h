@@ -8,6 +8,7 @@
 #include "log/directory/commit.h"
 #include "log/directory/flush.h"
 #include "log/directory/journal_commit.h"
+#include "log/directory/journal_open.h"
 #include "log/directory/shards.h"
 #include "log/recovery/recovery.h"
 #include "log/replica/replica.h"
@@ -22,6 +23,7 @@
 struct managed_directory {
     struct log_commit commit;
     struct journal_committer journal;
+    struct journal_creator journal_creator;
     struct log_ballast ballast;
     struct log_activity activity;
     struct checkpointer checkpointer;

@@ -11,7 +11,7 @@
 
 #include "log/directory/ballast.h"
 #include "log/directory/checkpointer.h"
-#include "log/directory/journal_commit.h"
+#include "log/directory/journal_open.h"
 #include "log/directory/shards.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/names.h"

@@ -346,8 +346,9 @@ static int open_offsets(struct log_directory *directory)
     }
     int error = log_ballast_take(directory);
     if (error < 0) return open_failed(directory, error, "reserve space in", NULL);
-    error = log_journal_open(
-        directory, &log_manager_of(directory->logs)->directories[directory->index].journal);
+    struct managed_directory *managed =
+        &log_manager_of(directory->logs)->directories[directory->index];
+    error = log_journal_open(directory, &managed->journal_creator, &managed->journal);
     return error < 0 ? open_failed(directory, error, "create a journal in", NULL) : LOGS_OK;
 }
 

@@ -21,6 +21,13 @@ struct log_journal {
     int64_t oldest_ms; /* Monotonic: since when there are entries that no checkpoint covers. */
 };
 
+/* Whether an append of this size to the segment belongs in a journal. */
+bool log_journal_suits(const struct segment *segment, uint32_t size_bytes);
+
+/* Whether a journaled segment should join the group commit now, so that no checkpoint has much to
+ * write at once. Segments take turns. */
+bool log_journal_flushes_early(const struct segment *segment);
+
 /* A write to a directory with a journal has completed. False: it is direct. */
 bool log_journal_add(const struct log_write *write);
 

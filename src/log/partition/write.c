@@ -104,7 +104,9 @@ static void write_finished(struct log_write *write)
     assert(segment->written_bytes <= segment->size_bytes);
     log_mark_written(log, write->offset_end);
     bool journaled = directory->journal != NULL && log_journal_add(write);
-    if (!journaled && list_empty(&segment->dirty)) {
+    /* Also without a journal, which may be created before this write is flushed. */
+    if (!journaled) segment->journal.direct_bytes = segment->written_bytes;
+    if ((!journaled || log_journal_flushes_early(segment)) && list_empty(&segment->dirty)) {
         if (list_empty(&directory->dirty)) directory->dirty_since_ms = io_now_ms(log->logs->io);
         list_append(&directory->dirty, &segment->dirty);
     }

@@ -289,6 +289,7 @@ static int load_ends(struct load *load)
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
         int64_t end = i + 1 < log->segment_count ? log->segments[i + 1]->base : log->end;
+        assert(segment->journal.direct_bytes == 0); /* Also a truncation makes new segments. */
         segment_set_flushed(segment, end);
         log->size_bytes += segment->size_bytes;
     }

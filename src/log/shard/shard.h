@@ -52,9 +52,10 @@ struct log_directory {
     bool commit_postponed;   /* The last commit could not open a directory and is repeated. */
     struct list parked;      /* Logs that have left the write queue while it is `stalled`. */
 
-    /* Published by directory/journal_commit.c. */
-    struct log_journal *journal; /* NULL: it has none. */
-    uint64_t journal_bytes;      /* The size of its file. */
+    /* Published by directory/journal_open.c. */
+    struct journal_creator *journal_creator; /* Not NULL while the load is watched. */
+    struct log_journal *journal;             /* NULL: it has none. */
+    uint64_t journal_bytes;                  /* The size of its file. */
 
     /* Published by directory/ballast.c. */
     uint64_t ballast_bytes; /* Reserved blocks, released when the disk is full. */

@@ -22,6 +22,7 @@ struct model {
     int64_t last_offset;
     bool indexed;      /* Ask for times and aborted transactions, too. */
     bool journal;      /* The logs start with a journal. */
+    bool automatic;    /* Or create it at 20 small syncs a second, in two steps. */
     bool two;          /* There is a second directory. */
     uint32_t assigned; /* The metadata has the replica in this one. */
     struct {
@@ -188,6 +189,10 @@ static inline bool start(struct crash_run *run)
         .say = rig_say,
         .context = rig,
     };
+    if (run->model->automatic) {
+        rig->options.journal_bytes = (2u << 20) + RIG_JOURNAL_BYTES;
+        rig->options.journal_syncs_per_s = 20;
+    }
     if (logs_open(rig->io, &rig->options, &rig->logs) != LOGS_OK) return false;
     for (uint32_t i = 0; i < rig->options.path_count; i++) {
         struct log_dir_info info;

@@ -1,0 +1,246 @@
+/* journal_open.c - see journal_open.h. */
+#include "log/directory/journal_open.h"
+
+#include <errno.h>
+
+#include "log/directory/commit.h"
+#include "log/journal/journal_files.h"
+#include "log/partition/failure.h"
+#include "sys/say.h"
+
+#define RING_BYTES_MIN (32U * 1024U)
+
+/* The rate of syncs is measured over at least this time, so a short burst creates no journal. */
+#define WINDOW_MS 3000
+
+/* One step writes and syncs so much. Commits wait behind it on the device. */
+#define STEP_SECTORS (2U * 1024U * 1024U / JOURNAL_SECTOR_BYTES)
+
+/* The results of a step besides -errno. */
+enum step_result { STEP_COMPLETE, STEP_MORE, STEP_UNSUITABLE };
+
+static uint64_t ring_sectors(const struct logs *logs)
+{
+    uint64_t bytes = logs->options.journal_bytes / (logs_other_shards(logs) + 1);
+    if (logs_counts_space(logs)) bytes = MIN(bytes, logs->space.max / 16);
+    return MAX(bytes, (uint64_t)RING_BYTES_MIN) / JOURNAL_PAGE_BYTES * JOURNAL_PAGE_SECTORS;
+}
+
+static uint64_t file_bytes(const struct journal_committer *committer)
+{
+    return JOURNAL_PAGE_BYTES + committer->journal.header.ring_sectors * JOURNAL_SECTOR_BYTES;
+}
+
+/* A commit must leave room in the ring, and its two buffers must suit a small memory limit. */
+static uint32_t commit_sectors_max(const struct log_directory *directory, uint64_t ring)
+{
+    uint64_t sectors = MIN(ring / 4, directory->unsynced_max / 16 / JOURNAL_SECTOR_BYTES);
+    sectors = MIN(sectors, (uint64_t)JOURNAL_COMMIT_SECTORS_MAX);
+    return MAX((uint32_t)sectors / JOURNAL_PAGE_SECTORS, 1U) * JOURNAL_PAGE_SECTORS;
+}
+
+static bool buffers_init(struct journal_committer *committer)
+{
+    struct log_directory *directory = committer->directory;
+    uint32_t sectors = commit_sectors_max(directory, committer->journal.header.ring_sectors);
+    return journal_buffer_init(&committer->journal.filling, directory->logs->mem, sectors) &&
+           journal_buffer_init(&committer->writing, directory->logs->mem, sectors);
+}
+
+static void committer_free(struct journal_committer *committer)
+{
+    struct logs *logs = committer->directory->logs;
+    assert(!committer->running);
+    assert(list_empty(&committer->journal.segments));
+    journal_buffer_free(&committer->journal.filling, logs->mem);
+    journal_buffer_free(&committer->writing, logs->mem);
+    io_disk_close(logs->io, committer->file);
+    committer->file = NULL;
+}
+
+/* ---- creation -------------------------------------------------------------------------------- */
+
+/* The journal must not be what fills the disk. Blocks. */
+static bool has_room(struct io *io, const struct journal_committer *committer)
+{
+    struct io_space space;
+    return io_disk_space(io, committer->directory->path, &space) != 0 || space.total_bytes == 0 ||
+           space.free_bytes / 2 >= file_bytes(committer);
+}
+
+/* Write and sync the file up to `until_sectors` of its ring, and install it if that is all. An enum
+ * step_result or -errno. Blocks. */
+static int write_until(struct io *io, struct journal_creator *creator, uint64_t until_sectors)
+{
+    struct journal_committer *committer = creator->committer;
+    const struct journal_header *header = &committer->journal.header;
+    const char *path = committer->directory->path;
+    uint32_t index = log_journal_index(committer->directory);
+    int error = 0;
+    if (committer->file == NULL)
+        error =
+            has_room(io, committer) ? journal_create(io, path, index, &committer->file) : -ENOSPC;
+    if (error == 0)
+        error = journal_write_empty(io, committer->file, header, &committer->writing,
+                                    &creator->done_sectors, until_sectors);
+    if (error == 0) error = io_disk_sync(io, committer->file);
+    if (error < 0) return error;
+    return creator->done_sectors < header->ring_sectors ? STEP_MORE
+                                                        : journal_install(io, path, index);
+}
+
+/* What stays behind has no entries, and the next start removes it. Blocks. */
+static void remove_incomplete(struct io *io, struct journal_committer *committer)
+{
+    io_disk_close(io, committer->file);
+    committer->file = NULL;
+    (void)!journal_remove(io, committer->directory->path, log_journal_index(committer->directory),
+                          false);
+}
+
+static void publish(struct journal_committer *committer)
+{
+    assert(committer->directory->journal == NULL);
+    committer->directory->journal = &committer->journal;
+    committer->directory->journal_bytes = file_bytes(committer);
+}
+
+static void warn_without_journal(const struct journal_committer *committer, const char *shortage)
+{
+    logs_say(committer->directory->logs,
+             "log directory \"%s\" has too little %s for a journal of %llu bytes; segments are "
+             "synced directly until the next start",
+             committer->directory->path, shortage, (unsigned long long)file_bytes(committer));
+}
+
+static int create_at_startup(struct journal_creator *creator)
+{
+    struct journal_committer *committer = creator->committer;
+    struct log_directory *directory = committer->directory;
+    int error = directory->full ? -ENOSPC : 0;
+    if (error == 0 && !buffers_init(committer)) error = -ENOMEM;
+    if (error == 0) error = write_until(directory->logs->io, creator, UINT64_MAX);
+    if (error == STEP_COMPLETE) {
+        publish(committer);
+        return 0;
+    }
+    committer_free(committer);
+    if (!disk_is_full(error)) return error;
+    remove_incomplete(directory->logs->io, committer);
+    warn_without_journal(committer, "space");
+    return 0;
+}
+
+/* Job. */
+static int64_t step_run(struct io *io, void *argument)
+{
+    struct journal_creator *creator = argument;
+    struct journal_committer *committer = creator->committer;
+    if (committer->file == NULL && !io_disk_is_journaled(io, committer->directory->path))
+        return STEP_UNSUITABLE;
+    int result = creator->cancelled
+                     ? -ECANCELED
+                     : write_until(io, creator, creator->done_sectors + STEP_SECTORS);
+    if (result < 0) remove_incomplete(io, committer);
+    return result;
+}
+
+static void step_done(struct io_op *op);
+
+static void step_start(struct journal_creator *creator)
+{
+    struct log_directory *directory = creator->committer->directory;
+    creator->cancelled = directory->full || directory->logs->stopping;
+    creator->op.done = step_done;
+    directory->logs->in_flight++;
+    log_directory_job(directory, &creator->op, step_run, creator);
+}
+
+static void step_done(struct io_op *op)
+{
+    struct journal_creator *creator = container_of(op, struct journal_creator, op);
+    struct journal_committer *committer = creator->committer;
+    struct log_directory *directory = committer->directory;
+    struct logs *logs = directory->logs;
+    logs->in_flight--;
+    if (op->result == STEP_MORE && directory->error == 0) {
+        step_start(creator);
+        return;
+    }
+    struct disk_path path = journal_path(directory->path, log_journal_index(directory));
+    if (op->result == STEP_COMPLETE) {
+        publish(committer);
+        if (logs->options.tell != NULL)
+            say(logs->options.tell, SAY_INFO, SAY_IN_LOG,
+                "created the journal \"%s\" because small appends are frequent (dohle.journal.enable=auto)",
+                path.text);
+        return;
+    }
+    committer_free(committer);
+    if (op->result >= 0 || (op->result == -ECANCELED && logs->stopping)) return;
+    if (op->result == -ECANCELED || disk_is_full(op->result))
+        warn_without_journal(committer, "space");
+    else if (io_is_shortage(op->result))
+        warn_without_journal(committer, "memory or too few file descriptors");
+    else
+        log_directory_fail(directory, op->result, "create", path.text);
+}
+
+void log_journal_watch(struct log_directory *directory, int64_t now_ms)
+{
+    struct journal_creator *creator = directory->journal_creator;
+    int64_t elapsed_ms = now_ms - creator->window_started_ms;
+    if (elapsed_ms < WINDOW_MS) return;
+    const struct logs *logs = directory->logs;
+    uint64_t syncs = directory->commit->total_small - creator->window_small;
+    creator->window_started_ms = now_ms;
+    creator->window_small = directory->commit->total_small;
+    if (syncs * 1000 / (uint64_t)elapsed_ms < logs->options.journal_syncs_per_s) return;
+    if (directory->error != 0 || directory->full || logs->stopping) return;
+    if (!buffers_init(creator->committer)) {
+        committer_free(creator->committer); /* The next window tries again. */
+        return;
+    }
+    directory->journal_creator = NULL;
+    step_start(creator);
+}
+
+int log_journal_open(struct log_directory *directory,
+                     struct journal_creator *creator,
+                     struct journal_committer *committer)
+{
+    struct logs *logs = directory->logs;
+    struct log_journal *journal = &committer->journal;
+    if (logs->options.journal_bytes == 0 || logs->options.ack != LOG_ACK_SYNC ||
+        directory->index >= logs_dir_count(logs))
+        return 0;
+    journal->header = (struct journal_header){ring_sectors(logs), JOURNAL_FIRST_POSITION};
+    journal->head = committer->checkpoint_position = committer->flushed_position =
+        JOURNAL_FIRST_POSITION;
+    list_init(&journal->segments);
+    committer->directory = directory;
+    creator->committer = committer;
+    if (logs->options.journal_syncs_per_s == 0) return create_at_startup(creator);
+    creator->window_started_ms = io_now_ms(logs->io);
+    directory->journal_creator = creator;
+    return 0;
+}
+
+/* ---- closing --------------------------------------------------------------------------------- */
+
+void log_journal_close(struct log_directory *directory)
+{
+    if (directory->error != 0 || !list_empty(&directory->journal->segments)) return;
+    log_journal_free(directory);
+    uint32_t index = log_journal_index(directory);
+    int error = journal_remove(directory->logs->io, directory->path, index, false);
+    if (error < 0)
+        logs_say(directory->logs, "could not remove the empty journal \"%s\": %s",
+                 journal_path(directory->path, index).text, say_errno(error));
+}
+
+void log_journal_free(struct log_directory *directory)
+{
+    committer_free(container_of(directory->journal, struct journal_committer, journal));
+    directory->journal = NULL;
+}

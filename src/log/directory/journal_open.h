@@ -1,0 +1,36 @@
+/* journal_open.h - creates a log directory's journal, and removes it at a clean shutdown.
+ *
+ * The journal is created at startup, or when small appends have become frequent
+ * (logs_options.journal_syncs_per_s). In the second case jobs write it step by step while segments
+ * are still synced directly. That is attempted once per run. Thread: the shard's. */
+#pragma once
+
+#include "log/directory/journal_commit.h"
+
+struct journal_creator {
+    struct journal_committer *committer; /* Its file and buffers are set up here. */
+
+    int64_t window_started_ms; /* Monotonic: since when the syncs are counted. */
+    uint64_t window_small;     /* log_commit.total_small at that time. */
+
+    /* A step. Its job uses these and the committer. */
+    struct io_op op;
+    bool cancelled;
+    uint64_t done_sectors; /* Of the ring. */
+};
+
+/* At startup, after the replay and the ballast: create the journal or begin to watch the load, as
+ * the options ask. Both structs are zeroed and live as long as the directory. 0, also if the disk
+ * has no room for a journal, or -errno. Blocks. */
+MUST_USE int log_journal_open(struct log_directory *directory,
+                              struct journal_creator *creator,
+                              struct journal_committer *committer);
+
+/* Call in every turn while log_directory.journal_creator is set. */
+void log_journal_watch(struct log_directory *directory, int64_t now_ms);
+
+/* At a clean shutdown: remove the directory's journal if it is empty. Blocks. */
+void log_journal_close(struct log_directory *directory);
+
+/* Free the directory's journal without writing. Its segments must be freed already. */
+void log_journal_free(struct log_directory *directory);
