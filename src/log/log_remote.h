@@ -32,10 +32,20 @@ struct log_epoch {
 };
 
 /* The leader epoch cache, oldest first. Epochs and offsets rise strictly. The last epoch may start
- * at the log end offset. The first starts at the log start offset, unless the oldest records have
- * no epoch. A log whose remote offsets have none is offline. */
+ * at the log end offset. The first starts at the log start offset, unless compaction has removed
+ * the oldest records or they have no epoch. A log whose remote offsets have none is offline. */
 uint32_t log_epoch_count(const struct log *log);
 struct log_epoch log_epoch_get(const struct log *log, uint32_t index);
+
+/* Compaction can remove the first records of an epoch, or all of them, so a replica that fetched
+ * the rest knows other start offsets than its leader. If the log has no record from
+ * `epochs[0].start` to below `end`, and the epochs fit between those of its neighbouring records,
+ * it adopts them for those offsets. `epochs` are in ascending order. LOG_OK; LOG_NOT_FOUND: nothing
+ * was changed; or a result of log_read(). */
+MUST_USE int log_adopt_gap_epochs(struct log *log,
+                                  const struct log_epoch *epochs,
+                                  uint32_t count,
+                                  int64_t end);
 
 /* ---- copying segments ------------------------------------------------------------------------ */
 
@@ -103,3 +113,18 @@ struct log_remote_state {
 void log_restart_from_remote(struct log *log,
                              const struct log_remote_state *state,
                              struct log_task *task);
+
+/* ---- a lost producer snapshot ---------------------------------------------------------------- */
+
+/* The base offset of the first segment, if the log has transactions, needs the producer snapshot
+ * there and lacks it; else 0. The local transaction indexes may then omit aborts of remote records,
+ * so log_remote_end() stays 0 and nothing may be copied. It lasts, also across restarts, until the
+ * snapshot is restored or the log start offset reaches it. */
+int64_t log_lost_snapshot(const struct log *log);
+
+/* Store that snapshot, and load the log again, rebuilding all indexes and the producer state. As in
+ * a truncation, other calls return LOG_LATER meanwhile. `state->end` is log_lost_snapshot(); only
+ * its snapshot is used, and borrowed until `task` is done. LOG_E_INVALID: it is not valid. */
+void log_restore_snapshot(struct log *log,
+                          const struct log_remote_state *state,
+                          struct log_task *task);

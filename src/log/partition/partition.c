@@ -306,11 +306,11 @@ void log_apply_tiering(struct log *log)
     if (!log->config.remote_storage) log->remote_end = 0;
     if (!log_is_loaded(log) || !log->configured) return;
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);
-    if (log->lost_transactions && log->start < log->local_start) {
+    if (log->lost_transactions && log->start < log->lost_snapshot) {
         log_report(log,
-                   "has no producer snapshot at offset %lld: read_committed consumers may get "
-                   "aborted records of transactions that began below it",
-                   (long long)log->local_start);
+                   "has no producer snapshot at offset %lld: until it is restored, transactions "
+                   "below that offset may not be readable with read_committed",
+                   (long long)log->lost_snapshot);
         log->lost_end = MAX(log->lost_end, log->end); /* Another replica can repair that. */
     }
     log->lost_transactions = false;

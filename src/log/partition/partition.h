@@ -47,7 +47,7 @@ struct log_hint {
 #define LOG_HINTS 8u
 
 /* Values of log_task.kind. */
-enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY };
+enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY, LOG_RESTORE_SNAPSHOT };
 
 /* A node has one for each partition, and most are idle: keep it small. */
 struct log {
@@ -69,18 +69,19 @@ struct log {
     bool modified;    /* A clean shutdown has files to write for it. */
     bool background;  /* Only a periodic task has used it, so it may be closed again. */
     bool lost_epochs; /* Loading found no leader epochs for the offsets below `local_start`. */
-    bool lost_transactions; /* It has transactions, and loading found no producer snapshot. */
+    bool lost_transactions; /* `lost_snapshot` is not reported yet. */
 
     /* Offsets, leader epochs and producers (update.c). */
-    int64_t start;        /* Log start offset: the lowest that clients may read. */
-    int64_t local_start;  /* Local log start offset: the lowest of those in a local segment. */
-    int64_t remote_end;   /* See log_set_remote_end(). */
-    int64_t watermark;    /* High watermark. */
-    int64_t flushed;      /* All below is synced in segment files. Bounds the recovery point. */
-    int64_t durable;      /* All below survives a power failure and may be acknowledged. */
-    int64_t written;      /* All below is in the page cache and may be read. */
-    int64_t end;          /* Log end offset. */
-    int64_t unstable_end; /* Below this high watermark, the last stable offset is unknown. */
+    int64_t start;         /* Log start offset: the lowest that clients may read. */
+    int64_t local_start;   /* Local log start offset: the lowest of those in a local segment. */
+    int64_t lost_snapshot; /* See log_lost_snapshot(); it applies while it is above `start`. */
+    int64_t remote_end;    /* See log_set_remote_end(). */
+    int64_t watermark;     /* High watermark. */
+    int64_t flushed;       /* All below is synced in segment files. Bounds the recovery point. */
+    int64_t durable;       /* All below survives a power failure and may be acknowledged. */
+    int64_t written;       /* All below is in the page cache and may be read. */
+    int64_t end;           /* Log end offset. */
+    int64_t unstable_end;  /* Below this high watermark, the last stable offset is unknown. */
     struct epochs epochs;
     int64_t epochs_flushed_end; /* leader-epoch-checkpoint has all epochs below this offset. */
     struct producers producers;

@@ -129,3 +129,14 @@ void log_hints_drop(struct log *log, const struct segment *segment)
     for (uint32_t i = 0; i < log_hint_count(log); i++)
         if (log->hints[i].segment == segment) log->hints[i] = (struct log_hint){0};
 }
+
+bool log_aborts_below_segments(const struct log *log)
+{
+    int64_t base = log->segments[0]->base;
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        const struct index *txns = &log->segments[i]->txns;
+        for (uint32_t k = 0; k < txns->count; k++)
+            if (index_get_txn(txns, k).offset_first < base) return true;
+    }
+    return false;
+}

@@ -60,3 +60,7 @@ void log_hint_add(struct log *log, const struct log_hint *hint);
 
 /* Forget the hints into one segment, or all hints for NULL. */
 void log_hints_drop(struct log *log, const struct segment *segment);
+
+/* Whether a transaction index has an abort of a transaction that began below the first segment.
+ * O(aborts). */
+bool log_aborts_below_segments(const struct log *log);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "log/log_remote.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 
@@ -175,6 +176,28 @@ void log_truncate_epochs_from_end(struct log *log)
 void log_truncate_epochs_from_start(struct log *log)
 {
     epochs_cut_start(&log->epochs, log->start);
+}
+
+bool log_replace_epochs(struct log *log,
+                        const struct log_epoch *epochs,
+                        uint32_t count,
+                        int64_t end)
+{
+    const struct epochs *old = &log->epochs;
+    struct epochs merged = {0};
+    if (!epochs_reserve(log->logs->mem, &merged, old->count + count)) return false;
+    uint32_t at = 0;
+    for (; at < old->count && old->entries[at].start < epochs[0].start; at++)
+        epochs_assign(&merged, old->entries[at].epoch, old->entries[at].start);
+    for (uint32_t i = 0; i < count; i++)
+        epochs_assign(&merged, epochs[i].epoch, epochs[i].start);
+    for (; at < old->count; at++)
+        if (old->entries[at].epoch > epochs[count - 1].epoch)
+            epochs_assign(&merged, old->entries[at].epoch, MAX(old->entries[at].start, end));
+    epochs_free(log->logs->mem, &log->epochs);
+    log->epochs = merged;
+    log->modified = true;
+    return true;
 }
 
 void log_clear_epochs(struct log *log)

@@ -55,6 +55,14 @@ void log_truncate_epochs_from_end(struct log *log);
 
 /* Drop the epochs that end at or below the log start offset. */
 void log_truncate_epochs_from_start(struct log *log);
+
+/* Give the offsets from `epochs[0].start` to below `end` these epochs. False: no memory. */
+struct log_epoch;
+MUST_USE bool log_replace_epochs(struct log *log,
+                                 const struct log_epoch *epochs,
+                                 uint32_t count,
+                                 int64_t end);
+
 void log_clear_epochs(struct log *log);
 
 /* The epochs below the log end offset are being written to leader-epoch-checkpoint. */

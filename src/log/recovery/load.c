@@ -126,8 +126,9 @@ static int load_drop_segments(struct load *load, uint32_t from)
 static int load_store_indexes(struct load *load, struct segment *segment)
 {
     struct log *log = load->log;
-    struct index *const indexes[] = {&segment->offsets, &segment->times, &segment->txns};
-    static const char *const suffixes[] = {".index", ".timeindex", ".txnindex"};
+    /* The offset index is last: while it is missing, the next load recovers the segment again. */
+    struct index *const indexes[] = {&segment->txns, &segment->times, &segment->offsets};
+    static const char *const suffixes[] = {".txnindex", ".timeindex", ".index"};
     segment_finish_times(segment);
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
         struct disk_path path = log_path(log, names_segment_file(segment->base, suffixes[i]).text);
@@ -142,6 +143,9 @@ static int load_store_indexes(struct load *load, struct segment *segment)
         else
             error =
                 index_store_grouped(load->io, path.text, indexes[i], optional ? load->syncs : NULL);
+        if (error == 0 && i == 0 && segment->txns.count > 0 &&
+            load->recover_from != load->recovery_point)
+            error = io_disk_sync_dir(load->io, log_dir_path(log).text);
         if (error < 0) return error;
         indexes[i]->stored = indexes[i]->count;
     }
@@ -257,9 +261,9 @@ static int load_begin_at(struct load *load, int64_t base)
     return segment_create_empty(load->io, log, base);
 }
 
-/* The log start offset, given the checkpointed one or 0. Guessing too high would delete remote
- * records. If the epochs do not reach down to the result, the log goes offline instead. */
-static int64_t load_start(const struct load *load, int64_t checkpointed)
+/* Guessing too high would delete remote records. If the epochs do not reach below the local
+ * segments, the log goes offline instead. */
+int64_t load_start(const struct load *load, int64_t checkpointed)
 {
     const struct log *log = load->log;
     int64_t local_start = MAX(checkpointed, log->segments[0]->base);
@@ -314,6 +318,7 @@ static int load_state(struct load *load)
     struct log *log = load->log;
     int error = load_epochs(load);
     if (error == 0) error = load_open_all(load);
+    if (error == 0) error = load_check_first_snapshot(load);
     if (error == 0 && load->recover_from != INT64_MAX) error = load_recover_all(load);
     if (error < 0 || load->damaged) return error;
     if (load->epochs_rebuild && log->segment_count > 0) error = load_epochs_rebuild(load);
@@ -404,9 +409,10 @@ static void load_ready(struct load *load)
         log_retention_catch_up(log);
     }
     log_set_state(log, LOG_READY);
-    log->lost_epochs = load->epochs_start < 0 || load->epochs_start > log->start;
-    log->lost_transactions = load->no_snapshot && (!list_empty(&log->producers.open) ||
-                                                   producers_have_markers(&log->producers));
+    /* A replica that fetched a compacted log has no epoch below its first batch. */
+    log->lost_epochs = load->epochs_start < 0 || load->epochs_start >= log->local_start;
+    log->lost_transactions = load->lost_snapshot;
+    log->lost_snapshot = load->lost_snapshot ? log->segments[0]->base : 0;
     log_apply_tiering(log);
 }
 

@@ -43,7 +43,7 @@ struct load {
     bool has_dir;        /* The partition directory exists. */
     bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
     bool tiered;         /* log_may_be_tiered(). */
-    bool no_snapshot;    /* A replay has started without a producer snapshot. */
+    bool lost_snapshot;  /* See log_lost_snapshot(). */
     bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
     bool damaged;        /* A batch below the recovery point is corrupt. */
@@ -96,6 +96,18 @@ MUST_USE int load_producers_replay(struct load *load, int64_t from, int64_t to);
 /* After the replay: end the transactions whose markers compaction has removed. */
 MUST_USE int load_end_compacted_transactions(struct load *load);
 MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);
+
+/* Walk over the batch headers from offset `from` to below `to`, until `feed` returns other than 0.
+ * That result, or -errno. */
+MUST_USE int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load));
+
+/* load.c: the log start offset, given the checkpointed one or 0. */
+int64_t load_start(const struct load *load, int64_t checkpointed);
+
+/* load_remote.c: these set `lost_snapshot`. Call the first after opening the segments, and the
+ * second before a replay without a producer snapshot. 0 or -errno. */
+MUST_USE int load_check_first_snapshot(struct load *load);
+MUST_USE int load_check_replay(struct load *load);
 
 /* load_resume.c: prepare to recover `segment`, the first one. Sets `resume_bytes` and `end`, and
  * loads its indexes below that position and the producer snapshot. 0 or -errno. */

@@ -313,8 +313,7 @@ int load_segment_open(struct load *load, struct segment *segment, const struct l
 
 /* ---- epochs and producers from the batches --------------------------------------------------- */
 
-/* Walk over the headers of all segments from offset `from` to below `to`. */
-static int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load))
+int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load))
 {
     struct log *log = load->log;
     int error = 0;
@@ -437,6 +436,5 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         if (error < 0) return error;
         at->kinds &= ~LOAD_SNAPSHOT;
     }
-    load->no_snapshot = true;
-    return 0;
+    return load_check_replay(load);
 }

@@ -25,6 +25,7 @@ struct export_job {
     struct disk_path dir;
     int64_t *bases; /* Of this segment and all before it. */
     uint32_t base_count;
+    bool needs_snapshot;     /* Replaying without one would lose the start of a transaction. */
     uint32_t interval_bytes; /* index.interval.bytes */
 
     struct io_op slice;
@@ -35,6 +36,7 @@ struct export_job {
 
     struct index offsets, times, txns;
     struct sink snapshot, epochs;
+    struct epochs known; /* `epochs`, parsed. */
 };
 
 /* ---- the producer snapshot ------------------------------------------------------------------- */
@@ -92,7 +94,7 @@ static int snapshot_find(struct export_job *job, struct io *io, struct producers
         disk_free(out->mem, &bytes);
         return result;
     }
-    return LOG_OK;
+    return job->needs_snapshot ? LOG_E_REMOTE : LOG_OK;
 }
 
 /* Compaction deletes snapshots, and so did old releases of Kafka. The result is stored, so that the
@@ -153,6 +155,11 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     int64_t first = scan->header.magic < 2 ? last : scan->header.base_offset;
     if (first < job->next_offset || last < first || last >= info->end ||
         last - info->base > INT32_MAX)
+        return LOG_E_DAMAGED;
+    /* Nor the leader epoch, which remote reads compare with the segment's metadata. */
+    int32_t epoch = epochs_at(&job->known, first);
+    if (scan->header.magic >= 2 && scan->header.leader_epoch != -1 && epoch >= 0 &&
+        scan->header.leader_epoch != epoch)
         return LOG_E_DAMAGED;
     struct segment_indexes out = {info->base, &job->offsets, &job->times, &job->max_time};
     bool due = job->since_index_bytes > job->interval_bytes;
@@ -253,7 +260,13 @@ static void slice_done(struct io_op *op)
 
 static void snapshot_finish(struct log_work *work, int64_t result)
 {
-    export_continue(container_of(work, struct export_job, work), (int)result);
+    struct export_job *job = container_of(work, struct export_job, work);
+    struct log *log = work->log;
+    if (result == LOG_E_REMOTE && log_is_readable(log) && log->segments[0]->base == job->bases[0]) {
+        log->lost_snapshot = job->bases[0];
+        log->remote_end = 0;
+    }
+    export_continue(job, result == LOG_E_REMOTE ? LOG_E_BUSY : (int)result);
 }
 
 /* Copy what the jobs and the caller need from the log. */
@@ -278,9 +291,12 @@ static int export_prepare(struct export_job *job)
     epochs_write(&log->epochs, export->info.end, &job->epochs);
     if (job->epochs.fault != SINK_OK || !index_copy(mem, &job->txns, &segment->txns))
         return LOG_E_MEMORY;
+    result = epochs_read(mem, &job->known, sink_view(&job->epochs));
+    if (result != LOG_OK) return result;
     job->file = segment->file;
     log_file_hold(job->file);
     job->dir = log_dir_path(log);
+    job->needs_snapshot = log->start < job->bases[0] && log_aborts_below_segments(log);
     job->interval_bytes = log->config.index_interval_bytes;
     return LOG_OK;
 }
@@ -341,6 +357,7 @@ void log_export_release(struct log_export *export)
     index_unload(mem, &job->txns);
     sink_free(&job->snapshot);
     sink_free(&job->epochs);
+    epochs_free(mem, &job->known);
     mem_put(mem, job->bases, job->base_count * sizeof(job->bases[0]));
     export->work = mem_put(mem, job, sizeof(*job));
 }

@@ -2,6 +2,7 @@
 #include "log/log_remote.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"
+#include "log/partition/update.h"
 
 bool log_is_tiered(const struct log *log)
 {
@@ -16,7 +17,13 @@ int64_t log_local_start(const struct log *log)
 void log_set_remote_end(struct log *log, int64_t end)
 {
     /* Records that the log receives later may belong to other epochs than the remote ones. */
-    if (log_is_tiered(log) && log_is_readable(log)) log->remote_end = MIN(MAX(end, 0), log->end);
+    if (log_is_tiered(log) && log_is_readable(log) && log_lost_snapshot(log) == 0)
+        log->remote_end = MIN(MAX(end, 0), log->end);
+}
+
+int64_t log_lost_snapshot(const struct log *log)
+{
+    return log->start < log->lost_snapshot ? log->lost_snapshot : 0;
 }
 
 int64_t log_remote_end(const struct log *log)
@@ -33,6 +40,27 @@ struct log_epoch log_epoch_get(const struct log *log, uint32_t index)
 {
     assert(index < log->epochs.count);
     return (struct log_epoch){log->epochs.entries[index].epoch, log->epochs.entries[index].start};
+}
+
+int log_adopt_gap_epochs(struct log *log,
+                         const struct log_epoch *epochs,
+                         uint32_t count,
+                         int64_t end)
+{
+    assert(count > 0 && epochs[count - 1].start < end);
+    int64_t from = epochs[0].start;
+    struct log_range range;
+    int result = log_open_for_change(log);
+    if (result == LOG_OK)
+        result = log_read(log, &(struct log_read){from, log->watermark, 1, true}, &range);
+    if (result != LOG_OK) return result;
+    int64_t next = range.offset_first;
+    bool is_gap = range.size_bytes > 0 && next >= end;
+    log_range_release(&range);
+    if (!is_gap || log_epoch_at(log, from - 1) > epochs[0].epoch ||
+        log_epoch_at(log, next) < epochs[count - 1].epoch)
+        return LOG_NOT_FOUND;
+    return log_replace_epochs(log, epochs, count, end) ? LOG_OK : LOG_E_MEMORY;
 }
 
 int log_segment_describe(struct log *log, uint32_t index, struct log_segment_info *out)

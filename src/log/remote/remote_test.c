@@ -212,25 +212,150 @@ static void lost_epochs_take_the_log_offline(void **state)
     }
 }
 
-/* The start of the transaction that is aborted at offset 9 is known only from that snapshot. */
-static void lost_snapshot_asks_for_repair(void **state)
+/* As jobs_start(), for a log that may have lost something. */
+static void start_damaged(struct jobs *jobs)
 {
-    (void)state;
-    struct jobs *jobs = tiered_log(1);
-    drop_local(jobs, 8);
-    for (int64_t base = 8; base <= END; base += 4) {
-        damage(jobs, path_of(jobs, base, ".snapshot"), -1);
-        if (base < END) jobs_start(jobs);
-    }
     struct rig *rig = jobs->rig;
     const char *const paths[] = {rig->dir, rig->other};
     rig->options.paths = paths;
     assert_int_equal(logs_open(rig->io, &rig->options, &rig->logs), LOGS_OK);
-    struct log *log = logs_find(rig->logs, VIEW("t"), 0);
-    log_configure(log, &rig->config);
-    jobs_await(jobs, log_open(log) == LOG_OK);
-    assert_non_null(strstr(rig->said, "has no producer snapshot at offset 8"));
-    assert_int_equal(log_require_complete(log), LOG_E_DAMAGED);
+    jobs->log = logs_find(rig->logs, VIEW("t"), 0);
+    log_configure(jobs->log, &rig->config);
+    jobs_await(jobs, log_open(jobs->log) == LOG_OK);
+}
+
+static void remove_file(struct jobs *jobs, int64_t base, const char *suffix)
+{
+    assert_int_equal(io_disk_unlink(jobs->rig->io, path_of(jobs, base, suffix).text), 0);
+}
+
+/* The start of the transaction that is aborted at offset 9 is known only from the snapshot at 8.
+ * Without the index, recovery replays the segment. Returns the snapshot, in `room`. */
+static struct view lose_snapshot(struct jobs *jobs, uint8_t room[64], bool with_index)
+{
+    drop_local(jobs, 8);
+    struct view snapshot = sim_node_peek(jobs->node, path_of(jobs, 8, ".snapshot").text);
+    assert_in_range(snapshot.size, 20, 64);
+    memcpy(room, snapshot.data, snapshot.size);
+    if (with_index) remove_file(jobs, 8, ".index");
+    if (with_index) remove_file(jobs, 8, ".txnindex");
+    damage(jobs, path_of(jobs, 8, ".snapshot"), 12);
+    start_damaged(jobs);
+    return view_of(room, snapshot.size);
+}
+
+static void lost_snapshot_is_remembered(void **state)
+{
+    (void)state;
+    for (int with_index = 0; with_index < 2; with_index++) {
+        struct jobs *jobs = tiered_log(1);
+        uint8_t room[64];
+        (void)lose_snapshot(jobs, room, with_index);
+        assert_non_null(strstr(jobs->rig->said, "has no producer snapshot at offset 8"));
+        jobs_stop(jobs);
+        start_damaged(jobs);
+        assert_int_equal(log_lost_snapshot(jobs->log), 8);
+        log_set_remote_end(jobs->log, END);
+        assert_int_equal(log_remote_end(jobs->log), 0);
+        jobs_delete_records(jobs, 8);
+        assert_int_equal(log_lost_snapshot(jobs->log), 0);
+        assert_int_equal(log_require_complete(jobs->log), LOG_E_DAMAGED); /* If it has a leader. */
+        jobs_free(jobs);
+    }
+}
+
+static void export_needs_the_first_snapshot(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    struct log_export export;
+    drop_local(jobs, 4);
+    remove_file(jobs, 4, ".snapshot");
+    remove_file(jobs, 8, ".snapshot");
+    assert_int_equal(export_segment(jobs, 4, &export), LOG_E_BUSY);
+    log_export_release(&export);
+    assert_int_equal(log_lost_snapshot(jobs->log), 4);
+    jobs_free(jobs);
+}
+
+static void task_done(struct log_task *task)
+{
+    (void)task;
+}
+
+static void restoring_a_snapshot_survives_power_cuts(void **state)
+{
+    (void)state;
+    bool complete = false;
+    for (uint64_t nth = 1; !complete; nth++) {
+        struct jobs *jobs = tiered_log(nth);
+        uint8_t room[64];
+        struct log_remote_state remote = {.end = 8};
+        struct log_task task = {.done = task_done};
+        remote.producer_snapshot = lose_snapshot(jobs, room, true);
+        sim_node_fault(jobs->node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+        log_restore_snapshot(jobs->log, &remote, &task);
+        jobs_await(jobs, sim_node_crashed(jobs->node) || task.result == LOG_OK);
+        complete = !sim_node_crashed(jobs->node);
+        sim_node_heal(jobs->node);
+        sim_node_crash(jobs->node, nth % 2 == 0 ? SIM_CRASH_WORST : SIM_CRASH_RANDOM, nth);
+        jobs->rig->io = sim_node_start(jobs->node);
+        start_damaged(jobs);
+        expect_history(jobs->log, 0);
+        assert_int_equal(log_end_assigned(jobs->log), END);
+        struct log_aborted aborted = {0};
+        uint32_t count = 0;
+        jobs_await(jobs, log_aborted_in(jobs->log, &(struct log_read){8, 4, 0, false}, &aborted, 1,
+                                        &count) == LOG_OK);
+        if (complete) assert_int_equal(log_lost_snapshot(jobs->log), 0);
+        assert_true(log_lost_snapshot(jobs->log) == 8 || (count == 1 && aborted.offset_first == 1));
+        jobs_free(jobs);
+    }
+}
+
+/* A follower of a compacted log, with records at 2 and 3 in epoch 1, and at 10 and 11 in epoch 5.
+ */
+static struct jobs *log_with_gaps(void)
+{
+    struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+    jobs->rig->config.remote_storage = true;
+    jobs->rig->config.local_retention_bytes = 0;
+    log_configure(jobs->log, &jobs->rig->config);
+    for (int32_t epoch = 1; epoch <= 5; epoch += 4) {
+        jobs->epoch = epoch;
+        jobs_append(jobs, (struct entry){.gap = epoch + 1, .count = 2});
+    }
+    jobs_roll(jobs);
+    jobs_commit(jobs);
+    jobs_await(jobs, logs_idle(jobs->rig->logs));
+    return jobs;
+}
+
+static int adopt(struct jobs *jobs, int32_t epoch, int64_t start, int64_t end)
+{
+    int result;
+    while ((result = log_adopt_gap_epochs(jobs->log, &(struct log_epoch){epoch, start}, 1, end)) ==
+           LOG_LATER)
+        jobs_await(jobs, logs_idle(jobs->rig->logs));
+    return result;
+}
+
+static void only_gaps_take_remote_epochs(void **state)
+{
+    (void)state;
+    struct jobs *jobs = log_with_gaps();
+    assert_int_equal(adopt(jobs, 3, 3, 6), LOG_NOT_FOUND);
+    assert_int_equal(adopt(jobs, 3, 5, 11), LOG_NOT_FOUND);
+    assert_int_equal(adopt(jobs, 0, 5, 7), LOG_NOT_FOUND);
+    assert_int_equal(adopt(jobs, 6, 5, 7), LOG_NOT_FOUND);
+    assert_int_equal(adopt(jobs, 5, 6, 8), LOG_OK);
+    assert_int_equal(adopt(jobs, 3, 5, 7), LOG_OK);
+    drop_local(jobs, END);
+    jobs_stop_and_start(jobs); /* It stays online, although offsets 0 and 1 have no epoch. */
+    const int32_t expected[END] = {-1, -1, 1, 1, 1, 3, 3, 5, 5, 5, 5, 5};
+    for (int64_t offset = 0; offset < END; offset++)
+        assert_int_equal(log_epoch_at(jobs->log, offset), expected[offset]);
+    assert_int_equal(log_start(jobs->log), 0);
     jobs_free(jobs);
 }
 
@@ -271,7 +396,7 @@ static void export_rebuilds_snapshots_and_finds_damage(void **state)
     assert_true(view_equal(export.producer_snapshot, view_of(snapshot, original.size)));
     log_export_release(&export);
 
-    const int64_t places[] = {7, 100}; /* The base offset, and a record. */
+    const int64_t places[] = {7, 100, 15}; /* The base offset, a record, and the leader epoch. */
     for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
         damage(jobs, path_of(jobs, 4 * (int64_t)i, ".log"), places[i]);
         jobs_start(jobs);
@@ -465,7 +590,10 @@ int main(void)
         cmocka_unit_test(disk_limit_spares_the_remote_metadata),
         cmocka_unit_test(recovery_keeps_remote_offsets),
         cmocka_unit_test(lost_epochs_take_the_log_offline),
-        cmocka_unit_test(lost_snapshot_asks_for_repair),
+        cmocka_unit_test(lost_snapshot_is_remembered),
+        cmocka_unit_test(export_needs_the_first_snapshot),
+        cmocka_unit_test(restoring_a_snapshot_survives_power_cuts),
+        cmocka_unit_test(only_gaps_take_remote_epochs),
         cmocka_unit_test(export_equals_the_files),
         cmocka_unit_test(export_rebuilds_snapshots_and_finds_damage),
         cmocka_unit_test(truncation_below_local_segments_keeps_the_start),

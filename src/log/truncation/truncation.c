@@ -9,7 +9,10 @@
  * its indexes and leader-epoch-checkpoint.
  *
  * A restart from remote storage deletes all segments, writes the producer snapshot and the epochs,
- * and creates the empty segment last. Until then the log loads as empty at its start offset. */
+ * and creates the empty segment last. Until then the log loads as empty at its start offset.
+ *
+ * Restoring a lost producer snapshot removes no record. It deletes the offset indexes and the later
+ * snapshots, so that every load recovers all segments, and writes the snapshot last. */
 #include "log/truncation/truncation.h"
 
 #include <errno.h>
@@ -31,6 +34,7 @@ struct truncation {
     int64_t offset;
     int64_t recovery_point; /* Checkpointed before any file changes. */
     bool restart;
+    bool restore;      /* LOG_RESTORE_SNAPSHOT; `offset` is the log end offset. */
     bool unsealed;     /* A segment that stays has incomplete index files. */
     bool begun;        /* Files have been changed, perhaps not all. */
     struct index txns; /* A copy, of the segment that is cut. */
@@ -81,7 +85,8 @@ static bool truncation_snapshot(void *context, const char *name)
     const char *suffix = names_parse_segment_file(name, &base);
     if (suffix == NULL) return true;
     if (strcmp(suffix, ".snapshot") != 0) return true;
-    if (!snapshots->job->restart && base <= snapshots->job->offset) return true;
+    const struct truncation *job = snapshots->job;
+    if (!job->restart && base <= (job->restore ? job->bases[0] : job->offset)) return true;
     struct disk_path path = log_path(snapshots->job->work.log, name);
     snapshots->error = disk_unlink_if_there(snapshots->io, path.text);
     return snapshots->error == 0;
@@ -179,9 +184,26 @@ static int truncation_run_files(struct truncation *job, struct io *io)
     return segment_create_empty(io, log, job->restart ? job->offset : job->cut_end);
 }
 
+static int truncation_restore(struct truncation *job, struct io *io)
+{
+    struct disk_path dir = log_dir_path(job->work.log);
+    struct truncation_snapshots snapshots = {.io = io, .job = job};
+    job->begun = true;
+    int error = disk_replace(io, dir.text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
+    for (uint32_t i = 0; i < job->base_count && error == 0; i++)
+        error = disk_unlink_if_there(io, truncation_path(job, job->bases[i], ".index").text);
+    if (error == 0) error = io_disk_list(io, dir.text, truncation_snapshot, &snapshots);
+    if (error == 0) error = snapshots.error;
+    if (error == 0) error = io_disk_sync_dir(io, dir.text);
+    if (error < 0) return error;
+    return disk_replace(io, dir.text, names_segment_file(job->bases[0], ".snapshot").text,
+                        job->remote->producer_snapshot);
+}
+
 static int64_t truncation_run(struct io *io, void *argument)
 {
     struct truncation *job = argument;
+    if (job->restore) return truncation_restore(job, io);
     struct mem *mem = &job->work.memory.mem;
     struct scan scan;
     int error = 0;
@@ -229,7 +251,7 @@ static void truncation_finish(struct log_work *work, int64_t result)
         return;
     }
     log->checkpoint.start = restart && result == 0 ? offset : MIN(log->start, offset);
-    if (job->remote != NULL && result == 0) log->checkpoint.start = job->remote_start;
+    if (restart && job->remote != NULL && result == 0) log->checkpoint.start = job->remote_start;
     log->remote_end = 0;
     log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
     log->checkpoint.watermark = MIN(log->watermark, offset);
@@ -290,6 +312,18 @@ static int truncation_prepare_remote(struct log *log, struct truncation *job)
     return valid && log->config.remote_storage ? LOG_OK : LOG_E_INVALID;
 }
 
+/* LOG_OK, LOG_E_INVALID or LOG_E_MEMORY. */
+static int truncation_prepare_restore(struct log *log, struct truncation *job)
+{
+    job->offset = job->cut_end = log->end;
+    job->recovery_point = log_recovery_point(log);
+    epochs_write(&log->epochs, log->end, &job->epochs);
+    if (job->remote->end != job->bases[0] ||
+        !producers_snapshot_is_valid(job->remote->producer_snapshot))
+        return LOG_E_INVALID;
+    return job->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;
+}
+
 /* Collect the job's input. LOG_OK, LOG_E_MEMORY or -errno. */
 static int truncation_prepare(struct log *log, struct truncation *job)
 {
@@ -303,6 +337,7 @@ static int truncation_prepare(struct log *log, struct truncation *job)
     }
     for (uint32_t i = 0; i < log->segment_count; i++)
         job->bases[job->base_count++] = log->segments[i]->base;
+    if (job->restore) return truncation_prepare_restore(log, job);
     uint32_t floor = job->restart ? UINT32_MAX : log_segment_floor(log, job->offset);
     if (floor == UINT32_MAX) {
         job->restart = true;
@@ -330,7 +365,7 @@ static bool truncation_checkpointed(struct log *log)
 {
     const struct log_task *task = log->truncation.task;
     bool restart = task->kind == LOG_TRUNCATE_FULLY;
-    if (!restart && task->offset >= log->end) return true;
+    if (task->kind == LOG_RESTORE_SNAPSHOT || (!restart && task->offset >= log->end)) return true;
     if (log->truncation.barrier == 0) {
         uint32_t floor = restart ? UINT32_MAX : log_segment_floor(log, task->offset);
         log->truncation.recovery_cap = floor == UINT32_MAX ? 0 : log->segments[floor]->base;
@@ -345,7 +380,7 @@ static void truncation_start(struct log *log)
     struct log_task *task = log->truncation.task;
     bool restart = task->kind == LOG_TRUNCATE_FULLY;
     list_remove(&log->truncation.link);
-    if (!restart && task->offset >= log->end) {
+    if (task->kind == LOG_TRUNCATE_TO && task->offset >= log->end) {
         log_truncate_epochs_from_end(log);
         log_set_state(log, LOG_READY);
         log_truncation_done(log, LOG_OK);
@@ -357,6 +392,7 @@ static void truncation_start(struct log *log)
         job->work.log = log;
         job->offset = task->offset;
         job->restart = restart;
+        job->restore = task->kind == LOG_RESTORE_SNAPSHOT;
         job->remote = task->remote;
         result = truncation_prepare(log, job);
         if (result != LOG_OK) truncation_free(job);
@@ -460,6 +496,17 @@ void log_restart_from_remote(struct log *log,
     assert(state->start >= 0 && state->start <= state->end && state->end > 0);
     task->offset = state->end;
     task->kind = LOG_TRUNCATE_FULLY;
+    task->remote = state;
+    truncation_request(log, task);
+}
+
+void log_restore_snapshot(struct log *log,
+                          const struct log_remote_state *state,
+                          struct log_task *task)
+{
+    assert(state->end > 0);
+    task->offset = state->end;
+    task->kind = LOG_RESTORE_SNAPSHOT;
     task->remote = state;
     truncation_request(log, task);
 }

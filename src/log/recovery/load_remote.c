@@ -1,0 +1,70 @@
+/* load_remote.c - detects that a tiered log has lost the producer snapshot at its first segment.
+ *
+ * Only that snapshot knows where a transaction that began in a remote segment starts. A replay
+ * without it writes transaction indexes and later snapshots that look valid but omit the abort. So
+ * the loss is recorded first, as an empty file in the snapshot's place. That file stays until the
+ * snapshot is restored or its segment is deleted, and a move copies it. */
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
+#include "log/recovery/load.h"
+
+#define SNAPSHOT_BYTES_MAX (512U * 1024U * 1024U)
+
+static bool has_remote_offsets(const struct load *load)
+{
+    const struct log *log = load->log;
+    return log->segment_count > 0 &&
+           load_start(load, MAX(log->checkpoint.start, 0)) < log->segments[0]->base;
+}
+
+static const char *snapshot_path(struct load *load)
+{
+    return load_path(load, names_segment_file(load->log->segments[0]->base, ".snapshot").text);
+}
+
+/* The rest of the load neither reads nor removes the file. */
+static void note_loss(struct load *load)
+{
+    load->lost_snapshot = true;
+    for (uint32_t i = 0; i < load->base_count; i++)
+        if (load->bases[i].base == load->log->segments[0]->base)
+            load->bases[i].kinds &= ~LOAD_SNAPSHOT;
+}
+
+static int record_loss(struct load *load)
+{
+    note_loss(load);
+    int error = disk_write_synced(load->io, snapshot_path(load), VIEW_EMPTY);
+    return error < 0 ? error : io_disk_sync_dir(load->io, load_path(load, NULL));
+}
+
+/* Even with later snapshots, an export or a move would replay from the first one. */
+int load_check_first_snapshot(struct load *load)
+{
+    struct io_stat stat;
+    if (!has_remote_offsets(load)) return 0;
+    int error = io_disk_stat(load->io, snapshot_path(load), &stat);
+    if (error < 0 && !disk_is_bad_path(error)) return error;
+    if (error == 0 && stat.size_bytes == 0) note_loss(load);
+    if (load->lost_snapshot || !log_aborts_below_segments(load->log)) return 0;
+    if (error < 0 || stat.size_bytes > SNAPSHOT_BYTES_MAX) return record_loss(load);
+    struct disk_bytes bytes;
+    error = disk_read_whole(load->io, load->mem, snapshot_path(load), SNAPSHOT_BYTES_MAX, &bytes);
+    if (error < 0) return error;
+    bool valid = producers_snapshot_is_valid(view_of(bytes.data, bytes.size_bytes));
+    disk_free(load->mem, &bytes);
+    return valid ? 0 : record_loss(load);
+}
+
+static int stop_at_transaction(struct load *load)
+{
+    return (load->scan.header.attributes & BATCH_TRANSACTIONAL) != 0 ? LOG_NOT_FOUND : 0;
+}
+
+int load_check_replay(struct load *load)
+{
+    if (load->lost_snapshot || !has_remote_offsets(load)) return 0;
+    int result = load_each(load, 0, INT64_MAX, stop_at_transaction);
+    return result == LOG_NOT_FOUND ? record_loss(load) : result;
+}
