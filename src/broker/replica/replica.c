@@ -7,6 +7,7 @@
 #include "broker/replica/recopy.h"
 #include "broker/replica/repair.h"
 #include "broker/shard/shards.h"
+#include "log/log_remote.h"
 #include "log/replica/outdated.h"
 
 /* Costs in slice units (net/slice.h). */
@@ -58,12 +59,25 @@ static const struct replica_config *config_of(struct node *node, struct uuid id,
     return config;
 }
 
+/* At startup, tiered_topics_check() refuses such a replica. */
+static void replica_check_tiering(struct replica *replica)
+{
+    struct view topic = log_topic(replica->log);
+    if (replica->node->options.tier != NULL || !log_is_tiered(replica->log) || replica->tier_logged)
+        return;
+    replica->tier_logged = true;
+    say(replica->node->say, SAY_ERROR, SAY_IN_LOG,
+        "partition %.*s-%d has remote.storage.enable=true, but " REPLICA_NO_TIER, (int)topic.size,
+        (const char *)topic.data, replica->partition);
+}
+
 static void replica_configure(struct replica *replica)
 {
     struct node *node = replica->node;
     replica->config_epoch = node->replicas->config_epoch;
     if (replica->log == NULL) return;
     log_configure(replica->log, &config_of(node, replica->topic_id, log_topic(replica->log))->log);
+    replica_check_tiering(replica);
     if (replica->replicated) log_nudge(replica->log); /* min.insync.replicas may be lower. */
 }
 
@@ -287,6 +301,7 @@ static void replica_attach(struct replica *replica, const struct image_topic *to
             say_bytes(topic->name, name, sizeof(name)), replica->partition);
         return;
     }
+    replica_check_tiering(replica);
     replica->had_files = log_has_files(replica->log);
     replica->watch.moved = replica_log_moved;
     log_watch_add(replica->log, &replica->watch);

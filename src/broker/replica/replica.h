@@ -83,6 +83,7 @@ struct replica {
     bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
     bool was_in_sync;          /* It has led, or been in a leader's ISR, in this process. */
     bool comparison_logged;    /* comparison.c has logged that it waits. */
+    bool tier_logged;          /* REPLICA_NO_TIER has been logged. */
     bool outdated;             /* See replica_recopy(). */
     bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
     uint32_t throttled_seen;        /* config_changes was this. */
@@ -210,6 +211,16 @@ bool replica_is_candidate(const struct replica *replica);
 /* Replace a follower's log by an empty one in the next replicas_turn(), unless it has become a
  * candidate or the leader has changed by then. It must not fetch while `outdated` is set. */
 void replica_recopy(struct replica *replica);
+
+#define REPLICA_NO_TIER                                                                            \
+    "this broker has no tiered storage, so it neither copies nor deletes segments of the topic, and will not start again; set dohle.tier.url, or move the replica"
+
+/* Call this before a leader's log is loaded again. It resumes leading when the log is next open. */
+static inline void replica_suspend(struct replica *replica)
+{
+    replica->began = false;
+    replica->current = false;
+}
 
 /* The leader has received a follower's fetch: move the high watermark and the ISR. */
 MUST_USE enum partition_fetched replica_fetched(struct replica *replica,

@@ -4,6 +4,7 @@
 
 #include "broker/controller/channel.h"
 #include "broker/metadata/metadata.h"
+#include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
 #include "broker/tier/tier_metadata.h"
 #include "broker/tier/tier_read.h"
@@ -95,6 +96,30 @@ bool tier_saw_deletion(const struct tier *tier, struct uuid topic_id)
     return false;
 }
 
+struct tier_contact tier_last_contact(const struct tier *tier)
+{
+    struct process *process = tier->node->process;
+    (void)pthread_mutex_lock(&process->quota_lock);
+    struct tier_contact contact = process->peers[0]->tier->contact;
+    (void)pthread_mutex_unlock(&process->quota_lock);
+    return contact;
+}
+
+/* First shard only. */
+static void note_contact(struct tier *tier)
+{
+    struct process *process = tier->node->process;
+    struct raft_status status = raft_status(process->raft);
+    int64_t timeout_ms = broker_setting_number(tier->node, "controller.quorum.fetch.timeout.ms");
+    struct tier_contact next = {tier->contact.count + 1, tier_now_ms(tier), status.high_watermark};
+    if (!status.has_leader || status.high_watermark < 0 ||
+        next.at_ms - tier->contact.at_ms < timeout_ms)
+        return;
+    (void)pthread_mutex_lock(&process->quota_lock);
+    tier->contact = next;
+    (void)pthread_mutex_unlock(&process->quota_lock);
+}
+
 /* ---- the metadata topic ---------------------------------------------------------------------- */
 
 /* A standalone node needs no settings. In a cluster the creation fails until enough brokers have
@@ -157,6 +182,7 @@ static void run_round(struct shard *shard, struct shard_timer *timer)
             track_configs(tier, object);
     }
     shard_timer_set(shard, timer, tier_now_ms(tier) + pause_ms);
+    if (node->index == 0) note_contact(tier);
     if (topic == NULL && tier->topic_wanted && node->index == 0) create_metadata_topic(tier);
     if (topic == NULL || topic->partition_count != tier->metadata_count) return;
     for (int32_t i = 0; i < tier->metadata_count; i++) {
@@ -195,6 +221,23 @@ void tier_start(struct node *node)
     request_round(tier);
 }
 
+static bool note_metadata_replica(void *context, const char *name)
+{
+    bool *found = context;
+    *found = strncmp(name, REMOTE_METADATA_TOPIC "-", strlen(REMOTE_METADATA_TOPIC "-")) == 0;
+    return !*found;
+}
+
+/* Once segments may have been copied, a missing store directory means that its file system is not
+ * mounted. Creating it would put further copies on the local disk, to be hidden by the mount. */
+static bool has_metadata_replica(const struct node *node)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < node->options.log_dir_count && !found; i++)
+        (void)io_disk_list(node->io, node->options.log_dirs[i], note_metadata_replica, &found);
+    return found;
+}
+
 int tier_open(struct node *node)
 {
     const struct tier_options *options = node->options.tier;
@@ -206,7 +249,6 @@ int tier_open(struct node *node)
     tier->node = node;
     tier->store = (struct tier_store){.io = node->io, .format = &options->format};
     tier->interval_ms.name = "remote.log.manager.task.interval.ms";
-    tier->opened_wall_ms = io_wall_ms(node->io);
     map_init(&tier->partitions, node->mem, io_random(node->io, IO_RANDOM_HASH));
     arena_init(&tier->scratch, node->mem, 0);
     shard_timer_init(&tier->timer, run_round);
@@ -217,7 +259,10 @@ int tier_open(struct node *node)
     tier->metadata = (struct tier_metadata **)mem_get(node->mem, (size_t)count * sizeof(void *));
     if (tier->metadata == NULL) return -ENOMEM;
     tier->metadata_count = count;
-    int result = io_object_open(node->io, &options->store, &tier->store.objects, error);
+    tier->store_config = options->store;
+    tier->store_config.create_root =
+        options->store.create_root && node->index == 0 && !has_metadata_replica(node);
+    int result = io_object_open(node->io, &tier->store_config, &tier->store.objects, error);
     if (result == 0) return tier_read_open(node, &tier->store) ? 0 : -ENOMEM;
     say(node->say, SAY_ERROR, SAY_IN_NODE, "could not open tiered storage: %s", error);
     return result;

@@ -23,8 +23,16 @@ struct tier_quota {
     int64_t updated_ms;
 };
 
+/* The last time that this node was seen to be in contact with the active controller. */
+struct tier_contact {
+    uint64_t count; /* Of such times, from 1; they are a quorum fetch timeout apart or more. */
+    int64_t at_ms;
+    int64_t high_watermark; /* Of the controller's metadata log. */
+};
+
 struct tier {
     struct node *node;
+    struct io_object_config store_config;
     struct tier_store store;
     struct tier_totals totals;
     struct map partitions;
@@ -41,7 +49,7 @@ struct tier {
 
     struct uuid *deleted; /* The topics most recently deleted, as a ring; may be NULL. */
     uint32_t deleted_count;
-    int64_t opened_wall_ms;
+    struct tier_contact contact; /* The first shard's serves all, under process.quota_lock. */
     bool started, stopped;
     bool rescan;       /* A tiered partition may lack its tier_partition. */
     bool topic_wanted; /* The cluster has a tiered topic. */
@@ -72,22 +80,25 @@ struct tier_partition {
     int64_t review_ms;      /* When `timer` fires; INT64_MAX: it is not set. */
     struct tier_task *task; /* At most one runs. */
 
-    uint64_t load_sync;    /* Lookups wait for this sync of the metadata; 0: not requested yet. */
-    uint64_t fresh_sync;   /* Decisions wait for this one. */
-    int32_t leader_epoch;  /* In which this broker leads; -1: it does not. */
-    int64_t retention_ms;  /* When the total retention is applied next. */
-    int64_t deleted_ms;    /* When the topic was found to be deleted, or 0. */
-    int64_t event_wall_ms; /* Of the newest record. */
+    uint64_t load_sync;      /* Lookups wait for this sync of the metadata; 0: not requested yet. */
+    uint64_t fresh_sync;     /* Decisions wait for this one. */
+    int32_t leader_epoch;    /* In which this broker leads; -1: it does not. */
+    int64_t retention_ms;    /* When the total retention is applied next. */
+    int64_t deleted_ms;      /* When the topic was found to be deleted, or 0. */
+    uint64_t contact_wanted; /* The tier_contact.count that confirms the image; 0: none yet. */
+    int64_t removed_end;     /* Highest end of a finished segment whose deletion is recorded. */
+    int64_t role_ms;         /* When `leader_epoch` or `tiered` last changed. */
     struct tier_failure failures[TIER_TASK_KINDS];
     const char *delay; /* Why a sealed segment is not copied, if not for a failure. */
     uint64_t lag_bytes;
     uint32_t lag_segments;
-    uint8_t last_kind; /* enum tier_task_kind: the other one goes first next time. */
-    bool tiered;       /* The log was tiered at the last run. */
-    bool has_records;  /* The metadata has had a record of it. */
-    bool prepaid;      /* The quota was charged for a copy that has to start again. */
-    bool topic_seen;   /* The image has had the topic. */
-    bool announced;    /* The replica's waits know that the metadata is loaded. */
+    uint8_t last_kind;  /* enum tier_task_kind: the other one goes first next time. */
+    bool tiered;        /* The log was tiered at the last run. */
+    bool lost_snapshot; /* The copy failure is about log_lost_snapshot(). */
+    bool late_copy;     /* A copy was recorded although the log was not tiered. */
+    bool prepaid;       /* The quota was charged for a copy that has to start again. */
+    bool topic_seen;    /* The image has had the topic. */
+    bool announced;     /* The replica's waits know that the metadata is loaded. */
     char topic[];
 };
 
@@ -111,6 +122,8 @@ bool tier_topic_tracked(const struct node *node, struct view topic);
 /* Whether this shard has seen the deletion of the topic lately. */
 bool tier_saw_deletion(const struct tier *tier, struct uuid topic_id);
 
+struct tier_contact tier_last_contact(const struct tier *tier);
+
 /* ---- tier_partition.c ------------------------------------------------------------------------ */
 
 /* Find or create one. NULL: no memory. */
@@ -119,6 +132,9 @@ void tier_partition_free(struct tier_partition *p);
 
 /* Have the partition reviewed soon, from the event loop. */
 void tier_partition_wake(struct tier_partition *p);
+
+/* Apply a record of the metadata topic. False: no memory. */
+MUST_USE bool tier_partition_apply(struct tier_partition *p, const struct remote_segment *record);
 
 /* Drop the index, because the metadata is read again from its start. */
 void tier_partition_reset(struct tier_partition *p);
@@ -137,6 +153,18 @@ void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, c
 
 /* The log's history, in the scratch arena. False: no memory. */
 MUST_USE bool tier_lineage(struct tier *tier, const struct log *log, struct remote_lineage *out);
+
+/* ---- tier_repair.c --------------------------------------------------------------------------- */
+
+/* On the leader, while log_lost_snapshot() holds: restore the snapshot from remote storage, or
+ * report why not. The log may not be open afterwards. False: it is being downloaded. */
+bool tier_repair_snapshot(struct tier_partition *p,
+                          struct replica *replica,
+                          const struct remote_lineage *lineage);
+
+/* On a follower: if no segment covers `offset` only because the log knows other epochs for offsets
+ * that compaction has removed, take the segment's. A result of log_adopt_gap_epochs(). */
+int tier_repair_epochs(struct tier_partition *p, struct log *log, int64_t offset);
 
 /* ---- tier_task.c ----------------------------------------------------------------------------- */
 

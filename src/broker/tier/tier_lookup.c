@@ -105,7 +105,12 @@ bool tier_status(struct replica *replica, struct tier_status *out)
 {
     struct tier *tier = replica->node->tier;
     *out = (struct tier_status){.copied_end = -1};
-    if (tier == NULL || replica->log == NULL) return false;
+    if (replica->log == NULL) return false;
+    if (tier == NULL) {
+        if (!log_is_tiered(replica->log)) return false;
+        *out = (struct tier_status){.blocked = REPLICA_NO_TIER, .failing = true};
+        return true;
+    }
     struct tier_partition *p = tier_partition_find(tier, replica->topic_id, replica->partition);
     if (p == NULL) return log_is_tiered(replica->log);
     if (!log_is_tiered(replica->log) && remote_index_count(&p->index) == 0) return false;

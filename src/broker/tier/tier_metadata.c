@@ -179,9 +179,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
-    p->has_records = true;
-    p->event_wall_ms = MAX(p->event_wall_ms, record.event_wall_ms);
-    return remote_index_apply(&p->index, &record.segment);
+    return tier_partition_apply(p, &record.segment);
 }
 
 static int16_t apply_batch(struct tier_metadata *metadata,

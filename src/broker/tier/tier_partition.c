@@ -4,6 +4,7 @@
  * A review runs once per remote.log.manager.task.interval.ms, and whenever the partition's
  * metadata, leader or configuration has changed, its log has rolled or its task has ended. It
  * derives everything from the index and the log, so nothing goes stale when either is replaced. */
+#include <errno.h>
 #include <stdio.h>
 
 #include "broker/tier/tier_metadata.h"
@@ -13,7 +14,9 @@
 #define RETRY_MS       100  /* While a log is loaded or a segment is sealed. */
 #define POLL_MS        1000 /* While followers or a transaction are awaited. */
 #define BACKOFF_MIN_MS 1000
-#define CLOCK_SKEW_MS  600000 /* Between brokers; see topic_is_deleted(). */
+#define FAILED_COPIES  3U   /* See awaits_cleanup(). */
+#define CONTACTS       5    /* See image_is_confirmed(). */
+#define LATE_COPY_MS   1000 /* Too short to replace a leader, enable tiering and copy. */
 
 static void review_by(struct tier_partition *p, int64_t at_ms)
 {
@@ -126,6 +129,17 @@ struct backlog {
     uint64_t uncopied_bytes;
 };
 
+static void report_unreadable(struct tier_partition *p, int result)
+{
+    char problem[128];
+    if (result == LOG_LATER || p->failures[TIER_COPY].retry_ms > tier_now_ms(p->tier)) return;
+    (void)snprintf(problem, sizeof(problem), "could not read the local segments: %s",
+                   say_errno(result < 0               ? result
+                             : result == LOG_E_MEMORY ? -ENOMEM
+                                                      : -EIO));
+    tier_partition_report(p, TIER_COPY, problem);
+}
+
 /* False: the log is not ready for it. */
 static bool measure(struct tier_partition *p, struct log *log, int64_t from, struct backlog *out)
 {
@@ -134,7 +148,11 @@ static bool measure(struct tier_partition *p, struct log *log, int64_t from, str
     *out = (struct backlog){.next.active = true};
     for (uint32_t i = log_segments(log); i-- > 0;) {
         struct log_segment_info info;
-        if (log_segment_describe(log, i, &info) != LOG_OK) return false;
+        int result = log_segment_describe(log, i, &info);
+        if (result != LOG_OK) {
+            report_unreadable(p, result);
+            return false;
+        }
         if (!info.active && info.end <= from) break;
         out->later_bytes += out->next.size_bytes;
         out->uncopied_bytes += remote_policy_bytes_from(info.size_bytes, info.base, info.end, from);
@@ -175,6 +193,23 @@ static struct remote_limits copy_lag(const struct log_config *config)
     return lag;
 }
 
+/* Each failed copy adds to the metadata, and stays in every index until its deletion succeeds. So
+ * the pause doubles with each of them. It ends early when the store takes the deletions. */
+static bool awaits_cleanup(const struct tier_partition *p, int64_t base)
+{
+    const struct tier_failure *failure = &p->failures[TIER_COPY];
+    uint32_t undeleted = 0;
+    if (failure->backoff_ms == 0) return false;
+    for (uint32_t i = remote_index_count(&p->index); i-- > 0;) {
+        const struct remote_segment *segment = remote_index_at(&p->index, i);
+        if (segment->offset_first < base) break;
+        undeleted += segment->offset_first == base && segment->state == REMOTE_DELETE_STARTED;
+    }
+    if (undeleted < FAILED_COPIES) return false;
+    int64_t pause_ms = tier_interval_ms(p->tier) << MIN(undeleted - FAILED_COPIES, 16U);
+    return tier_now_ms(p->tier) < failure->retry_ms + pause_ms;
+}
+
 static void copy_next(struct tier_partition *p, struct log *log, const struct backlog *backlog)
 {
     const struct log_config *config = log_config_of(log);
@@ -200,7 +235,8 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
     case REMOTE_COPY_NOW: break;
     }
     if (!backlog->next.sealed) review_in(p, RETRY_MS);
-    if (!backlog->next.sealed || !may_start(p, TIER_COPY)) return;
+    if (!backlog->next.sealed || awaits_cleanup(p, backlog->next.base) || !may_start(p, TIER_COPY))
+        return;
     int64_t wait_ms = p->prepaid ? 0 : charge_quota(p->tier, backlog->next.size_bytes);
     p->prepaid = false;
     if (wait_ms == 0) {
@@ -243,6 +279,28 @@ static int64_t common_start(const struct replica *replica)
     return start;
 }
 
+/* Whether the image has all that was committed before the newest copy was recorded: it has reached
+ * a later high watermark of the active controller. A deposed controller passes for the active one
+ * for up to 2.5 fetch timeouts, so the first contacts do not count. */
+static bool image_is_confirmed(struct tier_partition *p)
+{
+    struct tier_contact contact = tier_last_contact(p->tier);
+    if (p->contact_wanted == 0) p->contact_wanted = contact.count + CONTACTS;
+    review_in(p, tier_interval_ms(p->tier));
+    return contact.count >= p->contact_wanted &&
+           p->tier->node->image_offset >= contact.high_watermark;
+}
+
+/* A late copy may be the work of a successor, after tiering was enabled again. */
+static bool may_discard(struct tier_partition *p)
+{
+    struct view setting = VIEW("remote.log.delete.on.disable");
+    if (p->tiered || !view_is(topic_setting(p->tier->node, p->name.topic, setting), "true"))
+        return false;
+    if (p->late_copy && image_is_confirmed(p)) p->late_copy = false;
+    return !p->late_copy;
+}
+
 static void delete_segment(struct tier_partition *p, const struct remote_segment *segment)
 {
     if (segment == NULL)
@@ -259,21 +317,21 @@ static void delete_next(struct tier_partition *p,
     int64_t start = common_start(replica);
     const struct remote_segment *segment = remote_policy_garbage(state, start);
     if (segment == NULL && start < state->log_start) review_in(p, POLL_MS);
-    if (segment == NULL && start == state->log_start && !p->tiered &&
-        view_is(topic_setting(replica->node, p->name.topic, VIEW("remote.log.delete.on.disable")),
-                "true"))
+    if (segment == NULL && start == state->log_start && may_discard(p))
         segment = remote_policy_discard(state);
     delete_segment(p, segment);
 }
 
 /* ---- reviews --------------------------------------------------------------------------------- */
 
-/* The log has dropped segments, and the metadata has never heard of the partition. Raising the log
- * start offset would be final, and a new copy would hide the loss. */
+/* The log has dropped segments, and the metadata has neither any of them nor their deletion.
+ * Raising the log start offset would be final. Other records prove nothing: they may be of a copy
+ * that ran during the loss, or the first of a restore. */
 static bool metadata_is_lost(const struct tier_partition *p, const struct remote_log *state)
 {
-    return !p->has_records && state->log_start < state->local_start &&
-           state->lineage.epoch_count > 0 && state->lineage.epochs[0].start < state->local_start;
+    return state->log_start < state->local_start && p->removed_end <= state->log_start &&
+           state->lineage.epoch_count > 0 && state->lineage.epochs[0].start < state->local_start &&
+           remote_policy_first_offset(state) == state->local_start;
 }
 
 static void report_lost_metadata(struct tier_partition *p, const struct remote_log *state)
@@ -293,6 +351,9 @@ static void review_leader(struct tier_partition *p,
                           const struct remote_log *state)
 {
     struct backlog backlog;
+    bool lost_snapshot = log_lost_snapshot(replica->log) > 0;
+    if (p->lost_snapshot && !lost_snapshot) tier_partition_report(p, TIER_COPY, NULL);
+    p->lost_snapshot = lost_snapshot;
     if (!p->tiered) {
         delete_next(p, replica, state);
     } else if (!measure(p, replica->log, state->copied_end, &backlog)) {
@@ -301,6 +362,12 @@ static void review_leader(struct tier_partition *p,
         report_lost_metadata(p, state);
     } else if (!apply_retention(p, replica, state, backlog.uncopied_bytes)) {
         tier_partition_wake(p);
+    } else if (lost_snapshot) {
+        delete_next(p, replica, state);
+        if (p->failures[TIER_COPY].retry_ms > tier_now_ms(p->tier))
+            review_by(p, p->failures[TIER_COPY].retry_ms);
+        else if (!tier_repair_snapshot(p, replica, &state->lineage) || !replica->began)
+            review_in(p, RETRY_MS);
     } else {
         /* They take turns, so that neither starves the other. */
         if (p->last_kind != TIER_COPY) copy_next(p, replica->log, &backlog);
@@ -319,6 +386,7 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
     if (epoch >= 0 || tiered != p->tiered) p->fresh_sync = tier_metadata_sync(p->metadata);
     p->leader_epoch = epoch;
     p->tiered = tiered;
+    p->role_ms = tier_now_ms(p->tier);
     p->retention_ms = 0;
     p->delay = NULL;
     p->lag_bytes = 0;
@@ -365,15 +433,20 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     }
     state.copied_end = remote_index_covered_end(&p->index, &state.lineage, state.local_start);
     if (p->tiered) log_set_remote_end(log, state.copied_end);
-    if (p->leader_epoch >= 0) review_leader(p, replica, &state);
+    if (p->tiered) p->late_copy = false;
+    if (p->leader_epoch >= 0) {
+        review_leader(p, replica, &state);
+    } else if (p->tiered) {
+        result = tier_repair_epochs(p, log, state.copied_end);
+        if (result == LOG_OK || result == LOG_LATER) review_in(p, RETRY_MS);
+    }
 }
 
-/* A topic that the image lacks may also be one whose creation has not arrived yet. But the image
- * has all that happened before this process registered. */
-static bool topic_is_deleted(const struct tier_partition *p)
+/* A topic that the image lacks may also be one whose creation has not arrived yet. */
+static bool topic_is_deleted(struct tier_partition *p)
 {
-    return p->topic_seen || tier_saw_deletion(p->tier, p->key.topic_id) ||
-           p->event_wall_ms < p->tier->opened_wall_ms - CLOCK_SKEW_MS;
+    return p->deleted_ms != 0 || p->topic_seen || tier_saw_deletion(p->tier, p->key.topic_id) ||
+           image_is_confirmed(p);
 }
 
 /* The last leader deletes the segments of a deleted topic. In case there was none, or it stops, the
@@ -469,13 +542,26 @@ struct tier_partition *tier_partition_get(struct tier *tier, const struct remote
     return p;
 }
 
+bool tier_partition_apply(struct tier_partition *p, const struct remote_segment *record)
+{
+    const struct remote_segment *known = remote_index_get(&p->index, record->id);
+    if (known == NULL && record->state == REMOTE_COPY_STARTED) {
+        p->contact_wanted = 0;
+        p->late_copy |= !p->tiered && tier_now_ms(p->tier) - p->role_ms > LATE_COPY_MS;
+    }
+    if (known != NULL && known->state == REMOTE_COPY_FINISHED &&
+        record->state == REMOTE_DELETE_STARTED)
+        p->removed_end = MAX(p->removed_end, known->offset_end);
+    return remote_index_apply(&p->index, record);
+}
+
 void tier_partition_reset(struct tier_partition *p)
 {
     struct replica *replica = tier_partition_replica(p);
     if (replica != NULL && log_is_tiered(replica->log)) log_set_remote_end(replica->log, 0);
     remote_index_free(&p->index);
     p->load_sync = 0;
-    p->has_records = false;
+    p->removed_end = 0;
     p->announced = false;
     tier_partition_wake(p);
 }

@@ -415,6 +415,12 @@ int tier_read_aborted(struct replica *replica,
         scan_remote(replica, &scan, remote->transactional ? UINT32_MAX : COURTESY_SEGMENTS);
     uint32_t stored = MIN(scan.count, capacity), local = 0;
     struct log_read rest = {.offset = log_local_start(replica->log), .offset_end = in->offset_end};
+    if (result == LOG_OK && !scan.complete && remote->transactional &&
+        log_lost_snapshot(replica->log) > 0) {
+        log_failure_of(replica, "read_committed needs the producer snapshot that this replica has "
+                                "lost; see dohle explain partition");
+        result = -EIO;
+    }
     if (result == LOG_OK && !scan.complete)
         result = log_aborted_in(replica->log, &rest, stored < capacity ? out + stored : NULL,
                                 capacity - stored, &local);

@@ -230,13 +230,22 @@ static void exported(struct log_export *export)
         return;
     }
     p->tier->totals.copy_requests++;
+    if (export->result == LOG_E_DAMAGED && export->info.end > export->base) {
+        char problem[256];
+        (void)snprintf(problem, sizeof(problem),
+                       "the local segment %020lld.log is corrupt; let another replica lead and "
+                       "repair this one, or delete the records before offset %lld",
+                       (long long)export->base, (long long)export->info.end);
+        finish(task, problem);
+        return;
+    }
     if (export->result != LOG_OK) {
         char problem[128];
         (void)snprintf(problem, sizeof(problem), "could not read the local segment %020lld.log: %s",
                        (long long)export->base,
                        export->result < 0               ? say_errno(export->result)
                        : export->result == LOG_E_MEMORY ? "out of memory"
-                                                        : "it is damaged; run dohle log check");
+                                                        : "it is corrupt");
         finish(task, problem);
         return;
     }

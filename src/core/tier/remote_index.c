@@ -289,7 +289,8 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
     const struct remote_segment *best = NULL;
     for (const struct remote_segment *segment;
          (segment = containing(index, offset, &position)) != NULL;)
-        if (remote_segment_epoch_at(segment, offset) == epoch && finished_later(segment, best))
+        if ((epoch == REMOTE_ANY_EPOCH || remote_segment_epoch_at(segment, offset) == epoch) &&
+            finished_later(segment, best))
             best = segment;
     return best;
 }
@@ -298,12 +299,14 @@ int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
                                  int64_t offset)
 {
-    for (int64_t end = offset;; offset = end) {
+    for (int64_t covered = offset, end = offset;; offset = end) {
         uint32_t position = position_above(index, offset);
         for (const struct remote_segment *segment;
-             (segment = containing(index, offset, &position)) != NULL;)
-            if (remote_segment_common_end(segment, lineage) == segment->offset_end)
-                end = MAX(end, segment->offset_end);
-        if (end == offset) return end;
+             (segment = containing(index, offset, &position)) != NULL;) {
+            int64_t common_end = remote_segment_common_end(segment, lineage);
+            end = MAX(end, common_end);
+            if (common_end == segment->offset_end) covered = MAX(covered, common_end);
+        }
+        if (end == offset) return covered;
     }
 }

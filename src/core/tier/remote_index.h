@@ -71,14 +71,17 @@ const struct remote_segment *remote_index_next(const struct remote_index *index,
                                                const struct remote_lineage *lineage,
                                                struct remote_cursor *cursor);
 
+#define REMOTE_ANY_EPOCH INT32_MIN
+
 /* The most recently finished readable segment that has `epoch` at `offset`, or NULL. O(log n). */
 const struct remote_segment *remote_index_find_epoch(const struct remote_index *index,
                                                      int32_t epoch,
                                                      int64_t offset);
 
-/* How far the offsets from `offset` on are covered without a gap by readable segments that belong
- * to the lineage entirely; `offset` if it is not covered. A segment that ends in an abandoned
- * branch does not count, since a new follower could not start from its producer snapshot. */
+/* How far the offsets from `offset` on are covered without a gap by readable segments of the
+ * lineage; `offset` if it is not covered. A segment that ends in an abandoned branch counts only if
+ * an entirely valid one follows, since a new follower could not start from its producer snapshot.
+ */
 int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
                                  int64_t offset);

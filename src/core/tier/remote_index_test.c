@@ -148,6 +148,18 @@ static void test_invalid_and_repeated_steps_are_skipped(void **state)
     assert_int_equal(remote_index_count(&rig->index), 0);
 }
 
+/* After an unclean election, a Kafka leader copies only from its segment with the divergence. */
+static void test_the_common_part_of_a_segment_counts_before_a_valid_one(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, 1, 60, EPOCHS({0, 0}));
+    lead(rig, 0, 100, EPOCHS({0, 0}, {30, 2}));
+    assert_int_equal(rig->log.copied_end, 0);
+    copy(rig, 2, 90, EPOCHS({30, 2}));
+    lead(rig, 0, 100, EPOCHS({0, 0}, {30, 2}));
+    assert_int_equal(rig->log.copied_end, 90);
+}
+
 static void test_an_abandoned_branch_is_never_served_and_finally_deleted(void **state)
 {
     struct rig *rig = *state;
@@ -361,6 +373,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_invalid_and_repeated_steps_are_skipped),
+        TEST(test_the_common_part_of_a_segment_counts_before_a_valid_one),
         TEST(test_an_abandoned_branch_is_never_served_and_finally_deleted),
         TEST(test_a_former_leaders_copy_is_deleted_only_when_others_cover_it),
         TEST(test_a_deposed_leader_leaves_later_epochs_alone),
