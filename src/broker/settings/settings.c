@@ -71,10 +71,11 @@ void settings_fault(struct settings *settings, const char *name, const char *for
     va_end(list);
     settings->wrong = true;
     const struct property *property = properties_find(&settings->given, view_of_string(name));
+    enum say_level level = settings->faults_warn ? SAY_WARN : SAY_ERROR;
     if (property != NULL)
-        settings_report(settings, SAY_ERROR, property, "%s", message);
+        settings_report(settings, level, property, "%s", message);
     else
-        say(settings->say, SAY_ERROR, SAY_IN_CONFIG, "%s: %s", name, message);
+        say(settings->say, level, SAY_IN_CONFIG, "%s: %s", name, message);
 }
 
 /* ---- names and values ------------------------------------------------------------------------ */

@@ -28,9 +28,10 @@ struct settings {
     const struct say *say;
     struct properties given;
     const char *file;
-    bool secured;    /* The node serves or uses TLS or SASL. */
-    bool wrong;      /* An error was said. */
-    int32_t node_id; /* -1: not given. */
+    bool secured;     /* The node serves or uses TLS or SASL. */
+    bool wrong;       /* An error was said. */
+    bool faults_warn; /* settings_fault() logs a warning, though it still sets `wrong`. */
+    int32_t node_id;  /* -1: not given. */
     struct node_listener listeners[NODE_LISTENERS_MAX];
     uint32_t listener_count;
     bool controller_only;               /* process.roles=controller */

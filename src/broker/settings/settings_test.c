@@ -391,18 +391,31 @@ static void tiered_storage_options(void **state)
     assert_string_equal(rig.said, "");
     assert_true(load(&rig, CONTROLLER("") VOTERS "1@:9093\n" TIERED));
     assert_null(rig.settings.tier);
-    assert_true(load(&rig, TIERED));
-    assert_null(rig.settings.tier);
-    assert_false(settings_switch(&rig.settings, "remote.log.storage.system.enable"));
+    assert_true(load(&rig, CONTROLLER("") VOTERS "1@:9093\n" AIVEN));
+    assert_true(settings_switch(&rig.settings, "remote.log.storage.system.enable"));
+    const char *const unusable[] = {
+        TIERED,
+        PLUGIN "a.B",
+        AIVEN "rsm.config." BACKEND "s3.S3Storage",
+        CONTROLLER("") VOTERS "1@:9093\n" PLUGIN "a.B",
+        CONTROLLER("") VOTERS "1@:9093\n" AIVEN "rsm.config." BACKEND "gcs.GcsStorage",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(unusable); i++) {
+        assert_true(load(&rig, unusable[i]));
+        assert_null(rig.settings.tier);
+        assert_false(settings_switch(&rig.settings, "remote.log.storage.system.enable"));
+        assert_non_null(strstr(rig.said, "this node refuses tiered topics"));
+    }
     rig_close(&rig);
 }
 
 static void tiered_storage_mistakes(void **state)
 {
     expect(true, TIERED, "also needs dohle.tier.url");
-    expect(false, PLUGIN "com.example.Tiering", "com.example.Tiering is not supported");
-    expect(false, AIVEN, "storage.backend.class: must be set");
-    expect(false, AIVEN "rsm.config." BACKEND "gcs.GcsStorage", "GcsStorage is not supported");
+    expect(false, PLUGIN "a.B\nbroker.id=1\nnode.id=2", "a.B is not supported");
+    expect(true, PLUGIN "com.example.Tiering", "com.example.Tiering is not supported");
+    expect(true, AIVEN, "storage.backend.class: must be set");
+    expect(true, AIVEN "rsm.config." BACKEND "gcs.GcsStorage", "GcsStorage is not supported");
     expect(false, AIVEN S3, "cannot be combined");
     expect(false, S3 "remote.log.storage.system.enable=false", "cannot be combined");
     expect(false, S3 "remote.log.metadata.manager.class.name=a.B", "a.B is not supported");

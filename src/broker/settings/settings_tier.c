@@ -2,13 +2,11 @@
  *
  * As in Kafka, plugin properties are not in the table of settings, so their values never appear in
  * DescribeConfigs or in messages. */
-#include <dirent.h>
 #include <stdio.h>
 
 #include "broker/settings/settings.h"
 #include "broker/tier_options.h"
 #include "core/config.h"
-#include "core/tier/remote_record.h"
 #include "security/sasl/text.h"
 #include "sys/file.h"
 #include "tier/keyring.h"
@@ -22,6 +20,8 @@
 #define COPY_RATE       "remote.log.manager.copy.max.bytes.per.second"
 #define AIVEN           "io.aiven.kafka.tieredstorage."
 #define LOCAL_CLASS     "org.apache.kafka.server.log.remote.storage.LocalTieredStorage"
+#define S3_CLASS        AIVEN "storage.s3.S3Storage"
+#define FOLDER_CLASS    AIVEN "storage.filesystem.FileSystemStorage"
 #define AWS_PROVIDERS   "software.amazon.awssdk.auth.credentials."
 #define PEM_BYTES_MAX   65536u
 
@@ -129,22 +129,27 @@ static void refuse_class(const struct reading *r,
                    known);
 }
 
-/* ---- the store ------------------------------------------------------------------------------- */
-
-/* Once segments may have been copied, a missing directory means that its file system is not
- * mounted. Creating it would put further copies on the local disk, to be hidden by the mount. */
-static bool has_remote_metadata(const struct settings *settings)
+static void refuse_storage_manager(const struct reading *r, struct view class_name)
 {
-    bool found = false;
-    for (uint32_t i = 0; i < settings->log_dir_count && !found; i++) {
-        DIR *directory = opendir(settings->log_dirs[i]);
-        if (directory == NULL) continue;
-        for (const struct dirent *entry; !found && (entry = readdir(directory)) != NULL;)
-            found = starts_with(view_of_string(entry->d_name), VIEW(REMOTE_METADATA_TOPIC "-"));
-        (void)closedir(directory);
-    }
-    return found;
+    refuse_class(r, STORAGE_CLASS, sasl_string(class_name),
+                 AIVEN "RemoteStorageManager and " LOCAL_CLASS);
 }
+
+static void refuse_backend(const struct reading *r, const char *backend)
+{
+    refuse_class(r, full_name(r, "storage.backend.class"), backend,
+                 "S3Storage and FileSystemStorage");
+}
+
+static void check_metadata_class(const struct reading *r)
+{
+    const char *standard = config_find(CONFIG_BROKER, VIEW(METADATA_CLASS))->default_text;
+    const char *class_name = sasl_string(settings_value(r->settings, METADATA_CLASS));
+    if (strcmp(class_name, standard) != 0)
+        refuse_class(r, METADATA_CLASS, class_name, "TopicBasedRemoteLogMetadataManager");
+}
+
+/* ---- the store ------------------------------------------------------------------------------- */
 
 static void set_folder(const struct reading *r, const char *name, const char *path)
 {
@@ -280,7 +285,7 @@ static void read_url(const struct reading *r, struct view url)
     struct view path = url, rest = url;
     if (sasl_skip(&path, "file://") && path.size > 1 && path.data[0] == '/') {
         set_folder(r, URL, sasl_string(path));
-        r->out->store.create_root = !has_remote_metadata(r->settings);
+        r->out->store.create_root = true;
     } else if (sasl_skip(&rest, "s3://") && rest.size > 0 && rest.data[0] != '/' &&
                strpbrk(sasl_string(rest), "?#") == NULL) {
         set_bucket(r, URL, sasl_string(sasl_copy(arena, sasl_until(&rest, '/'))));
@@ -297,14 +302,13 @@ static void read_aiven_backend(const struct reading *r)
 {
     const char *backend = required(r, "storage.backend.class"), *prefix = text(r, "key.prefix");
     if (prefix != NULL) set_prefix(r, full_name(r, "key.prefix"), prefix);
-    if (strcmp(backend, AIVEN "storage.s3.S3Storage") == 0)
+    if (strcmp(backend, S3_CLASS) == 0)
         set_bucket(r, full_name(r, "storage.s3.bucket.name"),
                    required(r, "storage.s3.bucket.name"));
-    else if (strcmp(backend, AIVEN "storage.filesystem.FileSystemStorage") == 0)
+    else if (strcmp(backend, FOLDER_CLASS) == 0)
         set_folder(r, full_name(r, "storage.root"), required(r, "storage.root"));
     else if (backend[0] != '\0')
-        refuse_class(r, full_name(r, "storage.backend.class"), backend,
-                     "S3Storage and FileSystemStorage");
+        refuse_backend(r, backend);
 }
 
 /* ---- the format ------------------------------------------------------------------------------ */
@@ -389,10 +393,7 @@ static void read_aiven_format(const struct reading *r)
 
 static void read_metadata_manager(struct reading *r)
 {
-    const char *standard = config_find(CONFIG_BROKER, VIEW(METADATA_CLASS))->default_text;
-    const char *class_name = sasl_string(settings_value(r->settings, METADATA_CLASS));
-    if (strcmp(class_name, standard) != 0)
-        refuse_class(r, METADATA_CLASS, class_name, "TopicBasedRemoteLogMetadataManager");
+    check_metadata_class(r);
     struct tier_options *out = r->out;
     r->prefix = prefix_of(r->settings, METADATA_PREFIX);
     out->metadata_partitions =
@@ -427,12 +428,11 @@ static const char *read_storage_manager(struct reading *r, struct view url)
         struct view root =
             sasl_format(settings->config, "%s/kafka-tiered-storage", required(r, "dir"));
         set_folder(r, full_name(r, "dir"), sasl_string(root));
-        r->out->store.create_root = !has_remote_metadata(r->settings);
+        r->out->store.create_root = true;
         r->out->format.layout = TIER_LAYOUT_LOCAL;
         return NULL;
     } else {
-        refuse_class(r, STORAGE_CLASS, sasl_string(class_name),
-                     AIVEN "RemoteStorageManager and " LOCAL_CLASS);
+        refuse_storage_manager(r, class_name);
     }
     if (r->out->store.backend == IO_OBJECT_NONE) return NULL;
     if (r->out->store.backend == IO_OBJECT_S3) read_s3(r);
@@ -471,18 +471,62 @@ static void imply(struct settings *settings, const char *name, const char *value
         settings_fault(settings, name, "out of memory");
 }
 
-/* Earlier releases ignored the switch, so without a store it must not stop the node. It is turned
- * off, or the node's own controller would accept tiered topics. */
-static void disable_without_store(struct settings *settings)
+/* The switch is turned off, or the node's own controller would accept tiered topics. */
+static void disable(struct settings *settings, const char *reason)
 {
-    if (settings->controller_only || !settings_switch(settings, ENABLE) ||
-        settings_value(settings, STORAGE_CLASS).size > 0)
-        return;
     settings_report(settings, SAY_WARN, properties_find(&settings->given, VIEW(ENABLE)),
-                    "accepted but ignored: a broker also needs " URL " or " STORAGE_CLASS);
+                    "accepted but ignored: %s; this node refuses tiered topics", reason);
     if (properties_set(&settings->given, VIEW(ENABLE), VIEW("false"), settings->config) !=
         PROPERTIES_OK)
         settings_fault(settings, ENABLE, "out of memory");
+}
+
+/* A controller uses no store, and needs none of its properties or key files. But if it names a
+ * plugin, the brokers have the same. */
+static void check_controller_classes(struct reading *r)
+{
+    struct view class_name = settings_value(r->settings, STORAGE_CLASS);
+    r->prefix = prefix_of(r->settings, STORAGE_PREFIX);
+    if (view_is(class_name, AIVEN "RemoteStorageManager")) {
+        const char *backend = text(r, "storage.backend.class");
+        if (backend != NULL && strcmp(backend, S3_CLASS) != 0 && strcmp(backend, FOLDER_CLASS) != 0)
+            refuse_backend(r, backend);
+    } else if (class_name.size > 0 && !view_is(class_name, LOCAL_CLASS)) {
+        refuse_storage_manager(r, class_name);
+    }
+    check_metadata_class(r);
+}
+
+static void read_options(struct settings *settings, struct view url, bool strict)
+{
+    struct reading r = {
+        .settings = settings,
+        .out = arena_get(settings->config, sizeof(*r.out)),
+        .used = arena_get(settings->config, settings->given.count),
+    };
+    if (r.out == NULL || r.used == NULL) return;
+    bool wrong = settings->wrong;
+    const char *upload_rate = NULL;
+    /* Released versions started with any settings of Kafka's plugins, so those cannot stop the
+     * node. If it has a tiered replica, tiered_topics_check() does. */
+    settings->wrong = false;
+    settings->faults_warn = url.size == 0;
+    if (settings->controller_only) {
+        check_controller_classes(&r);
+    } else {
+        r.out->format.prefix = "";
+        r.out->cache_bytes = (uint64_t)settings_number(settings, "dohle.tier.cache.bytes");
+        read_metadata_manager(&r);
+        upload_rate = read_storage_manager(&r, url);
+    }
+    bool unusable = settings->wrong && settings->faults_warn;
+    settings->wrong = wrong || (settings->wrong && !unusable);
+    settings->faults_warn = false;
+    if (unusable) disable(settings, "the plugin cannot be used with these settings");
+    if (unusable || settings->wrong) return;
+    report_unused(settings, settings->controller_only ? NULL : &r, strict);
+    if (upload_rate != NULL) imply(settings, COPY_RATE, upload_rate);
+    if (!settings->controller_only) settings->tier = r.out;
 }
 
 void settings_tier(struct settings *settings, bool strict)
@@ -490,29 +534,16 @@ void settings_tier(struct settings *settings, bool strict)
     struct view url = settings_value(settings, URL);
     if (url.size > 0)
         imply(settings, ENABLE, "true");
-    else
-        disable_without_store(settings);
+    else if (!settings->controller_only && settings_switch(settings, ENABLE) &&
+             settings_value(settings, STORAGE_CLASS).size == 0)
+        disable(settings, "a broker also needs " URL " or " STORAGE_CLASS);
     bool enabled = settings_switch(settings, ENABLE);
     if (url.size > 0 && !enabled)
         settings_fault(settings, URL, "cannot be combined with " ENABLE "=false");
-    if (!enabled || settings->controller_only) {
+    if (enabled)
+        read_options(settings, url, strict);
+    else
         report_unused(settings, NULL, strict);
-        return;
-    }
-    struct reading r = {
-        .settings = settings,
-        .out = arena_get(settings->config, sizeof(*r.out)),
-        .used = arena_get(settings->config, settings->given.count),
-    };
-    if (r.out == NULL || r.used == NULL) return;
-    r.out->format.prefix = "";
-    r.out->cache_bytes = (uint64_t)settings_number(settings, "dohle.tier.cache.bytes");
-    read_metadata_manager(&r);
-    const char *upload_rate = read_storage_manager(&r, url);
-    if (settings->wrong) return;
-    report_unused(settings, &r, strict);
-    if (upload_rate != NULL) imply(settings, COPY_RATE, upload_rate);
-    settings->tier = r.out;
 }
 
 void settings_close(struct settings *settings)
