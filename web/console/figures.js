@@ -7,8 +7,10 @@ import { LATEST, TIMEOUT_MS, brokerIds, bytesOf, chunked, flatten, gather, group
  * @typedef {{groupId: string, groupState: string, type: string, coordinator: number, positions: Position[] | null,
  *   members: Message[], assigned: Message[]}} Group
  */
+/** @typedef {{remoteBytes: number, lagBytes: number, failing: boolean, copyProblem: string, deleteProblem: string}} Remote NaN is unknown. */
 
 const REASSIGNMENTS_MS = 3000;
+const REMOTE_TAG = 10003; // src/core/tier/remote_report.h has its format.
 /** @type {Record<string, Api>} */
 const DESCRIBE = { consumer: "ConsumerGroupDescribe", share: "ShareGroupDescribe", streams: "StreamsGroupDescribe" };
 
@@ -46,20 +48,37 @@ export function healthOf(partitions) {
   return partitions.some((p) => outOfSync(p) > (p.adding ?? 0)) ? "Under-replicated" : "In sync";
 }
 
+/** @param {Message} [replica] Of DescribeLogDirs. @returns {Remote | null} */
+function remoteReport(replica) {
+  const data = replica?._unknownTaggedFields?.find((/** @type {Message} */ field) => field.tag === REMOTE_TAG)?.data;
+  if (!data) return null;
+  const bytes = bytesOf(data);
+  const view = new DataView(bytes.buffer);
+  /** @param {number} at */
+  const number = (at) => (bytes[16] & 1 ? Number(view.getBigInt64(at)) : NaN);
+  /** @param {number} at */
+  const text = (at) => new TextDecoder().decode(bytes.subarray(at + 2, at + 2 + view.getInt16(at)));
+  return { remoteBytes: number(0), lagBytes: number(8), failing: Boolean(bytes[16] & 2), copyProblem: text(17), deleteProblem: text(19 + view.getInt16(17)) };
+}
+
 /** Bytes on the leader and on all replicas, for each partition; NaN if a replica is missing. @param {Topic} topic */
 export async function sizes(topic) {
   const topics = [{ topic: topic.name, partitions: topic.partitions.map((p) => p.partitionIndex) }];
   const holders = (await brokerIds()).filter((id) => topic.partitions.some((p) => p.replicaNodes.includes(id)));
   const replicas = new Map(groupBy(await gather(holders.map(async (broker) => {
     /** @type {Message[]} */
-    const directories = (await kafka("DescribeLogDirs", { topics }, broker)).results;
+    const directories = (await kafka("DescribeLogDirs", { topics, _unknownTaggedFields: [{ tag: REMOTE_TAG, data: "" }] }, broker)).results;
     return directories.flatMap((directory) => flatten(directory.topics)).map((replica) => Object.assign(replica, { broker }));
   })), nameOf));
   /** @param {Partition} p */
   const current = (p) => replicas.get(nameOf(p))?.filter((replica) => !replica.isFutureKey) ?? [];
+  /** @param {Partition} p */
+  const onLeader = (p) => current(p).find((replica) => replica.broker === p.leaderId);
   return {
     /** @param {Partition} p @returns {number} */
-    leader: (p) => current(p).find((replica) => replica.broker === p.leaderId)?.partitionSize ?? NaN,
+    leader: (p) => onLeader(p)?.partitionSize ?? NaN,
+    /** Null unless the leader reports tiered storage. @param {Partition} p */
+    remote: (p) => remoteReport(onLeader(p)),
     /** @param {Partition} p */
     total: (p) => (current(p).length < p.replicaNodes.length ? NaN : sum(replicas.get(nameOf(p))?.map((replica) => replica.partitionSize) ?? [])),
   };

@@ -8,6 +8,7 @@ import { produceDialog } from "./produce.js";
 import { records } from "./records.js";
 import { area, button, card, deleteButton, dialog, field, form, go, h, heading, link, pairs, pill, size, table, tabs, tiles, url } from "./ui.js";
 /** @import {Partition, Topic} from "./api.js" */
+/** @import {Remote} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
 
 const TONES = { Offline: "bad", "Under-replicated": "warn", "In sync": "good" };
@@ -52,13 +53,43 @@ export async function topics(page) {
   ], "There are no topics that you may describe. Create one to get started.", page)));
 }
 
+/** @param {Remote | null} remote @returns {[string, string]} The state and its tone. */
+function copyState(remote) {
+  if (!remote) return ["Unknown", ""];
+  if (remote.failing) return ["Failing", "bad"];
+  if (remote.copyProblem) return ["Waiting", "warn"];
+  if (Number.isNaN(remote.lagBytes)) return ["Loading", ""];
+  return [remote.lagBytes > 0 ? "Copying" : "Up to date", "good"];
+}
+
+/** @param {Partition[]} partitions @param {Awaited<ReturnType<typeof sizes>>} bytes */
+function tieredStorage(partitions, bytes) {
+  const rows = partitions.map((p) => {
+    const remote = bytes.remote(p);
+    const problems = [remote?.copyProblem, remote?.deleteProblem && `deletion is failing: ${remote.deleteProblem}`];
+    return { index: p.partitionIndex, state: copyState(remote), local: bytes.leader(p), remote: remote?.remoteBytes ?? NaN,
+      lag: remote?.lagBytes ?? NaN, reason: problems.filter(Boolean).join("; ") };
+  });
+  return {
+    figures: { "Remote size": size(sum(rows.map((row) => row.remote))), "Copy lag": size(sum(rows.map((row) => row.lag))) },
+    card: card("Tiered storage", table(rows, [
+      ["Partition", (row) => row.index], ["State", (row) => row.state[0], (row) => pill(...row.state)],
+      ["Local size", (row) => row.local, (row) => size(row.local)], ["Remote size", (row) => row.remote, (row) => size(row.remote)],
+      ["Copy lag", (row) => row.lag, (row) => size(row.lag)], ["Reason", (row) => row.reason],
+    ], "No partitions.")),
+  };
+}
+
 /** @param {Page} page @param {Topic} entry */
 async function partitionsTab(page, entry) {
   const [[start, end], bytes] = await Promise.all([bounds(entry.partitions), sizes(entry)]);
+  const tiered = entry.partitions.some(bytes.remote) ? tieredStorage(entry.partitions, bytes) : null;
+  const sizeTitle = tiered ? "Local size" : "Size";
   page.root.append(tiles({ Partitions: entry.partitions.length, "Records (at most)": sum(entry.partitions.map((p) => end(p) - start(p))),
-    Size: size(sum(entry.partitions.map(bytes.leader))), "Size with replicas": size(sum(entry.partitions.map(bytes.total))) }),
+    [sizeTitle]: size(sum(entry.partitions.map(bytes.leader))), [tiered ? "Local with replicas" : "Size with replicas"]: size(sum(entry.partitions.map(bytes.total))),
+    ...tiered?.figures }),
   card("", table(entry.partitions, [...partitionColumns, ["Start offset", start], ["End offset", end],
-    ["Size", bytes.leader, (p) => size(bytes.leader(p))]], "No partitions.", page)));
+    [sizeTitle, bytes.leader, (p) => size(bytes.leader(p))]], "No partitions.", page)), tiered?.card ?? "");
 }
 
 /** @param {Page} page */

@@ -3,20 +3,11 @@
 
 #include "broker/broker.h"
 #include "broker/group/group_events.h"
-#include "core/join.h"
+#include "core/tagged_field.h"
 
 struct view group_timeline_tags(struct arena *arena, struct view value)
 {
-    const uint32_t numbers[] = {GROUP_TIMELINE_TAG, value.size};
-    uint8_t varints[10];
-    uint32_t size = 0;
-    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
-        uint32_t rest = numbers[i];
-        for (; rest >= 0x80; rest >>= 7)
-            varints[size++] = (uint8_t)(rest | 0x80);
-        varints[size++] = (uint8_t)rest;
-    }
-    return JOIN(arena, view_of(varints, size), value);
+    return tagged_field_encode(arena, GROUP_TIMELINE_TAG, value);
 }
 
 static void put_event(struct out *out, const struct group_event *event)

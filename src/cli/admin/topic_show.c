@@ -5,6 +5,7 @@
 #include "cli/client/progress.h"
 #include "cli/tasks/configs.h"
 #include "cli/tasks/replication.h"
+#include "cli/tasks/topic_usage.h"
 
 static int32_t replica_count(const topic_metadata *topic)
 {
@@ -150,25 +151,69 @@ static uint64_t describe_partitions(struct replication *replication,
     return retained;
 }
 
-static void tiered_row(struct cli *cli, const struct offset_row *row, bool first)
+static int64_t uncopied_offsets(const struct offset_row *row)
 {
-    struct out *out = &cli->out;
-    int64_t uncopied = MAX(row->end - MAX(row->last_tiered + 1, row->local_start), 0);
-    bool json = cli_has(cli, "json");
-    if (json && row->error != KAFKA_NONE)
-        out_format(out, "%s{\"partition\":%d,\"error\":\"%s\"}", first ? "" : ",", row->partition,
-                   kafka_error_name(row->error));
-    else if (json)
-        out_format(out,
-                   "%s{\"partition\":%d,\"firstLocalOffset\":%" PRId64
-                   ",\"lastRemoteOffset\":%" PRId64 ",\"uncopiedOffsets\":%" PRId64 "}",
-                   first ? "" : ",", row->partition, row->local_start, row->last_tiered, uncopied);
-    else if (row->error != KAFKA_NONE)
-        out_format(out, "%11d  offsets unavailable: %s\n", row->partition,
-                   kafka_error_name(row->error));
+    return MAX(row->end - MAX(row->last_tiered + 1, row->local_start), 0);
+}
+
+static void problem_json(struct out *out, const char *name, struct view problem)
+{
+    if (problem.size == 0) return;
+    out_format(out, ",\"%s\":", name);
+    out_quoted(out, problem);
+}
+
+static void tiered_json(struct out *out,
+                        const struct offset_row *row,
+                        const struct topic_partition_size *size)
+{
+    out_format(out, "{\"partition\":%d", row->partition);
+    if (row->error != KAFKA_NONE)
+        out_format(out, ",\"error\":\"%s\"", kafka_error_name(row->error));
     else
-        out_format(out, "%11d  %18" PRId64 "  %18" PRId64 "  %10" PRId64 "\n", row->partition,
-                   row->local_start, row->last_tiered, uncopied);
+        out_format(out,
+                   ",\"firstLocalOffset\":%" PRId64 ",\"lastRemoteOffset\":%" PRId64
+                   ",\"uncopiedOffsets\":%" PRId64,
+                   row->local_start, row->last_tiered, uncopied_offsets(row));
+    if (size->tiered) {
+        out_format(out, ",\"localBytes\":%" PRId64, size->leader_bytes);
+        if (size->remote.loaded)
+            out_format(out, ",\"remoteBytes\":%" PRIu64 ",\"copyLagBytes\":%" PRIu64,
+                       size->remote.remote_bytes, size->remote.lag_bytes);
+        out_format(out, ",\"failing\":%s", size->remote.failing ? "true" : "false");
+        problem_json(out, "copyProblem", size->remote.copy_problem);
+        problem_json(out, "deleteProblem", size->remote.delete_problem);
+    }
+    out_char(out, '}');
+}
+
+static void problem_text(struct out *out, const char *lead, struct view problem)
+{
+    if (problem.size == 0) return;
+    out_format(out, "%13s%s: ", "", lead);
+    out_escaped(out, problem);
+    out_char(out, '\n');
+}
+
+static void tiered_text(struct out *out,
+                        const struct offset_row *row,
+                        const struct topic_partition_size *size)
+{
+    char local[CLIENT_NUMBER_BYTES], remote[CLIENT_NUMBER_BYTES], lag[CLIENT_NUMBER_BYTES];
+    bool loaded = size->tiered && size->remote.loaded;
+    out_format(out, "%11d  %10s  %11s  %10s  ", row->partition,
+               size->leader_bytes < 0 ? "-"
+                                      : client_bytes_text((uint64_t)size->leader_bytes, local),
+               loaded ? client_bytes_text(size->remote.remote_bytes, remote) : "-",
+               loaded ? client_bytes_text(size->remote.lag_bytes, lag) : "-");
+    if (row->error != KAFKA_NONE)
+        out_format(out, "offsets unavailable: %s\n", kafka_error_name(row->error));
+    else
+        out_format(out, "%18" PRId64 "  %18" PRId64 "  %10" PRId64 "\n", row->local_start,
+                   row->last_tiered, uncopied_offsets(row));
+    if (!size->tiered) return;
+    problem_text(out, "copying is held up", size->remote.copy_problem);
+    problem_text(out, "deletion is failing", size->remote.delete_problem);
 }
 
 /* False: out of memory, or some offsets are unavailable. */
@@ -176,20 +221,32 @@ static bool describe_tiers(struct talk *talk, const char *topic)
 {
     struct out *out = &talk->cli->out;
     struct offset_rows rows = {0};
-    bool json = cli_has(talk->cli, "json"), complete = true;
+    bool json = cli_has(talk->cli, "json"), complete = true, reported = true;
     if (!offsets_add_topic(talk, &rows, topic)) return false;
     offsets_sort(&rows);
     if (!offsets_list(talk, &rows, OFFSETS_LOCAL_START) ||
         !offsets_list(talk, &rows, OFFSETS_LAST_TIERED) || !offsets_list(talk, &rows, OFFSETS_END))
         return false;
+    struct topic_usage usage = {.topic = talk_topic(talk, topic)};
+    if (usage.topic == NULL || !topic_usage_leader_sizes(talk, &usage)) return false;
     out_text(out, json ? ",\"tieredStorage\":["
-                       : "  tiered storage (`dohle explain partition` has the sizes):\n"
-                         "  partition  first local offset  last remote offset  not copied\n");
+                       : "  tiered storage:\n"
+                         "  partition  local size  remote size    copy lag"
+                         "  first local offset  last remote offset  not copied\n");
     for (uint32_t i = 0; i < rows.count; i++) {
-        tiered_row(talk->cli, &rows.items[i], i == 0);
-        complete = complete && rows.items[i].error == KAFKA_NONE;
+        const struct offset_row *row = &rows.items[i];
+        struct topic_partition_size size = {.leader_bytes = -1};
+        if (row->partition >= 0 && row->partition < usage.topic->partitions.count)
+            size = usage.sizes[row->partition];
+        if (json && i > 0) out_char(out, ',');
+        (json ? tiered_json : tiered_text)(out, row, &size);
+        complete = complete && row->error == KAFKA_NONE;
+        reported = reported && size.tiered;
     }
-    if (json) out_char(out, ']');
+    if (json)
+        out_char(out, ']');
+    else if (!reported)
+        out_text(out, "  sizes and problems need a Dohle leader and Describe on the cluster\n");
     return complete;
 }
 
@@ -311,7 +368,7 @@ const struct cli_command command_topic_describe = {
         "--json prints one line per topic. Retained offsets is the next minus the "
         "first offset, summed over all partitions; a compacted topic may have fewer "
         "records. The next offset is the high watermark, also behind an open transaction. For a tiered topic it also shows "
-        "which offsets are local and which are copied. The exit code is 1 if a partition's offsets are unavailable.",
+        "the local and remote size, the copy lag, and why copying has stopped. The exit code is 1 if a partition's offsets are unavailable.",
     .options = describe_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,

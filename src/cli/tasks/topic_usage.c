@@ -24,9 +24,34 @@ static void add_sizes(struct topic_usage *usage,
         usage->sizes[index].total_bytes += replica->partition_size;
         if (replica->is_future_key) continue;
         usage->sizes[index].replicas++;
-        if (usage->topic->partitions.items[index].leader_id == broker)
-            usage->sizes[index].leader_bytes = replica->partition_size;
+        if (usage->topic->partitions.items[index].leader_id != broker) continue;
+        usage->sizes[index].leader_bytes = replica->partition_size;
+        usage->sizes[index].tiered =
+            remote_report_decode(replica->tags, &usage->sizes[index].remote);
     }
+}
+
+/* The response, or NULL with talk->problem. Its sizes are added to `usages`. */
+static const struct describe_log_dirs_response *ask_broker(
+    struct talk *talk,
+    int32_t broker,
+    const struct describe_log_dirs_request *request,
+    struct topic_usage *usages,
+    size_t count)
+{
+    struct talk_question question = {&wire_describe_log_dirs_request, request, 4, NULL};
+    struct dial *dial = talk_try_broker(talk, broker);
+    const struct describe_log_dirs_response *response =
+        dial == NULL ? NULL : talk_try(talk, dial, &question);
+    for (int32_t d = 0; response != NULL && d < response->results.count; d++)
+        for (int32_t t = 0; t < response->results.items[d].topics.count; t++) {
+            const struct describe_log_dirs_response_describe_log_dirs_topic *topic =
+                &response->results.items[d].topics.items[t];
+            struct topic_usage *usage =
+                bsearch(&topic->name, usages, count, sizeof(*usages), compare_name);
+            if (usage != NULL) add_sizes(usage, broker, topic);
+        }
+    return response;
 }
 
 static bool add_broker(struct talk *talk,
@@ -35,25 +60,14 @@ static bool add_broker(struct talk *talk,
                        struct topic_usage *usages,
                        size_t count)
 {
-    struct talk_question question = {&wire_describe_log_dirs_request, request, 4, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
     const struct describe_log_dirs_response *response =
-        dial == NULL ? NULL : talk_try(talk, dial, &question);
+        ask_broker(talk, broker, request, usages, count);
     char what[64];
     (void)snprintf(what, sizeof(what), "the sizes on broker %d are missing", broker);
     if (response == NULL) (void)cli_fail(talk->cli, CLI_FAILED, "%s: %s", what, talk->problem);
     if (response != NULL && response->error_code != KAFKA_NONE)
         (void)talk_fail(talk, what, response->error_code);
-    if (response == NULL || response->error_code != KAFKA_NONE) return false;
-    for (int32_t d = 0; d < response->results.count; d++)
-        for (int32_t t = 0; t < response->results.items[d].topics.count; t++) {
-            const struct describe_log_dirs_response_describe_log_dirs_topic *topic =
-                &response->results.items[d].topics.items[t];
-            struct topic_usage *usage =
-                bsearch(&topic->name, usages, count, sizeof(*usages), compare_name);
-            if (usage != NULL) add_sizes(usage, broker, topic);
-        }
-    return true;
+    return response != NULL && response->error_code == KAFKA_NONE;
 }
 
 /* Replicas of fenced brokers and offline log directories are in no response. */
@@ -70,11 +84,15 @@ static bool check_replicas(struct talk *talk, const struct topic_usage *usage)
     return missing == 0;
 }
 
-bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t count)
+/* Also allocates the sizes. False: out of memory. */
+static bool prepare_request(struct talk *talk,
+                            struct topic_usage *usages,
+                            size_t count,
+                            struct describe_log_dirs_request *request)
 {
-    struct describe_log_dirs_request request = {.topics.count = (int32_t)count};
-    request.topics.items = talk_get(talk, count * sizeof(*request.topics.items));
-    if (request.topics.items == NULL) return false;
+    *request = (struct describe_log_dirs_request){.topics.count = (int32_t)count};
+    request->topics.items = talk_get(talk, count * sizeof(*request->topics.items));
+    if (request->topics.items == NULL) return false;
     for (size_t t = 0; t < count; t++) {
         int32_t partitions = MAX(usages[t].topic->partitions.count, 0);
         int32_t *indexes = talk_get(talk, (size_t)partitions * sizeof(*indexes));
@@ -84,10 +102,32 @@ bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t cou
             indexes[i] = i;
             usages[t].sizes[i].leader_bytes = -1;
         }
-        request.topics.items[t].topic = usages[t].topic->name;
-        request.topics.items[t].partitions.items = indexes;
-        request.topics.items[t].partitions.count = partitions;
+        request->topics.items[t].topic = usages[t].topic->name;
+        request->topics.items[t].partitions.items = indexes;
+        request->topics.items[t].partitions.count = partitions;
     }
+    return true;
+}
+
+bool topic_usage_leader_sizes(struct talk *talk, struct topic_usage *usage)
+{
+    struct describe_log_dirs_request request;
+    if (!prepare_request(talk, usage, 1, &request)) return false;
+    request.tags = REMOTE_REPORT_REQUEST;
+    for (int32_t b = 0; b < talk->metadata->brokers.count; b++) {
+        int32_t broker = talk->metadata->brokers.items[b].node_id;
+        bool leads = false;
+        for (int32_t i = 0; i < usage->topic->partitions.count && !leads; i++)
+            leads = usage->topic->partitions.items[i].leader_id == broker;
+        if (leads) (void)ask_broker(talk, broker, &request, usage, 1);
+    }
+    return true;
+}
+
+bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t count)
+{
+    struct describe_log_dirs_request request;
+    if (!prepare_request(talk, usages, count, &request)) return false;
     bool complete = true;
     for (int32_t i = 0; i < talk->metadata->brokers.count; i++)
         complete =

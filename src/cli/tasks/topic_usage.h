@@ -5,11 +5,14 @@
 #pragma once
 
 #include "cli/tasks/group.h"
+#include "core/tier/remote_report.h"
 
 struct topic_partition_size {
     int64_t leader_bytes; /* -1: unknown. */
     int64_t total_bytes;  /* Of the replicas that were reported. */
     int32_t replicas;     /* How many that is. */
+    bool tiered;          /* The leader has sent `remote`. */
+    struct remote_report remote;
 };
 
 struct topic_consumer {
@@ -29,3 +32,7 @@ struct topic_usage {
  * cluster. */
 MUST_USE bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t count);
 MUST_USE bool topic_usage_consumers(struct talk *talk, struct topic_usage *usages, size_t count);
+
+/* The sizes on the leaders of one topic. Prints nothing: those that cannot be had stay unknown.
+ * False: out of memory. */
+MUST_USE bool topic_usage_leader_sizes(struct talk *talk, struct topic_usage *usage);

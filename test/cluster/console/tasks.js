@@ -238,6 +238,22 @@ async function quotas() {
 }
 
 /** The guest may read all topics and describe all groups. */
+async function tieredStorage() {
+  const within = ".card:has(h2)";
+  await eventually(async () => {
+    await open("topic", { id: "tiered", tab: "Partitions" });
+    const [copied, failing] = dohle("topic", "describe", "tiered", "--json")[0].tieredStorage;
+    const cells = await Promise.all([2, 3, 4, 5].map((index) => column(index, within)));
+    assert.deepEqual(cells, [["Up to date", "Failing"], ["200 B", "800 B"], ["600 B", "0 B"], ["0 B", "600 B"]]);
+    assert.deepEqual([copied, failing].map((p) => [p.failing, p.localBytes, p.remoteBytes, p.copyLagBytes]), [[false, 200, 600, 0], [true, 800, 0, 600]]);
+    assert.deepEqual([await tile("Local size"), await tile("Remote size"), await tile("Copy lag")], ["1 kB", "600 B", "600 B"]);
+    const gauges = ["remote_size_bytes", "remote_copy_lag_bytes", "remote_failing_partitions"];
+    assert.deepEqual(await Promise.all(gauges.map((name) => metric(options.broker, `dohle_${name} `))), [600, 600, 1]);
+    for (const reason of [(await column(6, within))[1], failing.copyProblem]) assert.match(reason, /tiered-.*Not a directory/);
+  });
+  await shot("tiered");
+}
+
 async function denied() {
   await leave(() => click("Log out"));
   await login("guest");
@@ -260,4 +276,5 @@ async function denied() {
 }
 
 await login("admin");
-await walk(clusterFigures, groupFigures, filters, decoding, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords, configs, quotas, denied);
+await walk(clusterFigures, groupFigures, filters, decoding, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords, configs, quotas,
+  tieredStorage, denied);

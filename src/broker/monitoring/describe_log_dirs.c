@@ -7,8 +7,10 @@
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
 #include "broker/shard/log_dirs.h"
+#include "broker/tier/tier.h"
 #include "core/metadata/feature.h"
 #include "core/names.h"
+#include "core/tier/remote_report.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
 
@@ -17,6 +19,7 @@
 struct dir_list {
     struct request *request;
     struct describe_log_dirs_response *out;
+    bool with_remote;            /* The request asks for remote_report.h. */
     bool started;                /* `next` has been set. */
     struct replica_wait next;    /* For all topics: holds the next replica of replicas.all. */
     int32_t topic, partition;    /* For named topics: the next position in the request, */
@@ -28,7 +31,7 @@ struct dir_list {
 static void list_some(struct request *request);
 
 /* Each log gets a topic entry of its own, until log_dirs_group(). */
-static void add_log(struct dir_list *list, const struct log *log)
+static void add_log(struct dir_list *list, const struct log *log, struct view tags)
 {
     struct describe_log_dirs_response_describe_log_dirs_result *dir =
         &list->out->results.items[log_directory(log)];
@@ -46,16 +49,32 @@ static void add_log(struct dir_list *list, const struct log *log)
     topic->partitions.count = 1;
     part->partition_index = log_partition(log);
     part->partition_size = (int64_t)log_size_bytes(log);
+    part->tags = tags;
     part->is_future_key = log_is_future(log);
     if (part->is_future_key) part->offset_lag = log_future_lag(log);
 }
 
-static void add_replica(struct dir_list *list, const struct replica *replica)
+static struct view remote_tags(struct dir_list *list, struct replica *replica)
 {
-    add_log(list, replica->log);
+    struct tier_status status;
+    if (!list->with_remote || !tier_status(replica, &status)) return VIEW_EMPTY;
+    struct remote_report report = {
+        .remote_bytes = status.remote_bytes,
+        .lag_bytes = status.lag_bytes,
+        .loaded = status.copied_end >= 0,
+        .failing = status.failing,
+        .copy_problem = view_of_string(status.blocked),
+        .delete_problem = view_of_string(status.delete_failure),
+    };
+    return remote_report_encode(&list->request->arena, &report);
+}
+
+static void add_replica(struct dir_list *list, struct replica *replica)
+{
+    add_log(list, replica->log, remote_tags(list, replica));
     const struct log *future =
         logs_find_future(replica->node->logs, log_topic(replica->log), replica->partition);
-    if (future != NULL) add_log(list, future);
+    if (future != NULL) add_log(list, future, VIEW_EMPTY);
 }
 
 /* One attempt only: a log that fails to open is listed with size 0. */
@@ -245,6 +264,7 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
         dir_describe(node, i, &out->results.items[i]);
     list->request = request;
     list->out = out;
+    list->with_remote = remote_report_requested(in->tags);
     list->next.wake = next_changed;
     list_init(&list->next.link);
     list->current.wake = current_changed;
