@@ -85,6 +85,7 @@ struct tier_batches {
     int64_t offset_next;    /* Where the next read continues. */
     uint32_t batch_too_big; /* If there is none because of max_bytes: the size of the first. */
     uint32_t ahead_bytes;   /* The read-ahead that is left for the following segments. */
+    bool sequential;        /* The reader has come far enough to want the next manifest early. */
     bool transactional;     /* At least one batch is. */
 };
 
@@ -96,8 +97,8 @@ MUST_USE enum tier_result tier_cache_read(struct tier_cache *cache,
                                           const struct tier_read *in,
                                           struct tier_batches *out);
 
-/* Start to download the beginning of a segment, if there is room. Returns what is left of `bytes`.
- */
+/* Start to download a segment's manifest and its first `bytes`, if there is room. Returns what is
+ * left of `bytes`. */
 uint32_t tier_cache_read_ahead(struct tier_cache *cache, struct tier_ref ref, uint32_t bytes);
 
 /* ---- offset for a timestamp ------------------------------------------------------------------ */

@@ -337,7 +337,7 @@ static enum tier_result find_batches(struct walk *walk, struct tier_batches *out
 
 /* ---- reading ahead --------------------------------------------------------------------------- */
 
-/* Grows with what the reader has read in sequence, up to its share of half the cache. */
+/* Grows with what the reader has read in sequence, up to its share of 3/4 of the cache. */
 static uint32_t ahead_bytes(const struct walk *walk)
 {
     struct tier_cache *cache = walk->call.cache;
@@ -349,7 +349,7 @@ static uint32_t ahead_bytes(const struct walk *walk)
             cache->reader_count +=
                 cache->cursors[i].reader != 0 && cache->cursors[i].used_ms > now_ms - ACTIVE_MS;
     }
-    uint64_t share = cache->options.limit_bytes / 2 / MAX(cache->reader_count, 1U);
+    uint64_t share = cache->options.limit_bytes / 4 * 3 / MAX(cache->reader_count, 1U);
     return (uint32_t)MIN(MIN(share, AHEAD_BYTES_MAX), 4 * (uint64_t)walk->cursor.run_bytes);
 }
 
@@ -402,8 +402,10 @@ enum tier_result tier_cache_read(struct tier_cache *cache,
     resume(&walk);
     result = find_batches(&walk, out);
     buf_release(walk.block.buf);
-    if (result == TIER_OK || result == TIER_LATER)
+    if (result == TIER_OK || result == TIER_LATER) {
         out->ahead_bytes = read_ahead(&walk.call, walk.cursor.position, ahead_bytes(&walk));
+        out->sequential = walk.cursor.run_bytes >= 2 * TIER_BLOCK_BYTES;
+    }
     if (walk.fault != NULL) {
         *cursor_slot(cache, walk.call.reader) = (struct tier_cursor){0};
         result = tier_call_damaged(

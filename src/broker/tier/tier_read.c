@@ -249,15 +249,23 @@ static int64_t charge_quota(struct node *node, double bytes)
     return (int64_t)MIN(wait_ms, 1000.0); /* The rate may change. */
 }
 
-static void read_ahead(struct replica *replica, struct tier_found found, uint32_t bytes)
+/* Blocks cannot be requested without their manifest. So a sequential reader also gets the manifest
+ * of the first segment that its read-ahead does not reach yet. */
+static void read_ahead(struct replica *replica,
+                       struct tier_found found,
+                       const struct tier_batches *read)
 {
     struct remote_partition partition = partition_of(replica);
-    for (uint32_t i = 0; i < AHEAD_SEGMENTS && bytes > 0; i++) {
+    uint32_t bytes = read->ahead_bytes;
+    bool more = bytes > 0 || read->sequential;
+    for (uint32_t i = 0; i < AHEAD_SEGMENTS && more; i++) {
         if (!tier_read_is_remote(replica, found.offset_end) ||
             tier_find(replica, found.offset_end, &found) != TIER_FOUND)
             return;
-        bytes = tier_cache_read_ahead(replica->node->tier_reads->cache,
-                                      (struct tier_ref){&partition, found.segment}, bytes);
+        uint32_t left = tier_cache_read_ahead(replica->node->tier_reads->cache,
+                                              (struct tier_ref){&partition, found.segment}, bytes);
+        more = left > 0 || (bytes > 0 && read->sequential);
+        bytes = left;
     }
 }
 
@@ -284,7 +292,7 @@ static int read_segment(struct replica *replica,
         .min_one = in->min_one,
     };
     int result = result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, out));
-    if (result == LOG_OK || result == LOG_LATER) read_ahead(replica, found, out->ahead_bytes);
+    if (result == LOG_OK || result == LOG_LATER) read_ahead(replica, found, out);
     return result;
 }
 

@@ -169,8 +169,8 @@ static void *worker_main(void *argument)
     struct queue *queue = argument;
     struct pool *pool = queue->pool;
     struct s3_http *http = NULL;
-    /* Checksums of uploads yield to producers. On Linux the nice value belongs to the thread. */
-    if (queue == &pool->writes) setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + 5);
+    /* Transfers yield to the event loops. On Linux the nice value belongs to the thread. */
+    setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + 5);
     pthread_mutex_lock(&pool->lock);
     while (!pool->stopping) {
         if (pool->preparing)
