@@ -31,6 +31,7 @@ struct listed {
     struct replica_item base;
     struct log_query query;
     struct tier_search search;
+    int64_t max_from; /* The largest remote timestamp is not below this offset. */
     bool queried;
     int64_t timestamp;
     int32_t old_max; /* Version 0: how many offsets are wanted. */
@@ -127,18 +128,26 @@ static int listed_search_remote(struct listed *item, int64_t timestamp_ms)
     return LOG_OK;
 }
 
-/* After the local query. Kafka overlooks a largest timestamp that is remote (KAFKA-17552). */
+/* After the local query. Kafka overlooks a largest timestamp that is remote (KAFKA-17552). A
+ * segment whose largest timestamp lies below the log start offset is passed over. */
 static int listed_search_remote_max(struct listed *item)
 {
     struct replica *replica = item->base.wait.replica;
-    int64_t start = log_start(replica->log);
-    struct tier_found found;
-    if (!tier_read_is_remote(replica, start)) return LOG_NOT_FOUND;
-    enum tier_lookup lookup = tier_find_time(replica, start, LOG_MAX_TIMESTAMP, &found);
-    if (lookup != TIER_FOUND) return lookup == TIER_LOADING ? LOG_LATER : LOG_NOT_FOUND;
-    int64_t largest_ms = found.segment->max_timestamp_ms;
-    if (largest_ms < MAX(item->query.found_timestamp_ms, 0)) return LOG_NOT_FOUND;
-    return listed_search_remote(item, largest_ms);
+    for (;;) {
+        int64_t start = MAX(log_start(replica->log), item->max_from);
+        struct tier_found found;
+        if (!tier_read_is_remote(replica, start)) return LOG_NOT_FOUND;
+        enum tier_lookup lookup = tier_find_time(replica, start, LOG_MAX_TIMESTAMP, &found);
+        if (lookup != TIER_FOUND) return lookup == TIER_LOADING ? LOG_LATER : LOG_NOT_FOUND;
+        int64_t largest_ms = found.segment->max_timestamp_ms;
+        if (largest_ms < MAX(item->query.found_timestamp_ms, 0)) return LOG_NOT_FOUND;
+        bool partly_deleted = found.segment->offset_first < log_start(replica->log);
+        int result = listed_search_remote(item, largest_ms);
+        if (result != LOG_NOT_FOUND || !partly_deleted) return result;
+        assert(found.offset_end > start);
+        item->max_from = found.offset_end;
+        item->search = (struct tier_search){.offset = item->max_from};
+    }
 }
 
 /* Whether the remote part has the answer (LOG_OK) or not (LOG_NOT_FOUND). A search by time comes
