@@ -7,7 +7,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from batches import batch
 from nodes import Cluster, wait_for
-from replicas import EARLIEST, STEADY, Partition, batches_of, produced
+from replicas import BROKER, EARLIEST, STEADY, TOPIC, Partition, batches_of, configure, produced
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
 # Only the active segment stays on disk.
@@ -18,6 +18,7 @@ ROLLING = {"segment.ms": STEP_MS // 2}
 SETTINGS = {**STEADY, "remote.log.manager.task.interval.ms": 200, "log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 200,
             "rlmm.config.remote.log.metadata.topic.num.partitions": 1, "rlmm.config.remote.log.metadata.topic.min.isr": 1}
 TRANSACTIONAL, CONTROL = 0x10, 0x20
+INVALID_CONFIG = 40
 
 
 class TieredPartition(Partition):
@@ -91,6 +92,27 @@ class TieredPartition(Partition):
         return values
 
 
+def invalid_configs_are_refused(cluster: Cluster) -> None:
+    def create(configs: dict[str, str]) -> int:
+        topic = {"Name": "invalid", "NumPartitions": 1, "ReplicationFactor": 1, "Configs": [{"Name": k, "Value": v} for k, v in configs.items()]}
+        return int(cluster.request("CreateTopics", 7, {"Topics": [topic], "timeoutMs": 30000, "validateOnly": True})["Topics"][0]["ErrorCode"])
+
+    for configs in ({"cleanup.policy": "compact"}, {"cleanup.policy": "delete,compact"}, {"local.retention.ms": "-1"},
+                    {"retention.bytes": "10", "local.retention.bytes": "11"}, {"local.retention.ms": "10", "remote.copy.lag.ms": "11"},
+                    {"local.retention.bytes": "10", "remote.copy.lag.bytes": "11"},
+                    {"local.retention.ms": "10", "remote.log.copy.disable": "true"}):
+        assert (create(configs), create({**configs, "remote.storage.enable": "true"})) == (0, INVALID_CONFIG), configs
+    assert create({"cleanup.policy": "", "remote.storage.enable": "true"}) == 0
+
+    cluster.create_topic("switched", configs={"remote.storage.enable": "true"})
+    for api, configs in (("IncrementalAlterConfigs", [{"Name": "remote.storage.enable", "ConfigOperation": 0, "Value": "false"}]),
+                         ("IncrementalAlterConfigs", [{"Name": "remote.storage.enable", "ConfigOperation": 1, "Value": None}]),
+                         ("AlterConfigs", [])):
+        (result,) = cluster.request(api, 1, {"Resources": [{"ResourceType": TOPIC, "ResourceName": "switched", "Configs": configs}]})["Responses"]
+        assert result["ErrorCode"] == INVALID_CONFIG and "remote.log.delete.on.disable" in result["ErrorMessage"], result
+    configure(cluster.any_broker(), TOPIC, "switched", {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+
+
 def new_replica_is_rebuilt(cluster: Cluster, first: int, second: int, name: str = "rebuilt", at_epoch_start: bool = False) -> None:
     """It gets the producers and epochs from a remote segment, at whose end a transaction is open. Some epochs have no records."""
     partition = TieredPartition(cluster, f"{name}-{first}", [first, second], TIERED | ROLLING)
@@ -124,6 +146,22 @@ def new_replica_is_rebuilt(cluster: Cluster, first: int, second: int, name: str 
 
 def new_replica_is_rebuilt_at_an_epoch_start(cluster: Cluster, first: int, second: int) -> None:
     new_replica_is_rebuilt(cluster, first, second, "epoch-start", at_epoch_start=True)
+
+
+def new_replica_starts_after_the_last_tiered_offset(cluster: Cluster, first: int, second: int) -> None:
+    """Also when everything is copied, and the leader's disk has no record."""
+    configure(cluster[second], BROKER, str(second), {"follower.fetch.last.tiered.offset.enable": "true"})
+    for name, local_bytes, local_start, tiered_end in (("last", 200, 3, 5), ("all", 0, 6, 6)):
+        partition = TieredPartition(cluster, f"{name}-{first}", [first], TIERED | ROLLING | {"local.retention.bytes": local_bytes})
+        partition.write(first, *[b"v"] * 6)
+        want = (local_start, tiered_end - 1)
+        wait_for("the copies", lambda p=partition, want=want: (p.listed(first, EARLIEST_LOCAL), p.listed(first, LATEST_TIERED)) == want)
+        partition.reassign(first, [first, second])
+        partition.wait_state(second, first, {first, second})
+        assert partition.local_bases(second) == [tiered_end]
+        partition.hand_over(second)
+        assert list(partition.read_committed(second, 6)) == list(range(6))
+    configure(cluster[second], BROKER, str(second), {"follower.fetch.last.tiered.offset.enable": None})
 
 
 def leaders_take_turns(cluster: Cluster, first: int, second: int) -> tuple[TieredPartition, dict[int, bytes], int]:

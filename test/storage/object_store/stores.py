@@ -25,7 +25,6 @@ QUICK = {"remote.log.manager.task.interval.ms": 100, "log.retention.check.interv
          "rlmm.config.remote.log.metadata.topic.num.partitions": 2}
 
 # No test may use the credentials, endpoints or proxies of the machine.
-MACHINE_ENVIRONMENT = dict(os.environ)
 WORK = tempfile.TemporaryDirectory(prefix="dohle-stores-")
 for name in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
     del os.environ[name]
@@ -105,12 +104,6 @@ def golden_node(store: dict[str, Any]) -> Node:
     node.settings |= dict(line.split("=", 1) for line in lines if not line.startswith(("#", "rsm.config.storage."))) | store
     node.settings["log.dirs"] = node.directory
     return node
-
-
-def aiven_s3(endpoint: str) -> dict[str, Any]:
-    storage = {"backend.class": "io.aiven.kafka.tieredstorage.storage.s3.S3Storage", "s3.bucket.name": BUCKET, "s3.region": "us-east-1",
-               "s3.endpoint.url": endpoint, "s3.path.style.access.enabled": "true", "aws.access.key.id": KEY_ID, "aws.secret.access.key": SECRET}
-    return {f"rsm.config.storage.{name}": value for name, value in storage.items()}
 
 
 def tiered_node(url: str, shards: int = 1) -> Node:

@@ -1,8 +1,9 @@
 """A node on a copy of test/golden/tiered, and a consumer made of single requests."""
+import contextlib
 import shutil
 import struct
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -10,6 +11,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "tiering"))
 from dohle import ROOT, Node, free_port
 from kmsg import Connection
 from nodes import wait_for
+from tier_stores import new_store
 from tiering import read_varint
 
 GOLDEN = ROOT / "test/golden/tiered"
@@ -103,19 +105,34 @@ def consume(link: Connection, topic: str, offset: int, end: int, isolation: int,
 class GoldenNode(Node):  # type: ignore[misc]
     def __init__(self, settings: dict[str, object] | None = None) -> None:
         super().__init__()
+        self.cleanup = contextlib.ExitStack()
+        self.store = self.cleanup.enter_context(new_store())
+        self.store.write_tree(GOLDEN / "bucket")
         self.copy = Path(self.directory) / "golden"
-        shutil.copytree(GOLDEN, self.copy)
-        self.bucket = self.copy / "bucket"
+        shutil.copytree(GOLDEN / "data", self.copy / "data")
+        lines = (GOLDEN / "server.properties").read_text().splitlines(keepends=True)
+        (self.copy / "server.properties").write_text("".join(line for line in lines if not line.startswith("rsm.config.storage.")))
         self.options = ("--config", str(self.copy / "server.properties"))
         controller = f"127.0.0.1:{free_port()}"
         self.settings |= {"listeners": f"PLAINTEXT://{self.address},CONTROLLER://{controller}", "controller.quorum.voters": f"1@{controller}",
-                          "log.dirs": self.copy / "data", "rsm.config.storage.root": self.bucket,
+                          "log.dirs": self.copy / "data", **self.store.aiven_settings(),
                           "share.coordinator.state.topic.num.partitions": 1, "share.coordinator.state.topic.replication.factor": 1,
                           "share.coordinator.state.topic.min.isr": 1, **(settings or {})}
 
-    def object(self, topic: str, offset: int, suffix: str) -> Path:
-        (path,) = self.bucket.glob(f"tiered/{topic}-*/0/{offset:020}-*{suffix}")
-        return Path(path)
+    def __exit__(self, *failure: object) -> None:
+        with self.cleanup:
+            super().__exit__(*failure)
+
+    def key(self, topic: str, offset: int, suffix: str) -> str:
+        (key,) = (key for key in self.store.objects(topic) if f"/{offset:020}-" in key and key.endswith(suffix))
+        return str(key)
+
+    def damage(self, key: str, change: Callable[[bytes], bytes] | None) -> None:
+        """None deletes the object."""
+        if change is None:
+            self.store.delete(key)
+        else:
+            self.store.write(key, change(self.store.read(key)))
 
     def log_text(self) -> str:
         return Path(self.log.name).read_text()

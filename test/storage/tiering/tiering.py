@@ -5,12 +5,12 @@ import time
 import urllib.request
 import uuid
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import batches
 import kmsg
 from nodes import wait_for
+from tier_stores import Store
 
 METADATA = "__remote_log_metadata"
 EARLIEST, LATEST, LOCAL_START, HIGHEST_REMOTE = -2, -1, -4, -5
@@ -23,8 +23,8 @@ SEGMENT_BYTES = PER_SEGMENT * BATCH_BYTES
 TIERED = {"remote.storage.enable": "true", "internal.segment.bytes": SEGMENT_BYTES + 100, "local.retention.bytes": 1}
 
 
-def settings(bucket: Path) -> dict[str, object]:
-    return {"dohle.tier.url": f"file://{bucket}", "remote.log.manager.task.interval.ms": 100, "log.retention.check.interval.ms": 50,
+def settings(store: Store) -> dict[str, object]:
+    return {**store.settings(), "remote.log.manager.task.interval.ms": 100, "log.retention.check.interval.ms": 50,
             "log.initial.task.delay.ms": 0, "rlmm.config.remote.log.metadata.topic.num.partitions": 1}
 
 
@@ -181,8 +181,3 @@ class Partition:
 
     def await_problem(self, text: str, kind: str = "copyProblem") -> None:
         wait_for(f"{kind} to mention {text}", lambda: text in (self.status().get(kind) or ""))
-
-
-def stored(bucket: Path, topic: str) -> list[int]:
-    """The first offsets of the topic's segments that have any object."""
-    return sorted(int(name[:20]) for name in {path.name.partition(".")[0] for path in bucket.glob(f"{topic}-*/*/0*")})
