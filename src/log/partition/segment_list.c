@@ -140,3 +140,11 @@ bool log_aborts_below_segments(const struct log *log)
     }
     return false;
 }
+
+void log_lose_first_snapshot(struct log *log)
+{
+    log->lost_snapshot = log->segments[0]->base;
+    log->remote_end = 0;
+    log_report(log, "has no producer snapshot at offset %lld, and deletes no segment without it",
+               (long long)log->lost_snapshot);
+}

@@ -64,3 +64,13 @@ void log_hints_drop(struct log *log, const struct segment *segment);
 /* Whether a transaction index has an abort of a transaction that began below the first segment.
  * O(aborts). */
 bool log_aborts_below_segments(const struct log *log);
+
+/* Whether a replay without the snapshot at the first segment would lose an abort of remote records.
+ */
+static inline bool log_needs_first_snapshot(const struct log *log)
+{
+    return log->start < log->segments[0]->base && log_aborts_below_segments(log);
+}
+
+/* That snapshot could not be read from a loaded log; see log_lost_snapshot(). */
+void log_lose_first_snapshot(struct log *log);

@@ -3,7 +3,7 @@
  * Only that snapshot knows where a transaction that began in a remote segment starts. A replay
  * without it writes transaction indexes and later snapshots that look valid but omit the abort. So
  * the loss is recorded first, as an empty file in the snapshot's place. That file stays until the
- * snapshot is restored or its segment is deleted, and a move copies it. */
+ * snapshot is restored or its segment is deleted. */
 #include "log/format/names.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"

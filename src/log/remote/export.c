@@ -262,10 +262,8 @@ static void snapshot_finish(struct log_work *work, int64_t result)
 {
     struct export_job *job = container_of(work, struct export_job, work);
     struct log *log = work->log;
-    if (result == LOG_E_REMOTE && log_is_readable(log) && log->segments[0]->base == job->bases[0]) {
-        log->lost_snapshot = job->bases[0];
-        log->remote_end = 0;
-    }
+    if (result == LOG_E_REMOTE && log_is_readable(log) && log->segments[0]->base == job->bases[0])
+        log_lose_first_snapshot(log);
     export_continue(job, result == LOG_E_REMOTE ? LOG_E_BUSY : (int)result);
 }
 
@@ -296,7 +294,7 @@ static int export_prepare(struct export_job *job)
     job->file = segment->file;
     log_file_hold(job->file);
     job->dir = log_dir_path(log);
-    job->needs_snapshot = log->start < job->bases[0] && log_aborts_below_segments(log);
+    job->needs_snapshot = log_needs_first_snapshot(log);
     job->interval_bytes = log->config.index_interval_bytes;
     return LOG_OK;
 }

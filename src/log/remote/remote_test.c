@@ -523,6 +523,21 @@ static void move_survives_power_cuts(void **state)
     cut_everywhere(begin_move, moved, check_move);
 }
 
+static void move_waits_for_a_lost_snapshot(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    drop_local(jobs, 8);
+    remove_file(jobs, 8, ".snapshot");
+    jobs_move_begin(jobs);
+    jobs_await(jobs, log_lost_snapshot(jobs->log) == 8);
+    jobs_turns(jobs, 2000);
+    assert_false(moved(jobs));
+    jobs_delete_records(jobs, 8);
+    jobs_await(jobs, moved(jobs));
+    jobs_free(jobs);
+}
+
 /* The log is cut to offset 2, and restarts with the state of its own segment from 4 to 8. */
 static void begin_restart(struct jobs *jobs)
 {
@@ -600,6 +615,7 @@ int main(void)
         cmocka_unit_test(local_retention_survives_power_cuts),
         cmocka_unit_test(delete_records_survives_power_cuts),
         cmocka_unit_test(move_survives_power_cuts),
+        cmocka_unit_test(move_waits_for_a_lost_snapshot),
         cmocka_unit_test(restart_survives_power_cuts),
         cmocka_unit_test(empty_restart_survives_power_cuts),
     };

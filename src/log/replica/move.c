@@ -300,9 +300,14 @@ static void move_open(struct log_move *move)
         move_pause(move, MOVE_RETRY_MS);
         return;
     }
+    if (log->start < log->lost_snapshot) { /* The copy would not know of the loss. */
+        move_pause(move, MOVE_RETRY_MS);
+        return;
+    }
     if (!move->resumed && future->checkpoint.start < 0) result = move_seed(log, future);
     if (result == LOG_OK) result = log_open(future);
     bool stale = result == LOG_OK && move->resumed && !move_can_resume(log, future);
+    if (result == LOG_OK && !move->resumed) stale = !move_seed_arrived(log, future);
     if (result == LOG_E_DAMAGED || stale) {
         move_restart(move);
         return;

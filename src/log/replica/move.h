@@ -79,6 +79,9 @@ void log_unfreeze(struct log *log);
  * offset. LOG_OK, LOG_E_BUSY or LOG_E_MEMORY. */
 MUST_USE int move_seed(const struct log *log, struct log *future);
 
+/* After the future replica is loaded. False: it lacks a snapshot that a tiered log needs. */
+MUST_USE bool move_seed_arrived(struct log *log, const struct log *future);
+
 /* Whether compaction may have removed batches after `offset`. */
 bool move_is_compacted(const struct log *log, int64_t offset);
 

@@ -56,7 +56,7 @@ int move_seed(const struct log *log, struct log *future)
     while (at > 0 && !log->segments[at - 1]->sealed)
         at--;
     int64_t base = log->segments[at]->base;
-    if (base > 0 && !move_is_compacted(log, base)) {
+    if (base > 0 && (!move_is_compacted(log, base) || log_needs_first_snapshot(log))) {
         struct seed *seed = mem_get(log->logs->mem, sizeof(*seed));
         if (seed == NULL) return LOG_E_MEMORY;
         seed->from = log_path(log, names_segment_file(base, ".snapshot").text);
@@ -69,4 +69,12 @@ int move_seed(const struct log *log, struct log *future)
     }
     future->checkpoint.start = base;
     return LOG_OK;
+}
+
+bool move_seed_arrived(struct log *log, const struct log *future)
+{
+    int64_t base = future->segments[0]->base;
+    if (future->producers.snapshot_end >= base || !log_needs_first_snapshot(log)) return true;
+    if (base == log->segments[0]->base) log_lose_first_snapshot(log);
+    return false;
 }
