@@ -67,7 +67,6 @@ struct tier_cursor {
     uint32_t position;             /* Every batch before it ends below the reader's offset. */
     uint32_t run_bytes;            /* Read in sequence so far; saturates. */
     uint32_t done_first, done_end; /* The blocks that the previous read has finished. */
-    uint64_t previous;             /* That read's `reader`, or 0. */
     int64_t used_ms;
 };
 

@@ -201,8 +201,6 @@ static void resume(struct walk *walk)
     if (slot->reader != walk->call.reader) return;
     /* Only now is it certain that the previous read will not be repeated. */
     tier_cache_finished(&walk->call, slot);
-    if (cursor_slot(cache, slot->previous)->reader == slot->previous)
-        cursor_slot(cache, slot->previous)->used_ms = INT64_MIN;
     walk->cursor.run_bytes = slot->run_bytes;
     if (!uuid_equal(slot->segment_id, segment->id) || slot->position > walk->size_bytes) return;
     walk->cursor.position = slot->position;
@@ -325,7 +323,8 @@ static enum tier_result find_batches(struct walk *walk, struct tier_batches *out
     result = collect(walk, &first, out);
     if (result != TIER_OK) return result;
     struct tier_cursor *cursor = &walk->cursor;
-    cursor->previous = cursor->reader;
+    /* The old cursor stays, in case this read is repeated, but is no second reader. */
+    cursor_slot(walk->call.cache, cursor->reader)->used_ms = INT64_MIN;
     cursor->reader = tier_cache_reader(in->ref.partition, out->offset_next);
     cursor->run_bytes = MIN(cursor->run_bytes + out->data.bytes.size, AHEAD_BYTES_MAX);
     cursor->done_end = cursor->position == walk->size_bytes

@@ -635,6 +635,21 @@ static void reads_ahead_and_downloads_once(void **state)
     assert_in_range(io_now_ms(rig->store.io) - began_ms, 60, 30 * blocks / 2); /* Simulated time. */
 }
 
+static void a_single_reader_gets_all_of_the_read_ahead(void **state)
+{
+    struct rig *rig = *state;
+    make(rig, 200, 20000, 0);
+    upload(rig);
+    new_cache(rig, 8 * MIB);
+    sim_object_set_faults(rig->world, &(struct sim_object_faults){
+                                          .delay = {30000, 30000}
+    });
+    assert_int_equal(read_from(rig, BASE, MIB, 2), TIER_OK);
+    assert_true(rig->made.segment.size_bytes > 8 * MIB);
+    /* The manifest and the blocks. With the share of one of two readers, there would be five. */
+    assert_true(tier_cache_counts(rig->cache).requests >= 1 + 6);
+}
+
 static void survives_a_failing_store_and_failed_allocations(void **state)
 {
     struct rig *rig = *state;
@@ -683,6 +698,7 @@ int main(void)
         CASE(an_unknown_key_pair_is_named),
         CASE(many_readers_progress_in_bounded_memory),
         CASE(reads_ahead_and_downloads_once),
+        CASE(a_single_reader_gets_all_of_the_read_ahead),
         CASE(survives_a_failing_store_and_failed_allocations),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
