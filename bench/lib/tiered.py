@@ -1,17 +1,19 @@
-"""Reads from tiered storage: from a folder beside Apache Kafka, from a store with latency beside plain range requests, and a producer's
-latency beside uploads and remote reads."""
+"""Tiered storage: reads from a folder beside Apache Kafka, reads from a store with latency beside plain range requests, a producer's
+latency beside uploads and remote reads, and the memory of 100,000 remote segments. docs/tiered-storage.md has the method."""
 import argparse
 import contextlib
-import http.client
 import multiprocessing
 import os
+import re
+import socket
+import socketserver
 import statistics
 import struct
+import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
@@ -26,6 +28,7 @@ from servers import JVM_OPTIONS
 MIB = 1 << 20
 BATCH = 64 << 10
 CONNECTIONS = 32  # Of the plain range requests, 1 MiB each.
+FETCH = struct.Struct(">ihhih iiiib ih3s iiqi")  # Version 4. The client shares the cores, so it does as little as it can.
 PLUGIN = ROOT / "build/kafka-tiered-plugin"
 SETTINGS = {"remote.log.manager.task.interval.ms": 200, "log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0,
             **{f"rlmm.config.remote.log.metadata.topic.{name}": 1 for name in ("num.partitions", "replication.factor", "min.isr")}}
@@ -44,9 +47,13 @@ def offset_of(node: Any, topic: str, timestamp: int) -> int:
     return int(node.request("ListOffsets", 9, request)["Topics"][0]["Partitions"][0]["Offset"])
 
 
-def produce(link: Any, topic: str, records: bytes) -> None:
+def produce(link: Any, topic: str, records: bytes, count: int = 1) -> None:
+    """Sends `count` requests before it waits for a response."""
     request = {"Acks": -1, "TimeoutMs": 60000, "TopicData": [{"Name": topic, "PartitionData": [{"Index": 0, "Records": records}]}]}
-    assert link.ask("Produce", 9, request)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == 0
+    for _ in range(count):
+        link.send("Produce", 9, request)
+    for _ in range(count):
+        assert link.receive()["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == 0
 
 
 def fill(node: Any, mib: int) -> int:
@@ -54,24 +61,32 @@ def fill(node: Any, mib: int) -> int:
     create(node, "old", TIERED)
     records, end = batch(values=[os.urandom(BATCH)]), mib * MIB // BATCH
     with node.connect() as link:
-        for _ in range(end):
-            produce(link, "old", records)
+        for _ in range(mib):
+            produce(link, "old", records, MIB // BATCH)
     change = {"ResourceType": 2, "ResourceName": "old", "Configs": [{"Name": "local.retention.ms", "ConfigOperation": 0, "Value": "1"}]}
     node.request("IncrementalAlterConfigs", 1, {"Resources": [change]})
     wait_for("the copy", lambda: offset_of(node, "old", -4) == end, 600)
     return end
 
 
+def receive(link: socket.socket, room: memoryview) -> None:
+    while room:
+        size = link.recv_into(room, 0, socket.MSG_WAITALL)
+        assert size > 0, "the connection was closed"
+        room = room[size:]
+
+
 def consume(node: Any, end: int, mib_per_s: float | None = None) -> float:
     """Reads "old" with one 1 MiB Fetch at a time, as a consumer with default settings does. Returns MiB/s."""
     room = memoryview(bytearray(4 * MIB))
     offset, began = 0, time.monotonic()
-    with node.connect() as link, link.socket.makefile("rb") as stream:
+    with socket.create_connection((node.host, node.port)) as link:
         while offset < end:
-            wanted = [{"Topic": "old", "Partitions": [{"Partition": 0, "FetchOffset": offset, "PartitionMaxBytes": MIB}]}]
-            link.send("Fetch", 4, {"MaxWaitMs": 500, "MinBytes": 1, "MaxBytes": 50 * MIB, "Topics": wanted})
-            size = stream.readinto(room[:struct.unpack(">i", stream.read(4))[0]])
-            assert mib_per_s or time.monotonic() < began + 600, f"no progress at offset {offset}"
+            link.sendall(FETCH.pack(FETCH.size - 4, 1, 4, 0, 0, -1, 500, 1, 50 * MIB, 0, 1, 3, b"old", 1, 0, offset, MIB))
+            receive(link, room[:4])
+            (size,) = struct.unpack_from(">i", room)
+            receive(link, room[:size])
+            assert mib_per_s or time.monotonic() < began + 120, f"no progress at offset {offset}"
             at = 51  # Where the records of the only partition begin.
             while at + 12 <= size and (at := at + 12 + struct.unpack_from(">i", room, at + 8)[0]) <= size:
                 offset += 1
@@ -116,37 +131,39 @@ def folder(options: argparse.Namespace) -> None:
 
 def serve_slowly(port: int, root: Path, latency_ms: int) -> None:
     """Answers range requests for the files below `root`, after a delay. It checks no signature."""
-    class Handler(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-        disable_nagle_algorithm = True
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            self.request.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with contextlib.suppress(ConnectionError):
+                while found := re.match(rb"GET /(\S+) .*range: ?bytes=(\d+)-(\d+)", self.request.recv(8192), re.DOTALL | re.IGNORECASE):
+                    time.sleep(latency_ms / 1000)
+                    self.respond(f"{root}/{unquote(found[1].decode())}", int(found[2]), int(found[3]))
 
-        def log_message(self, *unused: Any) -> None:
-            pass
-
-        def do_GET(self) -> None:  # noqa: N802
-            time.sleep(latency_ms / 1000)
-            with open(root / unquote(self.path).lstrip("/"), "rb") as file:
+        def respond(self, path: str, first: int, last: int) -> None:
+            with open(path, "rb", buffering=0) as file:
                 size = os.fstat(file.fileno()).st_size
-                first, last = (min(int(bound), size - 1) for bound in self.headers["Range"].removeprefix("bytes=").split("-"))
-                self.send_response(206)
-                self.send_header("Content-Range", f"bytes {first}-{last}/{size}")
-                self.send_header("Content-Length", str(last - first + 1))
-                self.end_headers()
-                self.connection.sendfile(file, first, last - first + 1)
+                last = min(last, size - 1)
+                head = f"HTTP/1.1 206 Partial Content\r\nContent-Range: bytes {first}-{last}/{size}\r\nContent-Length: {last - first + 1}\r\n\r\n"
+                self.request.sendall(head.encode(), socket.MSG_MORE)
+                while first <= last:
+                    first += os.sendfile(self.request.fileno(), file.fileno(), first, last - first + 1)
 
-    ThreadingHTTPServer.request_queue_size = 256
-    ThreadingHTTPServer(("127.0.0.1", port), Handler).serve_forever()
+    socketserver.ThreadingTCPServer.request_queue_size = 256
+    socketserver.ThreadingTCPServer(("127.0.0.1", port), Handler).serve_forever()
 
 
 def range_requests(port: int, bucket: Path) -> float:
-    ranges = iter([(path, at) for path in sorted(bucket.rglob("*.log")) for at in range(0, path.stat().st_size, MIB)])
+    ranges = iter([(path.relative_to(bucket.parent), at, min(MIB, size - at))
+                   for path in sorted(bucket.rglob("*.log")) for size in [path.stat().st_size] for at in range(0, size, MIB)])
 
     def download(_: int) -> int:
-        total, room = 0, bytearray(MIB)
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as link:
-            for path, at in ranges:
-                link.request("GET", f"/{path.relative_to(bucket.parent)}", headers={"Range": f"bytes={at}-{at + MIB - 1}"})
-                total += link.getresponse().readinto(room)
+        total, room = 0, memoryview(bytearray(MIB))
+        with socket.create_connection(("127.0.0.1", port)) as link:
+            for path, at, size in ranges:
+                link.sendall(f"GET /{path} HTTP/1.1\r\nRange: bytes={at}-{at + size - 1}\r\n\r\n".encode())
+                body = link.recv(4096).partition(b"\r\n\r\n")[2]
+                receive(link, room[:size - len(body)])
+                total += size
         return total
     began = time.monotonic()
     with ThreadPoolExecutor(CONNECTIONS) as pool:
@@ -165,7 +182,10 @@ def latency(options: argparse.Namespace) -> None:
         node.environment = {"no_proxy": "*"}
         node.start()
         consume(node, end)
-        pairs = [(consume(node, end), range_requests(port, bucket)) for _ in range(options.rounds)]
+        pairs = []
+        for _ in range(options.rounds):
+            time.sleep(2)  # For so long, the previous reader keeps its share of the read-ahead.
+            pairs.append((consume(node, end), range_requests(port, bucket)))
         ours, plain = map(statistics.median, zip(*pairs, strict=True))
         print(f"store with {options.latency_ms} ms of latency: Dohle {ours:.0f} MiB/s, {CONNECTIONS} parallel range requests {plain:.0f} MiB/s "
               f"({ours / plain:.0%})", flush=True)
@@ -200,7 +220,7 @@ def p99_ms(node: Any, seconds: float) -> float:
 def producer(options: argparse.Namespace) -> None:
     """The other producer runs in both cases, so only the uploads and the remote reads differ."""
     with single_node(lambda bucket: {"dohle.tier.url": f"file://{bucket}"}) as (node, _):
-        end = fill(node, options.mib)
+        end = fill(node, min(options.mib, 256))  # Four times the cache.
         limits: dict[str, object] = {"segment.bytes": 16 * MIB, "retention.bytes": 128 * MIB, "retention.ms": -1}
         for topic, configs in (("probe", {}), ("untiered", limits), ("tiered", TIERED | limits)):
             create(node, topic, configs)
@@ -214,16 +234,26 @@ def producer(options: argparse.Namespace) -> None:
             load.terminate()
             load.join()
         alone, beside = map(statistics.median, found.values())
-        print(f"producer's p99: {alone:.2f} ms, and {beside:.2f} ms beside uploads and remote reads of {options.background_mib} MiB/s each")
+        print(f"producer's p99: {alone:.2f} ms, and {beside:.2f} ms beside uploads and remote reads of {options.background_mib} MiB/s each "
+              f"({beside / alone:.2f} times)", flush=True)
+
+
+def memory(_: argparse.Namespace) -> None:
+    """A test does the measuring, because the result does not depend on the machine's load."""
+    done = subprocess.run([ROOT / "test/storage/tiering/run-test"], env=os.environ | {"DOHLE_CASE": "a_hundred_thousand_segments_*"},
+                          stdout=subprocess.PIPE, text=True, check=False)
+    found = re.search(r"100,000 remote segments: .*", done.stdout)
+    assert found, done.stdout
+    print(found[0], flush=True)
 
 
 def main(words: list[str]) -> int:
-    parts = {part.__name__: part for part in (folder, latency, producer)}
+    parts = {part.__name__: part for part in (folder, latency, producer, memory)}
     parser = argparse.ArgumentParser(prog="./dev bench tiered", description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(parts)}; default: all")
     for name, default, text in (("mib", 1024, "size of the remote records"), ("rounds", 5, "the median of so many is printed"),
-                                ("warm-up", 60, "seconds of reading before Kafka is measured"), ("latency-ms", 30, "of the slow store"),
-                                ("seconds", 5, "of each round of the producer"), ("background-mib", 50, "MiB/s beside the producer")):
+                                ("warm-up", 45, "seconds of reading before Kafka is measured"), ("latency-ms", 30, "of the slow store"),
+                                ("seconds", 4, "of each round of the producer"), ("background-mib", 50, "MiB/s beside the producer")):
         parser.add_argument(f"--{name}", type=int, default=default, help=f"{text} ({default})")
     options = parser.parse_args(words)
     if unknown := set(options.parts) - set(parts):
