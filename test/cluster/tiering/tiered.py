@@ -104,7 +104,7 @@ def invalid_configs_are_refused(cluster: Cluster) -> None:
         assert (create(configs), create({**configs, "remote.storage.enable": "true"})) == (0, INVALID_CONFIG), configs
     assert create({"cleanup.policy": "", "remote.storage.enable": "true"}) == 0
 
-    cluster.create_topic("switched", configs={"remote.storage.enable": "true"})
+    cluster.create_topic("switched", replicas=1, configs={"remote.storage.enable": "true"})
     for api, configs in (("IncrementalAlterConfigs", [{"Name": "remote.storage.enable", "ConfigOperation": 0, "Value": "false"}]),
                          ("IncrementalAlterConfigs", [{"Name": "remote.storage.enable", "ConfigOperation": 1, "Value": None}]),
                          ("AlterConfigs", [])):
