@@ -15,7 +15,7 @@ static bool has_replica(const struct image_topic *topic, int32_t broker)
 
 bool tiered_topics_check(const struct node *node)
 {
-    if (node->options.tier != NULL) return true;
+    if (node->options.tier != NULL || node->options.controller_only) return true;
     bool none = true;
     for (const struct image_object *object = NULL;
          (object = image_next(node->image, IMAGE_CONFIGS, object)) != NULL;) {

@@ -212,8 +212,10 @@ static uint32_t retention_by_time(const struct log *log, uint32_t from, int64_t 
     while (from < log->segment_count && retention_allows(log, from)) {
         const struct segment *segment = log->segments[from];
         int64_t largest_ms = segment_largest_ms(segment);
-        /* A timestamp in the future keeps the remote copy, but need not keep the local one. */
-        if (is_copying(log) && largest_ms > wall_ms) largest_ms = segment->modified_wall_ms;
+        /* A timestamp in the future keeps the remote copy, but need not keep the local one. As in
+         * Kafka, it does keep the active segment from being rolled. */
+        if (is_copying(log) && largest_ms > wall_ms && from + 1 < log->segment_count)
+            largest_ms = segment->modified_wall_ms;
         if (wall_ms - largest_ms <= limit_ms) break;
         from++;
     }
