@@ -23,8 +23,10 @@ LIBS = ROOT / "build/apache-libs"
 BUILD = ROOT / "build/apache"
 SHARDS = {"main": 3, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
 KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechanismConsumer|PlaintextConsumer|SslConsumer|SslAdminIntegration)Test#")
+# Tests that must run alone although Catalog.java finds no global state: they use static fields, or TLS.
+ALONE = re.compile(r"\.Ssl\w*#|\.ControllerMutationQuotaTest#|#.*(Intercept|ClusterResourceListener)")
 KINDS = ("wording", "difference", "internals", "plugin", "address", "release", "timing")
-JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+UseTransparentHugePages")
 # The tests that run alone spend their time in TLS and SCRAM, whose intrinsics only the C2 compiler has.
 FAST_CRYPTOGRAPHY = ("-XX:TieredStopAtLevel=4", "-XX:+UnlockDiagnosticVMOptions", "-XX:-DisplayVMOutput",
                      f"-XX:CompilerDirectivesFile={HERE / 'compiler-directives.json'}")
@@ -189,6 +191,10 @@ class Pass:
             "java.io.tmpdir": scratch, "log4j.configurationFile": HERE / "log4j2.properties", "shim.log.level": "info" if alone else "off",
             "shim.dohle": Path(DOHLE).resolve(), "shim.shards": SHARDS[self.name], "shim.alone": str(alone).lower(),
             "org.bouncycastle.rsa.max_mr_tests": 0,  # Or it tests the key again for each certificate that it signs.
+            "jdk.lang.Process.launchMechanism": "vfork",
+            # Tests block in these pools, whose size would depend on the number of cores. Below 2, each task gets its own thread.
+            "java.util.concurrent.ForkJoinPool.common.parallelism": 1,
+            "scala.concurrent.context.minThreads": 64, "scala.concurrent.context.maxThreads": 64,
         }
         return subprocess.Popen(
             [*namespace_command(), "java", *JVM_OPTIONS, *(FAST_CRYPTOGRAPHY if alone else ()), "-Xmx1g" if alone else "-Xmx3g", "-Xmn384m",
@@ -205,7 +211,7 @@ class Pass:
         pending = self.pending()
         for test in pending:
             (self.directory / "failures" / f"{test.name}.txt").unlink(missing_ok=True)
-        alone = [test for test in pending if "alone" in test.flags or ".Ssl" in test.class_name or self.name in ("connect", "kerberos")]
+        alone = [test for test in pending if "alone" in test.flags or ALONE.search(test.name) or self.name in ("connect", "kerberos")]
         serial = self.jobs(alone)
         count = min(self.options.serial_jvms, 1 + len(serial) // 10)
         lanes = [(self.jobs([test for test in pending if test not in alone]), False), *((serial[i::count], True) for i in range(count))]
@@ -239,6 +245,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("patterns", nargs="*", metavar="CLASS[#METHOD]", help="run only these; the package is optional and * is a wildcard")
     parser.add_argument("--pass", dest="passes", action="append", choices=SHARDS, help="may be repeated (default: main)")
+    parser.add_argument("--ci", action="store_true", help="run only the tests that ci.txt selects")
     parser.add_argument("--resume", action="store_true", help="keep earlier results, and run only the tests without one")
     parser.add_argument("--retry", action="store_true", help="like --resume, and run the tests with an unexpected result again")
     parser.add_argument("--report", action="store_true", help="run nothing; judge the earlier results")
@@ -256,6 +263,19 @@ def matches(test: Test, pattern: str) -> bool:
     return fnmatch.fnmatchcase(test.name, full) or fnmatch.fnmatchcase(test.name, f"*.{full}")
 
 
+def select_for_ci(tests: list[Test], expectations: dict[str, Expectation]) -> list[Test]:
+    """Exits if a line of ci.txt applies to no test."""
+    selected = []
+    for [line] in read_rows(HERE / "ci.txt"):
+        found = {test for test in tests if matches(test, line.removeprefix("!"))}
+        if not found:
+            sys.exit(f"ci.txt: no test matches {line}")
+        selected += [test for test in tests if test in found and not line.startswith("!")]
+        tests = [test for test in tests if test not in found]
+    return [test for test in selected
+            if "flaky" not in test.flags and (test.name not in expectations or expectations[test.name].outcome.endswith("assertions"))]
+
+
 def why_unavailable() -> str | None:
     probe = subprocess.run([*namespace_command(), "true"], capture_output=True, text=True, check=False)
     if probe.returncode != 0:
@@ -271,6 +291,8 @@ def main() -> int:
         return 77
     tests = build_shim()
     expectations = read_expectations(tests)
+    if options.ci:
+        tests = select_for_ci(tests, expectations)
     passes = [Pass(name, [test for test in tests if test.belongs_to(name) and any(matches(test, p) for p in options.patterns or ["*"])],
                    expectations, options) for name in options.passes or ["main"]]
     for pattern in options.patterns:

@@ -38,6 +38,8 @@ import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
 import org.apache.kafka.server.authorizer.Authorizer;
 import org.apache.kafka.server.common.KRaftVersion;
+import org.apache.kafka.server.log.remote.storage.RemoteLogManager;
+import org.apache.kafka.server.log.remote.storage.RemoteStorageManager;
 import scala.Option;
 
 /** Stand-ins for the parts of a server that tests read. They respond from the node's metadata log, metrics and APIs. */
@@ -48,7 +50,8 @@ record Components(Node node) {
             case "socketServer" -> StandIn.of(type, "boundPort", call -> node.boundPort(call.argument(0, ListenerName.class).value()));
             case "metadataCache" -> metadataCache();
             case "authorizerPlugin" -> authorizerPlugin();
-            case "remoteLogManagerOpt" -> Option.empty();
+            case "remoteLogManagerOpt" -> Option.apply(node.remoteDirectory == null ? null
+                : StandIn.of(RemoteLogManager.class, "storageManager", call -> storageManager()));
             case "loader" -> !node.running() ? null
                 : StandIn.of(type, "lastAppliedOffset", call -> node.running() ? node.image().offset() : Long.MAX_VALUE);
             case "raftManager" -> StandIn.of(type, this::raftManager);
@@ -71,6 +74,14 @@ record Components(Node node) {
             cache.setImage(node.image());
             return call.forwardTo(cache);
         });
+    }
+
+    private RemoteStorageManager storageManager() throws ReflectiveOperationException {
+        node.context.emulated.add("events of LocalTieredStorage");
+        if (node.remoteStorage == null) {
+            node.remoteStorage = new RemoteStorage(node, node.remoteDirectory);
+        }
+        return node.remoteStorage.plugin;
     }
 
     private int quorumLeader() {

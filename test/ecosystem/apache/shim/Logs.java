@@ -6,6 +6,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -21,7 +22,10 @@ import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.FetchResponse;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
+import org.apache.kafka.storage.internals.checkpoint.LeaderEpochCheckpointFile;
+import org.apache.kafka.storage.internals.epoch.LeaderEpochFileCache;
 import org.apache.kafka.storage.internals.log.LogConfig;
+import org.apache.kafka.storage.internals.log.LogDirFailureChannel;
 import org.apache.kafka.storage.internals.log.LogManager;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
 
@@ -121,6 +125,9 @@ record Logs(Node node) {
                 case "size" -> segments.stream().mapToLong(File::length).sum();
                 case "logEndOffset" -> endOffset(segments);
                 case "logStartOffset" -> fetch(partition, segments, PartitionData::logStartOffset);
+                case "localLogStartOffset" -> segments.isEmpty() ? 0L
+                    : Math.max(MetadataReplay.baseOffset(segments.get(0)), fetch(partition, segments, PartitionData::logStartOffset));
+                case "leaderEpochCache" -> leaderEpochs(partition, directory);
                 case "highWatermark" -> fetch(partition, segments, PartitionData::highWatermark);
                 case "config" -> config(partition.topic());
                 default -> UNKNOWN;
@@ -132,6 +139,13 @@ record Logs(Node node) {
         node.context.emulated.add("topic configs in LogConfig");
         return LogConfig.fromProps(node.config.extractLogConfigMap(),
             node.image().configs().configProperties(new ConfigResource(ConfigResource.Type.TOPIC, topic)));
+    }
+
+    /** Kafka's class creates the file that it reads, so it gets a copy. */
+    private static LeaderEpochFileCache leaderEpochs(TopicPartition partition, File directory) throws IOException {
+        Path copy = Files.createTempFile("epochs", null);
+        Files.copy(LeaderEpochCheckpointFile.newFile(directory).toPath(), copy, StandardCopyOption.REPLACE_EXISTING);
+        return new LeaderEpochFileCache(partition, new LeaderEpochCheckpointFile(copy.toFile(), new LogDirFailureChannel(1)), null);
     }
 
     private static long endOffset(List<File> segments) throws IOException {

@@ -49,6 +49,10 @@ final class Node {
     final PrincipalRelay relay = new PrincipalRelay();
     volatile SharedServer shared;
     volatile KafkaConfig config;
+    /** The directory of LocalTieredStorage, or null without tiered storage. */
+    volatile String remoteDirectory;
+    /** Null until a test asks for it. */
+    volatile RemoteStorage remoteStorage;
 
     private final Path home = Files.createTempDirectory("node");
     private final MetadataReplay metadata = new MetadataReplay(this);

@@ -1,5 +1,6 @@
 package shim;
 
+import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -13,6 +14,7 @@ import java.util.stream.Collectors;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.config.types.Password;
 import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
+import org.apache.kafka.server.log.remote.storage.LocalTieredStorage;
 
 /** Turns the configuration that a test gives a Kafka server into Dohle's configuration file. */
 final class NodeConfig {
@@ -51,6 +53,7 @@ final class NodeConfig {
     /** Also opens the node's relay if the test has a principal builder. */
     Properties build() throws Exception {
         replaceSharePersister();
+        configureRemoteStorage();
         if (NEEDS_LONG_ASSIGNMENT_INTERVAL.matcher(node.context.name).matches()) {
             properties.putIfAbsent("group.consumer.assignment.interval.ms", "10000");
             properties.putIfAbsent("group.share.assignment.interval.ms", "10000");
@@ -117,6 +120,25 @@ final class NodeConfig {
             }
             node.context.emulated.add("no share state persister");
         }
+    }
+
+    /** Dohle has no plugins that discard the data, and LocalTieredStorage needs a directory. */
+    private void configureRemoteStorage() throws IOException {
+        var remote = config.remoteLogManagerConfig();
+        node.remoteDirectory = null;
+        if (!remote.isRemoteStorageSystemEnabled()) {
+            return;
+        }
+        if (remote.remoteStorageManagerClassName().endsWith(".NoOpRemoteStorageManager")) {
+            properties.put("remote.log.storage.manager.class.name", LocalTieredStorage.class.getName());
+            properties.remove("remote.log.metadata.manager.class.name");
+            for (String name : List.of("replication.factor", "num.partitions")) {
+                properties.put(remote.remoteLogMetadataManagerPrefix() + "remote.log.metadata.topic." + name, "1");
+            }
+            node.context.emulated.add("remote storage that discards the data");
+        }
+        properties.putIfAbsent(remote.remoteStorageManagerPrefix() + "dir", node.context.remoteDirectory());
+        node.remoteDirectory = properties.getProperty(remote.remoteStorageManagerPrefix() + "dir");
     }
 
     private void assignPorts() {

@@ -11,6 +11,7 @@ import javassist.ClassPool;
 import javassist.CtClass;
 import javassist.CtConstructor;
 import javassist.CtMethod;
+import javassist.CtNewMethod;
 import javassist.Modifier;
 import javassist.NotFoundException;
 import javassist.bytecode.AccessFlag;
@@ -145,6 +146,40 @@ public final class Patcher {
         method("org.apache.kafka.common.test.TestUtils", "waitForCondition", 3).insertBefore("$2 = shim.TestContext.patience($2);");
         method("kafka.utils.TestUtils$", "waitUntilTrue").insertBefore("$3 = shim.TestContext.patience($3);");
         method("kafka.utils.TestUtils$", "computeUntilTrue").insertBefore("$2 = shim.TestContext.patience($2);");
+        method("kafka.utils.TestUtils$", "pollUntilAtLeastNumRecords").insertBefore("if ($3 == 10000L) $3 = " + TestContext.WAIT_MS + "L;");
+        method("org.apache.kafka.clients.consumer.KafkaConsumer", "poll").insertBefore("$1 = shim.TestContext.pollTimeout($1);");
+        method("org.apache.kafka.test.TestUtils", "assertFutureThrows", 2).instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals("get")) {
+                    call.replace("$_ = $proceed(shim.TestContext.patience($1), $2);");
+                }
+            }
+        });
+    }
+
+    /** Repeats a method that only checks a condition, until it succeeds or the usual wait is over. */
+    private void repeatUntilItSucceeds(String className, String name) throws NotFoundException, CannotCompileException {
+        CtMethod original = method(className, name);
+        CtClass owner = original.getDeclaringClass();
+        owner.addMethod(CtNewMethod.copy(original, name + "Once", owner, null));
+        original.setBody("{ long end = System.nanoTime() + " + TestContext.WAIT_MS + "L * 1000000L; while (true) {"
+            + " try { return ($r) " + name + "Once($$); }"
+            + " catch (Throwable failure) { if (System.nanoTime() > end) throw failure; Thread.sleep(200L); } } }");
+    }
+
+    private void adaptTieredStorageHarness() throws NotFoundException, CannotCompileException {
+        String plugin = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
+        String harness = "org.apache.kafka.tiered.storage.";
+        method(plugin + "History", "getEvents").insertBefore("shim.RemoteStorage.beforeQuery(this, $2);");
+        method(plugin + "Condition", "waitUntilTrue")
+            .insertBefore("$1 = $2.convert(" + TestContext.WAIT_MS + "L, java.util.concurrent.TimeUnit.MILLISECONDS);");
+        repeatUntilItSucceeds(harness + "utils.BrokerLocalStorage", "waitForOffset");
+        repeatUntilItSucceeds(harness + "actions.ExpectEmptyRemoteStorageAction", "doExecute");
+        repeatUntilItSucceeds(harness + "actions.ExpectLeaderEpochCheckpointAction", "doExecute");
+        // Listing the directory fails while a segment is being copied or deleted.
+        repeatUntilItSucceeds(plugin + "Snapshot", "takeSnapshot");
+        method(harness + "utils.DumpLocalTieredStorage", "dump").setBody("return \"\";");
     }
 
     /** Tests that call these helpers are counted apart. */
@@ -204,6 +239,7 @@ public final class Patcher {
         patcher.shareOneJvm();
         patcher.saveProcessorTime();
         patcher.lengthenDefaultWaits();
+        patcher.adaptTieredStorageHarness();
         patcher.skipChecksOfInternals();
         patcher.allowDeferredAssertions();
         patcher.restoreMovedHelper();

@@ -41,6 +41,7 @@ import org.junit.platform.launcher.core.LauncherFactory;
  */
 public final class Runner {
     private static final long INTERRUPT_INTERVAL_MS = 5_000;
+    private static final long RAMP_UP_MS = 20_000;
     private static final int INTERRUPTS_MAX = 6;
     private static final int MESSAGE_MAX = 600;
 
@@ -240,9 +241,13 @@ public final class Runner {
     private void run(List<String> jobs, int threads) throws InterruptedException {
         Deque<String> waiting = new ArrayDeque<>(jobs);
         List<Job> running = new ArrayList<>();
+        long startMs = nowMs();
         while (!waiting.isEmpty() || !running.isEmpty()) {
             running.removeIf(job -> !job.isAlive() || job.enforceLimit());
-            if (running.size() < threads && !waiting.isEmpty()) {
+            // The first tests load the classes, and would time out if many of them waited for each other.
+            long finished = jobs.size() - waiting.size() - running.size();
+            long allowed = Math.min(threads, 1 + finished + (nowMs() - startMs) / RAMP_UP_MS);
+            if (running.size() < allowed && !waiting.isEmpty()) {
                 Job job = new Job(waiting.poll());
                 running.add(job);
                 job.start();

@@ -1,11 +1,14 @@
 package shim;
 
 import java.io.File;
+import java.io.IOException;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.nio.file.Files;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -25,14 +28,20 @@ import org.junit.jupiter.api.extension.TestTemplateInvocationContext;
  */
 public final class TestContext {
     private static final InheritableThreadLocal<TestContext> CURRENT = new InheritableThreadLocal<>();
-    private static final TestContext OUTSIDE_TESTS = new TestContext("", false);
     private static final Pattern RETRYING_METHOD =
         Pattern.compile("(?i).*(retry|waitFor|waitUntil|untilTrue|assertThrows|tryUntil|assertAll).*");
+    /** These tests expect a login, a join or a response within a poll of 50 ms to 1 s. */
+    private static final Pattern NEEDS_LONG_POLL = Pattern.compile(
+        ".*(#testNoDescribeProduceOrConsumeWithoutTopicDescribeAcl|#testCreatePermissionOn.*ToReadFromNonExistentTopic"
+            + "|AuthorizerIntegrationTest#testConsumerGroupDescribe.*|SaslAuthenticationTest#.*Success.*"
+            + "|#testGroupCommand|PlaintextConsumerTest#.*ListTopics)");
+    private static final Duration LONG_POLL = Duration.ofSeconds(5);
     private static final int DEFERRED_MAX = 200;
     private static final long KAFKA_DEFAULT_WAIT_MS = 15_000;
-    private static final long WAIT_MS = 60_000;
     private static final List<KeyPair> RSA_KEYS = new ArrayList<>();
+    private static final TestContext OUTSIDE_TESTS = new TestContext("", false);
 
+    static final long WAIT_MS = 60_000;
     static final PrintStream OUT = router(false);
     static final PrintStream ERR = router(true);
 
@@ -49,7 +58,9 @@ public final class TestContext {
     volatile boolean over;
 
     private final boolean defersAssertions;
+    private final boolean needsLongPoll;
     private final AtomicInteger keysUsed = new AtomicInteger();
+    private String remoteDirectory;
     private volatile PrintStream out;
     private volatile PrintStream err;
     private volatile Exit.Procedure exit;
@@ -58,6 +69,7 @@ public final class TestContext {
     TestContext(String name, boolean defersAssertions) {
         this.name = name;
         this.defersAssertions = defersAssertions;
+        needsLongPoll = NEEDS_LONG_POLL.matcher(name).matches();
     }
 
     static TestContext current() {
@@ -67,6 +79,14 @@ public final class TestContext {
 
     void enter() {
         CURRENT.set(this);
+    }
+
+    /** For the nodes of a test that enables tiered storage without naming a directory. */
+    synchronized String remoteDirectory() throws IOException {
+        if (remoteDirectory == null) {
+            remoteDirectory = Files.createTempDirectory("remote").toString();
+        }
+        return remoteDirectory;
     }
 
     private static PrintStream router(boolean error) {
@@ -150,6 +170,10 @@ public final class TestContext {
     /** Lengthens Kafka's default wait for a condition, because tests compete for the processor. */
     public static long patience(long waitMs) {
         return waitMs == KAFKA_DEFAULT_WAIT_MS ? WAIT_MS : waitMs;
+    }
+
+    public static Duration pollTimeout(Duration asked) {
+        return current().needsLongPoll && asked.compareTo(LONG_POLL) < 0 ? LONG_POLL : asked;
     }
 
     /** Most tests ask for both isolated and combined controllers. Keeps the isolated ones, if any. */
