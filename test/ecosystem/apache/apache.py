@@ -176,13 +176,15 @@ class Pass:
             test.name not in results or self.options.retry and problem_of(results[test.name], self.expectations.get(test.name)))]
 
     def jobs(self, tests: list[Test]) -> list[str]:
-        """Lines for Runner.java."""
+        """Lines for Runner.java. Methods that share a cluster are one job, because it can start only once in a JVM."""
         grouped = collections.defaultdict(list)
         for test in tests:
-            defers = test.name in self.expectations and self.expectations[test.name].outcome.endswith("assertions")
-            together = "" if "shared" in test.flags else test.name
-            grouped[test.class_name, "defer" if defers else "stop", together].append(test.name.partition("#")[2])
-        return ["\t".join([class_name, mode, *methods]) for (class_name, mode, _), methods in grouped.items()]
+            grouped[test.class_name if "shared" in test.flags else test.name].append(test)
+        return ["\t".join([group[0].class_name, "defer" if any(map(self.defers, group)) else "stop",
+                           *(test.name.partition("#")[2] for test in group)]) for group in grouped.values()]
+
+    def defers(self, test: Test) -> bool:
+        return test.name in self.expectations and self.expectations[test.name].outcome.endswith("assertions")
 
     def start_jvm(self, jobs: list[str], alone: bool, scratch: Path) -> subprocess.Popen[bytes]:
         scratch.mkdir()
