@@ -116,7 +116,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--rate", type=int, default=5000, help="records per second (default: 5000)")
     parser.add_argument("--seconds", type=float, default=5, help="length of a round (default: 5)")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
-    parser.add_argument("--warmup", type=float, default=2, metavar="SECONDS", help="of Dohle (default: 2); Kafka runs until it is warm")
+    parser.add_argument("--warmup", type=float, default=6, metavar="SECONDS", help="of Dohle (default: 6); Kafka runs until it is warm")
     parser.add_argument("--retry-seconds", type=float, default=30, metavar="SECONDS", help="for each row, to repeat disturbed rounds (default: 30)")
     options = parser.parse_args(words)
     if min(*options.partitions, options.rate, options.seconds, options.rounds) <= 0 or min(*options.sync_delays, options.warmup, options.retry_seconds) < 0:

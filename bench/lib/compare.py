@@ -28,6 +28,7 @@ RETRY_MINUTES = 15
 SOURCES = ("src", "schema", "Makefile")
 SHARED_JVM_WARMUP_S, NEW_JVM_WARMUP_S, MAX_WARMUP_S = 12, 40, 300
 DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (3, 6)  # Least and most.
+JOURNAL_WARMUP_S = 6  # A new node creates its journal under load.
 
 
 class Schedule:
@@ -58,6 +59,8 @@ class Schedule:
             share = workload.warmup_s / sum(WORKLOADS[other].warmup_s for other, on in self.pending if on == "kafka")
             least_s = max(workload.warmup_s / 3, SHARED_JVM_WARMUP_S if server.nodes else NEW_JVM_WARMUP_S)  # A JIT compiler has plateaus.
             most_s = max(min(share * (self.budget_s - self.elapsed_s() - self.reserved_s()), MAX_WARMUP_S), least_s)
+        if server.name == "default" and workload.warmup_s and not server.nodes:
+            least_s, most_s = max(least_s, JOURNAL_WARMUP_S), max(most_s, JOURNAL_WARMUP_S)
         self.pending.remove((name, server.name))
         return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True, retries=self.retries)
 

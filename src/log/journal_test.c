@@ -296,6 +296,92 @@ static void replay_keeps_a_deletion(void **state)
     expect_survival(f);
 }
 
+struct stray_search {
+    const struct fixture *fixture;
+    int64_t size_bytes;
+};
+
+static bool note_stray(void *context, const char *name)
+{
+    struct stray_search *search = context;
+    char path[200];
+    (void)snprintf(path, sizeof(path), "/tmp/d/%s/00000000000000000000.log", name);
+    if (strstr(name, "-stray") != NULL) search->size_bytes = size_of(search->fixture, path);
+    return true;
+}
+
+static void a_stray_replica_keeps_its_records(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    int64_t size = size_of(f, SEGMENT);
+    struct log_task task = {.done = task_over};
+    logs_stray(f->run.rig->logs, f->run.log, &task);
+    task.result = LOG_LATER;
+    expect_no_change_before_the_checkpoint(f);
+    wait_for(&f->run, &task);
+    rig_settle(f->run.rig);
+    assert_int_equal(f->run.rig->logs->directories[0].unsynced_bytes, 0);
+    assert_int_equal(io_disk_sync_dir(f->run.rig->io, "/tmp/d"), 0);
+    struct fixture *cut = power_cut(f);
+    struct stray_search search = {cut, -1};
+    assert_int_equal(io_disk_list(cut->run.rig->io, "/tmp/d", note_stray, &search), 0);
+    assert_int_equal(search.size_bytes, size);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+/* The operator has copied the file there after a clean shutdown, and the kernel has not written it.
+ */
+static void a_loaded_segment_is_synced_before_it_is_journaled(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct io *io = f->run.rig->io;
+    stop(&f->run);
+    uint8_t bytes[2048];
+    struct io_file *file = NULL;
+    assert_int_equal(io_disk_open(io, SEGMENT, IO_OPEN_WRITE, &file), 0);
+    int64_t size = io_disk_read(io, file, bytes, sizeof(bytes), 0);
+    assert_int_equal(io_disk_truncate(io, file, 0), 0);
+    assert_int_equal(io_disk_sync(io, file), 0);
+    assert_int_equal(io_disk_write(io, file, bytes, (size_t)size, 0), size);
+    io_disk_close(io, file);
+    assert_true(start(&f->run) && open_log(&f->run, false));
+    append_settled(f, 2, SMALL_BYTES);
+    assert_int_equal(journal_commits(f), 1);
+    expect_survival(f);
+}
+
+static void a_batch_above_the_unsynced_limit_passes_small_appends(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    f->run.log->directory->unsynced_max = LARGE_BYTES / 2;
+    assert_true(f->run.log->directory->unsynced_bytes > 0);
+    append_settled(f, 1, LARGE_BYTES);
+    expect_survival(f);
+}
+
+static void a_deletion_hurries_only_its_own_directory(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(true);
+    struct rig *rig = f->run.rig;
+    struct log *other = NULL;
+    struct logs_replica replica = {
+        .topic = VIEW("u"), .config = &rig->config, .directory = 1, .is_new = true};
+    assert_int_equal(logs_replica(rig->logs, &replica, &other), LOG_OK);
+    rig_append(rig, other, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
+    rig_settle(rig);
+    checkpoint(f);
+    append_settled(f, 1, SMALL_BYTES);
+    logs_delete(rig->logs, other, NULL);
+    rig_settle(rig);
+    assert_int_equal(f->run.log->journaled_segments, 1);
+    expect_survival(f);
+}
+
 static void a_move_leaves_no_entries(void **state)
 {
     (void)state;
@@ -571,6 +657,10 @@ int main(void)
         cmocka_unit_test(a_clean_shutdown_leaves_no_journal),
         cmocka_unit_test(replay_keeps_a_truncation),
         cmocka_unit_test(replay_keeps_a_deletion),
+        cmocka_unit_test(a_stray_replica_keeps_its_records),
+        cmocka_unit_test(a_loaded_segment_is_synced_before_it_is_journaled),
+        cmocka_unit_test(a_batch_above_the_unsynced_limit_passes_small_appends),
+        cmocka_unit_test(a_deletion_hurries_only_its_own_directory),
         cmocka_unit_test(a_move_leaves_no_entries),
         cmocka_unit_test(a_sealed_segment_has_no_entries),
         cmocka_unit_test(a_stale_journal_is_set_aside),

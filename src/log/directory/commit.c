@@ -61,11 +61,12 @@ static void commit_segment(struct log_directory *directory, struct segment *segm
     directory->commit->unmarked_bytes += segment->commit_bytes - segment->flushed_bytes;
     segment->flushed_bytes = segment->commit_bytes;
     segment->flushed_end = segment->commit_end;
+    segment->journal.file_synced = true;
     commit_release(segment);
     log_seal_if_synced(segment);
     if (segment->written_bytes > segment->flushed_bytes && !log_journal_covers(segment))
         list_prepend(&directory->dirty, &segment->dirty);
-    if (!log->unsyncable) log_mark_flushed(log, segment->flushed_end);
+    if (!log->unsyncable && log->state != LOG_DELETED) log_mark_flushed(log, segment->flushed_end);
     if (directory->journal != NULL) log_journal_acknowledge(segment);
     if (!list_empty(&log->writes)) log_writes_submit(log); /* After a roll it waits for this. */
 }

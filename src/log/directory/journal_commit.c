@@ -5,8 +5,7 @@
 #include "log/directory/commit.h"
 #include "log/journal/journal_files.h"
 #include "log/partition/failure.h"
-#include "log/replica/replica.h"
-#include "log/truncation/truncation.h"
+#include "sys/say.h"
 
 #define RETRY_MS 20
 
@@ -174,9 +173,7 @@ static bool checkpoint_is_urgent(const struct journal_committer *committer)
     const struct log_directory *directory = committer->directory;
     const struct logs *logs = directory->logs;
     return committer->checkpoint_wanted || directory->commit_wanted || directory->full ||
-           logs->stopping || !list_empty(&logs->truncations->waiting) ||
-           !list_empty(&logs->replicas->deleted) || !list_empty(&logs->queues->write_queue) ||
-           uses_quarters(committer, 3);
+           logs->stopping || !list_empty(&logs->queues->write_queue) || uses_quarters(committer, 3);
 }
 
 static bool checkpoint_is_needed(const struct journal_committer *committer)
@@ -196,7 +193,7 @@ static bool checkpoint_may_begin(const struct journal_committer *committer)
 static bool awaits_flush(const struct segment *segment)
 {
     return segment->flushed_bytes < segment->journal.checkpoint_bytes &&
-           segment->log->state != LOG_DELETED;
+           (segment->log->state != LOG_DELETED || segment->journal.kept);
 }
 
 /* Hand at most `count` segments of the checkpoint to the group commit. False: all are flushed. */
@@ -213,9 +210,22 @@ static bool checkpoint_flush(struct journal_committer *committer, uint32_t count
     return remains;
 }
 
+static void warn_about_descriptors(struct journal_committer *committer)
+{
+    const struct logs *logs = committer->directory->logs;
+    if (committer->warned || logs->options.tell == NULL || list_empty(&logs->queues->write_queue))
+        return;
+    committer->warned = true;
+    say(logs->options.tell, SAY_WARN, SAY_IN_LOG,
+        "the journal of \"%s\" saves few syncs because too few files may be open; raise ulimit -n to "
+        "eight times the number of partitions that are written",
+        committer->directory->path);
+}
+
 static void checkpoint_start(struct journal_committer *committer, int64_t now_ms)
 {
     struct log_journal *journal = &committer->journal;
+    warn_about_descriptors(committer);
     committer->hurried = checkpoint_is_urgent(committer);
     committer->checkpoint_wanted = committer->checkpoint_due = false;
     committer->checkpoint_position = journal->head;

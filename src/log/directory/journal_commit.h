@@ -40,6 +40,7 @@ struct journal_committer {
     uint64_t checkpoint_position; /* The latest checkpoint covers the commits below this. */
     uint64_t flushed_position;    /* The segments are flushed for the commits below this. */
     uint64_t total_commits;
+    bool warned; /* About the limit of open files. */
 };
 
 /* The number in the name of this shard's journal. */

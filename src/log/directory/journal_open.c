@@ -60,12 +60,27 @@ static void committer_free(struct journal_committer *committer)
 
 /* ---- creation -------------------------------------------------------------------------------- */
 
-/* The journal must not be what fills the disk. Blocks. */
+/* The journals of all shards must not be what fills the disk, least of all if nobody asked for
+ * them. Blocks. */
 static bool has_room(struct io *io, const struct journal_committer *committer)
 {
+    const struct logs *logs = committer->directory->logs;
+    uint64_t all_bytes = file_bytes(committer) * (logs_other_shards(logs) + 1);
+    uint64_t factor = logs->options.journal_syncs_per_s > 0 ? 8 : 2;
     struct io_space space;
     return io_disk_space(io, committer->directory->path, &space) != 0 || space.total_bytes == 0 ||
-           space.free_bytes / 2 >= file_bytes(committer);
+           space.free_bytes / factor >= all_bytes;
+}
+
+/* 0 or -errno. Blocks. */
+static int create_file(struct io *io, struct journal_committer *committer)
+{
+    if (!has_room(io, committer)) return -ENOSPC;
+    int error = journal_create(io, committer->directory->path,
+                               log_journal_index(committer->directory), &committer->file);
+    /* XFS would allocate beyond the end of a file that grows. The writes report any error. */
+    if (error == 0) (void)!io_disk_reserve(io, committer->file, 0, file_bytes(committer));
+    return error;
 }
 
 /* Write and sync the file up to `until_sectors` of its ring, and install it if that is all. An enum
@@ -76,10 +91,7 @@ static int write_until(struct io *io, struct journal_creator *creator, uint64_t 
     const struct journal_header *header = &committer->journal.header;
     const char *path = committer->directory->path;
     uint32_t index = log_journal_index(committer->directory);
-    int error = 0;
-    if (committer->file == NULL)
-        error =
-            has_room(io, committer) ? journal_create(io, path, index, &committer->file) : -ENOSPC;
+    int error = committer->file == NULL ? create_file(io, committer) : 0;
     if (error == 0)
         error = journal_write_empty(io, committer->file, header, &committer->writing,
                                     &creator->done_sectors, until_sectors);
@@ -105,12 +117,12 @@ static void publish(struct journal_committer *committer)
     committer->directory->journal_bytes = file_bytes(committer);
 }
 
-static void warn_without_journal(const struct journal_committer *committer, const char *shortage)
+static void warn_about_space(const struct journal_committer *committer)
 {
     logs_say(committer->directory->logs,
-             "log directory \"%s\" has too little %s for a journal of %llu bytes; segments are "
+             "log directory \"%s\" has too little space for a journal of %llu bytes; segments are "
              "synced directly until the next start",
-             committer->directory->path, shortage, (unsigned long long)file_bytes(committer));
+             committer->directory->path, (unsigned long long)file_bytes(committer));
 }
 
 static int create_at_startup(struct journal_creator *creator)
@@ -127,7 +139,7 @@ static int create_at_startup(struct journal_creator *creator)
     committer_free(committer);
     if (!disk_is_full(error)) return error;
     remove_incomplete(directory->logs->io, committer);
-    warn_without_journal(committer, "space");
+    warn_about_space(committer);
     return 0;
 }
 
@@ -179,11 +191,14 @@ static void step_done(struct io_op *op)
     committer_free(committer);
     if (op->result >= 0 || (op->result == -ECANCELED && logs->stopping)) return;
     if (op->result == -ECANCELED || disk_is_full(op->result))
-        warn_without_journal(committer, "space");
-    else if (io_is_shortage(op->result))
-        warn_without_journal(committer, "memory or too few file descriptors");
-    else
+        warn_about_space(committer);
+    else if (op->result == -EIO || op->result == -EROFS)
         log_directory_fail(directory, op->result, "create", path.text);
+    else
+        logs_say(
+            logs,
+            "could not create the journal \"%s\": %s; segments are synced directly until the next start",
+            path.text, say_errno((int)op->result));
 }
 
 void log_journal_watch(struct log_directory *directory, int64_t now_ms)

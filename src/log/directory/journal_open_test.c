@@ -2,7 +2,7 @@
 #include "test/storage/rig/journal.h"
 
 #include "log/format/clean_shutdown.h"
-#include "log/partition/partition.h"
+#include "log/partition/journaling.h"
 
 /* As with dohle.journal.enable=auto: there is no journal yet. */
 static struct fixture *automatic_new(bool journaled_file_system)
@@ -132,6 +132,7 @@ static void the_creation_survives_a_fault_at_every_call(void **state)
         {.kind = SIM_FAULT_CRASH            },
         { .error = -EIO, .calls = calls | SIM_CALL_SYNC_DIR},
         { .error = -ENOSPC,                     .calls = calls},
+        { .error = -EFBIG,            .calls = SIM_CALL_WRITE},
         { .error = -EMFILE,             .calls = SIM_CALL_OPEN},
     };
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
@@ -157,12 +158,50 @@ static void a_busy_segment_is_flushed_before_the_checkpoint(void **state)
     expect_survival(f);
 }
 
+static void the_journal_leaves_most_of_the_free_space(void **state)
+{
+    (void)state;
+    struct fixture *f = automatic_new(true);
+    struct io_space space;
+    append_until_the_journal_is_due(f);
+    assert_int_equal(io_disk_space(f->run.rig->io, "/tmp/d", &space), 0);
+    sim_node_space(f->run.node, space.total_bytes - space.free_bytes + (15U << 20));
+    append_settled(f, 3, SMALL_BYTES);
+    expect_said(f, "has too little space for a journal");
+    assert_int_equal(size_of(f, JOURNAL), -1);
+    expect_survival(f);
+}
+
+/* Writing them twice would halve the throughput of the disk. */
+static void medium_writes_skip_the_journal_at_a_high_rate(void **state)
+{
+    (void)state;
+    struct fixture *f = automatic_new(true);
+    append_until_the_journal_is_due(f);
+    settle(&f->run);
+    append_settled(f, 1, 10000);
+    assert_int_equal(journal_commits(f), 1);
+    struct log_journal *journal = f->run.log->directory->journal;
+    journal->window_started_ms = io_now_ms(f->run.rig->io) - 250;
+    journal->window_bytes = 5U << 20;
+    append_settled(f, 1, 10000);
+    assert_int_equal(journal_commits(f), 1);
+    append_settled(f, 1, SMALL_BYTES);
+    assert_int_equal(journal_commits(f), 2);
+    io_turn(f->run.rig->io, io_now_ms(f->run.rig->io) + 300);
+    append_settled(f, 1, 10000);
+    assert_int_equal(journal_commits(f), 3);
+    expect_survival(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_frequent_small_appends_create_a_journal),
         cmocka_unit_test(a_new_journal_acknowledges_no_earlier_write),
         cmocka_unit_test(a_shutdown_cancels_the_creation),
+        cmocka_unit_test(the_journal_leaves_most_of_the_free_space),
+        cmocka_unit_test(medium_writes_skip_the_journal_at_a_high_rate),
         cmocka_unit_test(the_creation_survives_a_fault_at_every_call),
         cmocka_unit_test(a_busy_segment_is_flushed_before_the_checkpoint),
     };

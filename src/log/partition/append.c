@@ -339,7 +339,10 @@ static int append_admit(struct log *log, const struct log_append *in)
     if (room != LOG_OK) return room;
     /* Producers can keep the backlog full, which must not starve the metadata log. */
     uint64_t limit = (uint64_t)directory->unsynced_max * (log->kind == LOG_KIND_METADATA ? 2 : 1);
-    if (directory->unsynced_bytes > 0 && directory->unsynced_bytes + in->size_bytes > limit) {
+    /* A batch as large as the limit cannot wait for an empty backlog: small appends keep it filled.
+     */
+    if (directory->unsynced_bytes > directory->unsynced_max / 4 &&
+        directory->unsynced_bytes + in->size_bytes > limit) {
         directory->commit_wanted = true; /* The append waits for that commit. */
         return LOG_E_BUSY;
     }

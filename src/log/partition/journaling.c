@@ -8,6 +8,11 @@
 /* A larger write fills its pages, so writing it twice would cost more than it saves. */
 #define JOURNALED_WRITE_BYTES_MAX (32U * 1024U)
 
+/* Above this rate the disk's bandwidth is scarcer than its operations, and the limit is lower. */
+#define BUSY_BYTES_PER_MS    (UINT64_C(16) * 1024)
+#define BUSY_WRITE_BYTES_MAX (8U * 1024U)
+#define BUSY_WINDOW_MS       250
+
 /* So much of one segment is flushed before the next checkpoint. */
 #define EARLY_FLUSH_BYTES (512U * 1024U)
 
@@ -17,15 +22,30 @@ bool log_journal_suits(const struct segment *segment, uint32_t size_bytes)
     if (size_bytes > JOURNALED_WRITE_BYTES_MAX || log->directory->full) return false;
     /* The metadata log is read before any replay. A move copies only flushed records. */
     if (log->kind != LOG_KIND_REPLICA || log->state != LOG_READY || log->move != NULL) return false;
-    /* A replay creates no file, and the first flush makes the file's name durable. The next segment
-     * waits for the flush of one that is no longer active. */
-    return segment->flushed_bytes > 0 && segment == log_active(log);
+    /* A replay creates no file and leaves no gap. The first sync makes the file's name and its
+     * earlier bytes durable. The next segment waits for the flush of one that is no longer active.
+     */
+    return segment->journal.file_synced && segment == log_active(log);
 }
 
 bool log_journal_flushes_early(const struct segment *segment)
 {
     return segment->written_bytes - segment->flushed_bytes >= EARLY_FLUSH_BYTES &&
            list_empty(&segment->log->directory->dirty);
+}
+
+/* Count the write towards the rate, and return whether the rate is too high for its size. */
+static bool exceeds_bandwidth(struct log_journal *journal, const struct log_write *write)
+{
+    int64_t now_ms = io_now_ms(write->log->logs->io);
+    int64_t elapsed_ms = now_ms - journal->window_started_ms;
+    if (elapsed_ms >= BUSY_WINDOW_MS) {
+        journal->busy = journal->window_bytes / (uint64_t)elapsed_ms >= BUSY_BYTES_PER_MS;
+        journal->window_started_ms = now_ms;
+        journal->window_bytes = 0;
+    }
+    journal->window_bytes += write->size_bytes;
+    return journal->busy && write->size_bytes > BUSY_WRITE_BYTES_MAX;
 }
 
 bool log_journal_add(const struct log_write *write)
@@ -42,7 +62,7 @@ bool log_journal_add(const struct log_write *write)
     };
     assert(journal->head - journal->header.start <= journal->header.ring_sectors);
     uint64_t free_sectors = journal->header.ring_sectors - (journal->head - journal->header.start);
-    if (!log_journal_suits(segment, write->size_bytes) ||
+    if (exceeds_bandwidth(journal, write) || !log_journal_suits(segment, write->size_bytes) ||
         !journal_buffer_add(&journal->filling, &entry, write->iov, free_sectors))
         return false;
     if (list_empty(&journal->segments)) journal->oldest_ms = io_now_ms(log->logs->io);
@@ -60,6 +80,12 @@ void log_journal_acknowledge(const struct segment *segment)
     if (segment->flushed_bytes < segment->journal.direct_bytes) return;
     if (!log->unsyncable && log->state != LOG_DELETED)
         log_mark_durable(log, segment->journal.durable_end);
+}
+
+void log_journal_request_release(struct log *log)
+{
+    assert(log->state != LOG_READY);
+    if (log->journaled_segments > 0) log->directory->commit_wanted = true;
 }
 
 void log_journal_release(struct segment *segment)

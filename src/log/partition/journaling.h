@@ -19,6 +19,10 @@ struct log_journal {
     struct journal_buffer filling; /* That commit. */
     struct list segments;          /* struct segment with entries, by their latest one. */
     int64_t oldest_ms; /* Monotonic: since when there are entries that no checkpoint covers. */
+
+    int64_t window_started_ms; /* Monotonic: since when `window_bytes` counts. */
+    uint64_t window_bytes;     /* Written to the directory's segments. */
+    bool busy;                 /* The rate was high in the previous window. */
 };
 
 /* Whether an append of this size to the segment belongs in a journal. */
@@ -42,6 +46,9 @@ static inline bool log_journal_covers(const struct segment *segment)
            segment->flushed_bytes >= segment->journal.direct_bytes &&
            segment->flushed_bytes >= segment->journal.checkpoint_bytes;
 }
+
+/* Ask for a checkpoint at once if the log has entries. It must take no more. */
+void log_journal_request_release(struct log *log);
 
 /* The journal has no more entries of this segment. */
 void log_journal_release(struct segment *segment);

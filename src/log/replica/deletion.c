@@ -6,6 +6,7 @@
 #include "log/compaction/cleaner.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/write.h"
 #include "log/recovery/recovery.h"
@@ -101,6 +102,10 @@ static void deletion_try(struct log_replica *replica)
 {
     struct log *log = &replica->log;
     const struct log_directory *directory = log->directory;
+    for (uint32_t i = 0; replica->deletion.stray && i < log->segment_count; i++) {
+        if (log->segments[i]->journal.kept) log_unsynced_drop(log->segments[i]);
+        log->segments[i]->journal.kept = false;
+    }
     if (directory->error != 0 && log->logs->stopping) { /* This needs no memory for a job. */
         deletion_end(replica, directory->error);
         return;
@@ -155,11 +160,14 @@ static void delete_log(struct log *log, struct log_task *task, bool stray)
     logs_clean_forget(log);
     disk_limit_forget(log);
     if (log_needs_recovery(log)) log_recovery_done(log);
-    if (log->state != LOG_LOADING)
-        for (uint32_t i = 0; i < log->segment_count; i++)
-            log_unsynced_drop(log->segments[i]);
+    for (uint32_t i = 0; log->state != LOG_LOADING && i < log->segment_count; i++) {
+        struct segment *segment = log->segments[i];
+        segment->journal.kept = stray && !list_empty(&segment->journal.link);
+        if (!segment->journal.kept) log_unsynced_drop(segment);
+    }
     log_metadata_close(log);
     log_set_state(log, LOG_DELETED);
+    log_journal_request_release(log);
     log_job_begin(log, LOG_JOB_DELETION);
     log_writes_drop(log);
     list_remove(&log->names);

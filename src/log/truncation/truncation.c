@@ -22,6 +22,7 @@
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -468,6 +469,7 @@ static void truncation_request(struct log *log, struct log_task *task)
     log_move_cancel(log, log_move_target(log)); /* The copy starts again afterwards. */
     log->truncation.task = task;
     log_set_state(log, LOG_TRUNCATING);
+    log_journal_request_release(log);
     list_append(&log->logs->truncations->waiting, &log->truncation.link);
 }
 
