@@ -181,6 +181,7 @@ static inline bool start(struct crash_run *run)
         .config = rig->config,
         .unsynced_max_bytes = 4u << 20,
         .journal_bytes = run->model->journal ? RIG_JOURNAL_BYTES : 0,
+        .journal_syncs_per_s = run->model->automatic ? 20 : 0,
         .cleaner_backoff_ms = 5,
         .retention_interval_ms = run->retention_interval_ms,
         .cleaner_map_bytes = 1,
@@ -189,10 +190,7 @@ static inline bool start(struct crash_run *run)
         .say = rig_say,
         .context = rig,
     };
-    if (run->model->automatic) {
-        rig->options.journal_bytes = (2u << 20) + RIG_JOURNAL_BYTES;
-        rig->options.journal_syncs_per_s = 20;
-    }
+    if (run->model->automatic) rig->options.journal_bytes = (2u << 20) + RIG_JOURNAL_BYTES;
     if (logs_open(rig->io, &rig->options, &rig->logs) != LOGS_OK) return false;
     for (uint32_t i = 0; i < rig->options.path_count; i++) {
         struct log_dir_info info;
