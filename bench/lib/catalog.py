@@ -60,8 +60,8 @@ def near_floor(server: str, share: float) -> dict[str, Row]:
 def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
     load = partial(java_workloads.load, mode="stream", partitions=100)
     fixed = Workload(title, partial(load, amount=10_000), {
-        "cpu_us": Row("CPU per record", "µs", (Target("default", 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
-        "p99_ms": Row("end-to-end p99", "ms", (Target("replicated", 1, "kafka"),)), "peak_rss_mib": Row("peak RSS of a node", "MiB"),
+        "cpu_us": Row("CPU per record", "µs", (Target("default", 1 / 3 if tls else 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
+        "p99_ms": Row("end-to-end p99", "ms", both(1, "kafka")), "peak_rss_mib": Row("peak RSS of a node", "MiB"),
     }, setup=Setup(3, tls), java=True, warmup_s=270 if tls else 210, overhead_s=10)
     return {name: fixed, f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=40, overhead_s=8, rows={
         "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True),
