@@ -32,6 +32,7 @@ struct listed {
     struct log_query query;
     struct tier_search search;
     int64_t max_from; /* The largest remote timestamp is not below this offset. */
+    bool climbing;    /* See listed_remote_max(). */
     bool queried;
     int64_t timestamp;
     int32_t old_max; /* Version 0: how many offsets are wanted. */
@@ -128,6 +129,17 @@ static int listed_search_remote(struct listed *item, int64_t timestamp_ms)
     return LOG_OK;
 }
 
+/* The local query finds nothing while its largest timestamp is in a batch that is not written. */
+static bool listed_local_is_larger(const struct listed *item, int64_t timestamp_ms)
+{
+    struct log *log = item->base.wait.replica->log;
+    if (item->query.result == LOG_OK) return item->query.found_timestamp_ms > timestamp_ms;
+    struct log_segment_info info;
+    for (uint32_t i = 0; log_segment_describe(log, i, &info) == LOG_OK; i++)
+        if (info.size_bytes > 0 && info.largest_ms > timestamp_ms) return true;
+    return false;
+}
+
 /* After the local query. Kafka overlooks a largest timestamp that is remote (KAFKA-17552). A
  * segment whose largest timestamp lies below the log start offset is passed over. */
 static int listed_search_remote_max(struct listed *item)
@@ -140,7 +152,7 @@ static int listed_search_remote_max(struct listed *item)
         enum tier_lookup lookup = tier_find_time(replica, start, LOG_MAX_TIMESTAMP, &found);
         if (lookup != TIER_FOUND) return lookup == TIER_LOADING ? LOG_LATER : LOG_NOT_FOUND;
         int64_t largest_ms = found.segment->max_timestamp_ms;
-        if (largest_ms < MAX(item->query.found_timestamp_ms, 0)) return LOG_NOT_FOUND;
+        if (largest_ms < 0 || listed_local_is_larger(item, largest_ms)) return LOG_NOT_FOUND;
         bool partly_deleted = found.segment->offset_first < log_start(replica->log);
         int result = listed_search_remote(item, largest_ms);
         if (result != LOG_NOT_FOUND || !partly_deleted) return result;
@@ -150,6 +162,24 @@ static int listed_search_remote_max(struct listed *item)
     }
 }
 
+/* The rest of a segment that was passed over may still have the largest timestamp, so search it for
+ * ever larger ones. */
+static int listed_remote_max(struct listed *item)
+{
+    if (!item->climbing) {
+        int result = listed_search_remote_max(item);
+        if (item->max_from == 0 || (result != LOG_OK && result != LOG_NOT_FOUND)) return result;
+        if (item->query.result != LOG_OK && listed_local_is_larger(item, -1)) return result;
+        item->climbing = true;
+        item->search = (struct tier_search){.timestamp_ms = MAX(item->query.found_timestamp_ms, 0)};
+    }
+    int result;
+    while ((result = listed_search_remote(item, item->search.timestamp_ms)) == LOG_OK &&
+           item->query.found_timestamp_ms < INT64_MAX)
+        item->search.timestamp_ms = item->query.found_timestamp_ms + 1;
+    return result;
+}
+
 /* Whether the remote part has the answer (LOG_OK) or not (LOG_NOT_FOUND). A search by time comes
  * before the local query, and again after it, for what retention has deleted meanwhile. */
 static int listed_remote(struct listed *item)
@@ -157,7 +187,7 @@ static int listed_remote(struct listed *item)
     if (!log_is_tiered(item->base.wait.replica->log)) return LOG_NOT_FOUND;
     if (item->timestamp != OFFSET_MAX_TIMESTAMP) return listed_search_remote(item, item->timestamp);
     bool answered = item->query.result == LOG_OK || item->query.result == LOG_NOT_FOUND;
-    return item->queried && answered ? listed_search_remote_max(item) : LOG_NOT_FOUND;
+    return item->queried && answered ? listed_remote_max(item) : LOG_NOT_FOUND;
 }
 
 static enum replica_step listed_by_time(struct listed *item)
