@@ -234,7 +234,9 @@ class SeaweedBucket(S3Store):
     def __init__(self, s3_port: int, filer_port: int) -> None:
         super().__init__(s3_port, uuid.uuid4().hex)
         self.root = f"http://127.0.0.1:{filer_port}/buckets/{self.bucket}/"
-        wait_for("SeaweedFS to create a bucket", lambda: self.request("POST", "") is not None, 600)
+        # The first file creates the bucket and its volume, which may take longer than a node's retries.
+        wait_for("SeaweedFS to create a bucket", lambda: self.request("PUT", "first", b"x") is not None, 600)
+        self.delete("first")
 
     def request(self, method: str, path: str, data: bytes | None = None) -> bytes:
         query = "?limit=100000" if method == "GET" else ""
