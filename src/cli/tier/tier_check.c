@@ -230,6 +230,8 @@ static enum finding judge(const struct check *c, const char *key, const char **r
     *reason = "this cluster has no remote metadata for its partition";
     if (partition == NULL) return UNKNOWN;
     if (s == NULL) {
+        *reason = "its segment was never recorded, and --quick cannot tell whether it is needed";
+        if (cli_has(c->cli, "quick")) return UNKNOWN;
         bool covered = is_covered(c, partition, parsed.offset_first);
         *reason = covered ? "its segment was never recorded, and another one has that offset"
                           : "its segment was never recorded, and no intact one has that offset";
@@ -292,6 +294,11 @@ static enum cli_exit report_all(struct check *c)
                  (unsigned long long)c->catalog.invalid_records);
     enum cli_exit code = delete_orphans(c);
     print_summary(c);
+    if (c->catalog.position_count == 0 && c->objects > 0 && cli_flush(c->cli) == CLI_OK)
+        return (enum cli_exit)cli_fail(
+            c->cli, CLI_FAILED,
+            "nothing was checked, because this cluster has no topic " REMOTE_METADATA_TOPIC
+            "; give -b with a broker of the cluster that uses the store");
     bool clean = c->counts[MISSING] + c->counts[DAMAGED] == 0 && c->counts[ORPHANED] == c->deleted;
     return code == CLI_OK && !clean ? CLI_FAILED : code;
 }
@@ -342,10 +349,11 @@ const struct cli_command command_tier_check = {
     .group = CLI_CHECK,
     .summary = "list missing, damaged and orphaned objects of tiered storage",
     .arguments = "[TOPIC] --config FILE|--tier URL [--quick] [--delete-orphans [--yes]]",
-    .about = "Compares the store with the topic __remote_log_metadata of a running cluster, and "
-             "downloads and verifies every segment. Objects that the cluster's metadata cannot "
-             "account for are listed as unknown, and are never deleted.\n\n"
-             "The exit code is 1 if an object is missing or damaged, or if an orphan remains.",
+    .about =
+        "Compares the store with the topic __remote_log_metadata of a running cluster, and "
+        "downloads and verifies every segment. Objects that the cluster's metadata cannot "
+        "account for are listed as unknown, and are never deleted.\n\n"
+        "The exit code is 1 if an object is missing or damaged, if an orphan remains, or if the store has objects and the cluster has no remote metadata.",
     .options = options,
     .words_max = 1,
     .run = run,

@@ -56,12 +56,13 @@ struct restore {
 
 /* ---- the store ------------------------------------------------------------------------------- */
 
+/* Any object names its segment, so that the loss of the others is noticed. */
 static bool note_object(void *context, const struct io_object_entry *entry)
 {
     struct restore *r = context;
     struct tier_parsed_key key;
     if (!tier_format_parse_key(r->session.store.format, entry->key, &key) ||
-        key.object != TIER_OBJECT_LOG || !view_is(key.partition.topic, r->topic) ||
+        !view_is(key.partition.topic, r->topic) ||
         (r->id_given && !uuid_equal(key.partition.topic_id, r->topic_id)))
         return true;
     struct source source = {
@@ -97,6 +98,10 @@ static enum cli_exit find_sources(struct restore *r, struct source **sources, si
                     session_location(r->session.settings.tier, &r->session.arena), r->topic,
                     r->id_given ? " with that id" : "");
     sort_items(all, *count, sizeof(*all), compare_sources);
+    size_t distinct = 1;
+    for (size_t i = 1; i < *count; i++)
+        if (compare_sources(&all[i], &all[distinct - 1]) != 0) all[distinct++] = all[i];
+    *count = distinct;
     if (uuid_equal(all[0].partition.topic_id, all[*count - 1].partition.topic_id)) return CLI_OK;
     (void)FAIL(r, "the store has several topics named %s; choose one", r->topic);
     for (size_t i = 0; i < *count; i++) {
