@@ -1,5 +1,6 @@
 /* doctor_tier.c - `dohle doctor --tier`: tries each kind of request that tiered storage makes. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "cli/diagnose/doctor.h"
 #include "cli/tier/session.h"
@@ -34,6 +35,11 @@ static void explain(struct probe *p, const char *hop, const char *permission, in
                                  : "create the directory, or mount its file system");
     } else if (error == -EACCES) {
         diagnosis->kind = "tier-access";
+        if (strstr(text, "SignatureDoesNotMatch") != NULL ||
+            strstr(text, "InvalidAccessKeyId") != NULL) {
+            add_change(diagnosis, "correct the access key id or the secret access key");
+            return;
+        }
         if (s3)
             add_change(diagnosis,
                        "check the credentials, and for a private CA dohle.tier.s3.ca.location");
@@ -91,6 +97,17 @@ static void try_parts(struct probe *p)
     if (fine) (void)reads_back(p, "multipart", size, "an object of two parts");
 }
 
+/* Opening the store has refused an endpoint with credentials in it. */
+static const char *store_name(const struct session *session)
+{
+    if (session->config.backend != IO_OBJECT_S3) return "the store";
+    const char *const endpoints[] = {session->config.s3.endpoint, getenv("AWS_ENDPOINT_URL_S3"),
+                                     getenv("AWS_ENDPOINT_URL")};
+    for (size_t i = 0; i < ARRAY_SIZE(endpoints); i++)
+        if (endpoints[i] != NULL && endpoints[i][0] != '\0') return endpoints[i];
+    return "Amazon S3";
+}
+
 void doctor_tier(struct doctor *doctor, struct session *session)
 {
     const char *prefix = session->store.format->prefix;
@@ -100,7 +117,8 @@ void doctor_tier(struct doctor *doctor, struct session *session)
     doctor_begin(doctor);
     io_object_list(p.store, p.op, p.key, NULL);
     if (succeeds(&p, "list", "s3:ListBucket", 1))
-        doctor_found(doctor, DOCTOR_OK, "list", "the store answers");
+        doctor_found(doctor, DOCTOR_OK, "list",
+                     doctor_text(doctor, "%s answers", store_name(session)));
     else if (p.op->result != -EACCES)
         return;
     io_object_put(p.store, p.op, p.key, PATTERN, strlen(PATTERN));

@@ -47,6 +47,21 @@ void consume_report_stalled(struct consume *consume)
     offsets_report_error(&consume->client.talk, &consume->rows, KAFKA_REQUEST_TIMED_OUT, problem);
 }
 
+/* Kafka has no error codes of its own for remote storage. */
+static void hint_at_tiered_storage(struct consume *consume)
+{
+    for (uint32_t i = 0; i < consume->rows.count; i++) {
+        int16_t error = consume->rows.items[i].error;
+        if (error != KAFKA_KAFKA_STORAGE_ERROR && error != KAFKA_CORRUPT_MESSAGE &&
+            error != KAFKA_REQUEST_TIMED_OUT)
+            continue;
+        cli_hint(consume->client.cli,
+                 "if the topic is tiered, the cause may be its store; see the leader's log, "
+                 "`dohle doctor --config FILE` and `dohle tier check`");
+        return;
+    }
+}
+
 static void report_open_transactions(struct consume *consume)
 {
     struct cli *cli = consume->client.cli;
@@ -227,7 +242,9 @@ static enum cli_exit read_topics(struct consume *consume,
     if (code == CLI_OK) code = cli_flush(cli);
     report_open_transactions(consume);
     if (!consume_decode_report(&consume->printer)) code = CLI_FAILED;
-    return offsets_report(&consume->client.talk, &consume->rows) ? code : CLI_FAILED;
+    if (offsets_report(&consume->client.talk, &consume->rows)) return code;
+    hint_at_tiered_storage(consume);
+    return CLI_FAILED;
 }
 
 static void stop_reading(struct consume *consume)

@@ -98,7 +98,8 @@ static void take_error(struct reading *reading,
                    (int)row->topic.size, (const char *)row->topic.data);
     (void)client_fail(&consume->client, what, message->err,
                       consume->client.rd.message_errstr(message));
-    row->error = KAFKA_UNKNOWN_SERVER_ERROR;
+    bool corrupt = message->err == RD_KAFKA_RESP_ERR_INVALID_MSG;
+    row->error = corrupt ? KAFKA_CORRUPT_MESSAGE : KAFKA_UNKNOWN_SERVER_ERROR;
     row->reported = true;
     part->behind_transaction = false;
     if (consume->follow) reading->code = CLI_FAILED;

@@ -9,8 +9,8 @@
 
 #define CHECK_TIMEOUT_MS 60000
 
-/* Of the lines "DATE TIME LEVEL LOGGER: TEXT", only errors concern these commands. */
-static void print_error(void *context, const char *line, size_t size)
+/* Of the lines "DATE TIME LEVEL LOGGER: TEXT", warnings and errors concern these commands. */
+static void print_problem(void *context, const char *line, size_t size)
 {
     struct session *session = context;
     struct view rest = view_of(line, (uint32_t)size - 1), words[4];
@@ -18,6 +18,8 @@ static void print_error(void *context, const char *line, size_t size)
         words[i] = sasl_until(&rest, ' ');
     if (view_is(words[2], "error"))
         (void)cli_fail(session->cli, CLI_FAILED, "%.*s", (int)rest.size, (const char *)rest.data);
+    else if (view_is(words[2], "warn"))
+        cli_warn(session->cli, "%.*s", (int)rest.size, (const char *)rest.data);
 }
 
 static void on_done(struct io_object_op *op)
@@ -41,6 +43,9 @@ static enum cli_exit load_settings(struct session *session)
                                      .skip_java_options = true};
     if (source.file == NULL && (url == NULL || url[0] == '\0'))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--config FILE or --tier URL is required");
+    if (url != NULL && url[0] != '\0' && strstr(url, "://") == NULL)
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE, "--tier must be s3://BUCKET/PREFIX or file:///ABSOLUTE/PATH");
     enum cli_exit code =
         start_load_settings(cli, source, &session->settings, &session->arena, &session->say);
     if (code != CLI_OK || session->settings.tier != NULL) return code;
@@ -51,7 +56,7 @@ static enum cli_exit load_settings(struct session *session)
 static void init(struct cli *cli, struct session *out)
 {
     *out = (struct session){
-        .cli = cli, .say = {.fd = -1, .sink = print_error, .context = out},
+        .cli = cli, .say = {.fd = -1, .sink = print_problem, .context = out},
              .op.done = on_done
     };
     arena_init(&out->arena, cli->mem, 0);
