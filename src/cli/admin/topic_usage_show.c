@@ -8,6 +8,10 @@ static struct topic_partition_size add_up(const struct topic_usage *usage)
     for (int32_t i = 0; usage->sizes != NULL && i < usage->topic->partitions.count; i++) {
         sum.leader_bytes += MAX(usage->sizes[i].leader_bytes, 0);
         sum.total_bytes += usage->sizes[i].total_bytes;
+        if (!usage->sizes[i].tiered) continue;
+        sum.remote.loaded = (sum.remote.loaded || !sum.tiered) && usage->sizes[i].remote.loaded;
+        sum.remote.remote_bytes += usage->sizes[i].remote.remote_bytes;
+        sum.tiered = true;
     }
     return sum;
 }
@@ -24,7 +28,10 @@ static void put_json(struct out *out, const struct topic_usage *usage, bool comp
         out_format(out, "%s{\"partition\":%d,\"bytes\":%lld,\"bytesWithReplicas\":%lld}",
                    i > 0 ? "," : "", i, (long long)usage->sizes[i].leader_bytes,
                    (long long)usage->sizes[i].total_bytes);
-    out_text(out, "],\"groups\":[");
+    out_char(out, ']');
+    if (sum.remote.loaded)
+        out_format(out, ",\"remoteBytes\":%llu", (unsigned long long)sum.remote.remote_bytes);
+    out_text(out, ",\"groups\":[");
     for (const struct topic_consumer *group = usage->consumers; group != NULL;
          group = group->next) {
         out_text(out, group == usage->consumers ? "{\"group\":" : ",{\"group\":");
@@ -46,9 +53,13 @@ static void put_text(struct out *out, const struct topic_usage *usage, bool comp
     struct topic_partition_size sum = add_up(usage);
     char leader[CLIENT_NUMBER_BYTES], total[CLIENT_NUMBER_BYTES];
     out_escaped(out, usage->topic->name);
-    out_format(
-        out, ": %s, %s with replicas%s\n", client_bytes_text((uint64_t)sum.leader_bytes, leader),
-        client_bytes_text((uint64_t)sum.total_bytes, total), complete ? "" : " (incomplete)");
+    out_format(out, ": %s, %s with replicas", client_bytes_text((uint64_t)sum.leader_bytes, leader),
+               client_bytes_text((uint64_t)sum.total_bytes, total));
+    if (sum.tiered)
+        out_format(out, ", %s in tiered storage",
+                   sum.remote.loaded ? client_bytes_text(sum.remote.remote_bytes, total)
+                                     : "an unknown size");
+    out_text(out, complete ? "\n" : " (incomplete)\n");
     for (const struct topic_consumer *group = usage->consumers; group != NULL;
          group = group->next) {
         out_text(out, "  group ");
@@ -104,7 +115,7 @@ const struct cli_command command_topic_usage = {
     .summary = "show the size of topics and the groups that read them",
     .arguments = "[TOPIC...] [-b HOST:PORT] [--json]",
     .about =
-        "Without a name, shows all topics. The size is that of the leaders' log segments; it needs "
+        "Without a name, shows all topics. The size is that of the leaders' log segments, with tiered storage apart; it needs "
         "Describe on the cluster. A group is listed if it has an assignment or a committed offset in "
         "the topic. --json prints one line per topic, with the size of each partition.",
     .options = options,

@@ -90,7 +90,8 @@ static bool prepare_request(struct talk *talk,
                             size_t count,
                             struct describe_log_dirs_request *request)
 {
-    *request = (struct describe_log_dirs_request){.topics.count = (int32_t)count};
+    *request = (struct describe_log_dirs_request){.topics.count = (int32_t)count,
+                                                  .tags = REMOTE_REPORT_REQUEST};
     request->topics.items = talk_get(talk, count * sizeof(*request->topics.items));
     if (request->topics.items == NULL) return false;
     for (size_t t = 0; t < count; t++) {
@@ -113,7 +114,6 @@ bool topic_usage_leader_sizes(struct talk *talk, struct topic_usage *usage)
 {
     struct describe_log_dirs_request request;
     if (!prepare_request(talk, usage, 1, &request)) return false;
-    request.tags = REMOTE_REPORT_REQUEST;
     for (int32_t b = 0; b < talk->metadata->brokers.count; b++) {
         int32_t broker = talk->metadata->brokers.items[b].node_id;
         bool leads = false;
