@@ -26,7 +26,7 @@ KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechani
 # Tests that must run alone although Catalog.java finds no global state: they use static fields, or TLS.
 ALONE = re.compile(r"\.Ssl\w*#|\.ControllerMutationQuotaTest#|#.*(Intercept|ClusterResourceListener)")
 KINDS = ("wording", "difference", "internals", "plugin", "address", "release", "timing")
-JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+UseTransparentHugePages")
+JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
 # The tests that run alone spend their time in TLS and SCRAM, whose intrinsics only the C2 compiler has.
 FAST_CRYPTOGRAPHY = ("-XX:TieredStopAtLevel=4", "-XX:+UnlockDiagnosticVMOptions", "-XX:-DisplayVMOutput",
                      f"-XX:CompilerDirectivesFile={HERE / 'compiler-directives.json'}")
@@ -200,7 +200,7 @@ class Pass:
         }
         return subprocess.Popen(
             [*namespace_command(), "java", *JVM_OPTIONS, *(FAST_CRYPTOGRAPHY if alone else ()), "-Xmx1g" if alone else "-Xmx3g", "-Xmn384m",
-             "-XX:ReservedCodeCacheSize=128m", "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
+             "-XX:ReservedCodeCacheSize=128m", "-XX:+UseTransparentHugePages", "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
              *(f"-D{name}={value}" for name, value in properties.items()),
              "-cp", class_path(), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
              self.directory / "failures", "1" if alone else str(self.options.threads), str(self.options.limit)],
