@@ -135,6 +135,8 @@ static struct view setting(void *context, struct view name)
     (void)context;
     if (view_is(name, "group.initial.rebalance.delay.ms")) return VIEW("0");
     if (view_is(name, "offsets.topic.num.partitions")) return VIEW("1");
+    /* On some file systems it would appear in the middle of a measurement. */
+    if (view_is(name, "dohle.journal.enable")) return VIEW("false");
     return VIEW_NULL;
 }
 
