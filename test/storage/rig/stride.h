@@ -1,7 +1,7 @@
 /* stride.h - which points the crash and fault tests try.
  *
- * Every SWEEP_STRIDE-th one, 25 by default, and with a journal every SWEEP_JOURNAL_STRIDE-th, 149 by
- * default. 0 omits those runs. test/storage/sweeps tries more. */
+ * Every SWEEP_STRIDE-th one, 25 by default, and with a journal every SWEEP_JOURNAL_STRIDE-th, 149
+ * by default. 0 omits those runs. test/storage/sweeps tries more. */
 #pragma once
 
 #include <stdbool.h>
