@@ -1,6 +1,7 @@
 /* checkpoint_offsets.c - see checkpoint_offsets.h. */
 #include "log/partition/checkpoint_offsets.h"
 
+#include "log/log_remote.h"
 #include "log/partition/jobs.h"
 
 int64_t log_recovery_point(const struct log *log)
@@ -30,8 +31,10 @@ int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
     case CHECKPOINT_OF_STARTS: break;
     }
     if (!log_is_loaded(log)) return log->checkpoint.start;
-    /* A truncation below the log start lowers it. */
+    /* A truncation below the log start lowers it, and so can a restart from remote storage. */
     const struct log_task *task = log->truncation.task;
+    if (task != NULL && task->kind == LOG_TRUNCATE_FULLY && task->remote != NULL)
+        return MIN(log->start, task->remote->start);
     if (task != NULL && task->offset < log->start) return task->offset;
     /* A restart drops the epochs, without which a tiered log must not have remote offsets. */
     if (task != NULL && task->kind == LOG_TRUNCATE_FULLY && task->remote == NULL &&
