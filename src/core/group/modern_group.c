@@ -215,12 +215,15 @@ enum kafka_error modern_group_check_commit(const struct modern_group *group,
                                            const struct offsets_commit *in,
                                            int16_t version)
 {
-    const struct modern_member *member = modern_group_member(group, in->member_id);
+    struct modern_member *member = modern_group_member(group, in->member_id);
     bool anonymous = in->generation == -1 && in->member_id.size == 0 && in->instance_id.null;
     if (!group_has_offsets(group->base)) return KAFKA_GROUP_ID_NOT_FOUND;
     if (in->generation < 0 && group->members.count == 0) return KAFKA_NONE;
     if (in->transactional && anonymous) return KAFKA_NONE;
     if (member == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
+    /* Its heartbeats may wait behind this request. */
+    if (!in->transactional)
+        member_connections_add(&member->connections, group->groups->connection_id);
     if (!in->transactional && version < 9) return KAFKA_UNSUPPORTED_VERSION;
     return in->generation > member->epoch ? KAFKA_STALE_MEMBER_EPOCH : KAFKA_NONE;
 }

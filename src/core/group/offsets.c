@@ -468,7 +468,7 @@ static enum kafka_error commit_consumer_check(const struct group *group,
                                               const struct step *step,
                                               const struct offsets_commit *in)
 {
-    const struct consumer_member *member;
+    struct consumer_member *member;
     if (group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (in->generation < 0 && group->consumer->members.count == 0) return KAFKA_NONE;
     if (in->transactional && in->generation == -1 && in->member_id.size == 0 &&
@@ -476,6 +476,9 @@ static enum kafka_error commit_consumer_check(const struct group *group,
         return KAFKA_NONE;
     member = consumer_group_member(group->consumer, in->member_id);
     if (member == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
+    /* Its heartbeats may wait behind this request. */
+    if (!in->transactional)
+        member_connections_add(&member->connections, group->groups->connection_id);
     if (!in->transactional && !member->said.classic && step->caller.version < 9)
         return KAFKA_UNSUPPORTED_VERSION;
     return in->generation > member->now.epoch ? member_stale(member) : KAFKA_NONE;
