@@ -9,6 +9,7 @@
 #include "broker/raft/raft.h"
 #include "broker/raft/raft_format.h"
 #include "core/config.h"
+#include "log/journal/journal_files.h"
 
 struct directories_path {
     char text[4096];
@@ -360,18 +361,21 @@ int directories_format_all(const struct node_options *options, bool ignore_forma
 struct directories_removal {
     struct io *io;
     const char *path;
+    struct journal_set journals;
 };
 
-/* Files, and the metadata log. Other subdirectories stay. */
+/* Files, and the metadata log. Other subdirectories stay. Journals are only noted: one that is
+ * removed before its guard counts as lost. */
 static bool directories_remove_entry(void *context, const char *name)
 {
-    const struct directories_removal *from = context;
+    struct directories_removal *from = context;
     struct directories_path entry;
+    if (journal_set_add(&from->journals, name)) return true;
     if (snprintf(entry.text, sizeof(entry.text), "%s/%s", from->path, name) >=
         (int)sizeof(entry.text))
         return false;
     if (strcmp(name, QUORUM_TOPIC "-0") == 0) {
-        struct directories_removal inside = {from->io, entry.text};
+        struct directories_removal inside = {.io = from->io, .path = entry.text};
         (void)io_disk_list(from->io, entry.text, directories_remove_entry, &inside);
         (void)io_disk_rmdir(from->io, entry.text);
     } else if (strcmp(name, "meta.properties") != 0) {
@@ -383,10 +387,13 @@ static bool directories_remove_entry(void *context, const char *name)
 void directories_undo_format(struct node *node, uint32_t were_empty)
 {
     for (uint32_t i = 0; i < node_dir_count(&node->options); i++) {
-        struct directories_removal removal = {node->io, node->options.log_dirs[i]};
+        struct directories_removal removal = {.io = node->io, .path = node->options.log_dirs[i]};
         struct directories_path meta;
         if ((were_empty & 1u << i) == 0) continue;
         (void)io_disk_list(node->io, removal.path, directories_remove_entry, &removal);
+        for (uint32_t index = 0; index < JOURNAL_INDEXES_MAX; index++)
+            if (journal_set_has(&removal.journals, index))
+                (void)!journal_remove(node->io, removal.path, index, false);
         /* Last, because a directory with data but without this file is refused. */
         (void)snprintf(meta.text, sizeof(meta.text), "%s/meta.properties", removal.path);
         if (io_disk_sync_dir(node->io, removal.path) == 0 &&
