@@ -32,6 +32,7 @@ struct node {
     /* This shard's view of the cluster. */
     struct image *image;        /* The committed one: what clients are told. */
     int64_t image_offset;       /* Next offset of the metadata log that it has not seen. */
+    bool image_undone;          /* It has seen changes beyond that offset, and taken them back. */
     bool image_was_on_disk;     /* image_offset has been exactly process.disk_metadata_end. */
     int64_t image_snapshot_end; /* Of the last snapshot that the image was loaded from, or 0. */
     int16_t kraft_version;      /* It lives in control records, not in the image. */
@@ -98,5 +99,6 @@ void broker_put_label(struct out *out, const char *name, struct view value);
 static inline void broker_set_image_offset(struct node *node, int64_t offset)
 {
     node->image_offset = offset;
+    node->image_undone = false;
     node->image_was_on_disk |= offset == node->process->disk_metadata_end;
 }

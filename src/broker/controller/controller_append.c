@@ -56,7 +56,7 @@ void controller_retry_unapplied(struct controller *c)
 {
     if (c->behind.at_ms > io_now_ms(c->node->io)) return;
     struct view batch = view_of(c->unapplied->data, c->unapplied->size_bytes);
-    switch (follow_batches(c->node->mem, cluster_image(c->cluster), batch)) {
+    switch (follow_batches(c->node->mem, cluster_image(c->cluster), batch, NULL)) {
     case FOLLOW_DONE:
         cluster_applied(c->cluster);
         controller_forget_unapplied(c);

@@ -40,7 +40,10 @@ static bool following_record(void *context,
     }
 }
 
-enum follow_result follow_batches(struct mem *mem, struct image *image, struct view batches)
+enum follow_result follow_batches(struct mem *mem,
+                                  struct image *image,
+                                  struct view batches,
+                                  bool *undone)
 {
     struct following following = {.image = image, .first = -1, .result = FOLLOW_DONE};
     struct metadata_reader reader = {following_record, &following};
@@ -50,7 +53,9 @@ enum follow_result follow_batches(struct mem *mem, struct image *image, struct v
     if (result == 0) return FOLLOW_DONE;
     if (following.result == FOLLOW_DONE)
         following.result = result == -ENOMEM ? FOLLOW_MEMORY : FOLLOW_FAULT;
-    if (following.first >= 0) image_undo(image, following.first);
+    if (following.first < 0) return following.result;
+    if (undone != NULL) *undone = true;
+    image_undo(image, following.first);
     return following.result;
 }
 
@@ -61,7 +66,7 @@ enum follow_result follow_snapshot(struct mem *mem,
 {
     struct image *loaded = image_new(mem, seed);
     if (loaded == NULL) return FOLLOW_MEMORY;
-    enum follow_result result = follow_batches(mem, loaded, snapshot);
+    enum follow_result result = follow_batches(mem, loaded, snapshot, NULL);
     if (result == FOLLOW_DONE && image_transaction(loaded) >= 0) result = FOLLOW_FAULT;
     if (result == FOLLOW_DONE && !image_become(image, loaded)) result = FOLLOW_MEMORY;
     image_free(loaded);

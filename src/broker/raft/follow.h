@@ -13,10 +13,12 @@ enum follow_result {
 
 /* `batches` begins with a whole batch, and the image keeps undo entries. Control records are passed
  * over. Unless FOLLOW_DONE is returned, the image is as before (its watches were told of what was
- * done and undone). Cost: O(size of the objects changed). */
+ * done and undone). `*undone`, unless NULL, is set before anything is undone. Cost: O(size of the
+ * objects changed). */
 MUST_USE enum follow_result follow_batches(struct mem *mem,
                                            struct image *image,
-                                           struct view batches);
+                                           struct view batches,
+                                           bool *undone);
 
 /* Make the image equal to a snapshot file's content; its watches are told what differs. The image
  * has no freeze. After FOLLOW_MEMORY it may have changed in part: call again. Cost: O(both). */

@@ -27,7 +27,7 @@ static bool published_apply(struct node *node, const struct published *published
     enum follow_result result =
         published->snapshot
             ? follow_snapshot(node->mem, node->image, bytes, io_random(node->io, IO_RANDOM_HASH))
-            : follow_batches(node->mem, node->image, bytes);
+            : follow_batches(node->mem, node->image, bytes, &node->image_undone);
     switch (result) {
     case FOLLOW_DONE:
         node->kraft_version = published->kraft_version;

@@ -491,7 +491,10 @@ static void replica_apply(struct node *node, const struct image_change *change)
     if (replica == NULL) {
         /* A replica assigned to this very process cannot have lost its files. */
         bool is_new = node->replicas->loaded && replicas_registered(node);
-        replica = replica_make(node, change->topic, change->partition, is_new);
+        /* What was undone may be this replica's removal. It would come back empty, in its old role.
+         */
+        if (!node->image_undone)
+            replica = replica_make(node, change->topic, change->partition, is_new);
         if (replica == NULL) {
             replica_unmade(node);
             return;
