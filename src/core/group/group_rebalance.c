@@ -5,6 +5,8 @@
  * assignment, a session removes who is silent. */
 #include "core/group/group_internal.h"
 
+#include "base/utf8_repair.h"
+
 #include "gen/join_group_response.h"
 #include "gen/sync_group_response.h"
 
@@ -50,7 +52,9 @@ static bool join_members(const struct group *group, struct group_wait *wait)
         struct view metadata = group_protocols_metadata(member->protocols, group->protocol);
         wire_struct_defaults(&wire_join_group_response_join_group_response_member_shape, item);
         item->member_id = arena_copy(wait->arena, member->id);
-        item->group_instance_id = arena_copy(wait->arena, member->instance);
+        /* A leader may reject the whole response for another member's invalid UTF-8. */
+        item->group_instance_id =
+            utf8_repair(wait->arena, arena_copy(wait->arena, member->instance), INT16_MAX);
         item->metadata = metadata.null ? VIEW_EMPTY : arena_copy(wait->arena, metadata);
     }
     return !wait->arena->failed;

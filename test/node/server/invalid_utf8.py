@@ -79,4 +79,17 @@ def test_invalid_utf8_in_groups() -> None:
             assert (described["GroupId"], member["ClientId"], member["MemberAssignment"]) == ("caf\ufffd", "m\ufffdller", b"\xfe"), described
 
 
-TESTS = [test_invalid_utf8_in_topic_names, test_invalid_utf8_in_groups]
+def test_invalid_utf8_in_a_group_instance_id() -> None:
+    """The leader gets the instance IDs of all members."""
+    join = {"GroupId": "g", "GroupInstanceId": raw(b"caf\xe9"), "SessionTimeoutMs": 600_000, "RebalanceTimeoutMs": 600_000,
+            "ProtocolType": "jobs", "Protocols": [{"Name": "any", "Metadata": b""}]}
+    with Node({"group.initial.rebalance.delay.ms": "0"}) as node, kmsg.Connection(node.port, seconds=120) as connection:
+        once_loaded(lambda: ask(connection, "FindCoordinator", 3, {"Key": "g"}))
+        joined = once_loaded(lambda: ask(connection, "JoinGroup", 9, join))
+        assert [member["GroupInstanceId"] for member in joined["Members"]] == ["caf\ufffd"], joined
+        synced = ask(connection, "SyncGroup", 3, {
+            "GroupId": "g", "GenerationId": joined["GenerationId"], "MemberId": joined["MemberId"], "GroupInstanceId": join["GroupInstanceId"]})
+        assert synced["ErrorCode"] == 0, synced
+
+
+TESTS = [test_invalid_utf8_in_topic_names, test_invalid_utf8_in_groups, test_invalid_utf8_in_a_group_instance_id]
