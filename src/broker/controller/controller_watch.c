@@ -46,6 +46,12 @@ static void say_fenced(struct controller *c,
                        const struct image_node *now,
                        const struct cluster_broker_view *view)
 {
+    /* The broker's next request came before the fencing was committed, and replaced its reason. */
+    if (view->reason == CLUSTER_REASON_CAUGHT_UP || view->reason == CLUSTER_REASON_REGISTERED) {
+        say(c->node->say, SAY_INFO, SAY_IN_CONTROLLER, "broker %d is fenced, and is already back",
+            now->id);
+        return;
+    }
     char silence[64];
     silence_words(c, view, silence, sizeof(silence));
     say(c->node->say, view->reason == CLUSTER_REASON_SESSION ? SAY_WARN : SAY_INFO,
