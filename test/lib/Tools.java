@@ -5,10 +5,14 @@ import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Base64;
+import java.util.concurrent.FutureTask;
 
 import org.apache.kafka.common.utils.internals.Exit;
 
-/** Runs Apache Kafka's tools one after the other in one JVM: a line "class TAB argument TAB ..." in, its exit code and output (base64) out. */
+/**
+ * Runs Apache Kafka's tools one after the other in one JVM: a line "class TAB argument TAB ..." in, its exit code and output (base64) out.
+ * After "& TAB", the class runs in the background, and the exit code is 0.
+ */
 public class Tools {
     /** What ends a tool that wants to exit. Some catch it and exit once more: the first code is the tool's. */
     static class Ended extends Error {
@@ -18,6 +22,10 @@ public class Tools {
 
     static int run(String[] words) throws Exception {
         code = null;
+        if (words[0].equals("&")) {
+            new Thread(new FutureTask<>(() -> run(Arrays.copyOfRange(words, 1, words.length)))).start();
+            return 0;
+        }
         try {
             Class.forName(words[0]).getMethod("main", String[].class).invoke(null, (Object) Arrays.copyOfRange(words, 1, words.length));
         } catch (java.lang.reflect.InvocationTargetException wrapped) {
@@ -48,5 +56,6 @@ public class Tools {
             out.println(code + " " + Base64.getEncoder().encodeToString(said.toByteArray()));
             out.flush();
         }
+        System.exit(0);
     }
 }

@@ -8,6 +8,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import class_archive
 from dohle import ROOT, build_lock, free_port
 
 LIBS = ROOT / "build/kafka-libs"
@@ -46,7 +47,10 @@ def available(version=None, shell=False):
     """None if Java and the jars (of the reference, or of another release; with its metadata shell) are here, fetched if need be; else why
     not."""
     release = ([] if version is None else [f"-Dkafka={version}"]) + (["-Pshell"] if shell else [])
-    return jars(POM, LIBS if version is None else libs_of(version), *release, mark="complete-shell" if shell else "complete")
+    reason = jars(POM, LIBS if version is None else libs_of(version), *release, mark="complete-shell" if shell else "complete")
+    if reason is None and version is None and os.environ.get("DOHLE_TEST_CLASS_ARCHIVE") == "1":
+        class_archive.use(Kafka, new_uuid())
+    return reason
 
 
 def java(main, *arguments, data=None, seconds=120, check=True, libs=LIBS):
