@@ -21,15 +21,17 @@ from dohle import DOHLE, ROOT, build_lock
 HERE = Path(__file__).resolve().parent
 LIBS = ROOT / "build/apache-libs"
 BUILD = ROOT / "build/apache"
+STREAMS_UNIT_TESTS = "kafka-streams-[0-9]*-test.jar"
 SHARDS = {"main": 3, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
 KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechanismConsumer|PlaintextConsumer|SslConsumer|SslAdminIntegration)Test#")
 # Tests that must run alone although Catalog.java finds no global state: they use static fields, or TLS.
 ALONE = re.compile(r"\.Ssl\w*#|\.ControllerMutationQuotaTest#|#.*(Intercept|ClusterResourceListener)")
 KINDS = ("wording", "difference", "internals", "plugin", "address", "release", "timing")
-JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+JVM_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
+# A full collection stops all tests of a JVM for up to 2 s.
+FEW_PAUSES = ("-Xms1g", "-Xmn384m", "-XX:MetaspaceSize=512m", "-XX:+DisableExplicitGC")
 # The tests that run alone spend their time in TLS and SCRAM, whose intrinsics only the C2 compiler has.
-FAST_CRYPTOGRAPHY = ("-XX:TieredStopAtLevel=4", "-XX:+UnlockDiagnosticVMOptions", "-XX:-DisplayVMOutput",
-                     f"-XX:CompilerDirectivesFile={HERE / 'compiler-directives.json'}")
+FAST_CRYPTOGRAPHY = ("-XX:TieredStopAtLevel=4", "-XX:-DisplayVMOutput", f"-XX:CompilerDirectivesFile={HERE / 'compiler-directives.json'}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,10 +82,13 @@ def read_rows(path: Path) -> list[list[str]]:
     return [line.split("\t") for line in lines if line and not line.startswith("#")]
 
 
-def class_path() -> str:
+def jars(pattern: str) -> list[Path]:
     """Where a class is in both releases, the current one comes first."""
-    jars = sorted(LIBS.glob("*.jar"), key=lambda jar: ("integration-tests" in jar.name, jar.name))
-    return ":".join(map(str, [BUILD / "classes", *jars]))
+    return sorted(LIBS.glob(pattern), key=lambda jar: ("integration-tests" in jar.name or jar.match(STREAMS_UNIT_TESTS), jar.name))
+
+
+def class_path(with_dohle: bool = False) -> str:
+    return ":".join(map(str, [*([BUILD / "classes/servers"] if with_dohle else []), BUILD / "classes", *jars("*.jar")]))
 
 
 def build_shim() -> list[Test]:
@@ -96,11 +101,13 @@ def build_shim() -> list[Test]:
             stamp.unlink(missing_ok=True)
             shutil.rmtree(classes, ignore_errors=True)
             classes.mkdir(parents=True)
-            test_jars = sorted(LIBS.glob("*-test.jar"), key=lambda jar: ("integration-tests" in jar.name, jar.name))
+            test_jars = [jar for jar in jars("*-test.jar") if not jar.match(STREAMS_UNIT_TESTS)]
             java = ["java", *JVM_OPTIONS, "-cp", class_path()]
             subprocess.run(["javac", *(f"-J{option}" for option in JVM_OPTIONS), "-Xlint:all", "-Werror", "-proc:none",
                             "-cp", class_path(), "-d", classes, *sources], check=True)
             catalog.write_bytes(subprocess.run([*java, "shim.Catalog", *test_jars], stdout=subprocess.PIPE, check=True).stdout)
+            (classes / "servers").mkdir()
+            (classes / "org").rename(classes / "servers/org")  # PreboundSocketFactoryManager, which Kafka's servers cannot use.
             subprocess.run([*java, "shim.Patcher", classes, *test_jars, *LIBS.glob("*-test-fixtures.jar")], check=True)
             stamp.write_text(digest)
     return [Test(jar, name, frozenset(flags.split(","))) for jar, name, flags in read_rows(catalog)]
@@ -161,7 +168,7 @@ class Pass:
         self.tests = tests
         self.expectations = expectations
         self.options = options
-        self.directory = BUILD / name
+        self.directory = BUILD / (f"{name}-kafka" if options.kafka else name)
 
     def results(self) -> dict[str, Result]:
         """The newest result of each test."""
@@ -199,10 +206,10 @@ class Pass:
             "scala.concurrent.context.minThreads": 64, "scala.concurrent.context.maxThreads": 64,
         }
         return subprocess.Popen(
-            [*namespace_command(), "java", *JVM_OPTIONS, *(FAST_CRYPTOGRAPHY if alone else ()), "-Xmx1g" if alone else "-Xmx3g", "-Xmn384m",
+            [*namespace_command(), "java", *JVM_OPTIONS, *(FAST_CRYPTOGRAPHY if alone else ()), "-Xmx1g" if alone else "-Xmx3g", *FEW_PAUSES,
              "-XX:ReservedCodeCacheSize=128m", "-XX:+UseTransparentHugePages", "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
              *(f"-D{name}={value}" for name, value in properties.items()),
-             "-cp", class_path(), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
+             "-cp", class_path(not self.options.kafka), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
              self.directory / "failures", "1" if alone else str(self.options.threads), str(self.options.limit)],
             cwd=scratch, stdin=subprocess.DEVNULL)
 
@@ -247,7 +254,8 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("patterns", nargs="*", metavar="CLASS[#METHOD]", help="run only these; the package is optional and * is a wildcard")
     parser.add_argument("--pass", dest="passes", action="append", choices=SHARDS, help="may be repeated (default: main)")
-    parser.add_argument("--ci", action="store_true", help="run only the tests that ci.txt selects")
+    parser.add_argument("--ci", action="store_true", help="leave out the tests that depend on timing (see soak-only.txt)")
+    parser.add_argument("--kafka", action="store_true", help="run with Kafka's own servers, to find out whether a test fails there too")
     parser.add_argument("--resume", action="store_true", help="keep earlier results, and run only the tests without one")
     parser.add_argument("--retry", action="store_true", help="like --resume, and run the tests with an unexpected result again")
     parser.add_argument("--report", action="store_true", help="run nothing; judge the earlier results")
@@ -266,16 +274,14 @@ def matches(test: Test, pattern: str) -> bool:
 
 
 def select_for_ci(tests: list[Test], expectations: dict[str, Expectation]) -> list[Test]:
-    """Exits if a line of ci.txt applies to no test."""
-    selected = []
-    for [line] in read_rows(HERE / "ci.txt"):
-        found = {test for test in tests if matches(test, line.removeprefix("!"))}
+    """Exits if a line of soak-only.txt matches no test."""
+    left_out = {test for test in tests if "flaky" in test.flags or test.name in expectations and expectations[test.name].outcome == "varies"}
+    for [line] in read_rows(HERE / "soak-only.txt"):
+        found = {test for test in tests if matches(test, line)}
         if not found:
-            sys.exit(f"ci.txt: no test matches {line}")
-        selected += [test for test in tests if test in found and not line.startswith("!")]
-        tests = [test for test in tests if test not in found]
-    return [test for test in selected
-            if "flaky" not in test.flags and (test.name not in expectations or expectations[test.name].outcome.endswith("assertions"))]
+            sys.exit(f"soak-only.txt: no test matches {line}")
+        left_out |= found
+    return [test for test in tests if test not in left_out]
 
 
 def why_unavailable() -> str | None:
@@ -293,6 +299,8 @@ def main() -> int:
         return 77
     tests = build_shim()
     expectations = read_expectations(tests)
+    if options.kafka:
+        expectations = {name: expectation for name, expectation in expectations.items() if expectation.kind == "address"}
     if options.ci:
         tests = select_for_ci(tests, expectations)
     passes = [Pass(name, [test for test in tests if test.belongs_to(name) and any(matches(test, p) for p in options.patterns or ["*"])],

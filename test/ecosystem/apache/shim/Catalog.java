@@ -145,7 +145,7 @@ public final class Catalog {
     private void print(Set<String> printed) throws BadBytecode {
         boolean harness = lineage.stream().anyMatch(owner -> owner.getSimpleName().equals("QuorumTestHarness"));
         boolean embedded = lineage.stream().anyMatch(owner -> owner.getRefClasses().stream().anyMatch(EMBEDDED_CLUSTER.asMatchPredicate()));
-        boolean shared = embedded && methods().stream().anyMatch(method -> annotated(method, "BeforeAll"));
+        boolean shared = embedded && methods().stream().anyMatch(method -> annotated(method, "BeforeAll|AfterAll"));
         Set<String> overridden = new HashSet<>();
         for (CtMethod method : methods()) {
             boolean ownCluster = annotated(method, "ClusterTests?|ClusterTemplate");

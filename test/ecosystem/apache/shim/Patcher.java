@@ -10,6 +10,7 @@ import javassist.CannotCompileException;
 import javassist.ClassPool;
 import javassist.CtClass;
 import javassist.CtConstructor;
+import javassist.CtField;
 import javassist.CtMethod;
 import javassist.CtNewMethod;
 import javassist.Modifier;
@@ -22,7 +23,7 @@ import javassist.expr.MethodCall;
  * Usage: Patcher DIRECTORY TEST_JAR...
  *
  * <p>Writes changed copies of some of Kafka's classes to DIRECTORY, which then precedes the jars on
- * the class path.
+ * the class path. The classes that start Dohle instead of Kafka go to DIRECTORY/servers.
  */
 public final class Patcher {
     private static final String SERVER_METHODS =
@@ -95,7 +96,6 @@ public final class Patcher {
         }
         CtClass raftClient = edit("org.apache.kafka.raft.KafkaRaftClient");
         raftClient.setModifiers(Modifier.clear(raftClient.getModifiers(), Modifier.FINAL));
-        method(TEST_KIT, "close").insertBefore("shim.Servers.closing(this.brokers, this.controllers);");
     }
 
     /** Tests default to a metadata.version that is not released, which Dohle does not have. */
@@ -126,6 +126,7 @@ public final class Patcher {
     }
 
     private void saveProcessorTime() throws NotFoundException, CannotCompileException {
+        method(TEST_KIT, "close").insertBefore("shim.Servers.closing(this.brokers, this.controllers);");
         method(EXTENSIONS, "provideTestTemplateInvocationContexts").insertAfter("$_ = shim.TestContext.oneLayout($_);");
         method("org.apache.kafka.common.config.AbstractConfig", "logAll").setBody("{}");
         method("org.apache.kafka.test.TestSslUtils", "generateKeyPair").insertBefore("if ($1.equals(\"RSA\")) return shim.TestContext.nextRsaKey();");
@@ -139,6 +140,16 @@ public final class Patcher {
                 }
             }
         });
+    }
+
+    /** JUnit lists the methods of a class several times for each test, in quadratic time. */
+    private void cacheMethodLists() throws NotFoundException, CannotCompileException {
+        CtMethod list = method("org.junit.platform.commons.util.ReflectionUtils", "findAllMethodsInHierarchy");
+        CtClass owner = list.getDeclaringClass();
+        owner.addField(CtField.make("private static final java.util.Map LISTS = new java.util.concurrent.ConcurrentHashMap();", owner));
+        list.insertAfter("LISTS.put($1.getName() + $2, new java.util.ArrayList($_));");
+        list.insertBefore("{ java.util.List known = (java.util.List) LISTS.get($1.getName() + $2);"
+            + " if (known != null) return new java.util.ArrayList(known); }");
     }
 
     private void lengthenDefaultWaits() throws NotFoundException, CannotCompileException {
@@ -232,12 +243,21 @@ public final class Patcher {
         }
     }
 
+    private void write(Path directory) throws CannotCompileException, IOException {
+        for (CtClass type : changed) {
+            type.writeFile(directory.toString());
+        }
+        changed.clear();
+    }
+
     public static void main(String[] arguments) throws NotFoundException, CannotCompileException, IOException {
         Patcher patcher = new Patcher();
         patcher.replaceServers();
+        patcher.write(Path.of(arguments[0], "servers"));
         patcher.useReleasedMetadataVersion();
         patcher.shareOneJvm();
         patcher.saveProcessorTime();
+        patcher.cacheMethodLists();
         patcher.lengthenDefaultWaits();
         patcher.adaptTieredStorageHarness();
         patcher.skipChecksOfInternals();
@@ -248,8 +268,6 @@ public final class Patcher {
                 patcher.adaptTestClass(className);
             }
         }
-        for (CtClass type : patcher.changed) {
-            type.writeFile(arguments[0]);
-        }
+        patcher.write(Path.of(arguments[0]));
     }
 }

@@ -19,6 +19,7 @@ final class StandIn {
     static final Object UNKNOWN = new Object();
 
     private static final Map<Class<?>, Class<?>> SUBCLASSES = new ConcurrentHashMap<>();
+    private static final ObjenesisStd INSTANCES = new ObjenesisStd();
 
     /** An Error, so that the tests' retry loops do not swallow it. */
     static final class NeedsInternals extends Error {
@@ -69,7 +70,7 @@ final class StandIn {
         if (type.isInterface()) {
             return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, handler));
         }
-        Object instance = new ObjenesisStd(false).newInstance(SUBCLASSES.computeIfAbsent(type, StandIn::subclass));
+        Object instance = INSTANCES.newInstance(SUBCLASSES.computeIfAbsent(type, StandIn::subclass));
         ((ProxyObject) instance).setHandler((self, method, original, arguments) -> handler.invoke(self, method, arguments));
         return type.cast(instance);
     }
