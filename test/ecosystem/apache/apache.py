@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import zlib
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
@@ -185,7 +186,8 @@ class Pass:
     def jobs(self, tests: list[Test]) -> list[str]:
         """Lines for Runner.java. Methods that share a cluster are one job, because it can start only once in a JVM."""
         grouped = collections.defaultdict(list)
-        for test in tests:
+        # A fixed shuffle, so that classes that mostly wait run beside those that mostly compute.
+        for test in sorted(tests, key=lambda test: zlib.crc32(test.name.encode())):
             grouped[test.class_name if "shared" in test.flags else test.name].append(test)
         return ["\t".join([group[0].class_name, "defer" if any(map(self.defers, group)) else "stop",
                            *(test.name.partition("#")[2] for test in group)]) for group in grouped.values()]
@@ -259,7 +261,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--resume", action="store_true", help="keep earlier results, and run only the tests without one")
     parser.add_argument("--retry", action="store_true", help="like --resume, and run the tests with an unexpected result again")
     parser.add_argument("--report", action="store_true", help="run nothing; judge the earlier results")
-    parser.add_argument("--threads", type=int, default=12, help="tests that run at once in the shared JVM (default: %(default)s)")
+    parser.add_argument("--threads", type=int, default=14, help="tests that run at once in the shared JVM (default: %(default)s)")
     parser.add_argument("--serial-jvms", type=int, default=2, help="JVMs for tests that must run one at a time (default: %(default)s)")
     parser.add_argument("--limit", type=int, default=400, metavar="SECONDS", help="for one test (default: %(default)s)")
     options = parser.parse_intermixed_args()
