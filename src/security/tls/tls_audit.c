@@ -61,8 +61,10 @@ static void audit_entry(struct audit *audit, X509 *entry)
                "%s: %s expired on %s; as in Kafka, it stays trusted until it is removed", setting,
                about.subject, about.expires);
     if (X509_get_ext_by_NID(entry, NID_name_constraints, -1) >= 0)
-        report(audit, false, "%s: the name constraints of %s are enforced; Kafka ignores them",
-               setting, about.subject);
+        report(
+            audit, true,
+            "%s: the name constraints of %s are enforced, but Kafka ignores them; confirm that the name of every peer satisfies them",
+            setting, about.subject);
 }
 
 void tls_context_audit(const struct tls_context *context, const struct tls_findings *findings)

@@ -8,6 +8,7 @@
  * block), and SHA-1(password, key). Passwords are hashed as UTF-16BE. */
 #include "security/tls/tls_private.h"
 
+#include <ctype.h>
 #include <openssl/pkcs12.h>
 
 #include "base/reader.h"
@@ -22,6 +23,7 @@ static const char malformed[] = "the JKS file is truncated or malformed";
 struct jks {
     struct reader in;
     uint32_t version;
+    struct view alias; /* Of the current entry. */
     const struct tls_passwords *passwords;
     struct tls_store *store;
 };
@@ -101,7 +103,7 @@ static const char *read_certificate(struct jks *jks, bool in_chain, bool trusted
     X509 *certificate = der.size == 0 ? NULL : d2i_X509(NULL, &der.data, der.size);
     bool ok = certificate != NULL &&
               (!in_chain || X509_add_cert(jks->store->chains, certificate, X509_ADD_FLAG_UP_REF)) &&
-              (!trusted || X509_add_cert(jks->store->trusted, certificate, X509_ADD_FLAG_UP_REF));
+              (!trusted || tls_store_add_trusted(jks->store, certificate, jks->alias));
     X509_free(certificate);
     return ok ? NULL : malformed;
 }
@@ -110,7 +112,11 @@ static const char *read_certificate(struct jks *jks, bool in_chain, bool trusted
 static const char *read_entry(struct jks *jks)
 {
     uint32_t tag = reader_be32(&jks->in);
-    (void)take(&jks->in, reader_be16(&jks->in));
+    jks->alias = take(&jks->in, reader_be16(&jks->in));
+    for (uint32_t i = 0; i < jks->alias.size; i++)
+        if (isupper(jks->alias.data[i]))
+            jks->store->difference =
+                "Kafka skips a JKS entry whose alias has an upper-case letter, and Dohle trusts it; remove it, or import it with keytool";
     (void)reader_be64(&jks->in);
     if (tag == JKS_TRUSTED_CERTIFICATE) return read_certificate(jks, false, true);
     if (tag != JKS_PRIVATE_KEY) return malformed;

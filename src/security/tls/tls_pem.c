@@ -76,13 +76,18 @@ static const char *read_key(BIO *text,
     return problem;
 }
 
+static bool is_certificate(struct view label)
+{
+    return view_is(label, PEM_STRING_X509) || view_is(label, PEM_STRING_X509_OLD) ||
+           view_is(label, PEM_STRING_X509_TRUSTED);
+}
+
 static const char *read_block(const struct block *block,
                               const struct tls_passwords *passwords,
                               struct tls_store *out)
 {
     struct view label = block->label, kind;
-    bool certificate = view_is(label, PEM_STRING_X509) || view_is(label, PEM_STRING_X509_OLD) ||
-                       view_is(label, PEM_STRING_X509_TRUSTED);
+    bool certificate = is_certificate(label);
     if (!certificate && !(passwords->want_keys && split(&label, "PRIVATE KEY", &kind))) return NULL;
     if (!certificate && out->key_count > 0) return "there is more than one private key";
     BIO *text = BIO_new(BIO_s_secmem());
@@ -110,6 +115,19 @@ static bool has_line_break(struct view text)
     return memchr(text.data, '\n', text.size) != NULL || memchr(text.data, '\r', text.size) != NULL;
 }
 
+/* Whether Kafka fails to find this certificate or the next block. `body` starts after the first
+ * dash that follows the label, and `rest` after "END ". */
+static bool has_joined_marker(struct view body, struct view rest)
+{
+    struct view between;
+    body = without(body, '-');
+    if (body.size > 0 && body.data[0] > ' ') return true;
+    if (!split(&rest, "-", &between)) return true;
+    rest = without(rest, '-');
+    if (rest.size > 0 && rest.data[0] > ' ') return true;
+    return split(&rest, "-BEGIN ", &between) && !has_line_break(between);
+}
+
 const char *tls_parse_pem(struct view bytes,
                           const struct tls_passwords *passwords,
                           struct tls_store *out)
@@ -127,6 +145,10 @@ const char *tls_parse_pem(struct view bytes,
         if (!split(&bytes, "-", &block.label) || !split(&bytes, "-END ", &block.body))
             return "a PEM block has no END line";
         block.label = without(block.label, ' ');
+        if (out->difference == NULL && is_certificate(block.label) &&
+            has_joined_marker(block.body, bytes))
+            out->difference =
+                "Kafka skips a certificate whose BEGIN or END marker runs into other text, and Dohle trusts it; remove it, or put each marker on its own line";
         block.body = without(block.body, '-');
         problem = read_block(&block, passwords, out);
         if (problem != NULL) break;

@@ -27,8 +27,9 @@ static bool is_marked_trusted(const PKCS12_SAFEBAG *bag)
     return marked;
 }
 
-static const char *read_certificate(struct pkcs12 *file, const PKCS12_SAFEBAG *bag)
+static const char *read_certificate(struct pkcs12 *file, PKCS12_SAFEBAG *bag)
 {
+    char *alias = PKCS12_get_friendlyname(bag);
     X509 *certificate = PKCS12_SAFEBAG_get1_cert(bag);
     bool marked = is_marked_trusted(bag);
     bool leaf = PKCS12_SAFEBAG_get0_attr(bag, NID_localKeyID) != NULL;
@@ -37,12 +38,13 @@ static const char *read_certificate(struct pkcs12 *file, const PKCS12_SAFEBAG *b
               X509_add_cert(file->store->chains, certificate,
                             X509_ADD_FLAG_UP_REF | (leaf ? X509_ADD_FLAG_PREPEND : 0)) &&
               (!(marked || leaf) ||
-               X509_add_cert(file->store->trusted, certificate, X509_ADD_FLAG_UP_REF));
+               tls_store_add_trusted(file->store, certificate, view_of_string(alias)));
+    OPENSSL_free(alias);
     X509_free(certificate);
     return ok ? NULL : malformed;
 }
 
-static const char *read_bag(struct pkcs12 *file, const PKCS12_SAFEBAG *bag)
+static const char *read_bag(struct pkcs12 *file, PKCS12_SAFEBAG *bag)
 {
     int type = PKCS12_SAFEBAG_get_nid(bag);
     if (type == NID_certBag) return read_certificate(file, bag);
@@ -67,6 +69,9 @@ static const char *read_safe(struct pkcs12 *file, PKCS7 *safe)
                            ASN1_ITEM_rptr(PKCS12_SAFEBAGS));
         if (bags == NULL)
             return "cannot decrypt the certificates; set the store password, or convert the store to a current algorithm";
+        if (password.null)
+            file->store->difference =
+                "without a store password Kafka skips its encrypted certificates, and Dohle trusts them; set the password, even if it is empty";
     } else {
         bags = PKCS12_unpack_p7data(safe);
     }

@@ -70,6 +70,8 @@ bool tls_store_fail(const struct tls_settings *settings,
 bool tls_store_digest(const struct tls_settings *settings, uint8_t out[TLS_DIGEST_BYTES]);
 /* Takes the key, which may be NULL. Returns NULL or the problem. */
 const char *tls_store_add_key(struct tls_store *store, EVP_PKEY *key);
+/* Adds a reference to a JKS or PKCS#12 entry, whose alias may be empty. False: no memory. */
+MUST_USE bool tls_store_add_trusted(struct tls_store *store, X509 *certificate, struct view alias);
 
 /* The parsers add to an initialized store. They return NULL or the problem, a constant. */
 #define TLS_JKS_MAGIC 0xfeedfeedu

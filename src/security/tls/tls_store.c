@@ -60,6 +60,22 @@ const char *tls_store_add_key(struct tls_store *store, EVP_PKEY *key)
     return NULL;
 }
 
+bool tls_store_add_trusted(struct tls_store *store, X509 *certificate, struct view alias)
+{
+    for (int i = 0; alias.size > 0 && i < sk_X509_num(store->trusted); i++) {
+        X509 *earlier = sk_X509_value(store->trusted, i);
+        int size = 0;
+        const char *name = (const char *)X509_alias_get0(earlier, &size);
+        if ((uint32_t)size == alias.size &&
+            strncasecmp(name, (const char *)alias.data, alias.size) == 0 &&
+            X509_cmp(earlier, certificate) != 0)
+            store->difference =
+                "of several entries with one alias Kafka trusts only the last, and Dohle all; remove the others, or give each its own alias";
+    }
+    return (alias.size == 0 || X509_alias_set1(certificate, alias.data, (int)alias.size)) &&
+           X509_add_cert(store->trusted, certificate, X509_ADD_FLAG_UP_REF);
+}
+
 /* ---- files ----------------------------------------------------------------------------------- */
 
 static int64_t read_path(struct io *io, const char *path, uint8_t *out, size_t size)
