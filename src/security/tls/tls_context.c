@@ -151,7 +151,7 @@ static bool set_trust(struct tls_context *context,
         context->revocation = tls_revocation_new(settings, error);
         if (context->revocation == NULL) return false;
     }
-    tls_verify_configure(context);
+    if (!tls_verify_configure(context)) return tls_fail(error, "not enough memory");
     if (context->trust.trusted == NULL) return set_default_trust(context, settings, error);
     X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN); /* Every entry is an anchor. */
     int count = sk_X509_num(context->trust.trusted);

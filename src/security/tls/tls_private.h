@@ -106,8 +106,8 @@ void tls_revocation_free(struct tls_revocation *revocation); /* Accepts NULL. */
 STACK_OF(X509_CRL) * tls_revocation_lists(struct tls_revocation *revocation, const X509 *issuer);
 
 /* tls_verify.c */
-bool tls_is_issuer(X509 *issuer, X509 *subject); /* By name and signature. */
-void tls_verify_configure(struct tls_context *context);
+bool tls_is_issuer(X509 *issuer, X509 *subject);                 /* By name and signature. */
+MUST_USE bool tls_verify_configure(struct tls_context *context); /* False: no memory. */
 /* For OpenSSL's verify callback, whose verdict is `ok`. False: `store` has the error. */
 MUST_USE bool tls_verify_decide(X509_STORE_CTX *store, bool ok);
 
