@@ -26,6 +26,9 @@ struct translation {
     bool folds_case = false;
     bool beyond_ascii = false;
     const char *unsupported = nullptr;
+    int captures = 0;                           /* Capturing groups so far. */
+    std::vector<std::pair<size_t, int>> open;   /* Unclosed groups: position, earlier captures. */
+    std::vector<std::pair<int, int>> ambiguous; /* First and last captures of empty loops. */
 };
 
 static void read_escape(struct translation *t)
@@ -60,6 +63,26 @@ static void read_group(struct translation *t, size_t start)
     if (flags.find('U') != std::string::npos) t->unsupported = "the flag U";
 }
 
+static void open_group(struct translation *t)
+{
+    bool special = t->text[t->at + 1] == '?';
+    if (special) read_group(t, t->at + 2);
+    t->open.emplace_back(t->at, t->captures);
+    if (!special || t->text[t->at + 2] == 'P') t->captures++;
+}
+
+/* If a repeated group can be empty, Java ends with an empty repetition, and RE2 does not. */
+static void close_group(struct translation *t)
+{
+    if (t->open.empty()) return;
+    std::pair<size_t, int> group = t->open.back();
+    t->open.pop_back();
+    char next = t->text[t->at + 1];
+    if ((next == '*' || next == '+' || next == '{') &&
+        RE2::FullMatch("", RE2(t->text.substr(group.first, t->at + 1 - group.first), RE2::Quiet)))
+        t->ambiguous.emplace_back(group.second + 1, t->captures);
+}
+
 static struct translation translate(struct view pattern)
 {
     struct translation t;
@@ -71,8 +94,10 @@ static struct translation translate(struct view pattern)
             read_escape(&t);
         else if (t.text[t.at] == '[')
             read_class(&t);
-        else if (t.text.compare(t.at, 2, "(?") == 0)
-            read_group(&t, t.at + 2);
+        else if (t.text[t.at] == '(')
+            open_group(&t);
+        else if (t.text[t.at] == ')')
+            close_group(&t);
     }
     /* Java folds only ASCII, and RE2 all of Unicode. */
     if (t.folds_case && t.beyond_ascii) t.unsupported = "the flag i with letters beyond ASCII";
@@ -99,6 +124,28 @@ static bool replacement_valid(const struct rewrite *rewrite, bool lenient)
     return true;
 }
 
+static bool uses_ambiguous_group(const struct rewrite *rewrite, const struct translation &t)
+{
+    for (size_t i = 0; i < rewrite->replacement.size(); i++) {
+        int group = rewrite->replacement[i] == '$' ? group_reference(rewrite, &i) : -1;
+        for (const auto &range : t.ambiguous)
+            if (group >= range.first && group <= range.second) return true;
+    }
+    return false;
+}
+
+/* NULL: none. */
+static const char *problem_of(const struct rewrite *made, const struct translation &t, bool lenient)
+{
+    if (made == nullptr) return "not enough memory";
+    if (!made->pattern.ok()) return made->pattern.error().c_str();
+    if (!replacement_valid(made, lenient))
+        return "the replacement refers to a group that does not exist";
+    return uses_ambiguous_group(made, t)
+               ? "the replacement refers to a repeated group that can be empty, which Java reads differently"
+               : nullptr;
+}
+
 struct rewrite *rewrite_new(struct view pattern,
                             struct view replacement,
                             bool lenient,
@@ -111,11 +158,9 @@ struct rewrite *rewrite_new(struct view pattern,
         return nullptr;
     }
     struct rewrite *made = new (std::nothrow) rewrite(t.text, replacement, t.folds_case);
-    if (made != nullptr && made->pattern.ok() && replacement_valid(made, lenient)) return made;
-    (void)snprintf(error, size, "%s",
-                   made == nullptr      ? "not enough memory"
-                   : made->pattern.ok() ? "the replacement refers to a group that does not exist"
-                                        : made->pattern.error().c_str());
+    const char *problem = problem_of(made, t, lenient);
+    if (problem == nullptr) return made;
+    (void)snprintf(error, size, "%s", problem);
     return rewrite_free(made);
 }
 
