@@ -37,6 +37,7 @@ struct jwks {
     struct endpoint endpoint;
     struct mem *mem;
     const struct say *say;
+    const char *audited_listener; /* NULL unless differences from Kafka are errors. */
     int64_t refresh_ms, backoff_min_ms, backoff_max_ms;
     struct refresher refresher;
     int64_t backoff_ms; /* The refresher's; 0 unless its last download failed. */
@@ -80,6 +81,11 @@ static const char *install(struct jwks *jwks, struct arena *arena, struct view t
         struct view json = jwk_public_part(arena, key);
         cjose_err error;
         if (!key_verifies(key)) continue;
+        if (jwks->audited_listener != NULL && view_is(jwt_string(key, "kty"), "oct"))
+            say(jwks->say, SAY_ERROR, SAY_IN_CONFIG,
+                "listener %s: " SETTING
+                " has a symmetric key: Kafka accepts tokens with an HMAC, and Dohle does not; sign with RSA, ECDSA or EdDSA, and remove the key",
+                jwks->audited_listener);
         set.keys[set.count].json = key;
         if (json.size > 0 && !arena->failed)
             set.keys[set.count].jwk =
@@ -136,6 +142,7 @@ struct jwks *jwks_open(struct sasl_settings *settings)
     jwks->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     jwks->mem = settings->arena->mem;
     jwks->say = settings->say;
+    jwks->audited_listener = settings->as_kafka ? settings->listener : NULL;
     jwks->refresh_ms = sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
     jwks->backoff_min_ms =
         sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms");
@@ -186,10 +193,18 @@ bool jwks_start(struct jwks *jwks)
     return !jwks->endpoint.path.null || refresher_start(&jwks->refresher);
 }
 
+/* True also if either lacks the member. */
+static bool agree(json_object *key, const struct jwt *jwt, const char *member)
+{
+    struct view offered = jwt_string(key, member), wanted = jwt_string(jwt->header, member);
+    return offered.null || wanted.null || view_equal(offered, wanted);
+}
+
 static bool key_named(json_object *key, const struct jwt *jwt)
 {
     struct view id = jwt_string(jwt->header, "kid");
-    return id.null || view_equal(id, jwt_string(key, "kid"));
+    return (id.null || view_equal(id, jwt_string(key, "kid"))) && agree(key, jwt, "x5t") &&
+           agree(key, jwt, "x5t#S256");
 }
 
 bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms)
@@ -249,6 +264,20 @@ static bool signed_by(const struct jwks *jwks, const struct jwt *jwt, uint32_t i
     return valid;
 }
 
+/* As in Kafka, one key is tried: the only one that fits, or else the first with the token's
+ * algorithm. KEYS_MAX: none. */
+static uint32_t select_key(const struct key_set *set, const struct jwt *jwt, struct view algorithm)
+{
+    uint32_t only = KEYS_MAX, count = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        json_object *key = set->keys[i].json;
+        if (!key_named(key, jwt) || !key_fits(key, algorithm)) continue;
+        if (agree(key, jwt, "alg")) return i;
+        only = count++ == 0 ? i : KEYS_MAX;
+    }
+    return only;
+}
+
 const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt)
 {
     struct view algorithm = jwt_string(jwt->header, "alg");
@@ -265,9 +294,8 @@ const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt)
     }
     const char *error = "the JWKS has no key for the token's kid and alg";
     (void)pthread_mutex_lock(&jwks->lock);
-    for (uint32_t i = 0; i < jwks->set.count && error != NULL; i++)
-        if (key_named(jwks->set.keys[i].json, jwt) && key_fits(jwks->set.keys[i].json, algorithm))
-            error = signed_by(jwks, jwt, i) ? NULL : "the signature is invalid";
+    uint32_t index = select_key(&jwks->set, jwt, algorithm);
+    if (index != KEYS_MAX) error = signed_by(jwks, jwt, index) ? NULL : "the signature is invalid";
     (void)pthread_mutex_unlock(&jwks->lock);
     return error;
 }

@@ -1,4 +1,6 @@
 /* jwt.c - parses JSON Web Tokens and validates their claims. */
+#include <json-c/json_visit.h>
+
 #include "security/sasl/oauth.h"
 
 #define JSON_DEPTH_MAX 16
@@ -52,11 +54,39 @@ int64_t jwt_time_ms(const struct jwt *jwt, const char *claim)
     return seconds >= 0 ? (int64_t)(MIN(seconds, SECONDS_MAX) * 1000) : JWT_TIME_INVALID;
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): json-c sets the signature. */
+static int count_member(json_object *value,
+                        int flags,
+                        json_object *parent,
+                        const char *name,
+                        size_t *index,
+                        void *count)
+{
+    *(uint32_t *)count += name != NULL && flags != JSON_C_VISIT_SECOND;
+    return JSON_C_VISIT_RETURN_CONTINUE;
+}
+
+/* json-c keeps the last of two members with one name, so the text then has more colons. */
+static bool has_duplicate(struct view text, json_object *parsed)
+{
+    uint32_t members = 0, colons = 0;
+    bool quoted = false;
+    for (uint32_t i = 0; i < text.size; i++) {
+        quoted ^= text.data[i] == '"';
+        colons += !quoted && text.data[i] == ':';
+        if (text.data[i] == '\\') i++;
+    }
+    return json_c_visit(parsed, 0, count_member, &members) != 0 || colons != members;
+}
+
 bool jwt_parse(struct arena *arena, struct view text, struct jwt *out)
 {
     out->text = text;
-    out->header = jwt_json(sasl_unbase64url(arena, sasl_until(&text, '.')));
-    out->claims = jwt_json(sasl_unbase64url(arena, sasl_until(&text, '.')));
+    struct view header = sasl_unbase64url(arena, sasl_until(&text, '.'));
+    struct view claims = sasl_unbase64url(arena, sasl_until(&text, '.'));
+    out->header = jwt_json(header);
+    out->claims = jwt_json(claims);
+    out->has_duplicate = has_duplicate(header, out->header) || has_duplicate(claims, out->claims);
     out->is_signed = text.size > 0;
     return out->header != NULL && out->claims != NULL && !sasl_unbase64url(arena, text).null;
 }
@@ -171,9 +201,35 @@ static bool scopes_valid(json_object *scopes)
     return true;
 }
 
+static bool is_absent_or_string(json_object *object, const char *name)
+{
+    return json_object_object_get(object, name) == NULL || !jwt_string(object, name).null;
+}
+
+static const char *validate_form(const struct jwt_validator *validator, const struct jwt *jwt)
+{
+    struct view content = jwt_string(jwt->header, "cty");
+    json_object *audiences = json_object_object_get(jwt->claims, "aud");
+    if (jwt->has_duplicate) return "the token has a duplicate header or claim";
+    if (sasl_is_ignoring_case(content, "JWT") || sasl_is_ignoring_case(content, "application/jwt"))
+        return "nested tokens are not supported";
+    if (!is_absent_or_string(jwt->header, "kid") || !is_absent_or_string(jwt->claims, "iss") ||
+        !is_absent_or_string(jwt->claims, "sub") || !is_absent_or_string(jwt->claims, "jti"))
+        return "kid, iss, sub and jti must be strings";
+    if (validator->audiences.size == 0 || !json_object_is_type(audiences, json_type_array))
+        return NULL;
+    for (size_t i = 0; i < json_object_array_length(audiences); i++) {
+        json_object *audience = json_object_array_get_idx(audiences, i);
+        if (audience != NULL && string_of(audience).null)
+            return "the aud claim must have only strings";
+    }
+    return NULL;
+}
+
 static const char *validate_signed(const struct jwt_validator *validator, const struct jwt *jwt)
 {
     const char *error = jwks_verify(validator->keys, jwt);
+    if (error == NULL) error = validate_form(validator, jwt);
     if (error != NULL) return error;
     if (validator->issuer.size > 0 &&
         !view_equal(jwt_string(jwt->claims, "iss"), validator->issuer))
@@ -213,10 +269,11 @@ const char *jwt_validate(const struct jwt_validator *validator,
     const char *error = validator->keys != NULL ? validate_signed(validator, jwt)
                                                 : validate_unsigned(validator, jwt, exchange);
     if (error != NULL) return error;
-    struct view subject =
-        config_trim(jwt_string(jwt->claims, sasl_string(validator->subject_claim)));
-    if (subject.size == 0) return "the subject claim is missing or blank";
-    exchange->user = sasl_copy(&exchange->arena, subject);
+    struct view subject = jwt_string(jwt->claims, sasl_string(validator->subject_claim));
+    if (config_trim(subject).size == 0) return "the subject claim is missing or blank";
+    /* Kafka trims the subject of a signed token only. */
+    exchange->user =
+        sasl_copy(&exchange->arena, validator->keys != NULL ? config_trim(subject) : subject);
     exchange->expiry_wall_ms = jwt_time_ms(jwt, "exp");
     return validate_times(validator, jwt, exchange->wall_ms);
 }

@@ -20,6 +20,7 @@ struct jwt {
     struct view text;
     json_object *header, *claims;
     bool is_signed;
+    bool has_duplicate; /* A JSON object has two members with one name. */
 };
 
 /* Validates nothing but the syntax. Call jwt_release() in either case. */
