@@ -16,6 +16,8 @@
 struct view sasl_setting_given(struct sasl_settings *settings, const char *name);
 struct view sasl_setting(struct sasl_settings *settings, const char *name);    /* Or the default. */
 int64_t sasl_setting_number(struct sasl_settings *settings, const char *name); /* Null is 0. */
+/* Only with the listener and mechanism prefix. */
+struct view sasl_setting_for_mechanism(struct sasl_settings *settings, const char *name);
 
 /* Selects a mechanism, reads its JAAS configuration, if any, and validates its class settings. */
 MUST_USE bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism mechanism);

@@ -45,10 +45,34 @@ static bool select_mechanism(struct sasl_settings *settings, struct view name)
                               say_bytes(sasl_until(&name, '='), shown, sizeof(shown)));
 }
 
+/* Kafka may start with these faults, but then rejects every login with the mechanism. */
+static void validate_as_kafka(struct sasl_settings *settings)
+{
+    static const char *const handlers[SASL_MECHANISMS] = {[SASL_PLAIN] = ".plain.",
+                                                          [SASL_OAUTHBEARER] = ".oauthbearer.",
+                                                          [SASL_GSSAPI] = ".authenticator."};
+    const char *name = sasl_mechanism_name(settings->mechanism),
+               *package = handlers[settings->mechanism];
+    struct view handler =
+        sasl_setting_for_mechanism(settings, "sasl.server.callback.handler.class");
+    if (handler.size > 0 && (package == NULL || !sasl_contains(handler, package)))
+        (void)sasl_settings_fail(
+            settings,
+            "sasl.server.callback.handler.class is for another mechanism, so Kafka rejects every %s login, and Dohle does not; remove the class or the mechanism",
+            name);
+    if (package == NULL && settings->jaas.modules != 0 &&
+        (settings->jaas.modules & JAAS_SCRAM) == 0)
+        (void)sasl_settings_fail(
+            settings,
+            "sasl.enabled.mechanisms has %s, which Kafka serves only once a JAAS entry has loaded ScramLoginModule, and Dohle always; add the module or remove the mechanism",
+            name);
+}
+
 static void enable(struct sasl_profile *profile, struct sasl_settings *settings)
 {
     enum sasl_mechanism mechanism = settings->mechanism;
     if (profile->enabled[mechanism]) return;
+    if (settings->as_kafka) validate_as_kafka(settings);
     profile->enabled[mechanism] = true;
     profile->names[profile->count++] = view_of_string(sasl_mechanism_name(mechanism));
     profile->max_reauth_ms[mechanism] = sasl_setting_number(settings, "connections.max.reauth.ms");

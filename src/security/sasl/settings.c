@@ -61,6 +61,12 @@ struct view sasl_setting_given(struct sasl_settings *settings, const char *name)
     return value.null ? lookup(settings, name) : value;
 }
 
+struct view sasl_setting_for_mechanism(struct sasl_settings *settings, const char *name)
+{
+    char full[NAME_BYTES];
+    return lookup(settings, full_name(settings, name, full));
+}
+
 struct view sasl_setting(struct sasl_settings *settings, const char *name)
 {
     struct view value = sasl_setting_given(settings, name);
