@@ -29,6 +29,25 @@ struct source {
     struct sasl_settings settings;
 };
 
+/* Kafka stores and applies any dynamic config that has a listener prefix. Without its JWKS URL and
+ * callback handler a listener could accept unsigned tokens, so these also keep it from opening. */
+static void check_read_only(struct sasl_settings *settings,
+                            struct view name,
+                            struct view stored,
+                            struct view given)
+{
+    bool verifies = sasl_contains(name, "sasl.server.callback.handler.class") ||
+                    sasl_contains(name, "sasl.oauthbearer.jwks.endpoint.url");
+    if (!(settings->as_kafka || verifies) || settings->error[0] != '\0' ||
+        config_without_listener(name).size == name.size ||
+        (!given.null && view_equal(stored, given)))
+        return;
+    (void)snprintf(
+        settings->error, sizeof(settings->error),
+        "Kafka applies the dynamic config %.*s, but Dohle reads it only from the configuration file; copy it there",
+        SASL_ARG(name));
+}
+
 /* A prefix lets an administrator store any name. URLs and classes are read-only configs, and come
  * from the file alone. */
 static struct view lookup(void *context, struct view name)
@@ -39,9 +58,13 @@ static struct view lookup(void *context, struct view name)
     struct view value = image_config(dynamic_configs(source->node), name);
     for (uint32_t i = 0; i < source->override_count; i++)
         if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
-    if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY)
-        return options->setting != NULL ? options->setting(options->setting_context, name)
-                                        : VIEW_NULL;
+    if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY) {
+        struct view given =
+            options->setting != NULL ? options->setting(options->setting_context, name) : VIEW_NULL;
+        if (!value.null && def != NULL)
+            check_read_only(&source->settings, name, config_normalize(def, value), given);
+        return given;
+    }
     const char *error = sasl_node_validate(source->node, source->settings.arena, name, &value);
     if (error != NULL)
         (void)snprintf(source->settings.error, sizeof(source->settings.error), "%.*s: %s",
