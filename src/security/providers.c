@@ -25,6 +25,7 @@ struct variable {
     void *context;
     bool dynamic;
     uint32_t count, read_bytes; /* So far. */
+    bool after_mark;            /* A byte order mark preceded a property that was read. */
     struct arena *arena;
     struct view provider;
     struct view path, key; /* Followed by NUL. */
@@ -83,6 +84,7 @@ static const char *from_file(struct variable *v)
     const struct property *property = properties_find(&file, v->key);
     if (property == NULL) return MESSAGE(v, "%s has no property %s", path, sasl_string(v->key));
     v->value = property->value;
+    v->after_mark |= property->after_mark;
     return NULL;
 }
 
@@ -219,6 +221,7 @@ const char *providers_resolve(struct properties *properties,
             expand(&v, &property->value, def != NULL && def->type == CONFIG_PASSWORD);
         if (error != NULL) return error;
         property->from_provider = v.count > 0;
+        property->after_mark |= v.after_mark;
     }
     return NULL;
 }

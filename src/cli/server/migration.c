@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "broker/broker.h"
 #include "broker/node/directories.h"
+#include "broker/node/dynamic.h"
 #include "broker/node/ignored_configs.h"
 #include "broker/node/listener_security.h"
 #include "broker/node/listener_tls.h"
@@ -167,6 +169,22 @@ static bool has_peers(const struct migration *m)
            (!m->settings.controller_only && image_count(m->node.image, IMAGE_BROKER) > 1);
 }
 
+/* With a limit of 0, the overrides are a list of the hosts that may, or may not, connect. */
+static void check_host_limits(struct migration *m)
+{
+    struct view name = VIEW("max.connections.per.ip.overrides");
+    struct view value = broker_setting(&m->node, name);
+    const struct property *given = properties_find(&m->settings.given, name);
+    const char *problem = dynamic_host_limits_warning(value);
+    if (problem == NULL) return;
+    if (given != NULL && view_equal(given->value, value))
+        settings_report(&m->settings, SAY_ERROR, given, "Kafka applies every entry, but %s",
+                        problem);
+    else
+        REPORT(m, ERROR, "the dynamic config %s: Kafka applies every entry, but %s",
+               (const char *)name.data, problem);
+}
+
 /* With the dynamic configs. `opens`: the static ones are valid. */
 static void check_security(struct migration *m, bool opens)
 {
@@ -205,6 +223,7 @@ static int check(struct migration *m, const char *file)
     /* A starting node uses its static configs first, then the dynamic ones. */
     bool opens = loaded == CLI_OK && listener_security_check(&m->node);
     check_metadata(m);
+    check_host_limits(m);
     check_security(m, opens);
     if (settings->tier != NULL) session_check_store(m->cli, settings->tier, &m->say);
     if (!settings->controller_only && settings_given(settings, VIEW("dohle.ack.durability")).null)

@@ -12,7 +12,8 @@ uint32_t migration_sources_line(const struct settings *settings, struct view mes
 
 /* If a process holds the lock of the log directory, logs an error for each of its --override
  * arguments that the file lacks and, if `secured`, for each of its TLS and SASL options that this
- * environment lacks. Uses the settings' arena. */
+ * environment lacks. Also reports the listeners that its JVM options, or else this environment's,
+ * bind to other IP versions. Uses the settings' arena. */
 void migration_sources_check_process(const struct settings *settings,
                                      const char *directory,
                                      bool secured);
