@@ -17,6 +17,7 @@ from dohle import DOHLE, Node, Suite, free_port
 from nodes import wait_for
 
 Principals = dict[str, str | None]
+SCRAM_USER = "sam"  # Also the password.
 
 
 @dataclass
@@ -67,8 +68,8 @@ class Comparison:
 
     def run_kafka(self) -> None:
         config = self.write_config("kafka.properties", self.setups)
-        subprocess.run([DOHLE, "format", "-c", self.write_config("format.properties", []), f"-t={kafka.new_uuid()}==", "-gs"],
-                       check=True, capture_output=True)
+        subprocess.run([DOHLE, "format", "-c", self.write_config("format.properties", []), f"-t={kafka.new_uuid()}==", "-gs",
+                        "--add-scram", f"SCRAM-SHA-256=[name={SCRAM_USER},password={SCRAM_USER}]"], check=True, capture_output=True)
         options = ("-Xmx256m", "-XX:+UseSerialGC", *self.java_options)
         with kafka.Kafka(str(self.directory / "data"), *self.ports, options=options) as server:  # type: ignore[no-untyped-call]
             Path(server.config.name).write_bytes(config.read_bytes())
