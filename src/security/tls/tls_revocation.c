@@ -5,6 +5,7 @@
  * previous lists in use until they expire. */
 #include "security/tls/tls_private.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <pthread.h>
 #include <sys/stat.h>
@@ -23,12 +24,23 @@ struct tls_revocation {
     bool warned;
 };
 
-/* NULL or the problem. */
+/* Advances `at` and the file to the next byte that is not white space. False: there is none. */
+static bool skip_space(BIO *file, long *at)
+{
+    uint8_t byte = 0;
+    for (; BIO_read(file, &byte, 1) == 1; ++*at)
+        if (!isspace(byte)) return BIO_seek(file, *at) == 0;
+    return false;
+}
+
+/* Each list has its own format. Returns NULL or the problem. */
 static const char *parse_lists(BIO *file, STACK_OF(X509_CRL) * lists)
 {
-    uint8_t first = 0;
-    bool der = BIO_read(file, &first, 1) == 1 && first == (V_ASN1_SEQUENCE | V_ASN1_CONSTRUCTED);
-    for (long at = 0; BIO_read(file, &first, 1) == 1; at = BIO_tell(file)) {
+    for (long at = 0; skip_space(file, &at); at = BIO_tell(file)) {
+        uint8_t start[2] = {0};
+        /* The tag is also the digit 0, but a length of 128 bytes or more is no text. */
+        bool der = BIO_read(file, start, 2) == 2 &&
+                   start[0] == (V_ASN1_SEQUENCE | V_ASN1_CONSTRUCTED) && start[1] >= 0x80;
         (void)BIO_seek(file, at);
         X509_CRL *list =
             der ? d2i_X509_CRL_bio(file, NULL) : PEM_read_bio_X509_CRL(file, NULL, NULL, "");
@@ -51,6 +63,27 @@ static bool same_file(const struct stat *a, const struct stat *b)
            a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
+static void log_loaded(const struct tls_revocation *revocation)
+{
+    const ASN1_TIME *first = NULL;
+    int count = sk_X509_CRL_num(revocation->lists);
+    for (int i = 0; i < count; i++) {
+        const ASN1_TIME *end = X509_CRL_get0_nextUpdate(sk_X509_CRL_value(revocation->lists, i));
+        if (end != NULL && (first == NULL || ASN1_TIME_compare(end, first) < 0)) first = end;
+    }
+    struct tm time;
+    char date[24] = "";
+    if (first != NULL && ASN1_TIME_to_tm(first, &time) == 1)
+        (void)strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S UTC", &time);
+    if (first != NULL && X509_cmp_current_time(first) < 0)
+        say(revocation->say, SAY_WARN, SAY_IN_NET,
+            "loaded the revocation lists in %s: %d; one expired on %s, and without a current list all certificates of its CA are rejected",
+            revocation->path, count, date);
+    else
+        say(revocation->say, SAY_INFO, SAY_IN_NET, "loaded the revocation lists in %s: %d%s%s",
+            revocation->path, count, first != NULL ? "; the first expires on " : "", date);
+}
+
 /* NULL or the problem. */
 static const char *load_if_changed(struct tls_revocation *revocation)
 {
@@ -69,9 +102,7 @@ static const char *load_if_changed(struct tls_revocation *revocation)
     if (problem != NULL) return problem;
     revocation->lists = lists;
     revocation->warned = false;
-    if (revocation->say != NULL)
-        say(revocation->say, SAY_INFO, SAY_IN_NET, "loaded the revocation lists in %s: %d",
-            revocation->path, sk_X509_CRL_num(lists));
+    if (revocation->say != NULL) log_loaded(revocation);
     return NULL;
 }
 
