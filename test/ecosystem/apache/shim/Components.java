@@ -36,6 +36,7 @@ import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.security.CredentialProvider;
 import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
+import org.apache.kafka.server.authorizer.AclDeleteResult.AclBindingDeleteResult;
 import org.apache.kafka.server.authorizer.Authorizer;
 import org.apache.kafka.server.common.KRaftVersion;
 import org.apache.kafka.server.log.remote.storage.RemoteLogManager;
@@ -215,7 +216,8 @@ record Components(Node node) {
     private List<?> deleteAcls(Stream<AclBindingFilter> filters) throws IOException {
         var data = new DeleteAclsRequestData().setFilters(filters.map(DeleteAclsRequest::deleteAclsFilter).toList());
         var response = (DeleteAclsResponse) node.request(node.isController, new DeleteAclsRequest.Builder(data).build((short) 3));
-        return response.filterResults().stream().map(result -> completedFuture(result.errorCode() == 0 ? new AclDeleteResult(List.of())
+        return response.filterResults().stream().map(result -> completedFuture(result.errorCode() == 0
+            ? new AclDeleteResult(result.matchingAcls().stream().map(DeleteAclsResponse::aclBinding).map(AclBindingDeleteResult::new).toList())
             : new AclDeleteResult(Errors.forCode(result.errorCode()).exception(result.errorMessage())))).toList();
     }
 }
