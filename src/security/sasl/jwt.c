@@ -81,6 +81,9 @@ static bool has_duplicate(struct view text, json_object *parsed)
 
 bool jwt_parse(struct arena *arena, struct view text, struct jwt *out)
 {
+    /* Kafka accepts padding after a signature. */
+    while (text.size > 1 && text.data[text.size - 1] == '=' && text.data[text.size - 2] != '.')
+        text.size--;
     out->text = text;
     struct view header = sasl_unbase64url(arena, sasl_until(&text, '.'));
     struct view claims = sasl_unbase64url(arena, sasl_until(&text, '.'));

@@ -23,7 +23,10 @@
     X(gss_display_status) X(krb5_init_context) X(krb5_free_context) X(krb5_get_default_realm) \
     X(krb5_free_default_realm) X(GSS_C_NT_USER_NAME) X(GSS_C_NT_HOSTBASED_SERVICE) \
     X(gss_mech_krb5) X(gss_mech_set_krb5) X(krb5_get_host_realm) X(krb5_free_host_realm) \
-    X(krb5_get_profile) X(profile_get_boolean) X(profile_release)
+    X(krb5_get_profile) X(profile_get_boolean) X(profile_release) \
+    X(krb5_get_permitted_enctypes) X(krb5_free_enctypes) X(krb5_kt_resolve) X(krb5_kt_close) \
+    X(krb5_kt_get_entry) X(krb5_free_keytab_entry_contents) X(krb5_parse_name) \
+    X(krb5_free_principal)
 /* clang-format on */
 
 struct functions {
@@ -143,6 +146,54 @@ static struct view default_realm(const struct functions *lib, struct arena *aren
     return realm;
 }
 
+/* A value of [libdefaults] in krb5.conf. */
+static bool library_default(const struct functions *lib,
+                            krb5_context context,
+                            const char *name,
+                            bool otherwise)
+{
+    profile_t profile;
+    int value = otherwise;
+    if (lib->krb5_get_profile(context, &profile) != 0) return otherwise;
+    (void)lib->profile_get_boolean(profile, "libdefaults", name, NULL, otherwise, &value);
+    lib->profile_release(profile);
+    return value != 0;
+}
+
+static bool has_key(const struct kerberos_config *config, krb5_context context, krb5_enctype type)
+{
+    const struct functions *lib = config->functions;
+    krb5_principal principal = NULL;
+    krb5_keytab keytab;
+    krb5_keytab_entry entry;
+    if (lib->krb5_kt_resolve(context, sasl_string(config->keytab), &keytab) != 0) return false;
+    bool found = lib->krb5_parse_name(context, sasl_string(config->principal), &principal) == 0 &&
+                 lib->krb5_kt_get_entry(context, keytab, principal, 0, type, &entry) == 0;
+    if (found) (void)lib->krb5_free_keytab_entry_contents(context, &entry);
+    lib->krb5_free_principal(context, principal);
+    (void)lib->krb5_kt_close(context, keytab);
+    return found;
+}
+
+/* Java takes RC4 and 3DES only with allow_weak_crypto, and MIT Kerberos by default. */
+static bool accepts_types_that_java_rejects(const struct kerberos_config *config)
+{
+    const struct functions *lib = config->functions;
+    krb5_context context;
+    krb5_enctype *types = NULL;
+    bool accepts = false;
+    if (lib->krb5_init_context(&context) != 0) return false;
+    if (!library_default(lib, context, "allow_weak_crypto", false) &&
+        lib->krb5_get_permitted_enctypes(context, &types) == 0) {
+        for (const krb5_enctype *type = types; *type != ENCTYPE_NULL && !accepts; type++)
+            accepts = (*type == ENCTYPE_ARCFOUR_HMAC || *type == ENCTYPE_DES3_CBC_SHA1) &&
+                      has_key(config, context, *type);
+        lib->krb5_free_enctypes(context, types);
+    }
+    lib->krb5_free_context(context);
+    return accepts;
+}
+
 struct kerberos_config *kerberos_server_open(struct sasl_settings *settings)
 {
     if (!sasl_settings_require(settings, JAAS_KERBEROS, "Krb5LoginModule")) return NULL;
@@ -157,6 +208,10 @@ struct kerberos_config *kerberos_server_open(struct sasl_settings *settings)
     else if (!acquire(&k, config, GSS_C_ACCEPT))
         (void)sasl_settings_fail(settings, "the JAAS option keyTab: %s: %s",
                                  sasl_string(config->keytab), last_error(&k));
+    else if (settings->as_kafka && accepts_types_that_java_rejects(config))
+        (void)sasl_settings_fail(
+            settings,
+            "sasl.jaas.config: the keytab has an RC4 or 3DES key: Kafka rejects such tickets, and Dohle does not; remove the key, or list only AES types in permitted_enctypes of krb5.conf");
     release(&k);
     return config;
 }
@@ -222,15 +277,9 @@ static struct view java_server_name(const struct kerberos *k, struct view servic
 {
     const struct functions *lib = k->lib;
     krb5_context context;
-    profile_t profile;
-    int canonicalize = 1;
     char name[NI_MAXHOST], **realms = NULL;
     if (lib->krb5_init_context(&context) != 0) return VIEW("");
-    if (lib->krb5_get_profile(context, &profile) == 0) {
-        (void)lib->profile_get_boolean(profile, "libdefaults", "dns_canonicalize_hostname", NULL, 1,
-                                       &canonicalize);
-        lib->profile_release(profile);
-    }
+    bool canonicalize = library_default(lib, context, "dns_canonicalize_hostname", true);
     java_host_name(sasl_string(sasl_format(k->arena, "%.*s", SASL_ARG(host))), canonicalize, name);
     bool mapped = lib->krb5_get_host_realm(context, name, &realms) == 0 && realms[0][0] != '\0';
     struct view principal = sasl_format(k->arena, "%s/%s%s%s", sasl_string(service), name,
