@@ -49,16 +49,23 @@ static struct view lookup(struct sasl_settings *settings, const char *name)
     return sasl_copy(settings->arena, value);
 }
 
+static struct view without_mechanism(struct sasl_settings *settings, const char *name)
+{
+    char full[NAME_BYTES];
+    struct view value = VIEW_NULL;
+    if (settings->listener != NULL) {
+        (void)snprintf(full, sizeof(full), "listener.name.%s.%s", settings->listener, name);
+        value = lookup(settings, lower_case(full));
+    }
+    return value.null ? lookup(settings, name) : value;
+}
+
 struct view sasl_setting_given(struct sasl_settings *settings, const char *name)
 {
     char full[NAME_BYTES];
     struct view value = VIEW_NULL;
     if (full_name(settings, name, full) != name) value = lookup(settings, full);
-    if (value.null && settings->listener != NULL) {
-        (void)snprintf(full, sizeof(full), "listener.name.%s.%s", settings->listener, name);
-        value = lookup(settings, lower_case(full));
-    }
-    return value.null ? lookup(settings, name) : value;
+    return value.null ? without_mechanism(settings, name) : value;
 }
 
 struct view sasl_setting_for_mechanism(struct sasl_settings *settings, const char *name)
@@ -81,6 +88,12 @@ int64_t sasl_setting_number(struct sasl_settings *settings, const char *name)
     if (!value.null && !config_parse_int64(value, &number))
         (void)sasl_settings_fail(settings, "%s must be an integer", name);
     return MIN(MAX(number, 0), INT64_MAX / 4096); /* Safe to scale and to add to a time. */
+}
+
+static bool is_built_in(struct view name, const char *classes)
+{
+    return name.size == 0 || (sasl_skip(&name, "org.apache.kafka.common.security.") &&
+                              config_list_has(view_of_string(classes), name));
 }
 
 /* A custom class could reject a login that the built-in code accepts. */
@@ -108,10 +121,12 @@ static bool validate_classes(struct sasl_settings *settings)
          "oauthbearer.FileJwtRetriever,oauthbearer.JwtBearerJwtRetriever"                                  },
     };
     for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
-        struct view value = sasl_setting_given(settings, known[i].setting), rest = value;
-        if (value.size == 0 || (sasl_skip(&rest, "org.apache.kafka.common.security.") &&
-                                config_list_has(view_of_string(known[i].classes), rest)))
-            continue;
+        struct view value = sasl_setting_given(settings, known[i].setting);
+        /* Kafka ignores the mechanism's prefix for these, so it hides no other class. */
+        if (settings->as_kafka && settings->mechanism == SASL_OAUTHBEARER &&
+            strstr(known[i].setting, ".jwt.") != NULL && is_built_in(value, known[i].classes))
+            value = without_mechanism(settings, known[i].setting);
+        if (is_built_in(value, known[i].classes)) continue;
         return sasl_settings_fail(settings, "%s: the Java class %s has no built-in equivalent",
                                   known[i].setting,
                                   sasl_contains(value, "=") ? "[hidden]" : sasl_string(value));
