@@ -131,7 +131,7 @@ def seed_jwt():
         for keys in ([key], [{"kty": "oct", "k": "AA"}, {**key, "use": "sig", "key_ops": ["verify"]}]):
             seeds.append(b"\xff".join([*token[:2], json.dumps({"keys": keys}).encode(), token[2]]))
     for header in (b'{"alg":"EdDSA"}', b'{"alg":"EdDSA","kid":"k","crib":[]}'):
-        for claims in (b'"aud":"kafka","scope":"a b"', b'"aud":[1,"kafka"],"nbf":2,"scope":["a"," b"],"x":{"y":null}'):
+        for claims in (b'"aud":"kafka","scope":"a b"', b'"aud":["x", "kafka"],"nbf":2,"scope":["a"," b"],"x":{"y":null}'):
             seeds.append(header + b'\xff{"sub":"a\\u00e9","iss":"issuer","iat":1.5,"exp":1e3,' + claims + b"}")
     return [seed + hashlib.sha256(seed).digest() for seed in seeds]
 
