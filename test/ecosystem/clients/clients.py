@@ -88,8 +88,13 @@ def make_python():
          HERE / "python/requirements.txt"], 600)
 
 
+def cargo_environment():
+    """For a short build. Cargo rebuilds dependencies if a later command has other values."""
+    return dict(os.environ, CARGO_TARGET_DIR=str(BUILD / "rust"), CARGO_INCREMENTAL="0", CFLAGS="-O0", ZSTD_SYS_USE_PKG_CONFIG="1")
+
+
 def make_rust():
-    run(["cargo", "build", "--quiet", "--locked"], 900, cwd=HERE / "rust", env=dict(os.environ, CARGO_TARGET_DIR=str(BUILD / "rust")))
+    run(["cargo", "build", "--quiet", "--locked"], 900, cwd=HERE / "rust", env=cargo_environment())
 
 
 def make_kcat():

@@ -36,8 +36,8 @@ def must(command, folder, environment=None):
 
 def cargo(folder, *arguments):
     return must(["cargo", *arguments], folder, {
-        "CARGO_TARGET_DIR": str(BUILD / "target"), "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_PROFILE_TEST_DEBUG": "0",
-        "PKG_CONFIG_PATH": str(LIBRDKAFKA / "installed/lib/pkgconfig"), "ZSTD_SYS_USE_PKG_CONFIG": "1"})
+        "CARGO_TARGET_DIR": str(BUILD / "target"), "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_PROFILE_TEST_DEBUG": "0", "CARGO_INCREMENTAL": "0",
+        "PKG_CONFIG_PATH": str(LIBRDKAFKA / "installed/lib/pkgconfig"), "ZSTD_SYS_USE_PKG_CONFIG": "1", "CFLAGS": "-O0"})
 
 
 def published(name, version):
