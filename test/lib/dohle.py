@@ -7,6 +7,7 @@
 import contextlib
 import errno
 import fcntl
+import functools
 import os
 import random
 import re
@@ -58,6 +59,29 @@ def build_lock(name):
     with open(path, "w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield
+
+
+def retry_if_deleted(read):
+    """Decorator for a function that lists and reads files of a running node: start over if the node deletes or renames one meanwhile."""
+    @functools.wraps(read)
+    def retrying(*arguments):
+        for _ in range(100):
+            with contextlib.suppress(FileNotFoundError):
+                return read(*arguments)
+        return read(*arguments)
+    return retrying
+
+
+@retry_if_deleted
+def find_files(directory, pattern):
+    """The sorted matches of a glob pattern. Path.glob() alone fails if a directory is deleted while it descends."""
+    return sorted(Path(directory).glob(pattern))
+
+
+@retry_if_deleted
+def segment_bytes(directory):
+    """The concatenated segments in a partition's directory."""
+    return b"".join(path.read_bytes() for path in find_files(directory, "*.log"))
 
 
 class Node:

@@ -4,6 +4,7 @@ import shutil
 
 import batches
 import kafka
+from dohle import retry_if_deleted
 from nodes import wait_for
 
 TOPIC, BROKER, BROKER_LOGGER = 2, 4, 8
@@ -36,6 +37,7 @@ def produce(node, topic):
     return node.request("Produce", 9, {"Acks": -1, "TimeoutMs": 30000, "TopicData": data})["Responses"][0]["PartitionResponses"][0]
 
 
+@retry_if_deleted
 def files(directory):
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 

@@ -6,7 +6,7 @@ import subprocess
 import kafka
 import quorum
 from batches import crc32c
-from dohle import DOHLE, free_port
+from dohle import DOHLE, free_port, retry_if_deleted
 from nodes import FAST_FAILOVER, Cluster, wait_for
 from quorum import create, snapshots, topics, view
 from replicas import BROKER, configure
@@ -16,6 +16,7 @@ QUICK = {**FAST_FAILOVER, "controller.quorum.election.timeout.ms": 300, "control
 METADATA = "__cluster_metadata-0"
 
 
+@retry_if_deleted
 def metadata_files(node):
     return {path.name: path.read_bytes() for pattern in ("*.log", "*.checkpoint") for path in (node.directory / METADATA).glob(pattern)}
 

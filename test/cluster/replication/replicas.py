@@ -3,6 +3,7 @@ import struct
 import time
 
 from batches import batch, record
+from dohle import segment_bytes
 from nodes import wait_for
 
 OFFSET_OUT_OF_RANGE, NOT_LEADER, NOT_ENOUGH_REPLICAS, FENCED_LEADER_EPOCH, OFFSET_NOT_AVAILABLE = 1, 6, 19, 74, 78
@@ -112,7 +113,7 @@ class Partition:
         return self.cluster[node].directory / f"{self.name}-0"
 
     def stored(self, node):
-        return b"".join(path.read_bytes() for path in sorted(self.directory(node).glob("*.log")))
+        return segment_bytes(self.directory(node))
 
     def wait_identical(self, *nodes):
         wait_for(f"{self.name} to be identical on {nodes}", lambda: len({self.stored(node) for node in nodes}) == 1, 60)

@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from disks import FAST_DETECTION, SLOW_MS, Disks
-from dohle import DOHLE
+from dohle import DOHLE, segment_bytes
 from nodes import Cluster, wait_for
 from replicas import STEADY, Partition, bound, produced, records
 
@@ -73,7 +73,7 @@ class Rig:
 
     def stored(self, partition, node):
         directory = self.bad_dir if node == 1 else self.cluster[node].directory
-        return b"".join(path.read_bytes() for path in sorted((directory / f"{partition.name}-0").glob("*.log")))
+        return segment_bytes(directory / f"{partition.name}-0")
 
     def run(self, suite, test, *arguments):
         def healed(unused):
