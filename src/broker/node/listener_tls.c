@@ -334,8 +334,8 @@ static bool trusts_itself(const struct node *node, const struct entry *entry)
     if (!entry->inter_broker || tls_context_can_connect(entry->context, entry->context, &error))
         return true;
     say(node->say, SAY_ERROR, SAY_IN_CONFIG,
-        "listener %s: %s%s; check ssl.truststore.location and ssl.keystore.location", entry->name,
-        self_check_failed, error.text);
+        "listener %s: %s%s; check ssl.truststore.location, ssl.keystore.location and, if it is set, dohle.ssl.crl.location",
+        entry->name, self_check_failed, error.text);
     return false;
 }
 
