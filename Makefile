@@ -60,7 +60,6 @@ endif
 endif
 ifdef TSAN
 SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
-$(patsubst %,$(B)/src/%/%.o,check cli client console security serde): private OPT = -O0 -g1
 endif
 # For tools/sim_coverage.py: gcov counters in the two folders that it reports on.
 ifdef COVERAGE
