@@ -123,9 +123,6 @@ public final class Patcher {
         method(EXIT, "resetExitProcedure").setBody("shim.TestContext.setExit(null);");
         method(EXIT, "resetHaltProcedure").setBody("shim.TestContext.setHalt(null);");
         method(EXIT, "addShutdownHook").setBody("{}");
-        // ConnectorClientPolicyIntegrationTest leaves a connector of this name in a static registry.
-        String connect = "org.apache.kafka.connect.integration.";
-        method(connect + "TransformationIntegrationTest", "setup").insertBefore(connect + "RuntimeHandles.get().deleteConnector(\"simple-conn\");");
     }
 
     private void saveProcessorTime() throws NotFoundException, CannotCompileException {

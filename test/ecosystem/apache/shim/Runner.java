@@ -90,16 +90,25 @@ public final class Runner {
         public void run() {
             context.enter();
             try {
+                if (className.startsWith("org.apache.kafka.connect.")) forgetConnectors();
                 var request = LauncherDiscoveryRequestBuilder.request().selectors(selectors())
                     .configurationParameter("junit.jupiter.extensions.autodetection.enabled", "true")
                     .configurationParameter("junit.jupiter.execution.timeout.mode", "disabled");
                 // Kafka's filter, which is left out here, would drop the tests that it marks as flaky.
                 LauncherFactory.create(LauncherConfig.builder().enablePostDiscoveryFilterAutoRegistration(false).build())
                     .execute(request.build(), this);
-            } catch (ClassNotFoundException | RuntimeException | LinkageError e) {
+            } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
                 record(List.copyOf(methods.keySet()), "discovery", e);
             }
             finish();
+        }
+
+        /** Connect's tests leave connectors and tasks in a static registry, and a later test would wait for them. */
+        private static void forgetConnectors() throws ReflectiveOperationException {
+            Class<?> registry = Class.forName("org.apache.kafka.connect.integration.RuntimeHandles");
+            var handles = registry.getDeclaredField("connectorHandles");
+            handles.setAccessible(true);
+            ((Map<?, ?>) handles.get(registry.getMethod("get").invoke(null))).clear();
         }
 
         private List<DiscoverySelector> selectors() throws ClassNotFoundException {
