@@ -18,7 +18,7 @@ static const struct replica *diverged_on_shard(const struct node *node)
     list_foreach (link, &node->replicas->all) {
         const struct replica *replica = container_of(link, struct replica, link);
         const struct image_partition *state = replica_metadata(replica);
-        if (replica->comparison_choice.kind == LOG_CHOICE_DIVERGED && state != NULL &&
+        if (replica->comparison.choice.kind == LOG_CHOICE_DIVERGED && state != NULL &&
             log_comparison_broker(node->image, state) == node->options.node_id)
             return replica;
     }

@@ -224,7 +224,7 @@ void keyed_jump(struct world *world, struct server *server, uint32_t shard)
         if (partition == NULL || server->base.node->state != PROCESS_SERVING) continue;
         struct replica *replica =
             replica_find(server->base.node->peers[shard], partition->topic_id, partition->index);
-        if (replica == NULL || !replica->began || replica->log == NULL ||
+        if (replica == NULL || !replica_leads(replica) || replica->log == NULL ||
             !log_is_ready(replica->log) || partition_role(replica->state) != PARTITION_LEADER)
             continue;
         complete_jump(world, &partition->ledger, replica);

@@ -1,7 +1,8 @@
 /* storage.c - see storage.h. */
 #include "sim/cluster/storage.h"
 
-#include "broker/replica/placed.h"
+#include "broker/broker.h"
+#include "broker/replica/directory.h"
 #include "log/partition/segment_list.h"
 #include "log/replica/move.h"
 #include "log/replica/replica.h"
@@ -124,7 +125,8 @@ static const char *replica_problem(const struct replica *replica)
     const struct image_topic *topic = image_topic_by_id(replica->node->image, replica->topic_id);
     if (log == NULL || topic == NULL) return NULL;
     if (log->move != NULL) return "a move between log directories does not finish";
-    if (!uuid_equal(placed_recorded(replica->node, topic, replica->partition), log->directory->id))
+    if (!uuid_equal(directory_recorded(replica->node, topic, replica->partition),
+                    log->directory->id))
         return "the metadata has another log directory for a replica";
     if (log_is_readable(log) && log_last_stable(log) < log->end)
         return "a last stable offset does not reach the end";

@@ -203,7 +203,8 @@ static bool shard_settled(struct world *world, const struct node *node, bool req
 {
     list_foreach (at, &node->replicas->all) {
         const struct replica *replica = container_of(at, struct replica, link);
-        if (replica->log == NULL || !replica->began || !log_is_tiered(replica->log)) continue;
+        if (replica->log == NULL || !replica_leads(replica) || !log_is_tiered(replica->log))
+            continue;
         const char *problem = leader_problem(replica);
         if (problem == NULL) continue;
         struct view topic = log_topic(replica->log);

@@ -46,7 +46,6 @@ struct node {
     struct rpc *rpc;                       /* shard/ */
     struct replicas *replicas;             /* replica/ */
     struct moves *moves;                   /* replica/ */
-    struct placed *placed;                 /* replica/ */
     struct produces *produces;             /* produce/ */
     struct fetches *fetches;               /* fetch/ */
     struct coordinator *coordinator;       /* coordinator/ */

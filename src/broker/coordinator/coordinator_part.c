@@ -87,7 +87,7 @@ void coordinator_part_resign(struct coordinator_part *part, const char *reason)
 bool coordinator_part_leads(const struct coordinator_part *part)
 {
     const struct replica *replica = part->wait.replica;
-    return replica->began && partition_role(replica->state) == PARTITION_LEADER &&
+    return replica_leads(replica) && partition_role(replica->state) == PARTITION_LEADER &&
            partition_leader_epoch(replica->state) == part->leader_epoch;
 }
 

@@ -7,7 +7,8 @@
 /* Whether a waiting fetch has no reason to read the partition. */
 static bool is_current(const struct fetch_partition *cached, const struct replica *replica)
 {
-    if (replica->log == NULL || !replica->began || !log_is_ready(replica->log)) return false;
+    if (replica->log == NULL || !replica_leads(replica) || !log_is_ready(replica->log))
+        return false;
     if (!cached->session->privileged)
         return partition_check_epoch(replica->state, cached->leader_epoch) == KAFKA_NONE &&
                cached->fetch_offset == log_high_watermark(replica->log);

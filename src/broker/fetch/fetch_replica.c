@@ -14,7 +14,7 @@
  * reset its position. */
 bool fetch_may_read(const struct fetch *fetch, const struct replica *replica)
 {
-    if (replica->began) return true;
+    if (replica_leads(replica)) return true;
     return fetch->replica_id < 0 && fetch->request->version >= FOLLOWER_READS_SINCE &&
            replica->follower != NULL && partition_role(replica->state) == PARTITION_FOLLOWER &&
            log_is_ready(replica->log) &&
@@ -26,7 +26,7 @@ int32_t fetch_read_replica(const struct fetch *fetch, const struct fetch_item *i
     const struct fetch_request *in = fetch->request->message;
     const struct replica *replica = item->wait.replica;
     if (!fetch->node->fetches->rack_aware || fetch->replica_id >= 0 || in->rack_id.size == 0 ||
-        !replica->began)
+        !replica_leads(replica))
         return -1;
     return partition_read_replica(replica->state, fetch->node->image, in->rack_id,
                                   view_of_string(fetch->request->listener->name),

@@ -1,8 +1,8 @@
 /* follower.c - the states of one followed partition; the diagram is in follower_inside.h. */
 #include "broker/follower/follower_inside.h"
 #include "broker/follower/verify.h"
-#include "broker/replica/placed.h"
 #include "broker/replica/recopy.h"
+#include "broker/replica/replica.h"
 #include "broker/tier/tier.h"
 #include "broker/tier/tier_read.h"
 #include "core/tier/remote_record.h"
@@ -149,7 +149,7 @@ static void update_verified_end(struct follower *follower)
 void follower_resume(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
-    if (!log_is_ready(replica->log) || replica->outdated) {
+    if (!log_is_ready(replica->log) || replica->status == REPLICA_RECOPYING) {
         enter(follower, FOLLOWER_LOADING);
         return;
     }
@@ -161,7 +161,7 @@ void follower_resume(struct follower *follower)
     }
     if (follower->lag == 0 && !replica->caught_up) {
         replica->caught_up = true;
-        placed_note(replica);
+        assignments_update(replica);
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
     if (replica->fetch_paused) wait_ms = THROTTLE_CHECK_MS;
@@ -275,7 +275,7 @@ static void truncated(struct log_task *task)
 /* The caller then passes `truncation->task` to the log. */
 static void truncation_begin(struct follower *follower, struct truncation *truncation)
 {
-    assert(follower->truncation == NULL && !follower->wait.replica->began);
+    assert(follower->truncation == NULL && !replica_leads(follower->wait.replica));
     truncation->task.done = truncated;
     truncation->follower = follower;
     follower->truncation = truncation;

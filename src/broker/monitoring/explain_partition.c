@@ -66,7 +66,7 @@ static bool is_in(const struct subject *subject, enum image_list list, int32_t i
 /* What the leader knows of a follower. NULL on other nodes. */
 static const struct partition_member *position_of(const struct subject *subject, int32_t id)
 {
-    bool leads = subject->log != NULL && subject->replica->began;
+    bool leads = subject->log != NULL && replica_leads(subject->replica);
     return leads && id != subject->state->leader ? partition_replica(subject->replica->state, id)
                                                  : NULL;
 }
@@ -176,8 +176,8 @@ static const struct {
 static bool blocks_election(const struct subject *subject, int32_t id, enum log_choice_kind kind)
 {
     const struct replica *own = subject->replica;
-    return own != NULL && own->comparison_choice.kind == kind &&
-           own->comparison_choice.broker == id && subject->state->leader == IMAGE_NO_LEADER;
+    return own != NULL && own->comparison.choice.kind == kind &&
+           own->comparison.choice.broker == id && subject->state->leader == IMAGE_NO_LEADER;
 }
 
 static void text_replica(struct out *out, const struct subject *subject, int32_t id)

@@ -35,7 +35,7 @@ static void read_leader(struct scrape *scrape,
     bool late = log_oldest_transaction_ms(replica->log) > scrape->late_ms;
     partition->topic->late_transactions += late;
     scrape_add(scrape, COLLECTED_PARTITIONS_WITH_LATE_TRANSACTIONS, late);
-    if (!replica->began) return;
+    if (!replica_leads(replica)) return;
     int64_t end = log_high_watermark(replica->log);
     scrape_max(scrape, COLLECTED_LAST_STABLE_OFFSET_LAG_MAX,
                (double)(end - log_last_stable(replica->log)));

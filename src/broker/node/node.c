@@ -22,7 +22,7 @@
 #include "broker/quota/quotas.h"
 #include "broker/raft/raft.h"
 #include "broker/replica/moves.h"
-#include "broker/replica/placed.h"
+#include "broker/replica/replica.h"
 #include "broker/security/authorizer.h"
 #include "broker/shard/shards.h"
 #include "broker/share/share.h"
@@ -226,7 +226,7 @@ static void node_turn_end(struct shard *shard)
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     next = sooner_ms(next, followers_turn(node));
-    private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, placed_turn(node)));
+    private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, assignments_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
     if (moved || fetches_due(node)) private_of(node)->next_ms = 0;

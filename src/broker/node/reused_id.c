@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "broker/raft/raft.h"
-#include "broker/replica/placed.h"
+#include "broker/replica/directory.h"
 #include "core/disk/step_aside.h"
 #include "log/format/disk.h"
 
@@ -42,7 +42,7 @@ static bool endangers_a_partition(const struct node *node, bool report)
          (object = image_next(node->image, IMAGE_TOPIC, object)) != NULL;) {
         const struct image_topic *topic = (const struct image_topic *)object;
         for (int32_t i = 0; i < topic->partition_count; i++) {
-            struct uuid recorded = placed_recorded(node, topic, i);
+            struct uuid recorded = directory_recorded(node, topic, i);
             if (!(uuid_equal(recorded, directory.directory_id) ||
                   step_aside_is_from(recorded, directory.directory_id)) ||
                 !could_lead(node, image_partition(topic, i)))

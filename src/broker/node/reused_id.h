@@ -1,8 +1,9 @@
 /* reused_id.h - keeps an empty directory with a former directory id from leading partitions.
  *
- * A wiped disk normally gets a new id, so the controller does not elect its replicas (repair.h).
- * `dohle format --initial-controllers` can give it the old id back. The controller would then elect
- * it as the last known leader, and the intact replicas would truncate to its empty logs.
+ * A wiped disk normally gets a new id, so the controller does not elect its replicas
+ * (replica/directory.h). `dohle format --initial-controllers` can give it the old id back. The
+ * controller would then elect it as the last known leader, and the intact replicas would truncate
+ * to its empty logs.
  *
  * Such a format leaves a marker file in the metadata log. While the marker exists, the broker does
  * not register until each replicated partition of that directory has another leader. The node

@@ -62,7 +62,7 @@ static int16_t produce_check(struct node *node,
     error = replica_leader(node, topic, partition, -1, &replica);
     if (error != KAFKA_NONE) return error;
     replica_wait_on(replica, &part->wait);
-    if (part->wait.replica->began && part->produce->acks == -1 &&
+    if (replica_leads(part->wait.replica) && part->produce->acks == -1 &&
         !partition_enough_in_sync(part->wait.replica->state,
                                   replica_min_insync(part->wait.replica)))
         return KAFKA_NOT_ENOUGH_REPLICAS;

@@ -91,7 +91,7 @@ static void entries_expire(struct verifications *all, const struct node *node)
         if (now_ms - oldest->used_ms < ENTRY_IDLE_MS) return;
         const struct replica *replica =
             replica_find(node, oldest->key.replica.topic_id, oldest->key.replica.partition);
-        if (oldest->owner_bytes > 0 && replica != NULL && replica->began &&
+        if (oldest->owner_bytes > 0 && replica != NULL && replica_leads(replica) &&
             log_is_ready(replica->log) && log_last_stable(replica->log) <= oldest->first_offset) {
             oldest->used_ms = now_ms;
             list_append(&all->by_age, list_pop(&all->by_age));
@@ -167,7 +167,7 @@ enum standing { PRODUCER_UNKNOWN, PRODUCER_FENCED, PRODUCER_KNOWN, PRODUCER_IN_T
 static enum standing standing_of(struct replica *replica, struct transaction_producer producer)
 {
     struct log_producer known;
-    if (!replica->began || !log_producer_find(replica->log, producer.id, &known))
+    if (!replica_leads(replica) || !log_producer_find(replica->log, producer.id, &known))
         return PRODUCER_UNKNOWN;
     if (producer.epoch < known.epoch) return PRODUCER_FENCED;
     return producer.epoch == known.epoch && known.txn_offset_first >= 0 ? PRODUCER_IN_TRANSACTION

@@ -5,11 +5,9 @@
 
 #include "broker/broker.h"
 #include "broker/disks.h"
-#include "broker/replica/placed.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/directory.h"
 #include "broker/replica/replica.h"
 #include "core/disk/step_aside.h"
-#include "core/metadata/feature.h"
 
 #define PASS_INTERVAL_MS 500
 #define REVIEW_UNITS     3u /* See net/slice.h. */
@@ -18,7 +16,7 @@ enum fence_vote { FENCE_AGAINST, FENCE_INDIFFERENT, FENCE_FOR };
 
 static bool by_fencing(const struct node *node)
 {
-    return image_metadata_version(node->image) < FEATURE_METADATA_DIRECTORIES;
+    return !directory_is_supported(node);
 }
 
 static enum peer_disk_state peer_disk(struct node *node,
@@ -87,15 +85,14 @@ static bool must_pause(struct replica *replica, const struct image_partition *st
 static enum disk_condition wanted_by(struct replica *replica, const struct image_partition *state)
 {
     struct node *node = replica->node;
-    struct uuid unused;
     if (disks_worst(node) == DISK_HEALTHY || by_fencing(node) || replica->log == NULL ||
-        repair_directory(replica, &unused))
+        directory_is_in_doubt(replica))
         return DISK_HEALTHY;
     struct disk_report own = disks_report(node, log_directory(replica->log));
     const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
     bool before_restart =
         !replica->was_aside &&
-        step_aside_condition(placed_recorded(node, topic, replica->partition)) != DISK_HEALTHY;
+        step_aside_condition(directory_recorded(node, topic, replica->partition)) != DISK_HEALTHY;
     bool aside = decide(replica, state, &own, replica->aside != DISK_HEALTHY || before_restart);
     return aside ? own.condition : DISK_HEALTHY;
 }
@@ -120,17 +117,7 @@ void aside_review(struct replica *replica)
     if (replica->aside != DISK_HEALTHY && before == replica->aside &&
         !image_replica_online(node->image, state, node->options.node_id) &&
         image_ids_have(image_list(state, IMAGE_ISR), node->options.node_id))
-        replica->place_again = true;
-}
-
-bool aside_directory(const struct replica *replica, struct uuid *directory)
-{
-    /* A move to another directory is a way out, and needs that one recorded. */
-    if (replica->aside == DISK_HEALTHY || replica->move_ready || replica->log == NULL) return false;
-    struct log_dir_info info;
-    logs_dir_info(replica->node->logs, log_directory(replica->log), &info);
-    *directory = step_aside_directory(replica->aside, info.directory_id);
-    return true;
+        replica->assignment.repeat = true;
 }
 
 /* ---- fencing --------------------------------------------------------------------------------- */
@@ -247,7 +234,7 @@ static void visit(struct replica *replica)
     }
     enum disk_condition before = replica->aside;
     aside_review(replica);
-    if (replica->aside != before || replica->place_again) placed_note(replica);
+    if (replica->aside != before || replica->assignment.repeat) assignments_update(replica);
     node->replicas->aside.pass.aside_count += replica->aside != DISK_HEALTHY;
 }
 

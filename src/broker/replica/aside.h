@@ -30,14 +30,12 @@ struct aside {
     bool fenced;                /* First shard: the result of the votes. */
 };
 
-/* Decide again for one replica, whose partition has changed. Call placed_note() afterwards. */
+/* Decide again for one replica, whose partition has changed. Call assignments_update() afterwards.
+ */
 void aside_review(struct replica *replica);
 
 /* Returns when to be called next, on the monotonic clock. */
 int64_t aside_turn(struct node *node);
-
-/* The directory id that the metadata is to have for the replica. False: its real one. */
-bool aside_directory(const struct replica *replica, struct uuid *directory);
 
 /* Whether the broker's heartbeats are to carry WantFence. First shard only. */
 bool aside_wants_fence(const struct node *node);

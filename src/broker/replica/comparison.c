@@ -116,16 +116,16 @@ static void item_decide(struct round *round, struct item *item)
     struct replica *replica = replica_find(node, item->key.topic_id, item->key.partition);
     const struct image_partition *state = replica == NULL ? NULL : replica_metadata(replica);
     if (state == NULL || state->partition_epoch != item->partition_epoch) return;
-    item->comparison.waited_ms = io_now_ms(node->io) - replica->comparing_since_ms;
+    item->comparison.waited_ms = io_now_ms(node->io) - replica->comparison.since_ms;
     struct log_choice choice = log_comparison_choose(&item->comparison);
-    if (choice.kind != replica->comparison_choice.kind) replica->comparison_logged = false;
-    replica->comparison_choice = choice;
+    if (choice.kind != replica->comparison.choice.kind) replica->comparison.logged = false;
+    replica->comparison.choice = choice;
     if (choice.kind != LOG_CHOICE_ELECT) {
-        if (replica->comparison_logged ||
+        if (replica->comparison.logged ||
             (choice.kind == LOG_CHOICE_AWAIT && item->comparison.waited_ms < WARN_AFTER_MS))
             return;
         warn_offline(node, item, choice);
-        replica->comparison_logged = true;
+        replica->comparison.logged = true;
         return;
     }
     if (choice.broker != item->comparison.id)
@@ -182,8 +182,8 @@ static struct item *find_item(const struct round *round, struct view topic, int3
     const struct image_topic *known = image_topic(round->node->image, topic);
     const struct replica *replica =
         known == NULL ? NULL : replica_find(round->node, known->id, partition);
-    if (replica == NULL || replica->comparison_index >= round->item_count) return NULL;
-    struct item *item = &round->items[replica->comparison_index];
+    if (replica == NULL || replica->comparison.index >= round->item_count) return NULL;
+    struct item *item = &round->items[replica->comparison.index];
     return memcmp(&item->key, &replica->key, sizeof(item->key)) == 0 ? item : NULL;
 }
 
@@ -281,8 +281,8 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
     struct view topic = arena_copy(&round->arena, log_topic(replica->log));
     struct log_peer *peers = arena_get(&round->arena, ids.count * sizeof(*peers));
     if (topic.null || peers == NULL) return;
-    replica->comparison_index = round->item_count;
-    if (replica->comparing_since_ms == 0) replica->comparing_since_ms = io_now_ms(node->io);
+    replica->comparison.index = round->item_count;
+    if (replica->comparison.since_ms == 0) replica->comparison.since_ms = io_now_ms(node->io);
     struct item *item = &round->items[round->item_count++];
     *item = (struct item){replica->key, topic, state->partition_epoch, .peers = peers};
     item->comparison = (struct log_comparison){
@@ -312,7 +312,7 @@ static bool is_due(const struct replica *replica)
 {
     const struct node *node = replica->node;
     if (!replica->replicated || replica->log == NULL) return false;
-    if (!replica->opened || !log_is_ready(replica->log)) return false;
+    if (!replica_is_opened(replica) || !log_is_ready(replica->log)) return false;
     const struct image_partition *state = replica_metadata(replica);
     return state != NULL && log_comparison_broker(node->image, state) == node->options.node_id &&
            image_replica_online(node->image, state, node->options.node_id);

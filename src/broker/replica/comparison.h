@@ -7,8 +7,17 @@
 #pragma once
 
 #include "core/metadata/image.h"
+#include "core/replication/log_comparison.h"
 
 struct node;
+
+/* Part of struct replica. */
+struct comparison {
+    int64_t since_ms;         /* When the search for a leader began. */
+    struct log_choice choice; /* The latest. */
+    uint32_t index;           /* Its item in the present round. */
+    bool logged;              /* That it waits has been logged. */
+};
 
 struct comparisons {
     bool running;       /* A round is in progress. */

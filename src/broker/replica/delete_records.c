@@ -68,7 +68,7 @@ static int16_t deleted_locate(struct replica_item *base,
     item->out->partition_index = topic->in->partitions.items[p].partition_index;
     item->offset = topic->in->partitions.items[p].offset;
     int16_t error = deleted_check(base->request, topic->in->name, item->out->partition_index, out);
-    base->needs_sync = error == KAFKA_NONE && (*out)->began &&
+    base->needs_sync = error == KAFKA_NONE && replica_leads(*out) &&
                        (item->offset == -1 || item->offset > log_high_watermark((*out)->log));
     return error;
 }

@@ -49,7 +49,7 @@ static bool has_recovered(const struct replica *replica)
     const struct image_partition *state = replica_metadata(replica);
     return state != NULL && state->leader == replica->node->options.node_id &&
            state->recovery == IMAGE_RECOVERING && replica->log != NULL &&
-           (replica->began || !log_has_files(replica->log));
+           (replica_leads(replica) || !log_has_files(replica->log));
 }
 
 void isr_note_recovered(struct replica *replica)
@@ -62,7 +62,7 @@ static bool evaluate(struct replica *replica)
 {
     struct node *node = replica->node;
     list_remove(&replica->isr);
-    if (!replica->began || !log_is_ready(replica->log)) return false;
+    if (!replica_leads(replica) || !log_is_ready(replica->log)) return false;
     bool proposes = partition_propose(replica->state, node->image, io_now_ms(node->io));
     replica_moved(replica);
     return proposes;
@@ -98,7 +98,7 @@ static int16_t apply_result(const struct alter *alter, int32_t at)
                           out->partitions.items->partition_epoch);
     }
     if (error != KAFKA_NONE) isr_note_recovered(replica);
-    if (replica->began) replica_moved(replica);
+    if (replica_leads(replica)) replica_moved(replica);
     return error;
 }
 

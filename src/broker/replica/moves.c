@@ -1,12 +1,11 @@
 /* moves.c - AlterReplicaLogDirs: replicas go from one log directory to another (KIP-113).
  *
- * The log moves itself (log/replica/move.c), the control part is told by placed.c. Here a request
+ * The log moves itself (log/replica/move.c), assignments.c tells the controller. Here a request
  * is judged, in Kafka's order, and what becomes of moves is said and counted. A wish for a
  * partition that is not here is remembered until it is made, as Kafka does. */
 #include "broker/replica/moves.h"
 #include "broker/disks.h"
 
-#include "broker/replica/placed.h"
 #include "broker/replica/replica.h"
 #include "broker/security/auth.h"
 #include "broker/shard/shards.h"
@@ -69,8 +68,8 @@ static void moves_told(void *context,
     if (event == LOG_MOVE_ENDED) metric_add(metrics, METRIC_REPLICA_MOVES_CANCELLED, 1);
     if (event == LOG_MOVE_FAILED) metric_add(metrics, METRIC_REPLICA_MOVES_FAILED, 1);
     if (replica == NULL || event == LOG_MOVE_BEGUN) return;
-    replica->move_ready = event == LOG_MOVE_READY;
-    placed_note(replica);
+    replica->assignment.move_ready = event == LOG_MOVE_READY;
+    assignments_update(replica);
 }
 
 static int64_t moves_rate(void *context)
@@ -84,10 +83,7 @@ static int64_t moves_rate(void *context)
 bool moves_open(struct node *node)
 {
     struct moves *moves = mem_get(node->mem, sizeof(*moves));
-    if (moves == NULL || !placed_open(node)) {
-        mem_put(node->mem, moves, sizeof(*moves));
-        return false;
-    }
+    if (moves == NULL) return false;
     node->moves = moves;
     moves->follow = (struct logs_moves){moves_told, moves_rate, node};
     moves->rate.name = "replica.alter.log.dirs.io.max.bytes.per.second";
@@ -110,7 +106,6 @@ void moves_close(struct node *node)
     list_foreach (link, &node->moves->wishes)
         wish_drop(node, container_of(link, struct move_wish, link));
     map_free(&node->moves->wishes_by_key);
-    placed_close(node);
     node->moves = mem_put(node->mem, node->moves, sizeof(*node->moves));
 }
 

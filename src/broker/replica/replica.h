@@ -12,6 +12,7 @@
 
 #include "broker/raft/follow.h"
 #include "broker/replica/aside.h"
+#include "broker/replica/assignments.h"
 #include "broker/replica/comparison.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/replica_history.h"
@@ -20,6 +21,7 @@
 #include "core/replication/catch_up.h"
 #include "core/replication/log_comparison.h"
 #include "core/replication/partition.h"
+#include "core/replication/replica_status.h"
 #include "log/log_manager.h"
 
 /* How long a request waits for this node's own disk, to open a log or to finish a sync, even if the
@@ -58,43 +60,36 @@ struct replica {
             int32_t partition;
         };
     };
-    int log_error; /* If `log` is NULL: a result of logs_replica(). */
+    enum replica_status status; /* Only replica_set_status() changes it. */
     struct node *node;
     struct log *log; /* NULL: its directory is offline, or it is lost. */
     struct partition *state;
     struct log_watch watch;
     struct list waits;
     struct list opening;       /* Requests that wait for the log to open, in order (produce/). */
-    struct list link;          /* In the order of their making. */
+    struct list link;          /* In replicas.all, in the order of creation. */
     struct list isr;           /* In a list of replicas.isr. */
     struct list review;        /* In replicas.to_review, .to_retry or .reviewed. */
     struct follower *follower; /* Owned by follower/. NULL unless it fetches from a leader. */
-    struct list placed;        /* In node->placed: the control part is to be told where it lies. */
-    bool place_again;          /* Assign its directory even if the metadata has it (placed.c). */
-    bool move_ready;           /* Its copy in another directory is whole (moves.c). */
-    uint8_t aside;             /* enum disk_condition: why it has stepped aside (aside.c). */
-    bool was_aside;            /* It has done so in this process. */
-    bool fetch_paused;         /* It is aside, and its leader would not keep it out of the ISR. */
-    bool opened;               /* The log has been open. */
-    bool began;                /* This node leads, and the log knows the leader epoch. */
-    bool current;              /* `state` has the image's latest change. */
-    bool replicated;           /* The partition has other replicas. */
-    bool had_files;            /* Its partition directory existed when the replica was created. */
-    bool caught_up;            /* As a follower, it has reached a leader's high watermark. */
-    bool was_in_sync;          /* It has led, or been in a leader's ISR, in this process. */
-    bool comparison_logged;    /* comparison.c has logged that it waits. */
-    bool tier_logged;          /* REPLICA_NO_TIER has been logged. */
-    bool outdated;             /* See replica_recopy(). */
+    struct assignment assignment;
+    int log_error;     /* If `log` is NULL: a result of logs_replica(). */
+    uint8_t aside;     /* enum disk_condition: why it has stepped aside (aside.c). */
+    bool was_aside;    /* It has done so in this process. */
+    bool fetch_paused; /* It is aside, and its leader would not keep it out of the ISR. */
+    bool current;      /* `state` has the image's latest change. */
+    bool replicated;   /* The partition has other replicas. */
+    bool had_files;    /* Its partition directory existed when the replica was created. */
+    bool caught_up;    /* As a follower, it has reached a leader's high watermark. */
+    bool was_in_sync;  /* It has led, or been in a leader's ISR, in this process. */
+    bool tier_logged;  /* REPLICA_NO_TIER has been logged. */
     bool throttled[THROTTLE_SIDES]; /* Looked up when the node's */
     uint32_t throttled_seen;        /* config_changes was this. */
     int32_t min_insync;             /* min.insync.replicas, looked up when the node's */
     uint32_t min_insync_seen;       /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
-    int64_t comparing_since_ms;     /* When comparison.c began to look for a leader; or 0. */
-    struct log_choice comparison_choice; /* The latest, while the partition has no leader. */
-    uint32_t comparison_index;           /* Its item in the present round. */
-    struct catch_up catch_up;            /* Owned by follower/. */
+    struct comparison comparison;
+    struct catch_up catch_up; /* Owned by follower/. */
 };
 
 struct replicas {
@@ -116,6 +111,7 @@ struct replicas {
     struct comparisons comparisons;
     struct histories histories;
     struct isr_changes isr;
+    struct assignments assignments;
     struct aside aside;
     struct throttles throttles;
     struct traffic traffic;
@@ -129,6 +125,18 @@ struct replicas {
         struct log_config log;
     } config;
 };
+
+/* Whether this node leads the partition, and the log has begun the leader epoch. */
+static inline bool replica_leads(const struct replica *replica)
+{
+    return replica->status == REPLICA_LEADING;
+}
+
+/* Whether its log has been opened. It may be reloading, or have failed since. */
+static inline bool replica_is_opened(const struct replica *replica)
+{
+    return replica_status_is_opened(replica->status);
+}
 
 void replicas_init(struct node *node);
 void replicas_free(struct node *node);
@@ -209,18 +217,14 @@ struct log_position replica_position(const struct replica *replica);
 bool replica_is_candidate(const struct replica *replica);
 
 /* Replace a follower's log by an empty one in the next replicas_turn(), unless it has become a
- * candidate or the leader has changed by then. It must not fetch while `outdated` is set. */
+ * candidate or the leader has changed by then. It must not fetch while it is REPLICA_RECOPYING. */
 void replica_recopy(struct replica *replica);
 
 #define REPLICA_NO_TIER                                                                            \
     "this broker has no tiered storage, so it neither copies nor deletes segments of the topic, and will not start again; set dohle.tier.url, or move the replica"
 
 /* Call this before a leader's log is loaded again. It resumes leading when the log is next open. */
-static inline void replica_suspend(struct replica *replica)
-{
-    replica->began = false;
-    replica->current = false;
-}
+void replica_suspend(struct replica *replica);
 
 /* The leader has received a follower's fetch: move the high watermark and the ISR. */
 MUST_USE enum partition_fetched replica_fetched(struct replica *replica,

@@ -153,8 +153,9 @@ struct log *share_partition_log(struct share_partition *p)
         return NULL;
     }
     cache_configure(p->node, p->cache);
-    return p->wait.replica->began && log_is_ready(p->wait.replica->log) ? p->wait.replica->log
-                                                                        : NULL;
+    return replica_leads(p->wait.replica) && log_is_ready(p->wait.replica->log)
+               ? p->wait.replica->log
+               : NULL;
 }
 
 static void replica_changed(struct replica_wait *wait, struct replica *replica, int events)

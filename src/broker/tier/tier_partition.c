@@ -45,8 +45,8 @@ struct replica *tier_partition_replica(const struct tier_partition *p)
 /* -1: this broker does not lead. */
 static int32_t leading_epoch(const struct replica *replica)
 {
-    bool leads =
-        replica != NULL && replica->began && partition_role(replica->state) == PARTITION_LEADER;
+    bool leads = replica != NULL && replica_leads(replica) &&
+                 partition_role(replica->state) == PARTITION_LEADER;
     return leads ? partition_leader_epoch(replica->state) : -1;
 }
 
@@ -366,7 +366,7 @@ static void review_leader(struct tier_partition *p,
         delete_next(p, replica, state);
         if (p->failures[TIER_COPY].retry_ms > tier_now_ms(p->tier))
             review_by(p, p->failures[TIER_COPY].retry_ms);
-        else if (!tier_repair_snapshot(p, replica, &state->lineage) || !replica->began)
+        else if (!tier_repair_snapshot(p, replica, &state->lineage) || !replica_leads(replica))
             review_in(p, RETRY_MS);
     } else {
         /* They take turns, so that neither starves the other. */

@@ -1,0 +1,46 @@
+/* replica_inside.h - what the files that implement replica.h share. */
+#pragma once
+
+#include "broker/replica/replica.h"
+
+/* ---- replica.c ------------------------------------------------------------------------------- */
+
+/* Asserts the transition, and what the new state requires of the log and the role. */
+void replica_set_status(struct replica *replica, enum replica_status status);
+
+/* The partition has changed in the image. Leadership ends at once, even if the next role must wait
+ * for the log or for memory. */
+void replica_update(struct replica *replica, const struct image_partition *state);
+
+/* The callback of replica.watch. */
+void replica_log_changed(struct log_watch *watch, struct log *log, int events);
+
+/* ---- replicas.c ------------------------------------------------------------------------------ */
+
+/* Create, update or delete this shard's replica of the changed partition. */
+void replica_apply(struct node *node, const struct image_change *change);
+
+/* End its waits with Kafka's `error`, and free it. Returns its log or NULL; the caller must delete
+ * that or set it aside. */
+struct log *replica_remove(struct replica *replica, int16_t error);
+
+/* ---- replica_config.c ------------------------------------------------------------------------ */
+
+/* Valid until the next call. */
+const struct replica_config *replica_config_of(struct node *node, struct uuid id, struct view name);
+
+void replica_configure_if_stale(struct replica *replica);
+
+/* Log REPLICA_NO_TIER once, if it applies. The replica has a log. */
+void replica_check_tiering(struct replica *replica);
+
+/* One slice of replicas_configure_all(). True: there is more to do. */
+bool replicas_configure_some(struct node *node);
+
+/* ---- review.c -------------------------------------------------------------------------------- */
+
+/* Does nothing for the only replica of a partition. */
+void replica_review_soon(struct replica *replica);
+
+/* Review one slice of those. Returns when to be called next, on the monotonic clock. */
+int64_t replicas_review_some(struct node *node);

@@ -1,0 +1,86 @@
+/* review.c - what a replicated partition needs after its metadata or its log has changed: opening,
+ * repair, stepping aside and its directory assignment. follower/ then starts or stops fetching. */
+#include "broker/broker.h"
+#include "broker/replica/directory.h"
+#include "broker/replica/moves.h"
+#include "broker/replica/replica_inside.h"
+#include "log/replica/outdated.h"
+
+#define REVIEW_UNITS    3U /* See net/slice.h. */
+#define REVIEW_RETRY_MS 100
+
+void replica_review_soon(struct replica *replica)
+{
+    if (!replica->replicated) return;
+    list_remove(&replica->review);
+    list_append(&replica->node->replicas->to_review, &replica->review);
+}
+
+void replica_recopy(struct replica *replica)
+{
+    if (replica->status != REPLICA_RECOPYING) replica_set_status(replica, REPLICA_RECOPYING);
+    replica_review_soon(replica);
+}
+
+/* Set a damaged or outdated replica's files aside and start again with an empty log. */
+static void replica_replace(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct image_change change = {
+        .kind = IMAGE_PARTITION,
+        .topic = image_topic_by_id(node->image, replica->topic_id),
+        .partition = replica->partition,
+        .now = (const struct image_object *)replica_metadata(replica),
+    };
+    bool outdated = replica->status == REPLICA_RECOPYING && log_is_ready(replica->log);
+    struct log *log = replica_remove(replica, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    if (outdated) {
+        moves_remember_target(node, log);
+        logs_outdate(node->logs, log);
+        replica_apply(node, &change);
+        return;
+    }
+    say(node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d is fetched again from its leader%s",
+        (int)change.topic->name.size, (const char *)change.topic->name.data, change.partition,
+        log == NULL ? "" : "; the damaged copy is kept as *-stray");
+    if (log != NULL) logs_stray(node->logs, log, NULL);
+    logs_forget_missing(node->logs, change.topic->name, change.partition);
+    node->replicas->repair_count++;
+    replica_apply(node, &change);
+}
+
+/* Followers and lag timers cannot wait for a client to open the log. */
+static void replica_review(struct replica *replica)
+{
+    struct replicas *replicas = replica->node->replicas;
+    int result = replica_open(replica);
+    if (replica->status == REPLICA_RECOPYING && replica_is_candidate(replica)) {
+        replica_set_status(replica, REPLICA_FOLLOWING);
+        log_nudge(replica->log); /* Its follower resumes. */
+    }
+    if (result == LOG_E_DAMAGED ? directory_allows_repair(replica)
+                                : result == LOG_OK && replica->status == REPLICA_RECOPYING) {
+        replica_replace(replica);
+        return;
+    }
+    aside_review(replica);
+    assignments_update(replica);
+    bool retry = result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result);
+    if (result == LOG_OK) retry = !replica->current;
+    if (retry && list_empty(&replicas->to_retry))
+        replicas->retry_ms = io_now_ms(replica->node->io) + REVIEW_RETRY_MS;
+    list_append(retry ? &replicas->to_retry : &replicas->reviewed, &replica->review);
+}
+
+int64_t replicas_review_some(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    while (!list_empty(&replicas->to_retry) && replicas->retry_ms <= io_now_ms(node->io))
+        list_append(&replicas->to_review, list_pop(&replicas->to_retry));
+    if (list_empty(&replicas->to_review) || !replicas_registered(node) ||
+        process_closing(node->process))
+        return list_empty(&replicas->to_retry) ? INT64_MAX : replicas->retry_ms;
+    for (uint32_t i = 0; i < SLICE_UNITS / REVIEW_UNITS && !list_empty(&replicas->to_review); i++)
+        replica_review(container_of(list_pop(&replicas->to_review), struct replica, review));
+    return 0;
+}

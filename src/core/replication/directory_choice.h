@@ -1,0 +1,64 @@
+/* directory_choice.h - which log directory the metadata should name for a replica.
+ *
+ * The controller removes a replica from the ISR, and never elects it, while the metadata places it
+ * in a directory that its broker has not registered. That state survives restarts, and Apache
+ * Kafka's controller honours it too. A broker uses it for replicas that step aside
+ * (core/disk/step_aside.h), and to keep a damaged or wiped replica from leading:
+ *
+ *   real --log fails--> RESIGNED --another broker leads--> LOST --fetched again--> real
+ *
+ * Under RESIGNED the files are untouched, so a log that opens again returns at once. Under LOST
+ * they may be a partial copy. A wiped disk has a new id, and the old one acts as RESIGNED.
+ *
+ * Pure. */
+#pragma once
+
+#include "base/base.h"
+
+enum directory_choice {
+    DIRECTORY_NONE,     /* The replica has no directory to name. */
+    DIRECTORY_RECORDED, /* The one that the metadata has now. */
+    DIRECTORY_REAL,     /* The one that holds its log. */
+    DIRECTORY_FUTURE,   /* The destination of its move. */
+    DIRECTORY_ASIDE,    /* step_aside_directory() */
+    DIRECTORY_RESIGNED,
+    DIRECTORY_LOST,
+};
+
+/* What the metadata names now. */
+enum directory_recorded {
+    RECORDED_ONLINE,      /* A directory that the broker has registered, or none. */
+    RECORDED_ASIDE,       /* It stepped aside from one of the broker's present directories. */
+    RECORDED_ASIDE_WIPED, /* It stepped aside from a directory that the broker no longer has. */
+    RECORDED_OFFLINE,     /* RESIGNED, or a directory that the broker no longer has. */
+    RECORDED_LOST,
+};
+
+/* The condition of the replica's log. */
+enum directory_log {
+    LOCAL_LOG_UNOPENED,
+    LOCAL_LOG_OPENED,
+    LOCAL_LOG_FAILED,  /* After an I/O error that affects only this partition. */
+    LOCAL_LOG_DAMAGED, /* Its files are missing or corrupt. */
+    LOCAL_LOG_ABSENT,  /* Its log directory was offline when the replica was created. */
+};
+
+struct directory_facts {
+    enum directory_log log;
+    enum directory_recorded recorded;
+    bool replicated;       /* The partition has other replicas. */
+    bool registered;       /* The metadata has this process's registration. */
+    bool has_other_leader; /* Another broker leads. */
+    bool has_successor;    /* Another replica is in the ISR or ELR, or elections may be unclean. */
+    bool in_isr, in_elr;
+    bool had_files;  /* Its partition directory existed when the replica was created. */
+    bool caught_up;  /* As a follower, it has reached a leader's high watermark. */
+    bool aside;      /* It is to step aside. */
+    bool move_ready; /* Its copy in another log directory is complete. */
+};
+
+/* Whether the replica may lack committed records, or that cannot be told yet. Such a replica
+ * neither steps aside nor gets its real directory. Ignores `aside` and `move_ready`. */
+bool directory_choice_is_in_doubt(const struct directory_facts *facts);
+
+enum directory_choice directory_choice_of(const struct directory_facts *facts);
