@@ -207,7 +207,7 @@ static void fill(struct jobs *jobs)
 
 static bool note_replica(void *context, const char *name)
 {
-    *(bool *)context |= strncmp(name, "t-0", 3) == 0;
+    *(bool *)context |= strncmp(name, "t-0", 3) == 0 && strstr(name, "-stray") == NULL;
     return true;
 }
 
@@ -219,7 +219,7 @@ static bool has_files(struct jobs *jobs)
     return found;
 }
 
-/* Nothing is left of the partition, and its name can be used again. */
+/* Only what a truncation has set aside is left of the partition, and its name can be used again. */
 static void finish_deletion(struct pair_run *run)
 {
     struct jobs *jobs = run->jobs;

@@ -244,6 +244,17 @@ static void put_disks(const struct scrape *scrape, struct out *out)
     }
 }
 
+static void put_removals(const struct scrape *scrape, struct out *out)
+{
+    const char *name = put_family(out, COLLECTED_LOG_REMOVALS);
+    for (enum log_removal_reason reason = 0; reason < LOG_REMOVAL_REASONS; reason++) {
+        put_series(out, name, "reason", view_of_string(log_removal_name(reason)),
+                   GROUP_LABEL_BYTES);
+        out_format(out, ",action=\"%s\"} %" PRIu64 "\n",
+                   log_removal_keeps(reason) ? "kept" : "deleted", scrape->log_removals[reason]);
+    }
+}
+
 static void put_node(const struct scrape *scrape, struct out *out)
 {
     const char *name = put_family(out, COLLECTED_GROUPS);
@@ -279,6 +290,7 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);
     put_lags(scrape, restricted ? NULL : &scrape->share_lags, COLLECTED_SHARE_GROUP_LAG, out);
     put_disks(scrape, out);
+    put_removals(scrape, out);
     put_node(scrape, out); /* Last, because it reports what the others dropped. */
     return !scrape->arena.failed && !out->failed;
 }

@@ -143,6 +143,8 @@ static void collect_logs(struct scrape *scrape, const struct logs *logs)
         scrape_add(scrape, COLLECTED_LOG_JOURNAL_COMMITS, directory.journal_commits);
     }
     scrape_max(scrape, COLLECTED_LOG_DIRECTORIES_OFFLINE, offline);
+    for (enum log_removal_reason reason = 0; reason < LOG_REMOVAL_REASONS; reason++)
+        scrape->log_removals[reason] += logs_removal_count(logs, reason);
     histogram_merge(&scrape->syncs, log_sync_durations(logs));
 }
 

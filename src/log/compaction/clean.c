@@ -268,7 +268,8 @@ static void clean_end(struct clean *clean, int64_t result)
         log->cleaner.failures = 0;
         logs->changed.cleaner_offsets = true;
         logs->cleaner->passes++;
-        log_debug(log, "compacted up to offset %lld", (long long)clean->map.offset_end);
+        log_report_removal(log, LOG_REMOVAL_COMPACTION, clean->sources[0].base,
+                           clean->map.offset_end, NULL);
     } else if (result < 0 && result != -ECANCELED) {
         clean_select_failed(log);
         log_error(log, result, "compact", NULL);

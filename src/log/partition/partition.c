@@ -357,6 +357,17 @@ void log_report(const struct log *log, const char *format, ...)
              log->partition, text);
 }
 
+void log_report_removal(const struct log *log,
+                        enum log_removal_reason reason,
+                        int64_t offset_first,
+                        int64_t offset_end,
+                        const char *kept_as)
+{
+    if (offset_end >= 0 && offset_end <= offset_first) return;
+    logs_report_removal(log->logs, &(struct log_removal){reason, log->topic, log->partition,
+                                                         offset_first, offset_end, kept_as});
+}
+
 void log_debug(const struct log *log, const char *format, ...)
 {
     const struct say *to = log->logs->options.tell;

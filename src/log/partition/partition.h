@@ -226,3 +226,10 @@ void log_report(const struct log *log, const char *format, ...) PRINTF(2, 3);
 
 /* The same at debug level. Not for the append path. */
 void log_debug(const struct log *log, const char *format, ...) PRINTF(2, 3);
+
+/* logs_report_removal() for the offsets [first, end) of this log, unless there are none. */
+void log_report_removal(const struct log *log,
+                        enum log_removal_reason reason,
+                        int64_t offset_first,
+                        int64_t offset_end,
+                        const char *kept_as);

@@ -107,14 +107,17 @@ static int load_drop_orphans(struct load *load)
     return 0;
 }
 
-/* Forget and delete the segments from index `from` on. */
+/* Take the segments from index `from` on out of the log, and keep their records. */
 static int load_drop_segments(struct load *load, uint32_t from)
 {
     struct log *log = load->log;
     while (log->segment_count > from) {
         struct segment *segment = log->segments[--log->segment_count];
         log->recovery.cut_bytes += segment->size_bytes;
-        int error = load_delete_segment(load, segment->base);
+        int error = log->kind == LOG_KIND_FUTURE
+                        ? 0
+                        : log_salvage_segment(&load->salvage, &load->scan, segment->base);
+        if (error == 0) error = load_delete_segment(load, segment->base);
         log_segment_free(load->mem, segment);
         if (error < 0) return error;
     }
@@ -280,6 +283,9 @@ static int load_ends(struct load *load)
     int64_t start = load->stray ? 0 : MAX(log->checkpoint.start, 0);
     int error = 0;
     if (log->segment_count > 0 && load->end < start) {
+        /* The checkpoint's line may be about another directory of this name. */
+        load->salvage_reason = LOG_REMOVAL_UNVERIFIED;
+        load->salvage_first = log->segments[0]->base;
         error = load_drop_segments(load, 0);
         log_clear_epochs(log);
         log_clear_producers(log, start);
@@ -496,6 +502,17 @@ static void load_report(const struct log *log)
             log_dir_path(log).text);
 }
 
+/* Also after a failed attempt: the next one finds those records gone. */
+static void load_report_removals(const struct load *load)
+{
+    const struct log *log = load->log;
+    const char *kept_as = log_salvage_path(&load->salvage);
+    if (kept_as != NULL)
+        log_report_removal(log, load->salvage_reason, load->salvage_first, -1, kept_as);
+    else if (log->recovery.cut_bytes > 0)
+        log_report_removal(log, LOG_REMOVAL_TORN_WRITE, load->end, -1, NULL);
+}
+
 static void load_finish(struct log_work *work, int64_t result)
 {
     struct load *load = container_of(work, struct load, work);
@@ -506,6 +523,7 @@ static void load_finish(struct log_work *work, int64_t result)
     if (load->renamed && log->kind == LOG_KIND_PROMOTED) log->kind = LOG_KIND_REPLICA;
     logs->space.used += log->size_bytes;
     if (load->stray && !load->has_dir) load_report_stray(log);
+    load_report_removals(load);
     if (log->state == LOG_DELETED) { /* Deleted while it was being opened. */
         log_close(log);
         mem_put(logs->mem, load, sizeof(*load));
@@ -578,6 +596,7 @@ int log_load_start(struct log *log)
     struct load *load = mem_get(logs->mem, sizeof(*load));
     if (load == NULL) return LOG_E_MEMORY;
     load->log = log;
+    load->salvage.log = log;
     load->has_dir = true;
     load->deleted_max = load->epochs_start = -1;
     load->tiered = log_may_be_tiered(log);

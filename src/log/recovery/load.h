@@ -5,6 +5,7 @@
 
 #include "log/format/scan.h"
 #include "log/partition/jobs.h"
+#include "log/partition/salvage.h"
 
 enum load_file_kind {
     LOAD_LOG = 1,
@@ -59,6 +60,10 @@ struct load {
     uint32_t missing_count; /* Segments of which only indexes remain. */
     int64_t missing_first;  /* Base offset of the first of them. */
     int64_t missing_last;   /* Base offset of the last of them. */
+
+    struct log_salvage salvage; /* What the job has cut off and kept, */
+    enum log_removal_reason salvage_reason;
+    int64_t salvage_first; /* from this offset on. */
 };
 
 /* The path of `name` in the partition directory, or of the directory for NULL. Valid until the next

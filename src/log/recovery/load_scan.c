@@ -150,6 +150,27 @@ static int recover_rewrite(struct load *load, struct io_file *file, uint64_t at,
     return 0;
 }
 
+/* Truncate the segment after its last valid batch. A torn write cannot be told from corruption by
+ * its position, because the recovery point may be old or missing. So the bytes are kept if a valid
+ * batch follows, or if the checkpoint says that they were committed. */
+static int recover_cut(struct load *load,
+                       const struct segment *segment,
+                       struct io_file *file,
+                       uint64_t size)
+{
+    struct log *log = load->log;
+    struct log_salvage_range tail = {file, segment->size_bytes, size, load->end};
+    bool uncommitted = load->end >= log->checkpoint.watermark;
+    load->salvage_reason = LOG_REMOVAL_DAMAGED;
+    load->salvage_first = load->end;
+    int error = log->kind == LOG_KIND_FUTURE
+                    ? 0
+                    : log_salvage_tail(&load->salvage, &load->scan, &tail, uncommitted);
+    if (error < 0) return error;
+    log->recovery.cut_bytes += size - segment->size_bytes;
+    return io_disk_truncate(load->io, file, segment->size_bytes);
+}
+
 int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
 {
     struct log_recovery *found = &load->log->recovery;
@@ -176,10 +197,8 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
     }
     *cut = why != SCAN_END;
     if (error == 0 && *cut && load->end < load->recovery_point) load->damaged = true;
-    if (error == 0 && *cut && !load->damaged) {
-        found->cut_bytes += (uint64_t)size - segment->size_bytes;
-        error = io_disk_truncate(load->io, file, segment->size_bytes);
-    }
+    if (error == 0 && *cut && !load->damaged)
+        error = recover_cut(load, segment, file, (uint64_t)size);
     if (error == 0 && !load->damaged)
         error = recover_rewrite(load, file, durable, segment->size_bytes);
     if (error == 0 && !load->damaged) {

@@ -104,7 +104,7 @@ static void retention_finish(struct log_work *work, int64_t result)
 }
 
 /* Delete the first `count` segments. False: no memory. */
-static bool retention_delete(struct log *log, uint32_t count, bool at_once)
+static bool retention_delete(struct log *log, uint32_t count, enum log_removal_reason reason)
 {
     struct mem *mem = log->logs->mem;
     assert(count < log->segment_count);
@@ -124,6 +124,8 @@ static bool retention_delete(struct log *log, uint32_t count, bool at_once)
     }
     const struct segment *left = log->segments[count];
     job->create_base = left->has_file ? -1 : left->base;
+    if (log->kind != LOG_KIND_FUTURE)
+        log_report_removal(log, reason, log->segments[0]->base, left->base, NULL);
     log_raise_local_start(log, left->base);
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments[i];
@@ -133,8 +135,6 @@ static bool retention_delete(struct log *log, uint32_t count, bool at_once)
         log_unsynced_drop(segment);
         log_segment_free(mem, segment);
     }
-    log_debug(log, "deleted %u segments; the first segment now starts at offset %lld", count,
-              (long long)left->base);
     log->segment_count -= count;
     memmove(log->segments, log->segments + count, log->segment_count * sizeof(log->segments[0]));
     log->modified = true;
@@ -142,7 +142,7 @@ static bool retention_delete(struct log *log, uint32_t count, bool at_once)
     job->epochs = epochs;
     job->bases = bases;
     job->count = count;
-    job->at_once = at_once;
+    job->at_once = log->kind == LOG_KIND_FUTURE || reason == LOG_REMOVAL_DISK_LIMIT;
     job->work.retry_shortage = job->work.retry_full = true;
     job->work.kind = LOG_JOB_RETENTION;
     job->work.begin = retention_begin;
@@ -222,6 +222,13 @@ static uint32_t retention_by_time(const struct log *log, uint32_t from, int64_t 
     return from;
 }
 
+/* Why the first `count` segments go. */
+static enum log_removal_reason retention_reason(const struct log *log, uint32_t count)
+{
+    if (log->segments[count]->base <= log->start) return LOG_REMOVAL_LOG_START;
+    return is_copying(log) ? LOG_REMOVAL_TIERED : LOG_REMOVAL_RETENTION;
+}
+
 int log_retention_run(struct log *log)
 {
     int usable = log_open(log);
@@ -253,7 +260,7 @@ int log_retention_run(struct log *log)
         if (segment->sealing) result = LOG_LATER; /* Its completion sends an event. */
         count = i;
     }
-    if (count > 0 && !retention_delete(log, count, log->kind == LOG_KIND_FUTURE))
+    if (count > 0 && !retention_delete(log, count, retention_reason(log, count)))
         return LOG_OK; /* The next check tries again. */
     return result;
 }
@@ -297,7 +304,7 @@ bool log_oldest_segment_deletable(const struct log *log)
 bool log_delete_oldest_segment(struct log *log)
 {
     assert(log_oldest_segment_deletable(log));
-    return retention_delete(log, 1, true);
+    return retention_delete(log, 1, LOG_REMOVAL_DISK_LIMIT);
 }
 
 /* ---- the periodic check ---------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
 #include "log/format/checkpoint.h"
 #include "log/format/disk.h"
 #include "log/log_manager.h"
+#include "log/log_removal.h"
 #include "log/shard/missing.h"
 #include "log/shard/removal_queue.h"
 
@@ -107,6 +108,7 @@ struct logs {
     int64_t next_warning_ms; /* Monotonic: repeated warnings are suppressed until then. */
     struct changed_offsets changed;
     struct log_space space;
+    uint64_t removal_counts[LOG_REMOVAL_REASONS];
 
     /* A closed log is being used: log_load_start(). */
     int (*load)(struct log *log);

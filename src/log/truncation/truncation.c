@@ -8,6 +8,8 @@
  * lowered. Then segments are deleted from the newest down. Then the last remaining one is cut, with
  * its indexes and leader-epoch-checkpoint.
  *
+ * Committed records are not deleted but kept (partition/salvage.h), unless a restart skips them.
+ *
  * A restart from remote storage deletes all segments, writes the producer snapshot and the epochs,
  * and creates the empty segment last. Until then the log loads as empty at its start offset.
  *
@@ -24,6 +26,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/salvage.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
 #include "log/recovery/recovery.h"
@@ -51,6 +54,8 @@ struct truncation {
     struct sink epochs;
     const struct log_remote_state *remote; /* The task's, or NULL. */
     int64_t remote_start; /* Its log start offset, raised to where its epochs begin. */
+    enum log_removal_reason reason;
+    struct log_salvage salvage;
 };
 
 /* ---- the job --------------------------------------------------------------------------------- */
@@ -161,13 +166,16 @@ static int truncation_cut(struct truncation *job, struct io *io)
                                 : index_store(io, txns.text, &job->txns);
 }
 
-static int truncation_run_files(struct truncation *job, struct io *io)
+static int truncation_run_files(struct truncation *job, struct scan *scan)
 {
     struct log *log = job->work.log;
+    struct io *io = scan->io;
     int error = 0;
     struct disk_path dir = log_dir_path(log);
     for (uint32_t i = job->base_count; i > job->keep && error == 0; i--) {
-        error = truncation_unlink(io, job, job->bases[i - 1]);
+        if (log_removal_keeps(job->reason))
+            error = log_salvage_segment(&job->salvage, scan, job->bases[i - 1]);
+        if (error == 0) error = truncation_unlink(io, job, job->bases[i - 1]);
         /* Sync after each segment, so that a power failure cannot leave a gap. */
         if (error == 0) error = io_disk_sync_dir(io, dir.text);
     }
@@ -207,14 +215,16 @@ static int64_t truncation_run(struct io *io, void *argument)
     if (job->restore) return truncation_restore(job, io);
     struct mem *mem = &job->work.memory.mem;
     struct scan scan;
-    int error = 0;
-    if (!job->restart) {
-        scan_begin(&scan, io, mem, SCAN_WINDOW_LARGE);
-        error = truncation_find(job, &scan);
-        scan_end(&scan);
+    scan_begin(&scan, io, mem, SCAN_WINDOW_LARGE);
+    int error = job->restart ? 0 : truncation_find(job, &scan);
+    if (error == 0 && !job->restart && log_removal_keeps(job->reason)) {
+        struct log_salvage_range tail = {job->index.file->file, job->cut_bytes, job->index.bytes,
+                                         job->cut_end};
+        error = log_salvage_tail(&job->salvage, &scan, &tail, false);
     }
     job->begun = error == 0;
-    if (error == 0) error = truncation_run_files(job, io);
+    if (error == 0) error = truncation_run_files(job, &scan);
+    scan_end(&scan);
     if (!job->has_index) index_loader_free(&job->index, mem);
     return error;
 }
@@ -232,6 +242,15 @@ static void truncation_free(struct truncation *job)
     mem_put(logs->mem, job, sizeof(*job));
 }
 
+static void truncation_report(const struct truncation *job)
+{
+    const struct log *log = job->work.log;
+    const char *kept_as = log_salvage_path(&job->salvage);
+    if (job->restore || !job->begun || log_removal_keeps(job->reason) != (kept_as != NULL)) return;
+    log_report_removal(log, job->reason, job->restart ? job->bases[0] : job->cut_end, log->end,
+                       kept_as);
+}
+
 static void truncation_finish(struct log_work *work, int64_t result)
 {
     struct truncation *job = container_of(work, struct truncation, work);
@@ -242,12 +261,18 @@ static void truncation_finish(struct log_work *work, int64_t result)
     bool recover = job->unsealed || result < 0;
     int error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
     if (disk_is_full(result)) error = LOG_E_FULL;
+    bool no_room_to_keep = error == LOG_E_FULL && !job->begun; /* The disk need not be full. */
+    truncation_report(job);
     if (result < 0 && !(disk_is_temporary(result) && job->begun)) {
         /* Nothing has changed, or the log goes offline. */
         if (job->begun) log->truncation.recovery_cap = job->recovery_point;
         truncation_free(job);
         if (log->state == LOG_TRUNCATING) log_set_state(log, LOG_READY);
-        log_error(log, result, "truncate", NULL);
+        if (no_room_to_keep)
+            log_warn(log->logs, result, "keep the committed records that the leader lacks, of",
+                     log_dir_path(log).text);
+        else
+            log_error(log, result, "truncate", NULL);
         log_truncation_done(log, error);
         return;
     }
@@ -376,6 +401,15 @@ static bool truncation_checkpointed(struct log *log)
            log_checkpoint_passed(log->directory, log->truncation.barrier);
 }
 
+static enum log_removal_reason truncation_reason(const struct log *log, const struct log_task *task)
+{
+    bool has_committed = MAX(task->offset, log->local_start) < log->watermark;
+    if (task->remote != NULL) return LOG_REMOVAL_TIERED;
+    if (task->kind == LOG_TRUNCATE_TO)
+        return has_committed ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_UNCOMMITTED;
+    return has_committed ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_LOG_START;
+}
+
 static void truncation_start(struct log *log)
 {
     struct log_task *task = log->truncation.task;
@@ -395,6 +429,8 @@ static void truncation_start(struct log *log)
         job->restart = restart;
         job->restore = task->kind == LOG_RESTORE_SNAPSHOT;
         job->remote = task->remote;
+        job->reason = truncation_reason(log, task);
+        job->salvage.log = log;
         result = truncation_prepare(log, job);
         if (result != LOG_OK) truncation_free(job);
     }

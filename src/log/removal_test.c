@@ -1,0 +1,176 @@
+/* removal_test.c - records are deleted only on request or on proof; the others are kept. */
+#include <glob.h>
+
+#include "log/log_removal.h"
+#include "log/retention/retention.h"
+#include "test/storage/rig/rig.h"
+
+#define SEGMENT_0  "00000000000000000000.log"
+#define SEGMENT_10 "00000000000000000010.log"
+#define SEGMENT_20 "00000000000000000020.log"
+
+/* Three segments of ten batches, each of 100 bytes and one record. */
+static struct log *three_segments(struct rig *rig)
+{
+    rig->config.segment_bytes = 1000;
+    struct log *log = rig_log(rig);
+    rig_fill(rig, log, 30, 100);
+    return log;
+}
+
+/* The only path that matches the pattern below the log directory; empty if there is none. */
+static struct disk_path find(const struct rig *rig, const char *pattern)
+{
+    glob_t found;
+    if (glob(disk_join(rig->dir, pattern).text, 0, NULL, &found) != 0)
+        return (struct disk_path){""};
+    assert_int_equal(found.gl_pathc, 1);
+    struct disk_path path = disk_path_of(found.gl_pathv[0]);
+    globfree(&found);
+    return path;
+}
+
+static void expect_kept(struct rig *rig, const char *name, struct view expected)
+{
+    struct disk_bytes kept;
+    struct disk_path path = find(rig, disk_join("t-0.*-stray", name).text);
+    assert_int_equal(disk_read_whole(rig->io, &rig->mem, path.text, 1U << 20, &kept), 0);
+    assert_int_equal(kept.size_bytes, expected.size);
+    assert_memory_equal(kept.data, expected.data, expected.size);
+    disk_free(&rig->mem, &kept);
+}
+
+static void put_file(struct rig *rig, const char *name, struct view bytes)
+{
+    assert_int_equal(disk_write_synced(rig->io, disk_join(rig->dir, name).text, bytes), 0);
+}
+
+static void task_done(struct log_task *task)
+{
+    task->done = NULL;
+}
+
+static void truncate_to(struct rig *rig, struct log *log, int64_t offset)
+{
+    struct log_task task = {.done = task_done};
+    log_truncate(log, offset, &task);
+    for (int i = 0; i < 10000 && task.done != NULL; i++)
+        rig_turn(rig);
+    assert_int_equal(task.result, LOG_OK);
+    assert_int_equal(log_end_assigned(log), offset);
+}
+
+static void truncation_deletes_uncommitted_records(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = three_segments(rig);
+    log_set_high_watermark(log, 15);
+    truncate_to(rig, log, 15);
+    assert_string_equal(find(rig, "*-stray").text, "");
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_UNCOMMITTED), 1);
+}
+
+static void truncation_keeps_committed_records(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = three_segments(rig);
+    struct disk_bytes middle = rig_file(rig, SEGMENT_10), last = rig_file(rig, SEGMENT_20);
+    log_set_high_watermark(log, 16);
+    truncate_to(rig, log, 15);
+    expect_kept(rig, "00000000000000000015.log", view_of(middle.data + 500, 500));
+    expect_kept(rig, SEGMENT_20, view_of(last.data, 1000));
+    assert_non_null(strstr(rig->said, "partition t-0: set offsets 15 to 29 aside in"));
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_DIVERGED), 1);
+    assert_int_equal(rig_read_all(rig, log, 0), 15);
+
+    truncate_to(rig, log, 12); /* A second directory; the first is unchanged. */
+    expect_kept(rig, "00000000000000000012.log", view_of(middle.data + 200, 300));
+    expect_kept(rig, "00000000000000000015.log", view_of(middle.data + 500, 500));
+    disk_free(&rig->mem, &middle);
+    disk_free(&rig->mem, &last);
+}
+
+/* Without a recovery point, nothing says that these records were ever synced. */
+static void recovery_keeps_the_batches_after_a_corrupt_one(void **state)
+{
+    struct rig *rig = *state;
+    three_segments(rig);
+    rig_crash(rig);
+    struct disk_bytes middle = rig_file(rig, SEGMENT_10), last = rig_file(rig, SEGMENT_20);
+    middle.data[509] ^= 0x10; /* The length, so that the batch looks incomplete. */
+    put_file(rig, "t-0/" SEGMENT_10, view_of(middle.data, 1000));
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 15);
+    expect_kept(rig, "00000000000000000015.corrupt", view_of(middle.data + 500, 100));
+    expect_kept(rig, "00000000000000000016.log", view_of(middle.data + 600, 400));
+    expect_kept(rig, SEGMENT_20, view_of(last.data, 1000));
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_DAMAGED), 1);
+    disk_free(&rig->mem, &middle);
+    disk_free(&rig->mem, &last);
+}
+
+static void recovery_deletes_a_torn_write(void **state)
+{
+    struct rig *rig = *state;
+    three_segments(rig);
+    rig_crash(rig);
+    assert_int_equal(truncate(find(rig, "t-0/" SEGMENT_20).text, 970), 0);
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 29);
+    assert_string_equal(find(rig, "*-stray").text, "");
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_TORN_WRITE), 1);
+}
+
+/* An operator has put an older directory in the place of one whose log start offset was 500. */
+static void segments_below_a_checkpointed_start_are_kept(void **state)
+{
+    struct rig *rig = *state;
+    three_segments(rig);
+    rig_stop(rig);
+    struct disk_bytes first = rig_file(rig, SEGMENT_0);
+    put_file(rig, "log-start-offset-checkpoint", VIEW("0\n1\nt 0 500\n"));
+    rig_start(rig);
+    assert_int_equal(log_start(rig_log(rig)), 500);
+    expect_kept(rig, SEGMENT_0, view_of(first.data, 1000));
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_UNVERIFIED), 1);
+    disk_free(&rig->mem, &first);
+}
+
+static void run_retention(struct rig *rig, struct log *log)
+{
+    for (int i = 0; i < 1000 && log_retention_run(log) == LOG_LATER; i++)
+        rig_turn(rig);
+    rig_settle(rig);
+}
+
+static void deleted_segments_are_counted_by_reason(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.retention_ms = -1;
+    struct log *log = three_segments(rig);
+    log_set_high_watermark(log, 30);
+    assert_int_equal(log_delete_records(log, 10), LOG_OK);
+    run_retention(rig, log);
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_LOG_START), 1);
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_RETENTION), 0);
+    rig->config.retention_bytes = 1000;
+    log_configure(log, &rig->config);
+    run_retention(rig, log);
+    assert_int_equal(log_start(log), 20);
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_RETENTION), 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(truncation_deletes_uncommitted_records),
+        TEST(truncation_keeps_committed_records),
+        TEST(recovery_keeps_the_batches_after_a_corrupt_one),
+        TEST(recovery_deletes_a_torn_write),
+        TEST(segments_below_a_checkpointed_start_are_kept),
+        TEST(deleted_segments_are_counted_by_reason),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
