@@ -119,6 +119,7 @@ void actor_admin_add(struct world *world);
 /* Does nothing unless a broker reports a partition that only an operator can recover. */
 void actor_operator_call(struct world *world);
 void actor_storage_add(struct world *world);
+void actor_writer_add(struct world *world, uint32_t index); /* Of a topic of mistakes.h. */
 void actor_voters_add(struct world *world);
 enum actor_producer { ACTOR_IDEMPOTENT, ACTOR_ACKS_ALL, ACTOR_ACKS_1 };
 void actor_producer_add(struct world *world, enum actor_producer type);

@@ -23,7 +23,7 @@ static struct view build_records(struct sink *sink, const struct calls_batch *ba
     for (uint32_t i = 0; i < batch->count; i++) {
         uint8_t bytes[HISTORY_VALUE_MAX];
         struct history_value value = {batch->first.producer, batch->first.number + i};
-        uint8_t key = value.number % 8;
+        uint8_t key = copies_key(batch->log, value.number);
         struct record_input record = {.timestamp_ms = history_timestamp_ms(value),
                                       .key = view_of(&key, 1),
                                       .value = view_of(bytes, history_value_bytes(value, bytes))};
@@ -98,6 +98,11 @@ int16_t calls_produced(struct actor *actor, const struct calls_batch *batch, con
         history_claim(&world->history, batch->log, result->base_offset + i, value,
                       batch->leader_only ? HISTORY_WEAK : HISTORY_FIRM);
     }
+    if (!batch->leader_only)
+        copies_acknowledged(world, &(struct copies_batch){.log = batch->log,
+                                                          .offset = result->base_offset,
+                                                          .count = batch->count,
+                                                          .first = batch->first});
     if (batch->producer_id >= 0)
         inspect_ledger(world, batch->log)->needed[batch->first.producer] = result->base_offset + 1;
     world->counts[COUNT_ACKNOWLEDGED] += batch->count;

@@ -5,67 +5,83 @@
 
 #include "sim/harness/chance.h"
 
+#define MISTAKES_STREAM 0x0be6 /* Of random numbers. */
+
 static const struct {
     const char *name;
     uint32_t percent; /* Of the seeds. */
 } table[FEATURES] = {
-    [FEATURE_SHARDS] = {"shards",                30},
-    [FEATURE_DYNAMIC_QUORUM] = {"dynamic-quorum",        60},
-    [FEATURE_VOTER_REMOVAL] = {"voter-removal",         60},
-    [FEATURE_REPLICATED_DURABILITY] = {"replicated-durability", 20},
-    [FEATURE_SEVERAL_FETCHERS] = {"several-fetchers",      25},
+    [FEATURE_SHARDS] = {"shards",                    30},
+    [FEATURE_DYNAMIC_QUORUM] = {"dynamic-quorum",            60},
+    [FEATURE_VOTER_REMOVAL] = {"voter-removal",             60},
+    [FEATURE_REPLICATED_DURABILITY] = {"replicated-durability",     20},
+    [FEATURE_SEVERAL_FETCHERS] = {"several-fetchers",          25},
 
-    [FEATURE_TRANSACTIONS] = {"transactions",          60},
-    [FEATURE_OFFSET_COMMITS] = {"offset-commits",        28},
-    [FEATURE_TRANSACTION_VERSION_0] = {"transaction-version-0", 15},
-    [FEATURE_TRANSACTION_VERSION_1] = {"transaction-version-1", 20},
-    [FEATURE_CLASSIC_GROUPS] = {"classic-groups",        15},
-    [FEATURE_CONSUMER_GROUPS] = {"consumer-groups",       15},
-    [FEATURE_QUOTAS] = {"quotas",                25},
-    [FEATURE_OFFSET_LOOKUPS] = {"offset-lookups",        20},
-    [FEATURE_SHARE_GROUPS] = {"share-groups",          20},
+    [FEATURE_TRANSACTIONS] = {"transactions",              60},
+    [FEATURE_OFFSET_COMMITS] = {"offset-commits",            28},
+    [FEATURE_TRANSACTION_VERSION_0] = {"transaction-version-0",     15},
+    [FEATURE_TRANSACTION_VERSION_1] = {"transaction-version-1",     20},
+    [FEATURE_CLASSIC_GROUPS] = {"classic-groups",            15},
+    [FEATURE_CONSUMER_GROUPS] = {"consumer-groups",           15},
+    [FEATURE_QUOTAS] = {"quotas",                    25},
+    [FEATURE_OFFSET_LOOKUPS] = {"offset-lookups",            20},
+    [FEATURE_SHARE_GROUPS] = {"share-groups",              20},
 
-    [FEATURE_SEVERAL_TOPICS] = {"several-topics",        8 },
-    [FEATURE_RECREATED_TOPIC] = {"recreated-topic",       8 },
-    [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",         20},
-    [FEATURE_UNCLEAN_ELECTIONS] = {"unclean-elections",     50},
-    [FEATURE_LOG_DIRS] = {"log-dirs",              28},
-    [FEATURE_MOVES] = {"moves",                 80},
-    [FEATURE_MOVE_THROTTLES] = {"move-throttles",        40},
-    [FEATURE_KEYED_TOPIC] = {"keyed-topic",           22},
-    [FEATURE_KEYED_TRANSACTIONS] = {"keyed-transactions",    55},
-    [FEATURE_COMPACTION] = {"compaction",            65},
-    [FEATURE_INTERNAL_COMPACTION] = {"internal-compaction",   20},
-    [FEATURE_TIME_ROLLS] = {"time-rolls",            60},
-    [FEATURE_TIME_RETENTION] = {"time-retention",        35},
-    [FEATURE_SIZE_RETENTION] = {"size-retention",        35},
-    [FEATURE_COMPRESSION] = {"compression",           25},
-    [FEATURE_LARGE_BATCHES] = {"large-batches",         8 },
-    [FEATURE_LARGE_OFFSETS] = {"large-offsets",         30},
-    [FEATURE_IDLE_PARTITIONS] = {"idle-partitions",       40},
-    [FEATURE_LONG_ABSENCE] = {"long-absence",          5 },
-    [FEATURE_CONFIG_CHANGES] = {"config-changes",        25},
-    [FEATURE_JOURNAL] = {"journal",               30},
-    [FEATURE_FEW_OPEN_FILES] = {"few-open-files",        15},
-    [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",      25},
-    [FEATURE_SICK_DISKS] = {"sick-disks",            30},
-    [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",     8 },
-    [FEATURE_TIERED_STORAGE] = {"tiered-storage",        10},
-    [FEATURE_STORE_FAULTS] = {"store-faults",          60},
-    [FEATURE_LAST_TIERED_OFFSET] = {"last-tiered-offset",    30},
+    [FEATURE_SEVERAL_TOPICS] = {"several-topics",            8 },
+    [FEATURE_RECREATED_TOPIC] = {"recreated-topic",           8 },
+    [FEATURE_SCRATCH_TOPIC] = {"scratch-topic",             20},
+    [FEATURE_UNCLEAN_ELECTIONS] = {"unclean-elections",         50},
+    [FEATURE_LOG_DIRS] = {"log-dirs",                  28},
+    [FEATURE_MOVES] = {"moves",                     80},
+    [FEATURE_MOVE_THROTTLES] = {"move-throttles",            40},
+    [FEATURE_KEYED_TOPIC] = {"keyed-topic",               22},
+    [FEATURE_KEYED_TRANSACTIONS] = {"keyed-transactions",        55},
+    [FEATURE_COMPACTION] = {"compaction",                65},
+    [FEATURE_INTERNAL_COMPACTION] = {"internal-compaction",       20},
+    [FEATURE_TIME_ROLLS] = {"time-rolls",                60},
+    [FEATURE_TIME_RETENTION] = {"time-retention",            35},
+    [FEATURE_SIZE_RETENTION] = {"size-retention",            35},
+    [FEATURE_COMPRESSION] = {"compression",               25},
+    [FEATURE_LARGE_BATCHES] = {"large-batches",             8 },
+    [FEATURE_LARGE_OFFSETS] = {"large-offsets",             30},
+    [FEATURE_IDLE_PARTITIONS] = {"idle-partitions",           40},
+    [FEATURE_LONG_ABSENCE] = {"long-absence",              5 },
+    [FEATURE_CONFIG_CHANGES] = {"config-changes",            25},
+    [FEATURE_JOURNAL] = {"journal",                   30},
+    [FEATURE_FEW_OPEN_FILES] = {"few-open-files",            15},
+    [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",          25},
+    [FEATURE_SICK_DISKS] = {"sick-disks",                30},
+    [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",         8 },
+    [FEATURE_TIERED_STORAGE] = {"tiered-storage",            10},
+    [FEATURE_STORE_FAULTS] = {"store-faults",              60},
+    [FEATURE_LAST_TIERED_OFFSET] = {"last-tiered-offset",        30},
 
-    [FEATURE_RELOAD_CHECKS] = {"reload-checks",         30},
-    [FEATURE_EAGER_COMPACTION] = {"eager-compaction",      2 },
-    [FEATURE_SLOW_SYNCS] = {"slow-syncs",            3 },
-    [FEATURE_STALLED_MOVES] = {"stalled-moves",         3 },
-    [FEATURE_EAGER_DELETION] = {"eager-deletion",        7 },
-    [FEATURE_RETURNING_LEADER] = {"returning-leader",      7 },
+    [FEATURE_RELOAD_CHECKS] = {"reload-checks",             30},
+    [FEATURE_EAGER_COMPACTION] = {"eager-compaction",          2 },
+    [FEATURE_SLOW_SYNCS] = {"slow-syncs",                3 },
+    [FEATURE_STALLED_MOVES] = {"stalled-moves",             3 },
+    [FEATURE_EAGER_DELETION] = {"eager-deletion",            7 },
+    [FEATURE_RETURNING_LEADER] = {"returning-leader",          7 },
 
-    [FEATURE_REASSIGNMENTS] = {"reassignments",         70},
-    [FEATURE_THROTTLES] = {"throttles",             50},
-    [FEATURE_PREFERRED_ELECTIONS] = {"preferred-elections",   50},
-    [FEATURE_DELETE_RECORDS] = {"delete-records",        50},
-    [FEATURE_TOPIC_DELETION] = {"topic-deletion",        50},
+    [FEATURE_REASSIGNMENTS] = {"reassignments",             70},
+    [FEATURE_THROTTLES] = {"throttles",                 50},
+    [FEATURE_PREFERRED_ELECTIONS] = {"preferred-elections",       50},
+    [FEATURE_DELETE_RECORDS] = {"delete-records",            50},
+    [FEATURE_TOPIC_DELETION] = {"topic-deletion",            50},
+
+    [FEATURE_MISTAKES] = {"mistakes",                  0 },
+    [FEATURE_RESTORED_NODE] = {"restored-node",             0 },
+    [FEATURE_RESTORED_CONTROLLER] = {"restored-controller",       0 },
+    [FEATURE_RESTORE_UNDER_JOURNAL] = {"restore-under-journal",     0 },
+    [FEATURE_WIPED_VOLUME] = {"wiped-volume",              0 },
+    [FEATURE_COPY_WITHOUT_HIDDEN_FILES] = {"copy-without-hidden-files", 0 },
+    [FEATURE_MOVED_PARTITION] = {"moved-partition",           0 },
+    [FEATURE_REMOVED_JOURNAL] = {"removed-journal",           0 },
+    [FEATURE_FORCED_REPLAY] = {"forced-replay",             0 },
+    [FEATURE_ACCEPTED_LOSS] = {"accepted-loss",             0 },
+    [FEATURE_UNMOUNTED_STORE] = {"unmounted-store",           0 },
+    [FEATURE_TIERING_OFF_AND_ON] = {"tiering-off-and-on",        0 },
+    [FEATURE_DELETED_ORPHANS] = {"deleted-orphans",           0 },
 };
 
 /* With one node. 0: the feature needs a cluster. */
@@ -86,6 +102,7 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_LAST_TIERED_OFFSET:
     case FEATURE_REASSIGNMENTS:
     case FEATURE_THROTTLES:
+    case FEATURE_MISTAKES:
     case FEATURE_PREFERRED_ELECTIONS: return 0;
     case FEATURE_TIERED_STORAGE: return 4;
     case FEATURE_TRANSACTIONS: return 30;
@@ -105,12 +122,26 @@ static const struct {
     enum feature feature;
     const char *needs;
 } groups[] = {
-    {FEATURE_SLOW_SYNCS,       "eager-compaction,replicated-durability"                      },
-    {FEATURE_STALLED_MOVES,    "eager-compaction,log-dirs,moves,move-throttles"              },
-    {FEATURE_EAGER_COMPACTION, "keyed-topic,compaction,time-rolls"                           },
-    {FEATURE_EAGER_DELETION,   "keyed-topic,keyed-transactions,delete-records,reload-checks" },
-    {FEATURE_RETURNING_LEADER, "keyed-topic,compaction,time-rolls,large-offsets,long-absence"},
+    {FEATURE_SLOW_SYNCS,                "eager-compaction,replicated-durability"                      },
+    {FEATURE_STALLED_MOVES,             "eager-compaction,log-dirs,moves,move-throttles"              },
+    {FEATURE_EAGER_COMPACTION,          "keyed-topic,compaction,time-rolls"                           },
+    {FEATURE_EAGER_DELETION,            "keyed-topic,keyed-transactions,delete-records,reload-checks" },
+    {FEATURE_RETURNING_LEADER,          "keyed-topic,compaction,time-rolls,large-offsets,long-absence"},
+    {FEATURE_RESTORE_UNDER_JOURNAL,     "journal"                                                     },
+    {FEATURE_COPY_WITHOUT_HIDDEN_FILES, "journal"                                                     },
+    {FEATURE_REMOVED_JOURNAL,           "journal"                                                     },
+    {FEATURE_FORCED_REPLAY,             "journal"                                                     },
+    {FEATURE_ACCEPTED_LOSS,             "journal"                                                     },
+    {FEATURE_UNMOUNTED_STORE,           "tiered-storage"                                              },
+    {FEATURE_TIERING_OFF_AND_ON,        "tiered-storage"                                              },
+    {FEATURE_DELETED_ORPHANS,           "tiered-storage"                                              },
 };
+
+/* The other features that a seed with mistakes can have. The rest need clients or checkers that
+ * assume one history, or, for a dynamic quorum, commands that the simulator cannot run. */
+static const char with_mistakes[] =
+    "shards,log-dirs,journal,few-open-files,partial-recovery,tiered-storage,"
+    "store-faults,last-tiered-offset,reassignments,delete-records";
 
 const char *features_name(enum feature feature)
 {
@@ -146,6 +177,22 @@ static void force(bool features[FEATURES], const char *list, bool on)
     }
 }
 
+static void draw_mistakes(bool features[FEATURES], uint64_t seed)
+{
+    bool named = false, allowed[FEATURES] = {0};
+    for (uint32_t i = FEATURE_FIRST_MISTAKE; i < FEATURES; i++)
+        named = named || features[i];
+    if (!named && !features[FEATURE_MISTAKES]) return;
+    force(allowed, with_mistakes, true);
+    for (uint32_t i = 0; i < FEATURE_MISTAKES; i++)
+        features[i] = features[i] && allowed[i];
+    features[FEATURE_MISTAKES] = true;
+    struct chance chance = chance_of(seed, MISTAKES_STREAM);
+    if (chance_percent(&chance, 30)) features[FEATURE_TIERED_STORAGE] = true;
+    for (uint32_t count = named ? 0 : 1 + chance_percent(&chance, 40); count > 0; count--)
+        features[FEATURE_FIRST_MISTAKE + chance_below(&chance, FEATURE_MISTAKE_KINDS)] = true;
+}
+
 void features_draw(bool features[FEATURES],
                    uint64_t seed,
                    bool single_node,
@@ -160,8 +207,10 @@ void features_draw(bool features[FEATURES],
         features[i] =
             chance_percent(&chance, single_node ? single_node_percent(i) : table[i].percent);
     }
+    if (with != NULL) features[FEATURE_MISTAKES] = false;
     force(features, with, true);
     force(features, without, false);
+    draw_mistakes(features, seed);
     for (uint32_t i = 0; i < ARRAY_SIZE(groups); i++)
         if (features[groups[i].feature]) force(features, groups[i].needs, true);
     force(features, without, false);

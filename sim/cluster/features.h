@@ -72,11 +72,29 @@ enum feature {
     FEATURE_DELETE_RECORDS,
     FEATURE_TOPIC_DELETION,
 
+    /* An operator makes one or two of the following mistakes (mistakes.h). */
+    FEATURE_MISTAKES,
+    FEATURE_RESTORED_NODE,
+    FEATURE_RESTORED_CONTROLLER,
+    FEATURE_RESTORE_UNDER_JOURNAL,
+    FEATURE_WIPED_VOLUME,
+    FEATURE_COPY_WITHOUT_HIDDEN_FILES,
+    FEATURE_MOVED_PARTITION,
+    FEATURE_REMOVED_JOURNAL,
+    FEATURE_FORCED_REPLAY,
+    FEATURE_ACCEPTED_LOSS,
+    FEATURE_UNMOUNTED_STORE,
+    FEATURE_TIERING_OFF_AND_ON,
+    FEATURE_DELETED_ORPHANS,
+
     FEATURES
 };
 
+#define FEATURE_FIRST_MISTAKE (FEATURE_MISTAKES + 1U)
+#define FEATURE_MISTAKE_KINDS (FEATURES - FEATURE_FIRST_MISTAKE)
+
 /* Draw a seed's features. `with` and `without` are NULL or comma-separated names of features that
- * are on or off whatever the seed says. */
+ * are on or off whatever the seed says. With a `with`, there are only mistakes if it names some. */
 void features_draw(bool features[FEATURES],
                    uint64_t seed,
                    bool single_node,

@@ -100,8 +100,10 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     keyed_jump(world, server, shard);
     (void)node_turn_shard(process, shard, INT64_MAX);
     if (sim_node_crashed(server->base.machine)) return;
-    inspect_shard(world, server, shard);
-    if (node_error(process) != 0 && !server->impaired)
+    if (!world->features[FEATURE_MISTAKES]) inspect_shard(world, server, shard);
+    if (node_error(process) != 0 && world->mistakes.begun)
+        server->absent_us = INT64_MAX; /* Until the operator has looked at it. */
+    else if (node_error(process) != 0 && !server->impaired)
         history_violation(&world->history, "%s fails without a fault: %s", server->name,
                           cluster_last_words(&server->base));
     if (process->stop_requested) servers_stop(world, server);

@@ -79,9 +79,11 @@ static void choose_roles(struct world *world,
         {5, 5, 2}
     };
     const struct layout *layout;
+    uint32_t voters = options->voters;
+    if (voters == 0 && world->features[FEATURE_RESTORED_CONTROLLER]) voters = 1;
     do
         layout = &layouts[chance_below(chance, ARRAY_SIZE(layouts))];
-    while (options->voters != 0 && layout->controllers != options->voters);
+    while (voters != 0 && layout->controllers != voters);
     static const struct layout single = {1, 1, 0};
     if (options->world == RUN_SINGLE) layout = &single;
     world->server_count = layout->nodes;
@@ -213,6 +215,12 @@ static void choose_faults(struct world *world, struct chance *chance)
     if (world->unsynced || world->log_dir_count == 1) world->enabled[FAULT_DIRECTORY] = false;
     world->enabled[FAULT_SICK_DISK] = world->features[FEATURE_SICK_DISKS];
     world->enabled[FAULT_ABSENCE] = false; /* It is a feature, and happens once. */
+    /* The operator's repairs assume that a node only fails because of a mistake. */
+    static const enum count not_with_mistakes[] = {
+        FAULT_WIPE,      FAULT_DAMAGE,    FAULT_LOST_INDEXES, FAULT_DISK_ERROR,
+        FAULT_DIRECTORY, FAULT_DISK_FULL, FAULT_NO_MEMORY};
+    for (uint32_t i = 0; i < ARRAY_SIZE(not_with_mistakes); i++)
+        if (world->features[FEATURE_MISTAKES]) world->enabled[not_with_mistakes[i]] = false;
     world->fault_interval_ms = 150 + chance_below(chance, 500);
     if (world_is_single(world)) single_choose_faults(world, chance);
 }
@@ -243,14 +251,19 @@ void shape_world(struct world *world, const struct run_options *options)
                 world->controller_count, world->dynamic_quorum ? "dynamic" : "static",
                 world->first_broker + 1, world->server_count,
                 world->unsynced ? "replicated" : "sync");
+    if (world->features[FEATURE_MISTAKES]) mistakes_configure(world);
     tiered_configure(world);
     for (uint32_t i = 0; i < world->server_count; i++)
         configure(world, &world->servers[i].base);
     world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));
     if (options->no_clients) return;
-    workload_add(world);
-    keyed_plan(world);
-    if (world->keyed.exists || world->log_dir_count > 1) actor_storage_add(world);
+    if (world->features[FEATURE_MISTAKES]) {
+        mistakes_add_clients(world);
+    } else {
+        workload_add(world);
+        keyed_plan(world);
+        if (world->keyed.exists || world->log_dir_count > 1) actor_storage_add(world);
+    }
     choose_faults(world, &chance);
     trace_choices(world);
 }

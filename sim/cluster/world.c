@@ -41,6 +41,7 @@ void world_tick(struct world *world)
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
     faults_tick(world);
     tiered_tick(world);
+    mistakes_tick(world);
     for (uint32_t turns = 0; !history_violated(&world->history); turns++) {
         struct io *io = NULL;
         enum sim_next next = sim_step(world->sim, until_us, &io);
@@ -174,8 +175,6 @@ static void run_phases(struct world *world)
         world_restart(world);
         audit(world);
     }
-    world->closing = true;
-    world_await(world, "stop", all_stopped);
 }
 
 static void trace_event(void *context, const struct sim_trace *trace)
@@ -214,6 +213,7 @@ struct world *world_new(const struct run_options *options)
     world->outcomes.history = &world->history;
     world->metadata.ledger =
         (struct ledger){.history = &world->history, .name = QUORUM_TOPIC "-0", .log = -1};
+    copies_watch(world);
     shape_world(world, options);
     return world;
 }
@@ -227,6 +227,7 @@ void world_free(struct world *world)
     }
     ledger_free(&world->metadata.ledger);
     sim_world_free(world->sim);
+    copies_free(&world->copies);
     history_free(&world->history);
     free(world);
 }
@@ -234,7 +235,13 @@ void world_free(struct world *world)
 void world_run(const struct run_options *options, struct run_result *result)
 {
     struct world *world = world_new(options);
-    run_phases(world);
+    if (world->features[FEATURE_MISTAKES])
+        mistakes_run(world);
+    else
+        run_phases(world);
+    world->closing = true;
+    world_await(world, "stop", all_stopped);
+    copies_audit(world);
     memset(result, 0, sizeof(*result));
     memcpy(result->counts, world->counts, sizeof(result->counts));
     result->events = world->events;

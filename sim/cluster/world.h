@@ -10,9 +10,11 @@
 
 #include "broker/raft/raft_format.h"
 #include "sim/checkers/ledger.h"
+#include "sim/cluster/copies.h"
 #include "sim/cluster/counts.h"
 #include "sim/cluster/features.h"
 #include "sim/cluster/keyed.h"
+#include "sim/cluster/mistakes.h"
 #include "sim/cluster/reload.h"
 #include "sim/cluster/tiered.h"
 #include "sim/harness/cluster.h"
@@ -116,6 +118,8 @@ struct world {
 
     struct keyed keyed;
     struct tiered tiered;
+    struct copies copies;
+    struct mistakes mistakes;
     struct world_partition metadata;
     struct world_partition partitions[WORLD_PARTITIONS_MAX];
     uint32_t partition_count;

@@ -8,13 +8,6 @@
 
 #include "sys/descriptors.h"
 
-/* Where a path leads: the directory, the last name in it, and what is there now. */
-struct place {
-    struct sim_inode *directory;
-    char name[SIM_NAME_MAX + 1];
-    struct sim_inode *inode; /* NULL: nothing. */
-};
-
 static struct sim_disk *disk_of(struct sim_visit *visit)
 {
     return visit->shard->node->disk;
@@ -28,7 +21,7 @@ static struct sim_inode *step(struct sim_inode *directory, const char *name)
     return sim_names_find(&directory->names, name);
 }
 
-static int find(struct sim_disk *disk, const char *path, struct place *out)
+int sim_disk_find(struct sim_disk *disk, const char *path, struct sim_place *out)
 {
     out->directory = out->inode = disk->root;
     out->name[0] = '\0';
@@ -51,12 +44,13 @@ static int find(struct sim_disk *disk, const char *path, struct place *out)
 
 struct sim_inode *sim_disk_file(struct sim_disk *disk, const char *path)
 {
-    struct place place;
-    if (find(disk, path, &place) != 0 || place.inode == NULL || place.inode->directory) return NULL;
+    struct sim_place place;
+    if (sim_disk_find(disk, path, &place) != 0 || place.inode == NULL || place.inode->directory)
+        return NULL;
     return place.inode;
 }
 
-static struct sim_spot spot_of(struct place *place)
+static struct sim_spot spot_of(struct sim_place *place)
 {
     return (struct sim_spot){place->directory, place->name};
 }
@@ -66,12 +60,51 @@ static void touch(struct sim_visit *visit, struct sim_inode *inode)
     inode->modified_wall_ms = sim_node_wall_ms(visit->shard->node);
 }
 
-static void create(struct sim_visit *visit, struct place *place, bool directory)
+static void create(struct sim_visit *visit, struct sim_place *place, bool directory)
 {
     struct sim_disk *disk = disk_of(visit);
     place->inode = sim_inode_new(disk, directory);
     touch(visit, place->inode);
     sim_names_change(disk, (struct sim_spot){0}, spot_of(place), place->inode);
+}
+
+/* A call is about to destroy the file from its start to its end. */
+static struct sim_removal removal_of(const struct sim_visit *visit,
+                                     enum sim_removal_kind kind,
+                                     const struct sim_inode *inode)
+{
+    return (struct sim_removal){.kind = kind,
+                                .node = visit->shard->node,
+                                .name = visit->path,
+                                .content = sim_bytes_view(&inode->now),
+                                .to = inode->now.size};
+}
+
+static int truncate_inside(struct sim_visit *visit, struct sim_inode *inode, uint64_t size)
+{
+    struct sim_removal removal = removal_of(visit, SIM_REMOVAL_TRUNCATE, inode);
+    removal.from = size;
+    bool watched = sim_removal_begin(&removal);
+    touch(visit, inode);
+    int error = sim_inode_truncate(inode, size);
+    if (watched) sim_removal_end(&removal);
+    return error;
+}
+
+static int write_inside(struct sim_visit *visit,
+                        struct sim_inode *inode,
+                        const void *bytes,
+                        uint64_t size)
+{
+    struct sim_removal removal = removal_of(visit, SIM_REMOVAL_OVERWRITE, inode);
+    removal.from = visit->offset;
+    removal.to = MIN(removal.to, visit->offset + size);
+    bool watched = removal.from < removal.to &&
+                   memcmp(inode->now.data + removal.from, bytes, removal.to - removal.from) != 0 &&
+                   sim_removal_begin(&removal);
+    int error = sim_inode_write(inode, visit->offset, bytes, size);
+    if (watched) sim_removal_end(&removal);
+    return error;
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -96,10 +129,10 @@ static bool out_of_descriptors(struct sim_shard *shard)
     return count >= shard->node->files_max + DESCRIPTORS_PER_JOB;
 }
 
-static int open_inside(struct sim_visit *visit, int flags, struct place *place)
+static int open_inside(struct sim_visit *visit, int flags, struct sim_place *place)
 {
     if (out_of_descriptors(visit->shard)) return -EMFILE;
-    int error = find(disk_of(visit), visit->path, place);
+    int error = sim_disk_find(disk_of(visit), visit->path, place);
     if (error != 0) return error;
     if (place->inode == NULL) {
         if (!(flags & IO_OPEN_CREATE)) return -ENOENT;
@@ -108,10 +141,8 @@ static int open_inside(struct sim_visit *visit, int flags, struct place *place)
     }
     if (flags & IO_OPEN_CREATE && flags & IO_OPEN_EXCLUSIVE) return -EEXIST;
     if (place->inode->directory) return -EISDIR;
-    if (flags & IO_OPEN_TRUNCATE && place->inode->now.size > 0) {
-        touch(visit, place->inode);
-        return sim_inode_truncate(place->inode, 0);
-    }
+    if (flags & IO_OPEN_TRUNCATE && place->inode->now.size > 0)
+        return truncate_inside(visit, place->inode, 0);
     return 0;
 }
 
@@ -128,7 +159,7 @@ static struct io_file *file_new(struct sim_shard *shard, struct sim_inode *inode
 int sim_open(struct io *io, const char *path, int flags, struct io_file **out)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_OPEN, path);
-    struct place place;
+    struct sim_place place;
     if (visit.error == 0) visit.error = open_inside(&visit, flags, &place);
     int result = (int)sim_visit_end(&visit, visit.error);
     if (result != 0) return result;
@@ -157,7 +188,7 @@ void sim_close(struct io *io, struct io_file *file)
 int sim_lock(struct io *io, const char *path, struct io_file **out)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_LOCK, path);
-    struct place place;
+    struct sim_place place;
     if (visit.error == 0) visit.error = open_inside(&visit, IO_OPEN_CREATE, &place);
     if (visit.error == 0 && place.inode->locked) visit.error = -EWOULDBLOCK;
     int result = (int)sim_visit_end(&visit, visit.error);
@@ -171,8 +202,8 @@ int sim_lock(struct io *io, const char *path, struct io_file **out)
 int sim_stat(struct io *io, const char *path, struct io_stat *out)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_STAT, path);
-    struct place place;
-    if (visit.error == 0) visit.error = find(disk_of(&visit), path, &place);
+    struct sim_place place;
+    if (visit.error == 0) visit.error = sim_disk_find(disk_of(&visit), path, &place);
     if (visit.error == 0 && place.inode == NULL) visit.error = -ENOENT;
     int result = (int)sim_visit_end(&visit, visit.error);
     if (result != 0) return result;
@@ -239,7 +270,7 @@ int64_t sim_write(struct io *io,
         part -= part % SIM_PAGE_BYTES;
     if (visit.error == 0 || visit.torn) {
         touch(&visit, file->inode);
-        int error = part == 0 ? 0 : sim_inode_write(file->inode, offset, bytes, part);
+        int error = part == 0 ? 0 : write_inside(&visit, file->inode, bytes, part);
         if (visit.error == 0) visit.error = error;
     }
     return sim_visit_end(&visit, visit.error != 0 ? visit.error : (int64_t)size);
@@ -250,10 +281,7 @@ int sim_truncate(struct io *io, struct io_file *file, uint64_t size)
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_TRUNCATE, file->path);
     visit.offset = size;
     if (visit.error == 0 && !file->writable) visit.error = -EINVAL;
-    if (visit.error == 0) {
-        touch(&visit, file->inode);
-        visit.error = sim_inode_truncate(file->inode, size);
-    }
+    if (visit.error == 0) visit.error = truncate_inside(&visit, file->inode, size);
     return (int)sim_visit_end(&visit, visit.error);
 }
 
@@ -292,9 +320,9 @@ int sim_sync(struct io *io, struct io_file *file)
 
 /* ---- directories ----------------------------------------------------------------------------- */
 
-static int find_directory(struct sim_visit *visit, struct place *place)
+static int find_directory(struct sim_visit *visit, struct sim_place *place)
 {
-    int error = find(disk_of(visit), visit->path, place);
+    int error = sim_disk_find(disk_of(visit), visit->path, place);
     if (error != 0) return error;
     if (place->inode == NULL) return -ENOENT;
     return place->inode->directory ? 0 : -ENOTDIR;
@@ -303,14 +331,14 @@ static int find_directory(struct sim_visit *visit, struct place *place)
 int sim_sync_dir(struct io *io, const char *path)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_SYNC_DIR, path);
-    struct place place;
+    struct sim_place place;
     if (visit.error == 0) visit.error = find_directory(&visit, &place);
     if (visit.error == 0 && !visit.shard->node->dying) sim_names_sync(place.inode);
     return (int)sim_visit_end(&visit, visit.error);
 }
 
 /* May `from` take the place `to`? */
-static int may_replace(const struct place *from, const struct place *to)
+static int may_replace(const struct sim_place *from, const struct sim_place *to)
 {
     if (to->inode != NULL) {
         if (to->inode->directory && !from->inode->directory) return -EISDIR;
@@ -324,16 +352,22 @@ static int may_replace(const struct place *from, const struct place *to)
 
 static int rename_inside(struct sim_visit *visit, const char *to_path)
 {
-    struct place from, to;
-    int error = find(disk_of(visit), visit->path, &from);
-    if (error == 0) error = find(disk_of(visit), to_path, &to);
+    struct sim_place from, to;
+    int error = sim_disk_find(disk_of(visit), visit->path, &from);
+    if (error == 0) error = sim_disk_find(disk_of(visit), to_path, &to);
     if (error != 0) return error;
     if (from.inode == NULL) return -ENOENT;
     if (from.inode == disk_of(visit)->root) return -EBUSY;
     if (from.inode == to.inode) return 0;
     error = may_replace(&from, &to);
-    if (error == 0) sim_names_change(disk_of(visit), spot_of(&from), spot_of(&to), from.inode);
-    return error;
+    if (error != 0) return error;
+    struct sim_removal removal = {.node = visit->shard->node};
+    if (to.inode != NULL) removal = removal_of(visit, SIM_REMOVAL_RENAME_OVER, to.inode);
+    removal.name = to_path;
+    bool watched = sim_removal_begin(&removal);
+    sim_names_change(disk_of(visit), spot_of(&from), spot_of(&to), from.inode);
+    if (watched) sim_removal_end(&removal);
+    return 0;
 }
 
 int sim_rename(struct io *io, const char *from, const char *to)
@@ -345,15 +379,18 @@ int sim_rename(struct io *io, const char *from, const char *to)
 
 static int remove_inside(struct sim_visit *visit, bool directory)
 {
-    struct place place;
-    int error = find(disk_of(visit), visit->path, &place);
+    struct sim_place place;
+    int error = sim_disk_find(disk_of(visit), visit->path, &place);
     if (error != 0) return error;
     if (place.inode == NULL) return -ENOENT;
     if (place.inode == disk_of(visit)->root) return -EBUSY;
     if (place.inode->directory && !directory) return -EISDIR;
     if (!place.inode->directory && directory) return -ENOTDIR;
     if (place.inode->names.count > 0) return -ENOTEMPTY;
+    struct sim_removal removal = removal_of(visit, SIM_REMOVAL_UNLINK, place.inode);
+    bool watched = sim_removal_begin(&removal);
     sim_names_change(disk_of(visit), spot_of(&place), (struct sim_spot){0}, place.inode);
+    if (watched) sim_removal_end(&removal);
     return 0;
 }
 
@@ -374,8 +411,8 @@ int sim_rmdir(struct io *io, const char *path)
 int sim_mkdir(struct io *io, const char *path)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_MKDIR, path);
-    struct place place;
-    if (visit.error == 0) visit.error = find(disk_of(&visit), path, &place);
+    struct sim_place place;
+    if (visit.error == 0) visit.error = sim_disk_find(disk_of(&visit), path, &place);
     if (visit.error == 0 && place.inode != NULL) visit.error = -EEXIST;
     if (visit.error == 0) create(&visit, &place, true);
     return (int)sim_visit_end(&visit, visit.error);
@@ -384,8 +421,8 @@ int sim_mkdir(struct io *io, const char *path)
 int sim_space(struct io *io, const char *path, struct io_space *out)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_STAT, path);
-    struct place place;
-    if (visit.error == 0) visit.error = find(disk_of(&visit), path, &place);
+    struct sim_place place;
+    if (visit.error == 0) visit.error = sim_disk_find(disk_of(&visit), path, &place);
     if (visit.error == 0 && place.inode == NULL) visit.error = -ENOENT;
     const struct sim_disk *disk = disk_of(&visit);
     out->total_bytes = disk->space_bytes;
@@ -409,7 +446,7 @@ bool sim_is_journaled(struct io *io, const char *path)
 int sim_list(struct io *io, const char *path, bool (*each)(void *, const char *), void *context)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_LIST, path);
-    struct place place;
+    struct sim_place place;
     if (visit.error == 0) visit.error = find_directory(&visit, &place);
     int result = (int)sim_visit_end(&visit, visit.error);
     if (result != 0) return result;

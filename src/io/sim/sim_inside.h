@@ -6,6 +6,7 @@
 
 #include "io/backend.h"
 #include "io/sim/sim.h"
+#include "io/sim/sim_files.h"
 
 /* Where a choice is made. Choices are drawn by (seed, node, site, count), so that one more draw at
  * one site does not change those of the others. */
@@ -90,6 +91,13 @@ struct sim_inode {
 struct sim_spot {
     struct sim_inode *directory; /* Counted; NULL: none. */
     char *name;
+};
+
+/* Where a path leads: the directory, the last name in it, and what is there now. */
+struct sim_place {
+    struct sim_inode *directory;
+    char name[SIM_NAME_MAX + 1];
+    struct sim_inode *inode; /* NULL: nothing. */
 };
 
 /* A change of names that is not durable yet: create (only `to`), remove (only `from`), rename. */
@@ -260,6 +268,7 @@ struct sim_world {
     uint64_t connection_number;
     struct sim_rng turn_order;
     struct sim_objects *objects; /* Created on first use. */
+    struct sim_removal_watch removal_watch;
 };
 
 /* sim.c */
@@ -328,6 +337,14 @@ bool sim_is_journaled(struct io *io, const char *path);
 int sim_list(struct io *io, const char *path, bool (*each)(void *, const char *), void *context);
 int sim_lock(struct io *io, const char *path, struct io_file **out);
 struct sim_inode *sim_disk_file(struct sim_disk *disk, const char *path); /* Or NULL. */
+/* 0 even if the last name is missing, or -errno. */
+int sim_disk_find(struct sim_disk *disk, const char *path, struct sim_place *out);
+
+/* sim_files.c */
+struct view sim_bytes_view(const struct sim_bytes *bytes);
+/* Before a destructive call. True: sim_removal_end() must follow it. */
+bool sim_removal_begin(const struct sim_removal *removal);
+void sim_removal_end(const struct sim_removal *removal);
 
 /* sim_op.c: submitted operations. */
 void sim_submit(struct io *io, struct io_op *op);

@@ -24,13 +24,18 @@ struct object {
     int64_t modified_wall_ms;
 };
 
-struct sim_objects {
+struct bucket {
     struct object *items; /* Sorted by key. */
     uint32_t count, capacity;
+};
+
+struct sim_objects {
+    struct bucket shared;
+    struct bucket mount_points[SIM_NODES_MAX]; /* What a node finds while it lacks the store. */
     struct list calls, uploads;
     struct sim_object_faults faults;
     struct sim_object_counts counts;
-    uint64_t cut_off; /* A bit for each node. */
+    uint64_t cut_off, unmounted; /* A bit for each node. */
 };
 
 struct upload {
@@ -48,6 +53,7 @@ struct io_object_call {
     struct sim_node *node;
     struct sim_shard *shard; /* NULL once its process has ended. */
     struct io_object_store *store;
+    struct bucket *bucket;
     struct io_object_op *op; /* NULL: nobody waits any more. */
     struct io_object_request request;
     struct io_op completion;
@@ -73,7 +79,7 @@ static struct sim_objects *objects_of(struct sim_world *world)
     return world->objects;
 }
 
-static uint32_t lower_bound(const struct sim_objects *objects, const char *key)
+static uint32_t lower_bound(const struct bucket *objects, const char *key)
 {
     uint32_t low = 0, high = objects->count;
     while (low < high) {
@@ -86,7 +92,7 @@ static uint32_t lower_bound(const struct sim_objects *objects, const char *key)
     return low;
 }
 
-static struct object *find(const struct sim_objects *objects, const char *key)
+static struct object *find(const struct bucket *objects, const char *key)
 {
     uint32_t at = lower_bound(objects, key);
     bool found = at < objects->count && strcmp(objects->items[at].key, key) == 0;
@@ -103,13 +109,12 @@ static void append(uint8_t **block, size_t *size, const void *bytes, size_t more
 
 struct view sim_object_peek(struct sim_world *world, const char *key)
 {
-    const struct object *object = find(objects_of(world), key);
+    const struct object *object = find(&objects_of(world)->shared, key);
     return object == NULL ? VIEW_NULL : view_of(object->bytes, (uint32_t)object->size);
 }
 
-bool sim_object_remove(struct sim_world *world, const char *key)
+static bool bucket_remove(struct bucket *objects, const char *key)
 {
-    struct sim_objects *objects = objects_of(world);
     struct object *object = find(objects, key);
     if (object == NULL) return false;
     free(object->key);
@@ -119,12 +124,16 @@ bool sim_object_remove(struct sim_world *world, const char *key)
     return true;
 }
 
-void sim_object_write(struct sim_world *world, const char *key, struct view bytes)
+bool sim_object_remove(struct sim_world *world, const char *key)
 {
-    struct sim_objects *objects = objects_of(world);
+    return bucket_remove(&objects_of(world)->shared, key);
+}
+
+static void bucket_write(struct bucket *objects, const char *key, struct view bytes)
+{
     struct object object = {.key = sim_heap_text(key)}; /* Both may point into the old object. */
     append(&object.bytes, &object.size, bytes.data, bytes.size);
-    (void)sim_object_remove(world, object.key);
+    (void)bucket_remove(objects, object.key);
     if (objects->count == objects->capacity) {
         objects->capacity = MAX(64u, objects->capacity * 2);
         objects->items = sim_heap_grow(objects->items, objects->capacity * sizeof(object));
@@ -134,15 +143,29 @@ void sim_object_write(struct sim_world *world, const char *key, struct view byte
     objects->items[at] = object;
 }
 
+static void bucket_free(struct bucket *objects)
+{
+    for (uint32_t i = 0; i < objects->count; i++) {
+        free(objects->items[i].key);
+        free(objects->items[i].bytes);
+    }
+    free(objects->items);
+}
+
+void sim_object_write(struct sim_world *world, const char *key, struct view bytes)
+{
+    bucket_write(&objects_of(world)->shared, key, bytes);
+}
+
 uint32_t sim_object_count(struct sim_world *world)
 {
-    return objects_of(world)->count;
+    return objects_of(world)->shared.count;
 }
 
 const char *sim_object_key(struct sim_world *world, uint32_t index)
 {
     assert(index < sim_object_count(world));
-    return world->objects->items[index].key;
+    return world->objects->shared.items[index].key;
 }
 
 struct sim_object_counts sim_object_counts(struct sim_world *world)
@@ -224,7 +247,7 @@ static bool strikes(struct sim_node *node, uint32_t per_million)
 
 static int64_t run_get(struct sim_objects *objects, struct io_object_call *call)
 {
-    const struct object *object = find(objects, call->key);
+    const struct object *object = find(call->bucket, call->key);
     if (object == NULL) return -ENOENT;
     size_t from = MIN(call->request.offset, object->size);
     append(&call->bytes, &call->size, object->bytes + from,
@@ -238,8 +261,9 @@ static int64_t run_get(struct sim_objects *objects, struct io_object_call *call)
     return (int64_t)call->size;
 }
 
-static int64_t run_list(const struct sim_objects *objects, struct io_object_call *call)
+static int64_t run_list(struct io_object_call *call)
 {
+    const struct bucket *objects = call->bucket;
     uint32_t at = MAX(lower_bound(objects, call->key), lower_bound(objects, call->after));
     uint32_t count = 0;
     for (; at < objects->count && !call->more; at++) {
@@ -254,6 +278,27 @@ static int64_t run_list(const struct sim_objects *objects, struct io_object_call
     return count;
 }
 
+/* A deletion, or the last part of a write. */
+static void run_change(struct io_object_call *call)
+{
+    bool deletes = call->request.kind == IO_OBJECT_DELETE;
+    const struct object *old = find(call->bucket, call->key);
+    struct sim_removal removal = {.kind = deletes ? SIM_REMOVAL_OBJECT_DELETE
+                                                  : SIM_REMOVAL_OBJECT_OVERWRITE,
+                                  .node = call->node,
+                                  .name = call->key};
+    if (old != NULL) removal.content = view_of(old->bytes, (uint32_t)old->size);
+    removal.to = removal.content.size;
+    bool watched = sim_removal_begin(&removal);
+    if (deletes) {
+        (void)bucket_remove(call->bucket, call->key);
+    } else {
+        bucket_write(call->bucket, call->key, view_of(call->bytes, (uint32_t)call->size));
+        find(call->bucket, call->key)->modified_wall_ms = sim_node_wall_ms(call->node);
+    }
+    if (watched) sim_removal_end(&removal);
+}
+
 static int64_t run(struct io_object_call *call)
 {
     static const char *const names[] = {"object-get", "object-put", "object-delete", "object-list"};
@@ -261,12 +306,10 @@ static int64_t run(struct io_object_call *call)
     int64_t result = 0;
     switch (call->request.kind) {
     case IO_OBJECT_GET: result = run_get(world->objects, call); break;
-    case IO_OBJECT_LIST: result = run_list(world->objects, call); break;
-    case IO_OBJECT_DELETE: (void)sim_object_remove(world, call->key); break;
+    case IO_OBJECT_LIST: result = run_list(call); break;
+    case IO_OBJECT_DELETE: run_change(call); break;
     case IO_OBJECT_PUT:
-        if (!call->request.last) break;
-        sim_object_write(world, call->key, view_of(call->bytes, (uint32_t)call->size));
-        find(world->objects, call->key)->modified_wall_ms = sim_node_wall_ms(call->node);
+        if (call->request.last) run_change(call);
         break;
     }
     sim_note(call->node, &(struct sim_trace){.kind = names[call->request.kind],
@@ -349,6 +392,13 @@ void sim_object_link(struct sim_node *node, bool up)
     objects->cut_off = up ? objects->cut_off & ~bit : objects->cut_off | bit;
 }
 
+void sim_object_mount(struct sim_node *node, bool mounted)
+{
+    struct sim_objects *objects = objects_of(node->world);
+    uint64_t bit = (uint64_t)1 << node->id;
+    objects->unmounted = mounted ? objects->unmounted & ~bit : objects->unmounted | bit;
+}
+
 /* ---- the methods ----------------------------------------------------------------------------- */
 
 static void borrow_bytes(struct io_object_call *call)
@@ -375,6 +425,8 @@ static void submit(struct io_object_store *store,
     struct io_object_call *call = sim_heap(sizeof(*call));
     *call = (struct io_object_call){
         .node = shard->node, .shard = shard, .store = store, .op = op, .request = *request};
+    bool mounted = (objects->unmounted >> shard->node->id & 1) == 0;
+    call->bucket = mounted ? &objects->shared : &objects->mount_points[shard->node->id];
     call->key =
         sim_heap_text(request->upload == NULL ? request->key : upload_of(request->upload)->key);
     list_append(&objects->calls, &call->link);
@@ -495,10 +547,8 @@ void sim_object_free_all(struct sim_world *world)
         call->scheduled = false;
         call_release(call);
     }
-    for (uint32_t i = 0; i < objects->count; i++) {
-        free(objects->items[i].key);
-        free(objects->items[i].bytes);
-    }
-    free(objects->items);
+    bucket_free(&objects->shared);
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++)
+        bucket_free(&objects->mount_points[i]);
     free(objects);
 }

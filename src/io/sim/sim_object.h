@@ -25,6 +25,10 @@ void sim_object_set_faults(struct sim_world *world, const struct sim_object_faul
 /* While it is cut off, this node's operations fail with -ETIMEDOUT. */
 void sim_object_link(struct sim_node *node, bool up);
 
+/* While the store is not mounted, the node's new operations reach its mount point instead: a store
+ * of its own, which is empty at first and which the calls below do not see. */
+void sim_object_mount(struct sim_node *node, bool mounted);
+
 /* For checkers and set-up: no fault, delay or trace. What they return is borrowed until the store
  * changes. */
 struct view sim_object_peek(struct sim_world *world, const char *key); /* Null if missing. */

@@ -1,0 +1,89 @@
+/* copies.h - checks that no node destroys the last copy of an acknowledged record.
+ *
+ * It follows each batch of a data topic that was acknowledged with acks=all, by its bytes alone: it
+ * trusts nothing that a node holds in memory, and so also works after history has forked.
+ *
+ * | A batch is | If it is intact in                                                            |
+ * | ---------- | ----------------------------------------------------------------------------- |
+ * | served     | A segment of its partition's directory, a journal's entries, or the store     |
+ * | kept       | One of those, or any other file of a log directory, such as a `-stray` one    |
+ *
+ * - After each unlink, truncation, overwrite, rename over a file and object deletion, every batch
+ *   that the call has destroyed is still kept, unless somebody has asked to delete it.
+ * - At the end, every batch that nobody has deleted or given up is served. */
+#pragma once
+
+#include "sim/checkers/history.h"
+
+#define COPIES_MOVED_DIR "/moved" /* Files that an operator has moved here are kept too. */
+
+struct server;
+struct world;
+
+/* What must remain of a batch. It only ever rises. */
+enum copies_duty {
+    COPIES_SERVE,
+    COPIES_KEEP,    /* An operator's change has left it only in files that are set aside. */
+    COPIES_DELETED, /* An operator has asked for that. It may be removed, but not overwritten. */
+    COPIES_LOST,    /* An operator has destroyed its last durable copy. */
+};
+
+struct copies_batch {
+    uint32_t log;
+    int64_t offset;
+    uint32_t count;
+    struct history_value first;
+    struct uuid topic_id; /* Zero if no operator deletes topics. */
+    int64_t sent_us;      /* When it was first sent, if an operator may have acted since; else 0. */
+
+    /* Zero for copies_acknowledged(). */
+    enum copies_duty duty;
+    uint32_t next; /* One plus the index of the next batch in its bucket; 0: none. */
+    bool wanted;   /* By the search that is under way. */
+};
+
+struct copies {
+    struct copies_batch *batches;
+    uint32_t count, capacity;
+    uint32_t wanted_count;
+    uint32_t buckets[1024]; /* By log and offset; as `next`. */
+    int64_t changed_us;     /* When an operator last changed files. */
+    struct uuid deleted_topics[64];
+    uint32_t deleted_count;
+    uint8_t *payload; /* Room for the entries of a journal. */
+};
+
+/* Begin to watch the world's disks and its store. */
+void copies_watch(struct world *world);
+void copies_free(struct copies *copies);
+
+/* The key of a record. It names the log, so that no two batches have the same bytes. */
+static inline uint8_t copies_key(uint32_t log, uint32_t number)
+{
+    return (uint8_t)(log * 8 + number % 8);
+}
+
+void copies_acknowledged(struct world *world, const struct copies_batch *batch);
+
+/* Check that every batch is served or kept, as its duty says. */
+void copies_audit(struct world *world);
+
+/* An operator has changed files, right after copies_audit(). Excuse what has no durable copy now.
+ */
+void copies_changed_by_hand(struct world *world);
+
+/* An operator has asked to delete the log's batches so far, except those that `keeper` (or NULL)
+ * serves from its disk. */
+void copies_give_up(struct world *world, uint32_t log, const struct server *keeper);
+
+/* An operator has asked to delete this topic, with all that it still acknowledges. */
+void copies_delete_topic(struct world *world, struct uuid topic_id);
+
+/* Delete an object for an operator's command, and check that as any other destructive call. */
+void copies_delete_object(struct world *world, const char *key);
+
+/* An operator has accepted that all batches so far may end up in files that are set aside. */
+void copies_allow_aside(struct world *world);
+
+/* The byte position of a random sector with entries in a journal file. 0: it has none. */
+uint32_t copies_journal_sector(struct world *world, struct view journal);

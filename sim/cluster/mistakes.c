@@ -1,0 +1,444 @@
+/* mistakes.c - see mistakes.h. Each mistake is a script, during which the world runs. */
+#include "sim/cluster/mistakes.h"
+
+#include <stdio.h>
+
+#include "gen/alter_partition_reassignments_request.h"
+#include "gen/incremental_alter_configs_request.h"
+#include "io/sim/sim_files.h"
+#include "io/sim/sim_object.h"
+#include "log/journal/journal_format.h"
+#include "sim/clients/actor.h"
+#include "sim/cluster/faults.h"
+#include "sim/cluster/operator_tools.h"
+#include "sim/cluster/repairs.h"
+
+#define CHANCE_STREAM 0x0be7
+#define ATTEMPTS_US   3000000 /* An operator gives up on a change after so long. */
+#define AFTERMATH_US  2000000 /* More than five intervals of the tasks of tiered storage. */
+
+static bool happens(struct world *world, uint32_t percent)
+{
+    return chance_percent(&world->mistakes.chance, percent);
+}
+
+static void pass_ms(struct world *world, uint32_t least, uint32_t most)
+{
+    world_pass(world, 1000LL * (least + chance_below(&world->mistakes.chance, most - least + 1)));
+}
+
+static bool goes_on(const struct world *world, int64_t began_us)
+{
+    return sim_now_us(world->sim) < began_us + ATTEMPTS_US && !history_violated(&world->history);
+}
+
+static const char *topic_name(const struct world *world, uint32_t index)
+{
+    return world->history.topics[mistakes_topic(index)].name;
+}
+
+static enum operator_stop any_stop(struct world *world)
+{
+    return (enum operator_stop)chance_below(&world->mistakes.chance, OPERATOR_STOPS);
+}
+
+/* Mostly the leader of the first topic. */
+static struct server *choose_broker(struct world *world)
+{
+    const struct image_partition *state =
+        operator_partition(operator_image(world), topic_name(world, 0));
+    int32_t id = state != NULL && happens(world, 80) ? state->leader : IMAGE_NO_LEADER;
+    if (id == IMAGE_NO_LEADER) id = world_any_broker(world, &world->mistakes.chance);
+    return &world->servers[id - 1];
+}
+
+static void note(struct world *world, const struct server *server, const char *what)
+{
+    world_trace(world, "mistake: %s, %s", what, server->name);
+    copies_audit(world);
+}
+
+/* Stop the victim. Often the other brokers go down too, and return after it, so that it matters
+ * what the victim knows about its own logs. */
+static void begin_outage(struct world *world, struct server *victim, enum operator_stop how)
+{
+    uint32_t others = chance_below(&world->mistakes.chance, 3);
+    for (uint32_t i = world->first_broker; i < world->server_count && others != 0; i++) {
+        struct server *server = &world->servers[i];
+        if (server == victim || (others == 1 && server->base.shape.controller)) continue;
+        operator_stop(world, server, others == 1 ? OPERATOR_SHUTDOWN : OPERATOR_POWER_CUT);
+    }
+    operator_stop(world, victim, how);
+}
+
+static void end_outage(struct world *world, struct server *victim)
+{
+    operator_start(world, victim);
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        operator_start(world, &world->servers[i]);
+    if (happens(world, 70)) pass_ms(world, 0, 1500);
+    for (uint32_t i = 0; i < world->server_count; i++)
+        operator_start(world, &world->servers[i]);
+}
+
+/* ---- backups --------------------------------------------------------------------------------- */
+
+/* A snapshot of the running node, or a copy of the stopped one. */
+static struct backup take_backup(struct world *world, struct server *server)
+{
+    struct backup backup = {0};
+    bool stops = happens(world, 30);
+    if (stops) operator_stop(world, server, OPERATOR_SHUTDOWN);
+    world_trace(world, "operator: backs up %s", server->name);
+    backup_add_log_dirs(&backup, server);
+    if (stops) operator_start(world, server);
+    return backup;
+}
+
+/* Frees the backup. */
+static void restore(struct world *world,
+                    struct server *server,
+                    struct backup *backup,
+                    enum operator_files which)
+{
+    note(world, server, which == OPERATOR_ALL ? "restore" : "restore of the visible files");
+    operator_remove(server, which);
+    backup_restore(backup, server, which);
+    backup_free(backup);
+    copies_changed_by_hand(world);
+}
+
+static void restore_later(struct world *world, struct server *server)
+{
+    struct backup backup = take_backup(world, server);
+    world->mistakes.topic_count = MISTAKES_TOPICS;
+    pass_ms(world, 200, 1500);
+    begin_outage(world, server, any_stop(world));
+    restore(world, server, &backup, OPERATOR_ALL);
+    end_outage(world, server);
+}
+
+static void restore_node(struct world *world)
+{
+    restore_later(world, choose_broker(world));
+}
+
+static void restore_controller(struct world *world)
+{
+    restore_later(world, &world->servers[0]);
+}
+
+/* `rm -rf DIR/...; cp -a BACKUP/... DIR` with a pattern that leaves the journal in place. Often it
+ * is meant to bring back a topic that was deleted. */
+static void restore_under_journal(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    struct backup backup = take_backup(world, server);
+    const struct image *image = operator_image(world);
+    const struct image_topic *topic =
+        image == NULL ? NULL : image_topic(image, view_of_string(topic_name(world, 0)));
+    if (topic != NULL && happens(world, 70)) operator_delete_topic(world, topic);
+    pass_ms(world, 200, 800);
+    begin_outage(world, server, happens(world, 50) ? OPERATOR_KILL : OPERATOR_POWER_CUT);
+    restore(world, server, &backup, OPERATOR_VISIBLE);
+    end_outage(world, server);
+}
+
+/* All nodes go back, and the store does not. */
+static void restore_and_delete_orphans(struct world *world)
+{
+    struct backup backups[WORLD_SERVERS_MAX] = {0};
+    if (happens(world, 70)) {
+        for (uint32_t i = 0; i < world->server_count; i++)
+            backup_add_log_dirs(&backups[i], &world->servers[i]);
+        pass_ms(world, 500, 1200);
+        for (uint32_t i = 0; i < world->server_count; i++)
+            operator_stop(world, &world->servers[i], OPERATOR_KILL);
+        for (uint32_t i = 0; i < world->server_count; i++)
+            restore(world, &world->servers[i], &backups[i], OPERATOR_ALL);
+        for (uint32_t i = 0; i < world->server_count; i++)
+            operator_start(world, &world->servers[i]);
+    }
+    for (uint32_t runs = 0; runs < 4; runs++) {
+        pass_ms(world, 200, 800);
+        operator_delete_orphans(world);
+    }
+}
+
+/* ---- volumes and folders --------------------------------------------------------------------- */
+
+static void wipe_volume(struct world *world)
+{
+    struct server *server = happens(world, 30) ? &world->servers[0] : choose_broker(world);
+    begin_outage(world, server, any_stop(world));
+    note(world, server, "wiped volume");
+    for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++)
+        (void)sim_files_remove(server->base.machine, cluster_log_dirs[i]);
+    copies_changed_by_hand(world);
+    end_outage(world, server);
+}
+
+static void copy_without_hidden_files(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    begin_outage(world, server, happens(world, 70) ? OPERATOR_POWER_CUT : any_stop(world));
+    note(world, server, "copy without hidden files");
+    operator_remove(server, OPERATOR_HIDDEN);
+    copies_changed_by_hand(world);
+    end_outage(world, server);
+}
+
+/* Out of the log directories, or into another one. */
+static void move_partition(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    struct sim_node *machine = server->base.machine;
+    begin_outage(world, server, any_stop(world));
+    note(world, server, "moved partition");
+    struct mistakes_move *move = &world->mistakes.moves[world->mistakes.moved_count];
+    const char *name = HISTORY_TOPIC_PREFIX "-0";
+    uint32_t at = 0, count = server->base.shape.log_dir_count;
+    while (at + 1 < count && !sim_files_exist(machine, disk_join(cluster_log_dirs[at], name).text))
+        at++;
+    const char *target =
+        count > 1 && happens(world, 50) ? cluster_log_dirs[(at + 1) % count] : COPIES_MOVED_DIR;
+    *move = (struct mistakes_move){server, disk_join(cluster_log_dirs[at], name),
+                                   disk_join(target, name)};
+    sim_files_put(machine, &(struct sim_entry){.path = target, .is_directory = true});
+    world->mistakes.moved_count += sim_files_move(machine, move->from.text, move->to.text);
+    copies_changed_by_hand(world);
+    end_outage(world, server);
+}
+
+/* ---- journals -------------------------------------------------------------------------------- */
+
+/* The files of the first shard's journal in each log directory, and of the other shards'. */
+static void each_journal(struct world *world,
+                         struct server *server,
+                         void (*change)(struct world *world,
+                                        struct sim_node *machine,
+                                        const char *journal,
+                                        const char *guard))
+{
+    struct backup files = {0};
+    backup_add_log_dirs(&files, server);
+    for (uint32_t i = 0; i < files.count; i++) {
+        struct disk_path journal;
+        const char *guard = files.entries[i].path, *name = strstr(guard, "/.dohle-journal-");
+        if (name == NULL || files.entries[i].bytes != NULL) continue;
+        (void)snprintf(journal.text, sizeof(journal.text), "%.*s/.dohle-journal.%c",
+                       (int)(name - guard), guard, name[strlen("/.dohle-journal-")]);
+        change(world, server->base.machine, journal.text, guard);
+    }
+    backup_free(&files);
+    copies_changed_by_hand(world);
+}
+
+static void flip_bit(struct world *world,
+                     struct sim_node *machine,
+                     const char *journal,
+                     const char *guard)
+{
+    (void)guard;
+    uint32_t sector = copies_journal_sector(world, sim_node_peek(machine, journal));
+    uint32_t bit = chance_below(&world->mistakes.chance, 8 * JOURNAL_SECTOR_BYTES);
+    if (sector != 0) (void)!sim_node_rot(machine, journal, 8ULL * sector + bit);
+}
+
+/* A clean-up removes the guard, or a Kafka that never serves creates a segment in it. */
+static void break_guard(struct world *world,
+                        struct sim_node *machine,
+                        const char *journal,
+                        const char *guard)
+{
+    (void)journal;
+    struct disk_path segment = disk_join(guard, "00000000000000000000.log");
+    if (happens(world, 40))
+        (void)sim_files_remove(machine, guard);
+    else
+        sim_files_put(machine, &(struct sim_entry){.path = segment.text});
+}
+
+static void remove_files(struct world *world,
+                         struct sim_node *machine,
+                         const char *journal,
+                         const char *guard)
+{
+    (void)sim_files_remove(machine, journal);
+    if (happens(world, 80)) (void)sim_files_remove(machine, guard);
+}
+
+/* The operator does not wait for other leaders first, as the manual asks. */
+static void accept_loss(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    begin_outage(world, server, OPERATOR_POWER_CUT);
+    note(world, server, "accepted loss");
+    if (happens(world, 85)) each_journal(world, server, flip_bit);
+    (void)operator_replay(world, server, false, true);
+    end_outage(world, server);
+}
+
+static void force_replay(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    begin_outage(world, server, OPERATOR_POWER_CUT);
+    note(world, server, "broken guard");
+    each_journal(world, server, break_guard);
+    world->mistakes.forces_replay = true;
+    if (happens(world, 30)) (void)operator_replay(world, server, true, false);
+    end_outage(world, server);
+}
+
+static void remove_open_journal(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    note(world, server, "removed journal");
+    each_journal(world, server, remove_files);
+    pass_ms(world, 0, 1500);
+    begin_outage(world, server, OPERATOR_POWER_CUT);
+    end_outage(world, server);
+}
+
+/* ---- tiered storage -------------------------------------------------------------------------- */
+
+static void leave_store_unmounted(struct world *world)
+{
+    struct server *server = choose_broker(world);
+    for (uint32_t starts = 0; starts < 2; starts++) {
+        operator_stop(world, server, any_stop(world));
+        note(world, server, starts == 0 ? "unmounted store" : "the store is mounted again");
+        sim_object_mount(server->base.machine, starts == 1);
+        operator_start(world, server);
+        if (starts == 0) pass_ms(world, 1000, 2500);
+    }
+}
+
+static bool is_tiering(const struct world *world, const struct image *image, const char *value)
+{
+    if (image == NULL) return false;
+    const struct image_configs *configs =
+        image_configs(image, IMAGE_RESOURCE_TOPIC, view_of_string(topic_name(world, 0)));
+    return configs != NULL && view_is(image_config(configs, VIEW("remote.storage.enable")), value);
+}
+
+static void set_tiering(struct world *world, const struct server *except, const char *value)
+{
+    struct incremental_alter_configs_request_alterable_config configs[] = {
+        {.name = VIEW("remote.storage.enable"),        .value = view_of_string(value)},
+        {.name = VIEW("remote.log.delete.on.disable"), .value = VIEW("true")         },
+    };
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = IMAGE_RESOURCE_TOPIC,
+        .resource_name = view_of_string(topic_name(world, 0)),
+        .configs = {configs, ARRAY_SIZE(configs)}
+    };
+    struct incremental_alter_configs_request request = {
+        .resources = {&resource, 1}
+    };
+    world_trace(world, "mistake: remote.storage.enable=%s", value);
+    int64_t began_us = sim_now_us(world->sim);
+    while (goes_on(world, began_us) && !is_tiering(world, operator_image(world), value))
+        operator_request(world, except, API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+}
+
+static void link_controllers(struct world *world, struct server *server, bool up)
+{
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        if (server != &world->servers[i])
+            sim_link(server->base.machine, world->servers[i].base.machine, up);
+}
+
+/* Mostly the leader stalls meanwhile, and wakes up with only the first change. */
+static void switch_tiering(struct world *world)
+{
+    struct server *stalled = happens(world, 70) ? choose_broker(world) : NULL;
+    uint32_t stall_ms = 1500 + chance_below(&world->mistakes.chance, 1500);
+    if (stalled != NULL) sim_node_pause(stalled->base.machine, stall_ms);
+    int64_t wakes_us = sim_now_us(world->sim) + 1000LL * stall_ms;
+    set_tiering(world, stalled, "false");
+    if (stalled != NULL) link_controllers(world, stalled, false);
+    pass_ms(world, 0, 800);
+    set_tiering(world, stalled, "true");
+    if (stalled == NULL) return;
+    world_pass(world, wakes_us - sim_now_us(world->sim));
+    pass_ms(world, 300, 1000);
+    link_controllers(world, stalled, true);
+}
+
+/* ---- the seed -------------------------------------------------------------------------------- */
+
+void mistakes_tick(struct world *world)
+{
+    if (!world->features[FEATURE_TIERING_OFF_AND_ON]) return;
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        if (is_tiering(world, operator_image_of(&world->servers[i]), "false"))
+            copies_give_up(world, mistakes_log(0), NULL);
+}
+
+void mistakes_configure(struct world *world)
+{
+    struct mistakes *mistakes = &world->mistakes;
+    mistakes->chance = chance_of(world->seed, CHANCE_STREAM);
+    mistakes->replication_factor =
+        (int16_t)(1 + chance_below(&mistakes->chance, (uint32_t)world->replication_factor));
+    mistakes->prefers_older_metadata = happens(world, 50);
+    mistakes->topic_count = 1;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        struct cluster *base = &world->servers[i].base;
+        cluster_set(base, "log.segment.bytes", world->features[FEATURE_JOURNAL] ? 4096 : 2048);
+        if (world->features[FEATURE_JOURNAL])
+            cluster_set_text(base, "dohle.journal.enable", "true");
+    }
+}
+
+void mistakes_add_clients(struct world *world)
+{
+    for (uint32_t i = 0; i < MISTAKES_TOPICS; i++) {
+        struct history_topic *topic = &world->history.topics[mistakes_topic(i)];
+        (void)snprintf(topic->name, sizeof(topic->name), HISTORY_TOPIC_PREFIX "%s",
+                       i == 0 ? "" : "2");
+        topic->partitions = 1;
+        actor_writer_add(world, i);
+    }
+}
+
+static bool has_records(struct world *world, bool required)
+{
+    if (required) history_violation(&world->history, "I23: the first topic takes no write");
+    return world->mistakes.written_us[0] != 0;
+}
+
+void mistakes_run(struct world *world)
+{
+    static void (*const scripts[FEATURES])(struct world * world) = {
+        [FEATURE_RESTORED_NODE] = restore_node,
+        [FEATURE_RESTORED_CONTROLLER] = restore_controller,
+        [FEATURE_RESTORE_UNDER_JOURNAL] = restore_under_journal,
+        [FEATURE_WIPED_VOLUME] = wipe_volume,
+        [FEATURE_COPY_WITHOUT_HIDDEN_FILES] = copy_without_hidden_files,
+        [FEATURE_MOVED_PARTITION] = move_partition,
+        [FEATURE_REMOVED_JOURNAL] = remove_open_journal,
+        [FEATURE_FORCED_REPLAY] = force_replay,
+        [FEATURE_ACCEPTED_LOSS] = accept_loss,
+        [FEATURE_UNMOUNTED_STORE] = leave_store_unmounted,
+        [FEATURE_TIERING_OFF_AND_ON] = switch_tiering,
+        [FEATURE_DELETED_ORPHANS] = restore_and_delete_orphans,
+    };
+    world_await(world, "startup", has_records);
+    world->next_fault_us = sim_now_us(world->sim);
+    uint32_t first = chance_below(&world->mistakes.chance, FEATURE_MISTAKE_KINDS);
+    for (uint32_t i = 0; i < FEATURE_MISTAKE_KINDS && !history_violated(&world->history); i++) {
+        enum feature mistake = FEATURE_FIRST_MISTAKE + (first + i) % FEATURE_MISTAKE_KINDS;
+        if (!world->features[mistake]) continue;
+        pass_ms(world, 300, 1000);
+        world->mistakes.begun = true;
+        world->counts[COUNT_MISTAKES]++;
+        scripts[mistake](world);
+    }
+    pass_ms(world, 0, 500);
+    faults_end(world);
+    repairs_await(world);
+    if (world->features[FEATURE_TIERED_STORAGE]) world_pass(world, AFTERMATH_US);
+    if (world->features[FEATURE_DELETED_ORPHANS]) operator_delete_orphans(world);
+}

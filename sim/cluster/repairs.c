@@ -1,0 +1,257 @@
+/* repairs.c - see repairs.h. */
+#include "sim/cluster/repairs.h"
+
+#include <stdio.h>
+
+#include "broker/raft/raft.h"
+#include "broker/replica/replica.h"
+#include "core/replication/log_comparison.h"
+#include "gen/elect_leaders_request.h"
+#include "io/sim/sim_files.h"
+#include "sim/clients/actor.h"
+#include "sim/cluster/operator_tools.h"
+
+#define LOOK_US      100000
+#define PATIENCE_US  2500000 /* Longer than a restart, an election and a session together. */
+#define RECOVERY_US  60000000
+#define METADATA_DIR "/data/" QUORUM_TOPIC "-0"
+
+struct problem {
+    char text[200];
+};
+
+static const struct image_topic *next_topic(const struct image *image, const struct image_topic *at)
+{
+    return (const void *)image_next(image, IMAGE_TOPIC, at == NULL ? NULL : &at->object);
+}
+
+static struct disk_path directory_name(const struct image_topic *topic, int32_t index)
+{
+    struct disk_path name;
+    (void)snprintf(name.text, sizeof(name.text), "%.*s-%d", (int)topic->name.size,
+                   (const char *)topic->name.data, index);
+    return name;
+}
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+static bool has_failed(const struct server *server)
+{
+    if (server->base.io == NULL) return server->absent_us == INT64_MAX;
+    if (operator_image_of(server) == NULL || server->base.shape.alone) return false;
+    const struct logs *logs = server->base.node->peers[0]->logs;
+    for (uint32_t i = 0; i < logs_dir_count(logs); i++) {
+        struct log_dir_info info;
+        logs_dir_info(logs, i, &info);
+        if (info.error != 0) return true;
+    }
+    return false;
+}
+
+/* "A corrupt or missing journal", "A journal without its guard". */
+static bool repair_journals(struct world *world)
+{
+    bool acted = false;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        struct server *server = &world->servers[i];
+        if (!has_failed(server)) continue;
+        operator_stop(world, server, OPERATOR_KILL);
+        if (!operator_replay(world, server, world->mistakes.forces_replay, false))
+            (void)operator_replay(world, server, false, true);
+        operator_start(world, server);
+        acted = true;
+    }
+    return acted;
+}
+
+/* The node that refuses a leader and has the most committed metadata, or NULL. */
+static struct server *find_refusing(struct world *world)
+{
+    struct server *best = NULL;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct process *process = world->servers[i].base.node;
+        if (process == NULL || process->state >= PROCESS_SYNCING || process->raft == NULL ||
+            !raft_loaded(process->raft) || quorum_refusal(raft_quorum(process->raft)).leader_id < 0)
+            continue;
+        if (best == NULL || raft_committed(process->raft) > raft_committed(best->base.node->raft))
+            best = &world->servers[i];
+    }
+    return best;
+}
+
+/* "A leader lacks committed metadata": every node gets the metadata log of one side. */
+static bool repair_metadata(struct world *world)
+{
+    struct server *source = find_refusing(world);
+    if (source == NULL) return false;
+    if (world->mistakes.prefers_older_metadata)
+        source =
+            &world->servers[quorum_refusal(raft_quorum(source->base.node->raft)).leader_id - 1];
+    world_trace(world, "operator: the metadata of %s is to count", source->name);
+    for (uint32_t i = 0; i < world->server_count; i++)
+        operator_stop(world, &world->servers[i], OPERATOR_KILL);
+    struct backup metadata = {0};
+    backup_add(&metadata, source, METADATA_DIR);
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        struct server *server = &world->servers[i];
+        if (server != source) (void)sim_files_remove(server->base.machine, METADATA_DIR);
+        if (server != source && server->base.shape.controller)
+            backup_restore(&metadata, server, OPERATOR_ALL);
+        operator_start(world, server);
+    }
+    backup_free(&metadata);
+    return true;
+}
+
+/* "The only replica is missing": put the directory back, unless the node has fetched it again. */
+static bool return_moved_directories(struct world *world)
+{
+    bool acted = false;
+    for (uint32_t i = 0; i < world->mistakes.moved_count; i++) {
+        const struct mistakes_move *move = &world->mistakes.moves[i];
+        struct sim_node *machine = move->server->base.machine;
+        if (!sim_files_exist(machine, move->to.text) || sim_files_exist(machine, move->from.text))
+            continue;
+        operator_stop(world, move->server, OPERATOR_SHUTDOWN);
+        world_trace(world, "operator: puts %s back on %s", move->from.text, move->server->name);
+        (void)sim_files_move(machine, move->to.text, move->from.text);
+        operator_start(world, move->server);
+        acted = true;
+    }
+    world->mistakes.moved_count = 0;
+    return acted;
+}
+
+/* ---- "A partition is offline" ---------------------------------------------------------------- */
+
+static const struct server *most_complete(const struct world *world,
+                                          const struct image *image,
+                                          const struct image_topic *topic,
+                                          int32_t index)
+{
+    const struct image_partition *state = image_partition(topic, index);
+    struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
+    const struct server *best = NULL;
+    struct log_position furthest = {0};
+    for (uint32_t i = 0; i < replicas.count; i++) {
+        const struct server *server = &world->servers[replicas.items[i] - 1];
+        const struct replica *replica = operator_replica(server, topic->id, index);
+        if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log) ||
+            !image_directory_online(image, server->id, image_directory(state, i)))
+            continue;
+        int64_t end = log_end_written(replica->log);
+        struct log_position position = {log_epoch_at(replica->log, end - 1), end, 0};
+        if (best != NULL && !log_position_is_later(&position, &furthest)) continue;
+        best = server;
+        furthest = position;
+    }
+    return best;
+}
+
+static void elect(struct world *world,
+                  const struct image_topic *topic,
+                  int32_t index,
+                  const struct server *leader)
+{
+    world_trace(world, "operator: elects %s for %s", leader->name,
+                directory_name(topic, index).text);
+    int32_t number = history_find_topic(&world->history, topic->name, topic->id);
+    if (number >= 0) copies_give_up(world, history_log_of((uint32_t)number, index), leader);
+    uint8_t tags[LOG_DESIGNATED_TAGS_BYTES];
+    struct elect_leaders_request_topic_partitions partitions = {
+        .topic = topic->name, .partitions = {&index, 1}
+    };
+    struct elect_leaders_request request = {
+        .topic_partitions = {&partitions, 1},
+        .timeout_ms = ACTOR_TIMEOUT_MS,
+        .tags = log_designated_write(leader->id, tags)
+    };
+    operator_request(world, NULL, API_ELECT_LEADERS, 2, &request);
+}
+
+/* Without a leader, or with one whose log is offline. */
+static bool is_offline(const struct world *world, const struct image_topic *topic, int32_t index)
+{
+    int32_t leader = image_partition(topic, index)->leader;
+    if (leader == IMAGE_NO_LEADER) return true;
+    const struct replica *replica = operator_replica(&world->servers[leader - 1], topic->id, index);
+    return replica != NULL && (replica->log == NULL || log_failure(replica->log) != LOG_OK);
+}
+
+static bool repair_partition(struct world *world)
+{
+    const struct image *image = operator_image(world);
+    for (const struct image_topic *at = NULL;
+         image != NULL && (at = next_topic(image, at)) != NULL;)
+        for (int32_t i = 0; i < at->partition_count; i++) {
+            if (!is_offline(world, at, i)) continue;
+            const struct server *best = most_complete(world, image, at, i);
+            if (best != NULL && image_partition(at, i)->leader == IMAGE_NO_LEADER)
+                elect(world, at, i, best);
+            else
+                operator_delete_topic(world, at);
+            return true;
+        }
+    return false;
+}
+
+/* ---- the loop -------------------------------------------------------------------------------- */
+
+static bool find_node_problem(const struct world *world, struct problem *out)
+{
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct server *server = &world->servers[i];
+        const char *problem = server->base.node == NULL ? cluster_last_words(&server->base)
+                                                        : node_not_ready(server->base.node);
+        if (problem == NULL && (operator_image_of(server) == NULL || has_failed(server)))
+            problem = "it is not serving from all log directories";
+        if (problem == NULL) continue;
+        (void)snprintf(out->text, sizeof(out->text), "%s: %.150s", server->name, problem);
+        return true;
+    }
+    return false;
+}
+
+static bool find_partition_problem(const struct world *world, int64_t since_us, struct problem *out)
+{
+    const struct image *image = operator_image(world);
+    (void)snprintf(out->text, sizeof(out->text), "the quorum has no leader");
+    if (image == NULL) return true;
+    for (const struct image_topic *at = NULL; (at = next_topic(image, at)) != NULL;)
+        for (int32_t i = 0; i < at->partition_count; i++) {
+            const struct image_partition *state = image_partition(at, i);
+            bool offline = is_offline(world, at, i);
+            if (!offline && state->counts[IMAGE_ISR] == state->counts[IMAGE_REPLICAS]) continue;
+            (void)snprintf(out->text, sizeof(out->text), "%.100s is %s", directory_name(at, i).text,
+                           offline ? "offline" : "under-replicated");
+            return true;
+        }
+    for (uint32_t i = 0; i < world->mistakes.topic_count; i++) {
+        if (world->mistakes.written_us[i] > since_us) continue;
+        (void)snprintf(out->text, sizeof(out->text), "%s takes no write",
+                       world->history.topics[mistakes_topic(i)].name);
+        return true;
+    }
+    return false;
+}
+
+void repairs_await(struct world *world)
+{
+    world_trace(world, "phase: repairs");
+    int64_t began_us = sim_now_us(world->sim), acted_us = began_us;
+    while (!history_violated(&world->history)) {
+        struct problem problem;
+        bool nodes_ready = !find_node_problem(world, &problem);
+        if (nodes_ready && !find_partition_problem(world, acted_us, &problem)) return;
+        bool waited = sim_now_us(world->sim) >= acted_us + PATIENCE_US;
+        if (sim_now_us(world->sim) >= began_us + RECOVERY_US) {
+            history_violation(&world->history, "I23: the manual does not help: %s", problem.text);
+        } else if (repair_journals(world) || repair_metadata(world) ||
+                   (waited && return_moved_directories(world)) ||
+                   (waited && nodes_ready && repair_partition(world))) {
+            world->counts[COUNT_REPAIRS]++;
+            acted_us = sim_now_us(world->sim);
+        }
+        world_pass(world, LOOK_US);
+    }
+}
