@@ -217,6 +217,7 @@ static enum groups_result apply_regex(const struct applying *a)
     const struct consumer_group_regular_expression_value *in = a->value;
     if (in == NULL) {
         consumer_regex_drop(a->group->consumer, key->regular_expression);
+        consumer_group_regex_end_pause(a->group->consumer);
         return GROUPS_OK;
     }
     struct consumer_regex regex = {

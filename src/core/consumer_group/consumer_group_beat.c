@@ -166,9 +166,12 @@ static enum kafka_error member_static(struct beating *b)
             b->u.member = consumer_group_member(b->u.state, b->u.id);
             return KAFKA_NONE;
         }
-        if (!owner->said.classic && owner->now.epoch != CONSUMER_EPOCH_LEAVE_STATIC)
+        if (owner->said.classic || owner->now.epoch == CONSUMER_EPOCH_LEAVE_STATIC)
+            b->u.before = owner;
+        else if (view_equal(owner->id, b->u.id)) /* It was fenced, or lost the response. */
+            b->u.member = owner;
+        else
             return KAFKA_UNRELEASED_INSTANCE_ID;
-        b->u.before = owner;
         return KAFKA_NONE;
     }
     if (owner == NULL) return KAFKA_UNKNOWN_MEMBER_ID;

@@ -161,6 +161,9 @@ void consumer_target_drop(struct consumer_group *group, struct view member);
 MUST_USE bool consumer_regex_set(struct consumer_group *group, const struct consumer_regex *regex);
 void consumer_regex_drop(struct consumer_group *group, struct view text);
 
+/* As in Kafka, a group without a resolved expression does not wait before its next resolution. */
+void consumer_group_regex_end_pause(struct consumer_group *group);
+
 /* ---- consumer_group_record.c */
 bool consumer_said_equal(const struct consumer_said *a, const struct consumer_said *b);
 MUST_USE bool consumer_record_said(struct step *step,

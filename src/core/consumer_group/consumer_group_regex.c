@@ -67,6 +67,11 @@ void consumer_group_regex_postpone(struct groups *groups, struct view id)
     group->regex_ms = INT64_MIN;
 }
 
+void consumer_group_regex_end_pause(struct consumer_group *group)
+{
+    if (group->regexes.count == 0) group->regex_ms = INT64_MIN;
+}
+
 static bool matched_before(const struct consumer_group *group,
                            const struct consumer_group_matched *matched)
 {

@@ -243,7 +243,7 @@ static void static_members(void **state)
     crig_topic(rig, "foo", 2);
     crig_beat(rig, "M", join);
     assert_trace(crig_beat(rig, "Y", join), "error 111 |");
-    assert_trace(crig_beat(rig, "M", join), "error 111 |");
+    assert_trace(crig_beat(rig, "M", join), "2 {foo 0 1} |"); /* It repeats its own join. */
     assert_trace(crig_beat(rig, "M", (struct crig_beat){.epoch = 2, .instance = "i2"}),
                  "error 25 |");
     assert_trace(crig_beat(rig, "Y", (struct crig_beat){.epoch = -2, .instance = "i1"}),
@@ -411,6 +411,50 @@ static void expressions_come_late(void **state)
     crig_until(rig, 20002);
     crig_begin(rig, &step, 1);
     assert_null(consumer_group_regex_due(rig->groups, &step, VIEW("g"), false, &count));
+}
+
+static void resolve(struct crig *rig, const char *regex, const char *topic)
+{
+    struct view name = view_of_string(topic);
+    struct consumer_group_matched matched = {
+        .regex = view_of_string(regex), .topics = &name, .topic_count = topic != NULL};
+    struct step step;
+    uint32_t count;
+    crig_begin(rig, &step, 1);
+    assert_non_null(consumer_group_regex_due(rig->groups, &step, VIEW("g"), false, &count));
+    assert_int_equal(consumer_group_resolved(rig->groups, &step, VIEW("g"), &matched, 1),
+                     STEP_DONE);
+    crig_commit(rig, &step);
+}
+
+static void expression_changes_to_match_nothing(void **state)
+{
+    struct crig *rig = *state;
+    struct crig_beat join = {.owned = "", .rebalance = 12000, .regex = "foo"};
+    crig_topic(rig, "foo", 2);
+    crig_beat(rig, "m1", join);
+    crig_beat(rig, "m2", join);
+    resolve(rig, "foo", "foo");
+    crig_beat(rig, "m1", (struct crig_beat){.epoch = 1});
+    crig_beat(rig, "m2", (struct crig_beat){.epoch = 1});
+    assert_trace(crig_beat(rig, "m2", (struct crig_beat){.epoch = 2, .regex = "later"}),
+                 "2 {} | 5 m2 ~later; 8 m2 2<1 UNREVOKED pending foo 1@2");
+    assert_trace(crig_beat(rig, "m2", (struct crig_beat){.epoch = 2, .owned = ""}),
+                 "3 | 3 e3; 7 m1 foo 0 1; 7 m2; 6 e3; 8 m2 3<2 STABLE");
+}
+
+/* The pause between two resolutions ends with the last resolved expression. */
+static void restarted_consumer_does_not_wait(void **state)
+{
+    struct crig *rig = *state;
+    struct crig_beat join = {.owned = "", .rebalance = 12000, .regex = "foo"};
+    crig_topic(rig, "foo", 2);
+    crig_beat(rig, "m1", join);
+    resolve(rig, "foo", "foo");
+    crig_beat(rig, "m1", (struct crig_beat){.epoch = -1});
+    crig_beat(rig, "m2", join);
+    resolve(rig, "foo", "foo");
+    assert_true(consumer_group_wants(crig_group(rig)->consumer, VIEW("foo")));
 }
 
 /* T175 */
@@ -719,18 +763,31 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, crig_setup, crig_teardown)
-        CASE(alone),           CASE(refusals),
-        CASE(reconciliation),  CASE(lost_answer),
-        CASE(session),         CASE(rebalance_timeout),
-        CASE(static_members),  CASE(full),
-        CASE(rejoin),          CASE(assignment_interval),
-        CASE(bounded_setting), CASE(assignor_wish),
-        CASE(regexes),         CASE(expressions_come_late),
-        CASE(trims),           CASE(topics_change),
-        CASE(failed_append),   CASE(commits),
-        CASE(reload),          CASE(hashes),
-        CASE(torture),         CASE(hash_through_changes),
+        CASE(alone),
+        CASE(refusals),
+        CASE(reconciliation),
+        CASE(lost_answer),
+        CASE(session),
+        CASE(rebalance_timeout),
+        CASE(static_members),
+        CASE(full),
+        CASE(rejoin),
+        CASE(assignment_interval),
+        CASE(bounded_setting),
+        CASE(assignor_wish),
+        CASE(regexes),
+        CASE(expressions_come_late),
+        CASE(trims),
+        CASE(topics_change),
+        CASE(failed_append),
+        CASE(commits),
+        CASE(reload),
+        CASE(hashes),
+        CASE(torture),
+        CASE(hash_through_changes),
         CASE(topics_released),
+        CASE(expression_changes_to_match_nothing),
+        CASE(restarted_consumer_does_not_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

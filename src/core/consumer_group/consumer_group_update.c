@@ -104,6 +104,16 @@ static bool hash_refresh(struct consumer_update *u)
            consumer_group_hash(u->groups, u->step->arena, &u->topics, &u->hash);
 }
 
+/* A member that changes to an unresolved expression gives up partitions without a new group epoch.
+ * If that expression matches nothing, no new epoch follows, and they would stay in its target. */
+static bool target_is_abandoned(const struct consumer_update *u)
+{
+    const struct consumer_group *group = u->state;
+    return u->member != NULL && group->members.count > 1 && u->now.epoch == group->epoch &&
+           u->now.state != CONSUMER_UNRELEASED &&
+           u->now.assigned.count < consumer_group_target(group, u->id)->count;
+}
+
 /* Records 5 and 3, if there is a reason. False: no memory. */
 static bool group_update(struct consumer_update *u)
 {
@@ -113,7 +123,7 @@ static bool group_update(struct consumer_update *u)
         !consumer_record_said(u->step, u->group_id, u->id, &u->said))
         return false;
     if (!regex_changes(u, &bump) || !assignor_changes(u, &other)) return false;
-    bump = bump || other;
+    bump = bump || other || target_is_abandoned(u);
     if (bump || u->state->topics_seen != u->groups->topics_version) {
         if (!hash_refresh(u)) return false;
         bump = bump || u->hash != u->state->hash;
@@ -283,6 +293,7 @@ void consumer_group_settle(struct groups *groups)
     if (settle.refreshed) consumer->topics_seen = settle.topics_version;
     if (settle.resolved) consumer->regex_seen = settle.topics_version;
     if (settle.resolved) consumer->regex_open = unmatched(consumer);
+    if (settle.resolved) consumer_group_regex_end_pause(consumer);
     list_foreach (link, &consumer->member_list) {
         if (!settle.upgraded) break;
         consumer_group_contact(container_of(link, struct consumer_member, link), groups->now_ms);

@@ -127,8 +127,8 @@ static bool check_instance(struct modern_heartbeat *h, struct view instance)
     if (owner != h->member && (h->member_epoch != 0 || h->member != NULL))
         return modern_stages_fail(h, KAFKA_FENCED_INSTANCE_ID,
                                   VIEW("The instance id belongs to another member."));
-    /* At epoch 0 its previous join failed before the last stage. */
-    if (h->member_epoch == 0 && owner->epoch > 0)
+    /* At epoch 0 its previous join failed before the last stage. A member may repeat its own. */
+    if (h->member_epoch == 0 && owner->epoch > 0 && owner != h->member)
         return modern_stages_fail(h, KAFKA_UNRELEASED_INSTANCE_ID,
                                   JOIN(h->step->arena, VIEW("Instance id "), instance,
                                        VIEW(" is still used by member "), owner->id, VIEW(".")));
