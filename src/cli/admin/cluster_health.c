@@ -167,6 +167,10 @@ static void report_topic(struct health *health,
             health->offline++;
             cluster_health_problem(health, "%.*s-%d is offline: it has no leader", size, name,
                                    p->partition_index);
+        } else if (cluster_health_brokers_is_gone(health, p->leader_id)) {
+            health->offline++;
+            cluster_health_problem(health, "%.*s-%d is offline: its leader %d is not available",
+                                   size, name, p->partition_index, p->leader_id);
         } else if (in_sync < p->replica_nodes.count &&
                    replication_state(&health->replication, topic, p) == REPLICATION_IN_SYNC) {
             cluster_health_problem(health, "%.*s-%d is being reassigned: %d of %d replicas in sync",

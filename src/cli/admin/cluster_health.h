@@ -32,6 +32,10 @@ bool cluster_health_brokers_poll(struct health *health);
 void cluster_health_brokers_report_disks(struct health *health);
 void cluster_health_brokers_report_partitions(struct health *health, int64_t observed_ms);
 
+/* Is this broker missing from the list of brokers, fenced, unreachable or silent? False if the
+ * brokers could not be listed. */
+bool cluster_health_brokers_is_gone(const struct health *health, int32_t id);
+
 /* Has this node, as a broker, reported the condition of its directories? */
 bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id);
 

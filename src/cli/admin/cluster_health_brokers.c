@@ -23,6 +23,7 @@ struct led_partition {
 
 struct health_broker {
     int32_t id;
+    bool fenced;
     struct dial dial; /* Closed after a failure. */
     const struct describe_log_dirs_response *directories;
     struct list_offsets_request request;
@@ -297,6 +298,7 @@ static void reach(struct health *health,
     const char *error = talk_reach(talk, &host, &broker->dial);
     talk->deadline_ms = deadline_ms;
     broker->id = listed->broker_id;
+    broker->fenced = listed->is_fenced;
     if (listed->is_fenced) {
         cluster_health_problem(health, "broker %d is fenced", broker->id);
     } else if (error != NULL) {
@@ -343,6 +345,14 @@ bool cluster_health_brokers_poll(struct health *health)
         in_doubt |= disks_in_doubt(broker);
     }
     return in_doubt;
+}
+
+bool cluster_health_brokers_is_gone(const struct health *health, int32_t id)
+{
+    for (int32_t i = 0; i < health->broker_count; i++)
+        if (health->brokers[i].id == id)
+            return health->brokers[i].fenced || health->brokers[i].dial.fd < 0;
+    return health->broker_count > 0;
 }
 
 void cluster_health_brokers_close(struct health *health)
