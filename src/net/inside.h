@@ -13,6 +13,7 @@
 #include "net/shard.h"
 #include "net/transport/transport.h"
 #include "net/utilization.h"
+#include "net/watchdog.h"
 
 #define SHARD_HANDLERS_MAX 128 /* API keys are below. */
 
@@ -144,14 +145,34 @@ struct slice_state {
 };
 
 struct watermark_state {
-    struct map backlogs;      /* Connections of all shards whose input waits, by id. */
-    struct list unattributed; /* Those whose member or broker is unknown. */
-    int64_t node_ms;          /* The node's watermark, read before the mailbox was opened. */
+    struct map backlogs;             /* Connections of all shards whose input waits, by id. */
+    struct list unattributed;        /* Those whose member or broker is unknown. */
+    int64_t node_ms;                 /* The node's watermark, read before the mailbox was opened. */
+    int64_t peer_ms[NET_SHARDS_MAX]; /* Each other shard's, read at the same time. */
+    int64_t controller_ms; /* That of the controller listeners, which are on this shard. */
 };
+
+/* See watchdog.h. */
+struct watchdog_peer {
+    bool watched;        /* It was woken and has not responded. Otherwise all fields are 0. */
+    uint64_t iterations; /* Its count when it was woken. */
+    int64_t checked_ms, silent_ms;
+};
+
+struct watchdog {
+    uint64_t _Atomic iterations; /* Of this shard; the others read it. */
+    struct shard_timer timer;    /* Set while a peer is watched. */
+    uint32_t watched_count;
+    struct watchdog_peer peers[NET_SHARDS_MAX];
+};
+
+void watchdog_init(struct watchdog *watchdog);
+void watchdog_respond(struct watchdog *watchdog); /* Call at the end of each iteration. */
 
 struct shard_state {
     void (*connection_closed)(struct shard *shard, uint64_t connection_id); /* Or NULL. */
     struct watermark_state watermarks;
+    struct watchdog watchdog;
     uint64_t connections_opened;
     struct slice_state slices;
     struct transport_state transports;
@@ -300,8 +321,9 @@ void offload_release(struct shard *shard, struct request *request);
 bool offload_grow_input(struct connection *connection, uint32_t room_bytes);
 
 /* watermark.c */
-/* Announce and retract waiting input. Returns the time that the shard's watermark must not pass. */
-int64_t watermark_update(struct shard *shard);
+/* Announce and retract waiting input. All other input has been read up to `read_ms`. Returns the
+ * time that the shard's watermark must not pass. */
+int64_t watermark_update(struct shard *shard, int64_t read_ms);
 void watermark_retract(struct connection *connection);
 
 /* slice.c */

@@ -91,7 +91,7 @@ static struct shard *choose_owner(const struct listener *listener)
     struct shard *shard = listener->shard, *best = shard;
     const uint32_t *dealt = shard->state->dealt;
     for (uint32_t i = 0; i < shard->count && listener->kind == WIRE_BROKER; i++)
-        if (dealt[i] < dealt[best->index]) best = shard->peers[i];
+        if (dealt[i] < dealt[best->index] && !watchdog_is_blocked(shard, i)) best = shard->peers[i];
     return best;
 }
 

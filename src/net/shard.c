@@ -5,7 +5,7 @@
  * not, as many as all connections need make one. Input that waits on one connection is tracked by
  * watermark.c. A connection that is new in this turn is read in the next one: what waits on it came
  * after the turn before had accepted all, and holds the horizon there; on one given to another
- * shard until that has read it. */
+ * shard until that has read it. A blocked shard (watchdog.h) holds no other shard's horizon. */
 #include "net/inside.h"
 
 #include <errno.h>
@@ -66,19 +66,23 @@ int64_t shard_horizon_ms(const struct shard *shard)
     return atomic_load_explicit(&shard->state->horizon_ms, memory_order_acquire);
 }
 
-static int64_t peers_horizon_ms(const struct shard *shard)
+/* The smallest of the other shards that are not blocked. `each`, if not NULL, gets those of all. */
+static int64_t peers_horizon_ms(const struct shard *shard, int64_t *each)
 {
     int64_t smallest = INT64_MAX;
     if (shard->count == 1) return smallest;
-    for (uint32_t i = 0; i < shard->count; i++)
-        if (shard->peers[i] != NULL && shard->peers[i] != shard)
-            smallest = sooner_ms(smallest, shard_horizon_ms(shard->peers[i]));
+    for (uint32_t i = 0; i < shard->count; i++) {
+        if (shard->peers[i] == NULL || shard->peers[i] == shard) continue;
+        int64_t horizon_ms = shard_horizon_ms(shard->peers[i]);
+        if (each != NULL) each[i] = horizon_ms;
+        if (!watchdog_is_blocked(shard, i)) smallest = sooner_ms(smallest, horizon_ms);
+    }
     return smallest;
 }
 
 int64_t shard_horizon_all_ms(const struct shard *shard)
 {
-    return sooner_ms(shard_horizon_ms(shard), peers_horizon_ms(shard));
+    return sooner_ms(shard_horizon_ms(shard), peers_horizon_ms(shard, NULL));
 }
 
 void shard_accepted(struct shard *shard, struct shard *owner)
@@ -119,7 +123,10 @@ static int64_t given_since_ms(struct shard *shard, int64_t or_ms)
             given->batches[0] = given->batches[1];
             given->batches[1].count = 0;
         }
-        if (given->batches[0].count != 0) or_ms = MIN(or_ms, given->batches[0].since_ms);
+        if (given->batches[0].count == 0 || watchdog_is_blocked(shard, i)) continue;
+        or_ms = MIN(or_ms, given->batches[0].since_ms);
+        if (given->batches[0].since_ms < io_now_ms(shard->io) - WATCHDOG_PERIOD_MS)
+            watchdog_ask(shard, i);
     }
     return or_ms;
 }
@@ -148,9 +155,9 @@ static void move_horizon(struct shard *shard, int64_t before_ms, uint32_t delive
     struct shard_state *state = shard->state;
     int64_t now_ms = io_now_ms(shard->io);
     int64_t horizon_ms = delivered_ms(shard, before_ms, delivered);
-    horizon_ms = sooner_ms(horizon_ms, watermark_update(shard));
-    if (state->held_all) horizon_ms = MIN(horizon_ms, state->held_all_since_ms);
     if (state->accepted > 0) horizon_ms = MIN(horizon_ms, state->before_ms);
+    horizon_ms = watermark_update(shard, horizon_ms);
+    if (state->held_all) horizon_ms = MIN(horizon_ms, state->held_all_since_ms);
     horizon_ms = given_since_ms(shard, horizon_ms);
     state->accepted = 0;
     state->before_ms = before_ms;
@@ -164,14 +171,17 @@ static void move_horizon(struct shard *shard, int64_t before_ms, uint32_t delive
 /* A session is due by the clock, but a shard that sleeps has not said that it read everything:
  * have it turn. Once a millisecond: a horizon that is held does not move by asking, and two shards
  * that wait for each other's would turn without a pause. */
-void shard_horizon_ask(struct shard *shard, int64_t due_ms)
+static void horizon_ask(struct shard *shard, int64_t due_ms)
 {
     if (shard->state->asked_ms == io_now_ms(shard->io)) return;
     shard->state->asked_ms = io_now_ms(shard->io);
-    for (uint32_t i = 0; i < shard->count; i++)
-        if (shard->peers[i] != NULL && shard->peers[i] != shard &&
-            shard_horizon_ms(shard->peers[i]) < due_ms)
-            io_wake(shard->peers[i]->io);
+    for (uint32_t i = 0; i < shard->count; i++) {
+        if (shard->peers[i] == NULL || shard->peers[i] == shard ||
+            shard_horizon_ms(shard->peers[i]) >= due_ms)
+            continue;
+        watchdog_ask(shard, i);
+        io_wake(shard->peers[i]->io);
+    }
 }
 
 /* ---- the turn -------------------------------------------------------------------------------- */
@@ -188,7 +198,7 @@ static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
     int64_t session_ms = wheel_next_ms(&shard->sessions);
     int64_t horizon_ms = shard_horizon_all_ms(shard);
     if (session_ms <= io_now_ms(shard->io) && horizon_ms < session_ms) {
-        shard_horizon_ask(shard, session_ms);
+        horizon_ask(shard, session_ms);
         /* Another shard's horizon, or what another has not read yet: look again soon. */
         if (shard_horizon_ms(shard) >= session_ms || given_since_ms(shard, INT64_MAX) != INT64_MAX)
             return MIN(until_ms, io_now_ms(shard->io) + 1);
@@ -267,7 +277,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     if (!list_empty(&state->transports.readable)) happened += transport_deliver(&state->transports);
 
     /* Horizons are read before the mailbox: what their shards posted before is opened then. */
-    int64_t sessions_ms = peers_horizon_ms(shard);
+    int64_t sessions_ms = peers_horizon_ms(shard, state->watermarks.peer_ms);
     uint32_t letters = state->letters + mailbox_open(&state->mailbox, shard);
     state->letters = 0;
     metric_add(&shard->metrics, METRIC_LETTERS, letters);
@@ -283,6 +293,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     bury_all(shard);
 
     count_turn(shard, start_us);
+    watchdog_respond(&state->watchdog);
     return happened;
 }
 
@@ -416,7 +427,8 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     list_init(&state->blocked);
     list_init(&state->watermarks.unattributed);
     map_init(&state->watermarks.backlogs, shard->mem, 0); /* No client chooses the keys. */
-    state->watermarks.node_ms = io_now_ms(shard->io);
+    state->watermarks.node_ms = state->watermarks.controller_ms = io_now_ms(shard->io);
+    watchdog_init(&state->watchdog);
     buffer_pool_init(&state->buffers, shard);
     list_init(&state->spares);
     list_init(&state->spare_chunks);

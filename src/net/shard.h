@@ -215,14 +215,9 @@ void shard_stop(struct shard *shard);
 /* Have a letter opened on this shard in its next turn; `owner` is the shard. Any thread. */
 void shard_post(struct shard *shard, struct letter *letter);
 
-/* See above: of this shard, and the smallest of all. */
+/* See above: of this shard, and the smallest of all that are not blocked (watchdog.h). */
 int64_t shard_horizon_ms(const struct shard *shard);
 int64_t shard_horizon_all_ms(const struct shard *shard);
-
-/* Have every shard whose horizon is below `due_ms` turn: one that sleeps has not said that it read
- * everything. At most once a millisecond. For who judges deadlines by the horizon without the wheel
- * of sessions. */
-void shard_horizon_ask(struct shard *shard, int64_t due_ms);
 
 /* Begin or end to call hooks.charge. */
 void shard_charge(struct shard *shard, enum shard_charging charging);

@@ -27,8 +27,12 @@
 #define FULL_CHECK_MS 100 /* Between checks whether a full disk has space again. */
 
 /* No further call is decided in an iteration after so many records; a call counts as several. */
-#define SLICE_WORK 1000u
-#define CALL_WORK  8u
+#define SLICE_WORK          1000u
+#define CALL_WORK           8u
+#define PARTITIONS_PER_WORK 16U
+
+/* The part of a session that counts as a pause of the controller, and that brokers get after it. */
+#define PAUSE_FRACTION 4
 
 /* A response never precedes the records that it depends on in this node's own image. */
 static void complete_calls(struct controller *c)
@@ -204,18 +208,38 @@ static bool wastes_reserve(const struct controller *c, const struct step *step)
            logs_dir_full(c->node->logs, c->node->options.metadata_dir);
 }
 
+/* A pause is noticed as an iteration that comes late. The grace period is not extended, so a
+ * controller that is always late still fences. */
+static void check_pause(struct controller *c)
+{
+    struct controller_pause *pause = &c->pause;
+    int64_t now_ms = io_now_ms(c->node->io), grace_ms = c->session_ms / PAUSE_FRACTION;
+    if (pause->began_ms != INT64_MAX) {
+        if (now_ms >= pause->until_ms) pause->began_ms = INT64_MAX;
+    } else if (pause->due_ms < now_ms - grace_ms) {
+        pause->began_ms = pause->due_ms;
+        pause->until_ms = now_ms + grace_ms;
+    }
+    uint32_t own = c->node->options.controller_only ? 0 : 1;
+    bool has_peers = image_count(cluster_image(c->cluster), IMAGE_BROKER) > own;
+    pause->due_ms = has_peers ? now_ms + MAX(grace_ms / 2, 1) : INT64_MAX;
+}
+
+/* The periodic work that is due, a slice at a time: calls are decided between two fencings. */
 static void controller_tick(struct controller *c)
 {
+    uint32_t work = 0;
     int64_t now_ms = io_now_ms(c->node->io);
     enum step_result result = STEP_MORE;
     if (c->unapplied != NULL || c->again_ms > now_ms) return;
-    if (cluster_deadline(c->cluster) <= now_ms) /* Sessions are judged by all shards' horizon. */
-        shard_horizon_ask(c->node->shard, now_ms);
     while (!controller_stopped(c) && result == STEP_MORE && cluster_active(c->cluster) &&
-           cluster_deadline(c->cluster) <= now_ms) {
+           cluster_deadline(c->cluster) <= now_ms && work < SLICE_WORK) {
         struct step step;
         controller_step_start(c, &step, &c->arena);
         result = cluster_tick(c->cluster, &step);
+        work += CALL_WORK + step.record_count;
+        if (step.record_count > 0) /* Finding them may have taken a pass over all partitions. */
+            work += image_count(cluster_image(c->cluster), IMAGE_PARTITION) / PARTITIONS_PER_WORK;
         if (wastes_reserve(c, &step)) continue;
         if (controller_commit_step(c, &step, APPEND_LAST_ROOM) != LOG_OK || c->unapplied != NULL)
             return;
@@ -261,17 +285,25 @@ int64_t controller_turn(struct node *node)
                                   quorum_kraft_version(raft_quorum(controller_raft(c))));
         if (c->unapplied != NULL) controller_retry_unapplied(c);
         controller_refused_turn(c);
+        check_pause(c);
         controller_tick(c);
     }
     int64_t next_ms = controller_decide(c);
     if (!list_empty(&c->waits)) complete_calls(c);
     if (!active) return next_ms;
-    if (c->unapplied != NULL) return c->behind.at_ms;
+    if (c->unapplied != NULL) return sooner_ms(c->behind.at_ms, c->pause.due_ms);
+    next_ms = sooner_ms(next_ms, c->pause.due_ms);
     if (c->refused > 0 && c->refused_for == LOG_E_FULL)
         next_ms = sooner_ms(next_ms, io_now_ms(node->io) + FULL_CHECK_MS);
     next_ms = sooner_ms(next_ms, controller_tokens_turn(c));
     int64_t tick_ms = cluster_deadline(c->cluster);
     return sooner_ms(next_ms, MAX(tick_ms, c->again_ms));
+}
+
+void controller_set_own_broker(struct node *node, struct uuid incarnation)
+{
+    if (controller_of(node) != NULL)
+        cluster_set_own_broker(controller_of(node)->cluster, incarnation);
 }
 
 int32_t controller_leader(const struct node *node)
@@ -305,6 +337,7 @@ static void on_elected(struct raft_listener *listener, const struct cluster_boot
         raft_fail(controller_raft(c), "it has no metadata.version and no bootstrap checkpoint");
         return;
     }
+    c->pause = (struct controller_pause){.due_ms = INT64_MAX, .began_ms = INT64_MAX};
     controller_step_start(c, &step, &c->arena);
     int result = LOG_E_MEMORY;
     if (cluster_activate(c->cluster, &step, bootstrap) == STEP_DONE)
@@ -356,7 +389,7 @@ static struct cluster *controller_cluster(struct controller *c)
     struct cluster_options options = {
         .node_id = node->options.node_id,
         .cluster_id = node_cluster_id(node),
-        .session_timeout_ms = broker_setting_number(node, "broker.session.timeout.ms"),
+        .session_timeout_ms = c->session_ms,
         .idle_interval_ms = controller_idle_ms(node),
         .imbalance_interval_ms =
             broker_setting_number(node, "leader.imbalance.check.interval.seconds") * 1000,
@@ -382,6 +415,8 @@ int controller_open(struct node *node,
     if (c == NULL) return -ENOMEM;
     c->node = node;
     c->validators = validators;
+    c->session_ms = broker_setting_number(node, "broker.session.timeout.ms");
+    c->pause = (struct controller_pause){.due_ms = INT64_MAX, .began_ms = INT64_MAX};
     node->process->controller = c;
     list_init(&c->queue);
     list_init(&c->waits);

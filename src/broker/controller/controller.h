@@ -87,6 +87,10 @@ void controller_submit(struct node *node, struct controller_call *call);
 /* Send it to this node's controller, active or not. */
 void controller_submit_local(struct node *node, struct controller_call *call);
 
+/* This process's broker registers as `incarnation`. That registration needs no session at this
+ * controller, because both run in one event loop. */
+void controller_set_own_broker(struct node *node, struct uuid incarnation);
+
 /* Keep this controller registered. Returns when to call it next (monotonic ms). */
 int64_t controller_self_turn(struct node *node);
 

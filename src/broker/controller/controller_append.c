@@ -27,8 +27,8 @@
 void controller_step_start(struct controller *c, struct step *step, struct arena *arena)
 {
     step_begin(step, arena, io_now_ms(c->node->io), io_wall_ms(c->node->io));
-    step->horizon_ms = shard_horizon_all_ms(c->node->shard);
-    step->watermark = watermark_callback;
+    step->horizon_ms = sooner_ms(watermark_of_controller(c->node->shard), c->pause.began_ms);
+    step->watermark = watermark_controller_callback;
     step->watermark_context = c->node->shard;
     step->random[0] = io_random(c->node->io, IO_RANDOM_IDS) | 1;
     step->random[1] = io_random(c->node->io, IO_RANDOM_IDS);

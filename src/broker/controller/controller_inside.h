@@ -6,6 +6,14 @@
 #include "broker/raft/raft.h"
 #include "core/controller/cluster.h"
 
+/* Whatever paused the controller may have paused the brokers too, such as a machine that they
+ * share. So after a pause they get a moment to send their heartbeats. */
+struct controller_pause {
+    int64_t due_ms;   /* When the controller wanted to run next; INT64_MAX: it is alone. */
+    int64_t began_ms; /* Sessions are judged as of this time; INT64_MAX: as of the watermark. */
+    int64_t until_ms; /* When `began_ms` is reset. */
+};
+
 struct controller {
     struct node *node;
     struct cluster *cluster;
@@ -24,7 +32,9 @@ struct controller {
     uint32_t refused;             /* Steps whose records were not taken, since one was. */
     int refused_for;              /* LOG_E_FULL or LOG_E_MEMORY. */
     struct controller_self *self; /* Registering itself; NULL: it does not. */
-    uint64_t unclean_elections;   /* Committed while this controller was active. */
+    struct controller_pause pause;
+    int64_t session_ms;         /* broker.session.timeout.ms */
+    uint64_t unclean_elections; /* Committed while this controller was active. */
 };
 
 static inline struct controller *controller_of(const struct node *node)

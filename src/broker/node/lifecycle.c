@@ -14,11 +14,13 @@
 #include "gen/broker_registration_request.h"
 #include "gen/broker_registration_response.h"
 #include "net/listener.h"
+#include "net/watchdog.h"
 
 #define SHUTDOWN_MS 30000
 /* The only voter moves its leaders itself, and waits only until the other brokers know of it. */
 #define SOLE_VOTER_SHUTDOWN_MS 2500
 #define CALL_TIMEOUT_MIN_MS    2000 /* Enough to connect, however short the heartbeat interval. */
+#define WATCH_SHARDS_MS        500
 
 _Static_assert(LOG_DIRS_MAX <= 32, "sets of log directories are 32-bit masks");
 
@@ -36,6 +38,7 @@ struct lifecycle {
     struct broker_registration_request_feature features[16];
     struct uuid directories[LOG_DIRS_MAX], offline[LOG_DIRS_MAX], cordoned[LOG_DIRS_MAX];
     uint32_t online_at_start;
+    int64_t watch_ms;         /* When the other shards are next asked to respond. */
     int16_t registered_level; /* The metadata.version at the last registration. */
     bool began_as_sole_voter; /* If it became one later, the previous leader may still respond. */
     bool ready;
@@ -248,6 +251,7 @@ static void send_heartbeat(struct lifecycle *life)
 
 struct peers {
     bool registered, unfenced, shutting_down; /* Is any other broker so? */
+    uint32_t lower;                           /* How many have a lower id. */
 };
 
 static struct peers find_peers(const struct node *node)
@@ -258,10 +262,32 @@ static struct peers find_peers(const struct node *node)
         const struct image_node *broker = (const struct image_node *)object;
         if (broker->id == node->options.node_id) continue;
         peers.registered = true;
+        peers.lower += broker->id < node->options.node_id;
         peers.unfenced |= !broker->fenced;
         peers.shutting_down |= !broker->fenced && broker->in_controlled_shutdown;
     }
     return peers;
+}
+
+/* Ask the other shards to respond, if another broker could take over. Returns when to call again.
+ */
+static int64_t watch_shards(struct lifecycle *life)
+{
+    struct node *node = life->node;
+    if (node->count == 1 || image_count(node->image, IMAGE_BROKER) < 2) return INT64_MAX;
+    if (io_now_ms(node->io) < life->watch_ms) return life->watch_ms;
+    for (uint32_t i = 1; i < node->count; i++)
+        watchdog_ask(node->shard, i);
+    life->watch_ms = io_now_ms(node->io) + WATCH_SHARDS_MS;
+    return life->watch_ms;
+}
+
+static int64_t longest_blocked_ms(const struct node *node)
+{
+    int64_t longest_ms = 0;
+    for (uint32_t i = 1; i < node->count; i++)
+        longest_ms = MAX(longest_ms, watchdog_silent_ms(node->shard, i));
+    return longest_ms;
 }
 
 static struct broker_facts gather_facts(const struct lifecycle *life)
@@ -278,6 +304,9 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
         .ready = node->broker_epoch >= 0,
         .steps_aside = aside_wants_fence(node) || fault_inject_wants_fence(node),
         .sessionless = raft_sole_voter(node->process->raft),
+        .peer_unfenced = peers.unfenced,
+        .rank = peers.lower,
+        .blocked_ms = longest_blocked_ms(node),
         .peer_shutting_down = peers.shutting_down,
         .cordons_supported = image_metadata_version(node->image) >= FEATURE_METADATA_CORDON,
         /* The only broker stays the leader, so that its clients get KAFKA_STORAGE_ERROR. */
@@ -312,18 +341,23 @@ int64_t lifecycle_turn(struct node *node)
     if (!life->replication_checked && image_count(node->image, IMAGE_BROKER) > 1)
         warn_unreplicated(life);
     enum broker_stop_reason before = life->machine.stop_reason;
+    bool was_blocked = life->machine.blocked;
     struct broker_facts facts = gather_facts(life);
     switch (broker_lifecycle_poll(&life->machine, &facts)) {
     case BROKER_SEND_REGISTRATION: send_registration(life); break;
     case BROKER_SEND_HEARTBEAT: send_heartbeat(life); break;
     case BROKER_SEND_NOTHING: break;
     }
+    if (life->machine.blocked && !was_blocked)
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "a shard has been blocked for %lld ms; asking to be fenced until it responds",
+            (long long)facts.blocked_ms);
     if (before == BROKER_STOP_NONE && life->machine.stop_reason == BROKER_STOP_TIMED_OUT)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "no controller approved the controlled shutdown in time; stopping without it");
     if (lifecycle_failure(node) != NULL && node->process->state == PROCESS_SERVING)
         process_fail(node, lifecycle_failure(node));
-    return life->machine.next_ms;
+    return sooner_ms(life->machine.next_ms, watch_shards(life));
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -356,6 +390,7 @@ bool lifecycle_start(struct node *node)
     life->registration.broker_id = node->options.node_id;
     life->registration.cluster_id = node_cluster_id(node);
     life->registration.incarnation_id = io_random_uuid(node->io);
+    controller_set_own_broker(node, life->registration.incarnation_id);
     life->registration.rack = node->options.rack;
     life->registration.previous_broker_epoch = logs_previous_broker_epoch(node->logs);
     fill_features(life);
@@ -444,6 +479,7 @@ const char *lifecycle_not_ready(const struct node *node)
     if (life != NULL && life->machine.epoch < 0) return registration_error(life->machine.error);
     if (life == NULL || !lifecycle_registered(node)) return "the broker is not registered";
     if (life->machine.state >= BROKER_PENDING_SHUTDOWN) return "the broker is shutting down";
+    if (life->machine.blocked) return "a shard is blocked";
     return image_broker(node->image, node->options.node_id)->fenced ? "the broker is fenced" : NULL;
 }
 

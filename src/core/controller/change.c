@@ -91,11 +91,20 @@ static bool change_can_lead(const struct change *change, int32_t broker)
     return in_sync && change_acceptable(change, broker);
 }
 
+/* An empty ISR dates from a time with the ELR feature. Until the next election, the ELR and the
+ * last known leader are then all that is known, even if the feature has been disabled. */
+static bool change_uses_elr(const struct change *change)
+{
+    return cluster_elr_on(change->cluster) || change->now->counts[IMAGE_ISR] == 0;
+}
+
 /* The last known leader, if nobody else is left and it lives. */
 static int32_t change_last_known(const struct change *change)
 {
     struct image_ids last = image_list(change->now, IMAGE_LAST_KNOWN_ELR);
-    if (!cluster_elr_on(change->cluster)) return IMAGE_NO_LEADER;
+    if (!change_uses_elr(change)) return IMAGE_NO_LEADER;
+    /* A ClearElrRecord may have erased it, but an only replica was the last leader. */
+    if (last.count == 0) last = image_list(change->now, IMAGE_REPLICAS);
     if (change->isr.count > 0 || change->elr.count > 0 || last.count != 1) return IMAGE_NO_LEADER;
     if (change_awaits_comparison(change, last.items[0])) return IMAGE_NO_LEADER;
     return change_acceptable(change, last.items[0]) ? last.items[0] : IMAGE_NO_LEADER;
@@ -204,7 +213,7 @@ static uint32_t change_min_insync(const struct change *change)
 /* Who leaves an ISR that becomes too small stays eligible, unless it may have lost data. */
 static void change_find_elr(struct change *change)
 {
-    if (!cluster_elr_on(change->cluster)) return;
+    if (!change_uses_elr(change)) return;
     if (change->isr.count >= change_min_insync(change)) {
         change->elr = (struct image_ids){NULL, 0};
         return;
@@ -225,7 +234,7 @@ static void change_find_elr(struct change *change)
     change->elr = elr;
 }
 
-static void change_set_ids(void *array, struct image_ids ids)
+void change_set_ids(void *array, struct image_ids ids)
 {
     struct wire_array *out = array;
     out->items = (void *)(uintptr_t)ids.items;
@@ -253,7 +262,11 @@ static void change_fill_leader(struct change *change, struct partition_change_re
         !change_ids_cover(change->replicas, image_list(change->now, IMAGE_REPLICAS)))
         record->leader = change->now->leader;
 
-    if (change->left_behind || !elr_on) change->elr = (struct image_ids){NULL, 0};
+    /* An elected ELR member may suffice, if min.insync.replicas was lowered while it was away. */
+    bool commits = change->leader >= 0 && change->elr.count > 0 &&
+                   (!elr_on || change->isr.count >= change_min_insync(change));
+    if (change->left_behind || commits || !change_uses_elr(change))
+        change->elr = (struct image_ids){NULL, 0};
     if (!change_ids_equal(change->elr, image_list(change->now, IMAGE_ELR)))
         change_set_ids(&record->eligible_leader_replicas, change->elr);
 
@@ -272,7 +285,7 @@ static void change_fill_last_known(const struct change *change,
                                    struct partition_change_record *record)
 {
     static const int32_t nobody[1];
-    if (!cluster_elr_on(change->cluster)) return;
+    if (!change_uses_elr(change)) return;
     uint32_t known = change->now->counts[IMAGE_LAST_KNOWN_ELR];
     int32_t before = change->now->leader;
     if (record->leader == IMAGE_NO_LEADER && before >= 0 && known == 0)

@@ -81,6 +81,9 @@ struct image_ids change_without(struct arena *arena, struct image_ids ids, struc
 bool change_ids_equal(struct image_ids a, struct image_ids b);
 bool change_ids_cover(struct image_ids ids, struct image_ids all);
 
+/* Point an id array of a record at `ids`, which must outlive the record. */
+void change_set_ids(void *array, struct image_ids ids);
+
 /* A list of one id that lives in the caller. */
 static inline struct image_ids change_one(const int32_t *id)
 {

@@ -143,6 +143,18 @@ struct image *cluster_image(struct cluster *cluster)
     return cluster->image;
 }
 
+void cluster_set_own_broker(struct cluster *cluster, struct uuid incarnation)
+{
+    cluster->own_incarnation = incarnation;
+}
+
+bool cluster_is_own_broker(const struct cluster *cluster, const struct image_node *broker)
+{
+    return broker->id == cluster->options.own_broker_id &&
+           !uuid_equal(cluster->own_incarnation, (struct uuid){0}) &&
+           uuid_equal(broker->incarnation, cluster->own_incarnation);
+}
+
 void cluster_set_kraft_version(struct cluster *cluster, int16_t level)
 {
     assert(level >= 0);
@@ -287,7 +299,9 @@ void cluster_contact(struct cluster *cluster, int32_t broker, int64_t epoch, int
         cluster_session_set(cluster, contact);
         return;
     }
-    if (cluster->contacts.count >= CLUSTER_CONTACTS_MAX) return;
+    const struct image_node *known = image_broker(cluster->image, broker);
+    bool registered = known != NULL && known->epoch == epoch;
+    if (!registered && cluster->contacts.count >= CLUSTER_CONTACTS_MAX) return;
     contact = mem_get(cluster->mem, sizeof(*contact));
     if (contact == NULL) return; /* Without memory the next heartbeat tries again. */
     contact->key.id = broker;
@@ -314,7 +328,6 @@ bool cluster_session_valid(const struct cluster *cluster,
                            const struct image_node *broker,
                            const struct step *step)
 {
-    if (broker->id == cluster->options.own_broker_id) return false;
     const struct cluster_contact *contact =
         cluster_contact_find(cluster, broker->id, broker->epoch);
     return contact != NULL && contact->contact_ms + cluster->options.session_timeout_ms >=
@@ -346,7 +359,7 @@ bool cluster_broker(const struct cluster *cluster, int32_t id, struct cluster_br
         .session_end_ms = -1,
     };
     if (soft != NULL) cluster_view_beats(soft, out);
-    if (contact != NULL && id != cluster->options.own_broker_id)
+    if (contact != NULL && !cluster_is_own_broker(cluster, broker))
         out->session_end_ms = contact->contact_ms + cluster->options.session_timeout_ms;
     return true;
 }
@@ -479,6 +492,8 @@ enum step_result cluster_activate(struct cluster *cluster,
     }
     const struct cluster_options *options = &cluster->options;
     image_keep_undo(cluster->image);
+    /* The previous controller may have failed between the batches of an unfencing. */
+    cluster->elect_due = image_leaderless(cluster->image) > 0;
     cluster->idle_ms =
         options->idle_interval_ms > 0 ? step->now_ms + options->idle_interval_ms : INT64_MAX;
     cluster->preferred_ms =

@@ -57,9 +57,8 @@ struct cluster_options {
     int64_t idle_interval_ms;      /* metadata.max.idle.interval.ms; 0: no NoOpRecord */
     int64_t imbalance_interval_ms; /* leader.imbalance.check.interval.seconds; 0: no balancing */
     int64_t unclean_interval_ms;   /* unclean.leader.election.interval.ms */
-    /* The node whose broker part lives in this process, -1 if none: it holds no session, because
-     * the lock on its directory proves that its previous run is dead (decisions.md, 1). It takes
-     * new replicas only while no other broker is registered. */
+    /* The id of this process's broker, -1 if none. It need not wait for the session of its previous
+     * run, because the lock on its directory proves that one dead (decisions.md, 1). */
     int32_t own_broker_id;
     const int32_t *static_voters; /* Of controller.quorum.voters; empty with a dynamic quorum. */
     uint32_t static_voter_count;
@@ -81,6 +80,10 @@ struct cluster *cluster_free(struct cluster *cluster); /* Returns NULL. */
 /* The image, with everything that was appended. For queries and for loading: until activation the
  * owner applies the committed log to it with image_apply(), its base offset for both. */
 struct image *cluster_image(struct cluster *cluster);
+
+/* This process's broker registers as `incarnation`; that registration never expires here. Any other
+ * with the same id does. */
+void cluster_set_own_broker(struct cluster *cluster, struct uuid incarnation);
 
 /* The finalized level of kraft.version, which lives in the quorum. 1 until told. */
 void cluster_set_kraft_version(struct cluster *cluster, int16_t level);

@@ -320,19 +320,26 @@ static enum step_result alter_resource(struct alter *alter)
                          VIEW("too many config changes; split the request"));
         return STEP_DONE;
     }
-    bool clear = false;
+    uint32_t records_before = alter->step->record_count;
+    bool min_insync = false;
     for (uint32_t i = 0; i < alter->count; i++) {
         if (!alter_differs(alter, &alter->overrides[i])) continue;
         if (!cluster_add_config(alter->step, alter->type, alter->name, &alter->overrides[i]))
             return STEP_E_MEMORY;
-        clear = clear || view_equal(alter->overrides[i].name, CLUSTER_MIN_INSYNC);
+        min_insync = min_insync || view_equal(alter->overrides[i].name, CLUSTER_MIN_INSYNC);
     }
     bool topic = alter->type == IMAGE_RESOURCE_TOPIC;
-    if (clear && (topic || alter->type == IMAGE_RESOURCE_BROKER) &&
-        cluster_elr_on(alter->cluster) &&
-        !cluster_add_clear_elr(alter->step, topic ? alter->name : VIEW_EMPTY))
-        return STEP_E_MEMORY;
-    return cluster_done(alter->step);
+    if (!min_insync || !(topic || alter->type == IMAGE_RESOURCE_BROKER))
+        return cluster_done(alter->step);
+    enum step_result result =
+        cluster_elr_revise(alter->cluster, alter->step, topic ? alter->name : VIEW_EMPTY);
+    if (result == STEP_MORE) {
+        alter->step->record_count = records_before;
+        (void)alter_fail(alter, KAFKA_POLICY_VIOLATION,
+                         VIEW("the eligible leader replicas of too many partitions would change; "
+                              "set min.insync.replicas for one topic at a time"));
+    }
+    return result == STEP_E_MEMORY ? result : cluster_done(alter->step);
 }
 
 /* ---- the resources of a request -------------------------------------------------------------- */

@@ -163,7 +163,7 @@ static bool register_is_duplicate(const struct cluster *cluster,
 {
     const struct image_node *known = image_broker(cluster->image, in->broker_id);
     if (known == NULL || uuid_equal(known->incarnation, in->incarnation_id)) return false;
-    /* This process's broker has no session, and its requests alone need no authorization. */
+    /* This process's broker waits for no session, and its requests alone need no authorization. */
     if (known->id == cluster->options.own_broker_id) return step->caller.allows != NULL;
     return cluster_session_valid(cluster, known, step);
 }
@@ -252,8 +252,8 @@ static enum step_result register_clean_up(struct cluster *cluster,
 {
     if (old == NULL) return STEP_DONE;
     bool clean = step->caller.version >= 3 && in->previous_broker_epoch == old->epoch;
-    return clean || !cluster_elr_on(cluster) ? broker_leave(cluster, step, in->broker_id)
-                                             : broker_leave_elr(cluster, step, in->broker_id);
+    return clean ? broker_leave(cluster, step, in->broker_id)
+                 : broker_leave_elr(cluster, step, in->broker_id);
 }
 
 enum step_result cluster_register_broker(struct cluster *cluster,
@@ -299,7 +299,7 @@ static int64_t beat_lowest_active(const struct cluster *cluster)
     while ((object = image_next(cluster->image, IMAGE_BROKER, object)) != NULL) {
         const struct image_node *broker = (const struct image_node *)object;
         if (cluster_liveness_of(cluster, broker) != CLUSTER_UNFENCED) continue;
-        if (broker->id == cluster->options.own_broker_id) continue;
+        if (cluster_is_own_broker(cluster, broker)) continue;
         const struct cluster_soft *soft = cluster_soft_find(cluster, broker->id);
         lowest = MIN(lowest, soft == NULL ? -1 : soft->metadata_offset);
     }
@@ -469,6 +469,17 @@ static enum step_result beat_cordons(struct cluster *cluster,
     return STEP_DONE;
 }
 
+/* An unfenced broker must have a session that can expire. The one that its heartbeat opened on
+ * arrival may have ended while the request was queued. False: no memory. */
+static bool beat_open_session(struct cluster *cluster,
+                              const struct step *step,
+                              const struct image_node *broker)
+{
+    if (cluster_contact_find(cluster, broker->id, broker->epoch) == NULL)
+        cluster_contact(cluster, broker->id, broker->epoch, step->now_ms);
+    return cluster_contact_find(cluster, broker->id, broker->epoch) != NULL;
+}
+
 /* A broker that may stop has said all that there is to say: its next incarnation need not wait for
  * a session to run out (docs/decisions.md, 14). One that beats on has a session again. */
 static void beat_end_session(struct cluster *cluster, const struct image_node *broker)
@@ -533,6 +544,7 @@ enum step_result cluster_heartbeat(struct cluster *cluster,
     if (soft == NULL) return STEP_E_MEMORY;
 
     enum beat_next next = beat_decide(cluster, broker, in);
+    if (next == BEAT_UNFENCE && !beat_open_session(cluster, step, broker)) return STEP_E_MEMORY;
     struct beat_directories directories;
     enum step_result result = beat_find_lost(cluster, step, in, &directories);
     if (result == STEP_DONE) result = beat_change(cluster, step, broker, &directories, next);
@@ -565,7 +577,7 @@ enum step_result cluster_fence_expired(struct cluster *cluster, struct step *ste
     int32_t id = (int32_t)expired->key.id;
     const struct image_node *broker = image_broker(cluster->image, id);
     if (broker != NULL && broker->epoch == expired->key.epoch &&
-        id != cluster->options.own_broker_id) {
+        !cluster_is_own_broker(cluster, broker)) {
         if (cluster_session_valid(cluster, broker, step)) { /* Its connection has unread input. */
             wheel_cancel(&cluster->sessions, entry);
             wheel_defer(&cluster->sessions, entry, step->now_ms + STEP_WATERMARK_RETRY_MS);

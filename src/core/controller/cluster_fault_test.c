@@ -16,6 +16,9 @@ static void test_own_broker(void **state)
     struct cluster_bootstrap none = {0};
     assert_true(rig_snapshot(rig->follower, rig_copy_record, cluster_image(rig->cluster)));
     assert_int_equal(cluster_activate(rig->cluster, rig_step(rig), &none), STEP_DONE);
+    rig_up(rig, 1); /* A former run with the same id expires like any broker. */
+    assert_string_equal(rig_pass(rig, 20000), "[9001] BRC0 1 fence");
+    cluster_set_own_broker(rig->cluster, rig_uuid(101));
     rig_up(rig, 1);
     assert_string_equal(rig_pass(rig, 60000), ""); /* Never fenced for its silence. */
     BEAT(rig, 1, INT64_MAX);
@@ -30,6 +33,22 @@ static struct broker_heartbeat_request beat_of_one(struct cluster_rig *rig)
     in.broker_id = 1;
     in.broker_epoch = image_broker(cluster_image(rig->cluster), 1)->epoch;
     return in;
+}
+
+/* The session that a heartbeat opened has ended before the heartbeat is decided. */
+static void test_late_heartbeat_opens_a_session(void **state)
+{
+    struct cluster_rig *rig = *state;
+    rig_up(rig, 1);
+    assert_string_equal(rig_pass(rig, 10000), "[9001] BRC0 1 fence");
+    struct broker_heartbeat_request in = beat_of_one(rig);
+    struct broker_heartbeat_response out;
+    in.current_metadata_offset = rig->offset;
+    in.want_fence = false;
+    assert_int_equal(cluster_heartbeat(rig->cluster, rig_step(rig), &in, &out), STEP_DONE);
+    rig_append(rig);
+    assert_false(out.is_fenced);
+    assert_string_equal(rig_pass(rig, 30000), "[19001] BRC0 1 fence");
 }
 
 /* A batch that is lost takes its changes back, and a shutdown that it began. */
@@ -137,9 +156,8 @@ int main(void)
 {
 #define TEST_22(name) cmocka_unit_test_setup_teardown(name, rig_setup_22, rig_teardown)
     const struct CMUnitTest tests[] = {
-        TEST_22(test_own_broker),
-        TEST_22(test_undo),
-        TEST_22(test_bulk),
+        TEST_22(test_own_broker), TEST_22(test_late_heartbeat_opens_a_session),
+        TEST_22(test_undo),       TEST_22(test_bulk),
         TEST_22(test_torture),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -43,6 +43,7 @@ struct cluster {
     struct wheel sessions; /* Of the contacts; judged by the horizon. */
     /* Whose session ends when the step that was just decided is applied. */
     struct cluster_contact *ending;
+    struct uuid own_incarnation; /* Of this process's broker; zero until it has one. */
     bool active;
     bool elect_due;        /* Leaderless partitions are left over from an unfencing. */
     int16_t kraft_version; /* Finalized level of kraft.version: of the quorum. */
@@ -71,8 +72,10 @@ struct cluster_contact *cluster_contact_find(const struct cluster *cluster,
 void cluster_contact_remove(struct cluster *cluster, struct cluster_contact *contact);
 void cluster_session_set(struct cluster *cluster, struct cluster_contact *contact);
 
-/* Has the registered epoch of this broker been heard within the session timeout? Never of the own
- * broker part. */
+/* Is this the registration of this process's broker? */
+bool cluster_is_own_broker(const struct cluster *cluster, const struct image_node *broker);
+
+/* Has the registered epoch of this broker been heard within the session timeout? */
 bool cluster_session_valid(const struct cluster *cluster,
                            const struct image_node *broker,
                            const struct step *step);
@@ -169,3 +172,10 @@ MUST_USE bool cluster_add_config(struct step *step,
                                  struct view resource,
                                  const struct cluster_override *override);
 MUST_USE bool cluster_add_clear_elr(struct step *step, struct view topic);
+
+/* cluster_elr.c: the step's records set min.insync.replicas for `topic`, which exists, or for the
+ * cluster if that is empty. Adds the records that clear the ELRs that become stale. STEP_MORE: they
+ * do not fit into the step, and none was added. */
+MUST_USE enum step_result cluster_elr_revise(const struct cluster *cluster,
+                                             struct step *step,
+                                             struct view topic);

@@ -498,6 +498,7 @@ static void test_own_broker_holds_up_nobody(void **state)
                         "(0,T,F,F) BRC1 1 shutdown; PC t-0 isr=[2] leader=2");
     assert_string_equal(BEAT(rig, 1, 101, .want_shut_down = true), "(0,T,F,F)");
     rig->cluster->options.own_broker_id = 2;
+    cluster_set_own_broker(rig->cluster, rig_uuid(101));
     assert_string_equal(BEAT(rig, 1, 101, .want_shut_down = true), "(0,T,T,T) BRC0 1 fence");
 }
 

@@ -18,6 +18,7 @@ void broker_lifecycle_init(struct broker_lifecycle *life,
         .epoch = -1,
         .must_register = true,
         .directory_deadline_ms = INT64_MAX,
+        .peer_since_ms = INT64_MAX,
     };
 }
 
@@ -28,13 +29,28 @@ static void stop(struct broker_lifecycle *life, enum broker_stop_reason reason)
     life->stop_reason = reason;
 }
 
+/* A shard that is blocked for a session gets its broker fenced, as a blocked process would. The
+ * last unfenced broker stays, because its other shards still serve. If all brokers are blocked,
+ * their different waits let one of them become that last one. */
+static void check_shards(struct broker_lifecycle *life, const struct broker_facts *facts)
+{
+    if (!facts->peer_unfenced)
+        life->peer_since_ms = INT64_MAX;
+    else if (life->peer_since_ms == INT64_MAX)
+        life->peer_since_ms = facts->now_ms;
+    int64_t wait_ms = (facts->rank + INT64_C(1)) * life->options.interval_ms;
+    life->blocked = facts->blocked_ms >= life->options.session_ms &&
+                    life->peer_since_ms <= facts->now_ms - wait_ms;
+}
+
 static struct broker_report report_of(const struct broker_lifecycle *life,
                                       const struct broker_facts *facts)
 {
     bool has_cordons = facts->cordons_supported && facts->ready;
     return (struct broker_report){
         .metadata_offset = facts->metadata_offset,
-        .want_fence = !facts->ready || (facts->steps_aside && life->state == BROKER_RUNNING),
+        .want_fence = !facts->ready ||
+                      ((facts->steps_aside || life->blocked) && life->state == BROKER_RUNNING),
         .want_shut_down = life->state == BROKER_PENDING_SHUTDOWN,
         .has_cordons = has_cordons,
         .offline = life->report.offline | facts->offline,
@@ -98,6 +114,7 @@ enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
         else
             stop(life, BROKER_STOP_REPLACED);
     }
+    check_shards(life, facts);
     life->next_ms = check_deadlines(life, facts);
     if (life->state == BROKER_STOPPED) life->next_ms = INT64_MAX;
     if (life->state == BROKER_STOPPED || life->in_flight != BROKER_SEND_NOTHING)

@@ -49,6 +49,9 @@ struct broker_facts {
     bool sessionless;         /* It is the only voter, so its session cannot expire. */
     bool peer_shutting_down;  /* Another broker waits until this one has applied its changes. */
     bool cordons_supported;   /* By the metadata.version. */
+    bool peer_unfenced;       /* Another broker could take over its partitions. */
+    uint32_t rank;            /* How many registered brokers have a lower id. */
+    int64_t blocked_ms;       /* For how long one of its shards has not responded. */
     uint32_t offline, cordoned;
 };
 
@@ -70,6 +73,8 @@ struct broker_lifecycle {
     int64_t epoch;               /* -1 until registered. */
     int16_t error;               /* Of the last request. */
     bool must_register;
+    bool blocked;          /* It asks to be fenced because of a blocked shard. */
+    int64_t peer_since_ms; /* Since when another broker is unfenced; INT64_MAX: none is. */
     uint32_t offline_delivered;
     int64_t sent_ms;    /* Of the last request. */
     int64_t contact_ms; /* When the last successful one was sent. */

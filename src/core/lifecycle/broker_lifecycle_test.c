@@ -203,6 +203,36 @@ static void test_directory_failures(void **state)
     assert_int_equal(f.life.stop_reason, BROKER_STOP_DIRECTORY_UNREPORTED);
 }
 
+/* Whether the next regular heartbeat asks for fencing. */
+static bool next_wants_fence(struct fixture *f)
+{
+    f->facts.now_ms += 2000;
+    EXPECT(*f, HEARTBEAT);
+    RESPOND(*f, .is_caught_up = true, .is_fenced = f->life.report.want_fence);
+    return f->life.report.want_fence;
+}
+
+static void test_blocked_shard(void **state)
+{
+    (void)state;
+    struct fixture f = running();
+    f.facts.peer_unfenced = true;
+    f.facts.blocked_ms = 8999;
+    assert_false(next_wants_fence(&f));
+    assert_false(next_wants_fence(&f));
+    f.facts.blocked_ms = 9000;
+    assert_true(next_wants_fence(&f));
+    f.facts.peer_unfenced = false; /* Nobody else serves. */
+    assert_false(next_wants_fence(&f));
+    f.facts.peer_unfenced = true; /* A peer with a lower id, maybe blocked too, goes first. */
+    f.facts.rank = 1;
+    assert_false(next_wants_fence(&f));
+    assert_false(next_wants_fence(&f));
+    assert_true(next_wants_fence(&f));
+    f.facts.blocked_ms = 0;
+    assert_false(next_wants_fence(&f));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +245,7 @@ int main(void)
         cmocka_unit_test(test_controlled_shutdown),
         cmocka_unit_test(test_shutdown_is_bounded),
         cmocka_unit_test(test_directory_failures),
+        cmocka_unit_test(test_blocked_shard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,7 +21,8 @@ int32_t log_comparison_broker(const struct image *image, const struct image_part
 {
     if (partition->leader != IMAGE_NO_LEADER || partition->counts[IMAGE_REPLICAS] < 2)
         return IMAGE_NO_LEADER;
-    bool elr = image_feature_level(image, VIEW(FEATURE_ELR)) > 0;
+    bool elr =
+        image_feature_level(image, VIEW(FEATURE_ELR)) > 0 || partition->counts[IMAGE_ISR] == 0;
     if (elr && partition->counts[IMAGE_ISR] + partition->counts[IMAGE_ELR] > 0)
         return IMAGE_NO_LEADER;
     struct image_ids last = image_list(partition, elr ? IMAGE_LAST_KNOWN_ELR : IMAGE_ISR);

@@ -639,7 +639,8 @@ int connection_open(struct listener *listener,
         mem_put(shard->mem, connection, sizeof(*connection));
         return -ENOMEM;
     }
-    connection->id = ++shard->state->connections_opened * NET_SHARDS_MAX + shard->index;
+    /* Unique, because one shard listens. watermark.c takes the owner from it. */
+    connection->id = ++shard->state->connections_opened * NET_SHARDS_MAX + owner->index;
     connection->shard = owner;
     connection->listener = listener;
     connection->transport.stream = from->stream;

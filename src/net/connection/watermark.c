@@ -146,7 +146,10 @@ static int64_t update_connection(struct connection *connection)
     /* The shard reads no new request of any client. */
     if (waits && connection->in == NULL && connection->holds & CONNECTION_NO_BUDGET) return held_ms;
     if (waits && (connection->has_session || !connection_first_session_frame(connection).null)) {
-        bool recent = !connection->announced && held_ms >= shard_horizon_ms(shard) &&
+        int64_t passed_ms = connection->listener->kind == WIRE_CONTROLLER
+                                ? watermark_of_controller(shard)
+                                : shard_horizon_ms(shard);
+        bool recent = !connection->announced && held_ms >= passed_ms &&
                       held_ms > io_now_ms(shard->io) - WATERMARK_SHARED_MS;
         if (recent || !backlog_announce(connection)) return held_ms;
     } else {
@@ -162,16 +165,24 @@ static int64_t update_connection(struct connection *connection)
     return INT64_MAX;
 }
 
-int64_t watermark_update(struct shard *shard)
+int64_t watermark_update(struct shard *shard, int64_t read_ms)
 {
-    int64_t limit_ms = INT64_MAX;
-    list_foreach (node, &shard->state->held)
-        limit_ms =
-            sooner_ms(limit_ms, update_connection(container_of(node, struct connection, held)));
+    struct watermark_state *state = &shard->state->watermarks;
+    int64_t limit_ms = read_ms, controller_ms = read_ms;
+    list_foreach (node, &shard->state->held) {
+        struct connection *connection = container_of(node, struct connection, held);
+        int64_t held_ms = update_connection(connection);
+        limit_ms = sooner_ms(limit_ms, held_ms);
+        if (connection->listener->kind == WIRE_CONTROLLER)
+            controller_ms = sooner_ms(controller_ms, held_ms);
+    }
+    controller_ms = MAX(controller_ms, io_now_ms(shard->io) - NET_HORIZON_HOLD_MAX_MS);
+    state->controller_ms = MAX(state->controller_ms, controller_ms);
     return limit_ms;
 }
 
-int64_t watermark_of_connection(const struct shard *shard,
+/* Since when input waits that may be this client's; INT64_MAX: none does. */
+static int64_t waiting_since_ms(const struct shard *shard,
                                 uint64_t connection_id,
                                 struct view group_id)
 {
@@ -184,8 +195,29 @@ int64_t watermark_of_connection(const struct shard *shard,
         if (!other->unattributed || other->group_key == key)
             since_ms = sooner_ms(since_ms, other->since_ms);
     }
-    int64_t oldest_ms = io_now_ms(shard->io) - NET_HORIZON_HOLD_MAX_MS;
-    return sooner_ms(state->node_ms, MAX(since_ms, oldest_ms));
+    uint32_t owner = connection_id % NET_SHARDS_MAX;
+    if (connection_id != 0 && owner != shard->index) /* `node_ms` leaves out a blocked shard. */
+        since_ms = sooner_ms(since_ms, state->peer_ms[owner]);
+    return MAX(since_ms, io_now_ms(shard->io) - NET_HORIZON_HOLD_MAX_MS);
+}
+
+int64_t watermark_of_connection(const struct shard *shard,
+                                uint64_t connection_id,
+                                struct view group_id)
+{
+    return sooner_ms(shard->state->watermarks.node_ms,
+                     waiting_since_ms(shard, connection_id, group_id));
+}
+
+int64_t watermark_of_controller(const struct shard *shard)
+{
+    return shard->state->watermarks.controller_ms;
+}
+
+int64_t watermark_controller_callback(void *shard, uint64_t connection_id, struct view group_id)
+{
+    return sooner_ms(watermark_of_controller(shard),
+                     waiting_since_ms(shard, connection_id, group_id));
 }
 
 int64_t watermark_callback(void *shard, uint64_t connection_id, struct view group_id)

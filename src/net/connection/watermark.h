@@ -30,3 +30,10 @@ int64_t watermark_of_connection(const struct shard *shard,
 
 /* The same, with the signature of step->watermark. */
 int64_t watermark_callback(void *shard, uint64_t connection_id, struct view group_id);
+
+/* The watermark of the controller listeners, on the shard that listens. Their connections stay on
+ * it and are read whatever the log directories and the other shards do. */
+int64_t watermark_of_controller(const struct shard *shard);
+
+/* As watermark_callback(), for one of those connections. */
+int64_t watermark_controller_callback(void *shard, uint64_t connection_id, struct view group_id);

@@ -107,6 +107,21 @@ static void reading_resumes_behind_a_long_poll(void **state)
     close(fd);
 }
 
+/* Broker sessions do not wait for what holds back the input of clients. */
+static void controller_ignores_the_data_path(void **state)
+{
+    (void)state;
+    struct rig rig;
+    rig_open_shards(&rig, default_settings(), RIG_SHARDS);
+    shard_hold(rig.shard, true);
+    shard_hold(rig.peers[1], true);
+    int64_t held_ms = io_now_us(rig.io) / 1000;
+    pass_time(&rig);
+    assert_true(watermark_of_connection(rig.shard, 0, VIEW_EMPTY) <= held_ms);
+    assert_true(watermark_controller_callback(rig.shard, 0, VIEW_NULL) > held_ms);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -114,6 +129,7 @@ int main(void)
         cmocka_unit_test(producer_holds_nothing),
         cmocka_unit_test(first_heartbeat_after_a_reconnect_counts),
         cmocka_unit_test(first_heartbeat_holds_only_its_group),
+        cmocka_unit_test(controller_ignores_the_data_path),
         RIG_TEST(reading_resumes_behind_a_long_poll),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
