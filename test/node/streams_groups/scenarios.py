@@ -174,7 +174,7 @@ def static_members(cluster):
     a, b = (Member(cluster, "static", name, InstanceId="i", ProcessId="p") for name in "ab")
     epoch = a.beat().epoch
     assert b.send() == 111
-    a.epoch = 0  # As if the response to its join was lost.
+    a = Member(cluster, "static", "a", InstanceId="i", ProcessId="p")  # As if the response to its join was lost.
     assert (a.beat().epoch, len(a.active)) == (epoch, 4)
     a.beat(MemberEpoch=-2, InstanceId="i")
     assert (b.beat().epoch, len(b.active)) == (epoch, 4)
