@@ -54,6 +54,11 @@ void io_object_close(struct io_object_store *store)
     if (store != NULL) store->methods->close(store);
 }
 
+const char *io_object_endpoint(const struct io_object_store *store)
+{
+    return store->endpoint;
+}
+
 static void submit(struct io_object_store *store,
                    struct io_object_op *op,
                    const struct io_object_request *request)
@@ -65,6 +70,7 @@ static void submit(struct io_object_store *store,
     op->object_bytes = 0;
     op->entries = NULL;
     op->more = false;
+    op->version_kept = false;
     op->error[0] = '\0';
     store->methods->submit(store, op, request);
 }

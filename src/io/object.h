@@ -48,7 +48,7 @@ enum io_s3_source {
 struct io_s3_config {
     const char *bucket;
     const char *region;   /* NULL: from the environment or the profile, else us-east-1. */
-    const char *endpoint; /* "https://host:port". NULL: from the environment, else Amazon's. */
+    const char *endpoint; /* "https://host:port". NULL: the environment's or Amazon's. */
     enum io_s3_style { IO_S3_STYLE_AUTO, IO_S3_STYLE_PATH, IO_S3_STYLE_HOST } style;
     const char *storage_class;
     const char *ca_file; /* PEM; replaces the system's certificates. */
@@ -58,7 +58,10 @@ struct io_s3_config {
     enum io_s3_source source;
     bool instance_metadata;      /* The EC2 instance metadata service may be asked. */
     uint32_t call_timeout_ms;    /* For one operation with its retries. 0: none. */
-    uint32_t attempt_timeout_ms; /* For one request. 0: only 30 s without progress end it. */
+    uint32_t attempt_timeout_ms; /* For one request. 0: only a lack of progress ends it. */
+    /* How long a request is repeated while the store throttles or fails, or is unreachable after it
+     * has answered before. 0: only a few attempts. */
+    uint32_t retry_ms;
 };
 
 struct io_object_config {
@@ -83,7 +86,8 @@ struct io_object_op {
     uint64_t object_bytes;                 /* After a read: the size of the whole object. */
     const struct io_object_entry *entries; /* After a listing: valid only during `done`. */
     bool more;                             /* After a listing: there may be further pages. */
-    char error[IO_OBJECT_ERROR_BYTES];     /* The cause, without the key and without secrets. */
+    bool version_kept; /* After a deletion: the bucket is versioned, so no space was freed. */
+    char error[IO_OBJECT_ERROR_BYTES]; /* The cause, without the key and without secrets. */
     /* The store's: */
     struct list link;
     struct io_op completion;
@@ -108,6 +112,9 @@ int io_object_open(struct io *io,
  * uploads first, or afterwards not at all. May be called in `done`; must be before io_free().
  * Accepts NULL. */
 void io_object_close(struct io_object_store *store);
+
+/* The S3 endpoint that the config, the environment or the AWS profile names; else NULL. */
+const char *io_object_endpoint(const struct io_object_store *store);
 
 /* Reads up to `size` bytes (at least 1) from `offset` into `out`. The result is their number: fewer
  * only at the end of the object, and 0 at or past the end. */
@@ -142,7 +149,8 @@ void io_object_cancel(struct io_object_store *store, struct io_object_op *op);
 /* ---- objects that are written in parts ------------------------------------------------------- */
 
 /* The least size of every part but the last: 5 MiB or more for S3, small in the simulator. An
- * object may have 10,000 parts. */
+ * object may have 10,000 parts. Cloudflare R2 needs them all of one size, and the last no larger.
+ */
 uint32_t io_object_part_bytes(const struct io_object_store *store);
 
 /* Sends nothing yet. NULL without memory. */

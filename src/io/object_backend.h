@@ -33,6 +33,7 @@ struct io_object_store {
     const struct io_object_methods *methods;
     struct io *io;
     uint32_t part_bytes;
+    const char *endpoint;
 };
 
 struct io_object_upload {

@@ -35,8 +35,8 @@ struct tier_transfer_work {
     struct io_object_upload *upload;
     uint32_t read_bytes; /* Of the file, so far. */
     uint32_t part_bytes;
-    struct buf *input, *part; /* `input` only if chunks are encoded. */
-    uint32_t part_used;
+    struct buf *input, *part;      /* `input` only if chunks are encoded. */
+    uint32_t part_from, part_used; /* The bytes of `part` that are not sent yet. */
     struct tier_manifest manifest;
     struct tier_chunk_codec codec;
     uint64_t *chunk_ends;
@@ -223,14 +223,33 @@ static bool read_all(const struct tier_transfer_work *work)
     return work->read_bytes == work->manifest.size_bytes;
 }
 
+static bool is_last_part(const struct tier_transfer_work *work)
+{
+    return read_all(work) && work->part_used <= work->part_bytes;
+}
+
+/* Send the part if it is full or the last one; otherwise fill it further. All but the last have
+ * exactly part_bytes, as Cloudflare R2 requires. */
+static void part_grown(struct tier_transfer_work *work)
+{
+    if (read_all(work) || work->part_used >= work->part_bytes)
+        io_object_upload_part(work->upload, &work->object_op, work->part->data + work->part_from,
+                              MIN(work->part_used, work->part_bytes), is_last_part(work));
+    else
+        read_next(work);
+}
+
 static void part_sent(struct io_object_op *op)
 {
     struct tier_transfer_work *work = container_of(op, struct tier_transfer_work, object_op);
     if (stopped(work, op)) return;
-    work->transfer->stored_bytes += work->part_used;
-    work->part_used = 0;
-    if (!read_all(work)) {
-        read_next(work);
+    bool last = is_last_part(work);
+    uint32_t sent = MIN(work->part_used, work->part_bytes);
+    work->transfer->stored_bytes += sent;
+    work->part_used -= sent;
+    work->part_from = work->part_used == 0 ? 0 : work->part_from + sent;
+    if (!last) {
+        part_grown(work);
         return;
     }
     work->input = buf_release(work->input);
@@ -243,21 +262,13 @@ static void part_sent(struct io_object_op *op)
         put_next(work);
 }
 
-/* Send the part if it is full or the last one; otherwise fill it further. */
-static void part_grown(struct tier_transfer_work *work)
-{
-    if (read_all(work) || work->part_used >= work->part_bytes)
-        io_object_upload_part(work->upload, &work->object_op, work->part->data, work->part_used,
-                              read_all(work));
-    else
-        read_next(work);
-}
-
 /* Append the chunks of the input to the part. Returns whether that succeeded. */
 static int64_t encode_run(struct io *io, void *argument)
 {
     struct tier_transfer_work *work = argument;
     uint32_t size = (uint32_t)work->iov.iov_len, chunk_bytes = work->manifest.chunk_bytes;
+    memmove(work->part->data, work->part->data + work->part_from, work->part_used);
+    work->part_from = 0;
     for (uint32_t at = 0; at < size; at += chunk_bytes) {
         struct view chunk = view_of(work->input->data + at, MIN(chunk_bytes, size - at));
         uint32_t stored =

@@ -5,7 +5,7 @@
         s3.inject("GetObject", "short")      # the next such request fails in this way
 
 It checks what Amazon documents: the signature of every header that matters, the payload hash, Content-MD5, the clock and the
-size of parts.
+size of parts. As Cloudflare R2 does, it also requires one size of all parts but the last.
 """
 import base64
 import calendar
@@ -66,15 +66,23 @@ class Handler(BaseHTTPRequestHandler):
             status, body, headers = self.credentials(path) if path.startswith("/-/") else self.s3(unquote(path))
         except S3Error as error:
             status, body, headers = error.reply
-        if self.fault == "reset":
+        if self.fault in ("reset", "lost response"):
             self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        elif self.fault == "slow":
+            self.send_response(status)
+            self.send_header("Content-Length", str(self.server.slow_seconds // 5 + len(body)))
+            self.end_headers()
+            for _ in range(self.server.slow_seconds // 5):
+                time.sleep(5)
+                self.wfile.write(b" ")
+            self.wfile.write(body)
         else:
             self.send_response(status)
             for name, value in {**headers, "Content-Length": str(len(body))}.items():
                 self.send_header(name, value)
             self.end_headers()
             self.wfile.write(body[:len(body) // 2] if self.fault == "short" else body)
-        self.close_connection |= self.fault in ("reset", "short")
+        self.close_connection |= self.fault in ("reset", "short", "lost response")
 
     do_GET = do_PUT = do_POST = do_DELETE = respond  # noqa: N815
 
@@ -146,7 +154,9 @@ class Handler(BaseHTTPRequestHandler):
             self.fault = mock.faults[operation].pop(0) if mock.faults.get(operation) else ""
             if bucket != BUCKET:
                 raise S3Error(404, "NoSuchBucket")
-            if operation in mock.denied:
+            if mock.redirect:
+                raise S3Error(307, "TemporaryRedirect", headers={"Location": mock.redirect + self.path})
+            if operation in mock.denied or key in mock.denied or (operation == "GetObject" and key not in mock.objects and "ListObjects" in mock.denied):
                 raise S3Error(403, "AccessDenied", "Access Denied")
             if self.fault == "503":
                 raise S3Error(503, "SlowDown")
@@ -167,10 +177,11 @@ class Handler(BaseHTTPRequestHandler):
             return 200, b"", {"ETag": etag(self.body)}
         if self.command == "DELETE":
             objects.pop(key, None)
-            return 204, b"", {}
+            return 204, b"", {"x-amz-delete-marker": "true"} if self.server.versioned else {}
         if key not in objects:
             raise S3Error(404, "NoSuchKey")
         data = objects[key]
+        self.server.keys_read.add(key)
         first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
         if self.fault == "ignore range":
             return 200, data, {}
@@ -200,6 +211,8 @@ class Handler(BaseHTTPRequestHandler):
         parts = [stored[number] for number, _ in listed]
         if any(len(part) < PART_MIN_BYTES for part in parts[:-1]):
             raise S3Error(400, "EntityTooSmall")
+        if len({len(part) for part in parts[:-1]}) > 1 or len(parts[-1]) > len(parts[0]):
+            raise S3Error(400, "InvalidPart", "the parts differ in size")
         self.server.objects[key] = b"".join(parts)
         return document("CompleteMultipartUploadResult", f"<Key>{escape(key)}</Key>")
 
@@ -228,7 +241,9 @@ class S3Mock(ThreadingHTTPServer):
         self.uploads: dict[str, dict[str, bytes]] = {}
         self.keys: dict[str, tuple[str, str | None]] = {KEY_ID: (SECRET, None)}  # The secret and the session token.
         self.expired: set[str] = set()
-        self.denied: set[str] = set()
+        self.denied: set[str] = set()  # Operations and keys.
+        self.redirect, self.versioned, self.slow_seconds = "", False, 45
+        self.keys_read: set[str] = set()
         self.faults: dict[str, list[str]] = {}
         self.region, self.page_size, self.clock_skew, self.lifetime = "us-east-1", 1000, 0, 3600
         self.responding = threading.Event()  # Clear it, and requests hang.
@@ -243,7 +258,7 @@ class S3Mock(ThreadingHTTPServer):
             super().handle_error(request, client_address)
 
     def inject(self, operation: str, *faults: str) -> None:
-        """Faults: 503, reset, short, error in 200, web page, ignore range, other range, part of range, empty page."""
+        """Faults: 503, reset, short, error in 200, web page, ignore range, other range, part of range, empty page, lost response, slow."""
         with self.lock:
             self.faults.setdefault(operation, []).extend(faults)
 

@@ -1,6 +1,5 @@
 /* doctor_tier.c - `dohle doctor --tier`: tries each kind of request that tiered storage makes. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "cli/diagnose/doctor.h"
 #include "cli/tier/session.h"
@@ -101,11 +100,8 @@ static void try_parts(struct probe *p)
 static const char *store_name(const struct session *session)
 {
     if (session->config.backend != IO_OBJECT_S3) return "the store";
-    const char *const endpoints[] = {session->config.s3.endpoint, getenv("AWS_ENDPOINT_URL_S3"),
-                                     getenv("AWS_ENDPOINT_URL")};
-    for (size_t i = 0; i < ARRAY_SIZE(endpoints); i++)
-        if (endpoints[i] != NULL && endpoints[i][0] != '\0') return endpoints[i];
-    return "Amazon S3";
+    const char *endpoint = io_object_endpoint(session->store.objects);
+    return endpoint != NULL ? endpoint : "Amazon S3";
 }
 
 void doctor_tier(struct doctor *doctor, struct session *session)
@@ -126,6 +122,11 @@ void doctor_tier(struct doctor *doctor, struct session *session)
     doctor_found(doctor, DOCTOR_OK, "write", doctor_text(doctor, "temporary object %s", p.key));
     if (reads_back(&p, "read", 0, "a range of it")) try_parts(&p);
     io_object_delete(p.store, p.op, p.key);
-    if (succeeds(&p, "delete", "s3:DeleteObject", 1))
+    if (!succeeds(&p, "delete", "s3:DeleteObject", 1)) return;
+    if (p.op->version_kept)
+        doctor_found(
+            doctor, DOCTOR_WARN, "delete",
+            "the bucket is versioned, so retention frees no space without a lifecycle rule that expires noncurrent versions");
+    else
         doctor_found(doctor, DOCTOR_OK, "delete", "the object is deleted");
 }

@@ -182,6 +182,9 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out 
 {
     const struct functions *lib = endpoint->curl;
     __typeof__(curl_easy_setopt) *set = lib->curl_easy_setopt;
+#if LIBCURL_VERSION_NUM >= 0x075700
+    (void)set(curl, CURLOPT_QUICK_EXIT, 1L); /* A timeout does not wait for the resolver. */
+#endif
     if (set(curl, CURLOPT_URL, sasl_string(endpoint->url)) || set(curl, CURLOPT_NOSIGNAL, 1L) ||
         set(curl, CURLOPT_CONNECTTIMEOUT_MS, endpoint->connect_timeout_ms) ||
         set(curl, CURLOPT_TIMEOUT_MS, endpoint->timeout_ms) ||

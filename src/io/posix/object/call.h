@@ -28,7 +28,7 @@ struct io_object_call {
     uint64_t object_bytes;
     struct io_object_entry *entries; /* IO_OBJECT_LIST_MAX of them, for a listing. */
     uint32_t entry_count;
-    bool more;
+    bool more, version_kept;
     char error[IO_OBJECT_ERROR_BYTES];
     char text[];
 };

@@ -120,6 +120,7 @@ static void deliver(struct io_op *completion)
         op->object_bytes = call->object_bytes;
         op->entries = call->entries;
         op->more = call->more;
+        op->version_kept = call->version_kept;
     }
     if (op->result < 0)
         (void)snprintf(op->error, sizeof(op->error), "%s",
@@ -379,7 +380,7 @@ int object_pool_open(struct io *io,
     }
     uint32_t part_bytes = MAX(config->part_bytes, is_s3 ? S3_PART_MIN_BYTES : FOLDER_PART_BYTES);
     *pool = (struct pool){
-        .store = {&methods, io, part_bytes},
+        .store = {&methods, io, part_bytes, is_s3 ? s3_endpoint(s3) : NULL},
         .posix = container_of(io, struct posix, io),
         .config = config,
         .s3 = s3

@@ -72,7 +72,24 @@ static int upload_part(struct operation *o)
         return object_fail(o->call, -ENOMEM, "out of memory");
     free(upload->parts_xml);
     upload->parts_xml = parts;
+    upload->size_bytes += request->size;
     return 0;
+}
+
+/* If the response to a completion is lost, the next attempt finds no such upload. Keys are never
+ * reused for other bytes, so an object of the upload's size is its result. */
+static bool is_completed(struct operation *o)
+{
+    struct io_object_call *call = o->call;
+    char byte, error[IO_OBJECT_ERROR_BYTES];
+    memcpy(error, call->error, sizeof(error));
+    call->request.offset = 0;
+    call->request.out = &byte;
+    call->request.size = 1;
+    bool completed = get(o) == 1 && call->object_bytes == call->upload->size_bytes;
+    call->request.out = NULL;
+    memcpy(call->error, error, sizeof(error));
+    return completed;
 }
 
 static int complete_upload(struct operation *o)
@@ -82,10 +99,13 @@ static int complete_upload(struct operation *o)
         o->arena,
         "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">%s</CompleteMultipartUpload>",
         upload->parts_xml);
-    int error = send_request(o, &(struct s3_request){"POST", upload->key, upload_query(o),
-                                                     .body = body, .body_size = strlen(body),
-                                                     .root = "CompleteMultipartUploadResult"});
-    if (error != 0) return error;
+    int error =
+        send_request(o, &(struct s3_request){"POST", upload->key, upload_query(o), .body = body,
+                                             .body_size = strlen(body), .slow = true,
+                                             .root = "CompleteMultipartUploadResult"});
+    bool gone =
+        error != 0 && strcmp(s3_xml_text(o->response.document, "Code"), "NoSuchUpload") == 0;
+    if (error != 0 && !(gone && is_completed(o))) return error;
     free(upload->name);
     upload->name = NULL;
     return 0;
@@ -184,6 +204,7 @@ int64_t s3_run(struct s3 *s3, struct s3_http **http, struct io_object_call *call
     case IO_OBJECT_LIST: result = list_page(&o); break;
     case IO_OBJECT_DELETE:
         result = send_request(&o, &(struct s3_request){"DELETE", .key = call->request.key});
+        call->version_kept = result == 0 && o.response.http.delete_marker;
         return result == -ENOENT ? 0 : result;
     }
     return result == -ENOENT ? -EIO : result;

@@ -13,6 +13,8 @@ struct s3_http; /* One thread's connections. */
 int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OBJECT_ERROR_BYTES]);
 void s3_close(struct s3 *s3); /* Accepts NULL. */
 
+const char *s3_endpoint(const struct s3 *s3); /* NULL: Amazon's for the region. */
+
 /* The result is that of object.h. `*http` is created on first use; free it with s3_http_free(). */
 int64_t s3_run(struct s3 *s3, struct s3_http **http, struct io_object_call *call);
 

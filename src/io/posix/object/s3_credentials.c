@@ -5,23 +5,24 @@
 #include "io/posix/object/s3_credentials.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
 #include <errno.h>
 #include <json-c/json.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <time.h>
 
+#include "io/posix/object/s3_profile.h"
 #include "io/posix/object/s3_text.h"
 #include "sys/file.h"
 #include "sys/properties.h"
 #include "sys/say.h"
 
-#define FILE_BYTES_MAX  (1024u * 1024)
-#define RENEW_BEFORE_MS 300000 /* Or when half of the lifetime is left, if that is later. */
-#define RECHECK_MS      1000   /* Files are read again, and failures retried, after this time. */
-#define TIMEOUT_MS      10000
-#define NOT_CONFIGURED  1
+#define FILE_BYTES_MAX     (1024u * 1024)
+#define RENEW_BEFORE_MS    300000 /* Or when half of the lifetime is left, if that is later. */
+#define RECHECK_MS         1000   /* Files are read again, and failures retried, after this time. */
+#define EXPIRED_RECHECK_MS 30000  /* If new credentials had already expired. */
+#define TIMEOUT_MS         10000
+#define NOT_CONFIGURED     1
 
 struct lookup {
     const struct io_s3_config *config;
@@ -37,19 +38,6 @@ static int64_t wall_ms(void)
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-const char *s3_amazon_domain(const char *region)
-{
-    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
-}
-
-static char *trimmed(char *text)
-{
-    size_t size = strlen(text);
-    while (size > 0 && isspace((uint8_t)text[size - 1]))
-        text[--size] = '\0';
-    return text + strspn(text, " \t\r\n");
 }
 
 static bool is_printable(const char *text)
@@ -109,7 +97,7 @@ static int from_properties(const struct lookup *l)
         const char *aws = strstr(name, "aws."); /* With or without rsm.config.storage. before it. */
         for (size_t k = 0; aws != NULL && k < ARRAY_SIZE(names); k++)
             if (strcmp(aws, names[k]) == 0)
-                values[k] = trimmed(
+                values[k] = s3_trim(
                     s3_format(l->arena, "%.*s", (int)p->value.size, (const char *)p->value.data));
     }
     return accept_values(l, path, values);
@@ -122,45 +110,6 @@ static int from_environment(const struct lookup *l)
                             s3_environment("AWS_SESSION_TOKEN")};
     return values[0] == NULL && values[1] == NULL ? NOT_CONFIGURED
                                                   : accept_values(l, "the environment", values);
-}
-
-static const char *section_value(char *rest, const char *profile, const char *name)
-{
-    bool inside = false;
-    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        if (strncmp(line, "\xef\xbb\xbf", 3) == 0) line += 3;
-        for (char *c = line; *c != '\0'; c++)
-            if ((*c == '#' || *c == ';') && (c == line || isspace((uint8_t)c[-1]))) *c = '\0';
-        line = trimmed(line);
-        if (line[0] == '[') {
-            line++;
-            char *section = trimmed(strsep(&line, "]"));
-            if (strncmp(section, "profile ", 8) == 0) section = trimmed(section + 8);
-            inside = strcmp(section, profile) == 0;
-        } else if (inside && strcasecmp(trimmed(strsep(&line, "=")), name) == 0 && line != NULL) {
-            return trimmed(line);
-        }
-    }
-    return NULL;
-}
-
-const char *s3_profile_value(struct arena *arena, const char *name)
-{
-    static const char *const files[][2] = {
-        {"AWS_SHARED_CREDENTIALS_FILE", "credentials"},
-        {"AWS_CONFIG_FILE",             "config"     }
-    };
-    const char *profile = s3_environment("AWS_PROFILE"), *home = s3_environment("HOME"),
-               *value = NULL;
-    for (size_t i = 0; i < ARRAY_SIZE(files) && value == NULL; i++) {
-        const char *path = s3_environment(files[i][0]);
-        if (path == NULL && home != NULL) path = s3_format(arena, "%s/.aws/%s", home, files[i][1]);
-        struct view text;
-        if (path != NULL && file_read_all(path, FILE_BYTES_MAX, arena, &text) == 0)
-            value = section_value(s3_format(arena, "%s", (const char *)text.data),
-                                  profile == NULL ? "default" : profile, name);
-    }
-    return value;
 }
 
 static int from_profile(const struct lookup *l)
@@ -218,13 +167,13 @@ static int from_web_identity(const struct lookup *l)
         "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=%s&RoleSessionName=%s&WebIdentityToken=%s",
         s3_url_encode(l->arena, role, ""),
         s3_url_encode(l->arena, session == NULL ? "dohle" : session, ""),
-        s3_url_encode(l->arena, trimmed(token), ""));
-    struct s3_http_request request = {.method = "POST",
-                                      .url = s3_environment("AWS_ENDPOINT_URL_STS"),
-                                      .body = form,
-                                      .body_size = strlen(form),
-                                      .ca_file = s3_default_ca_file()};
-    if (request.url == NULL) request.url = s3_environment("AWS_ENDPOINT_URL");
+        s3_url_encode(l->arena, s3_trim(token), ""));
+    struct s3_http_request request = {
+        .method = "POST",
+        .url = s3_profile_endpoint(l->arena, "sts", "AWS_ENDPOINT_URL_STS"),
+        .body = form,
+        .body_size = strlen(form),
+        .ca_file = s3_default_ca_file()};
     if (request.url != NULL && l->config->ca_file != NULL) request.ca_file = l->config->ca_file;
     if (request.url == NULL)
         request.url =
@@ -301,7 +250,7 @@ static int from_container(const struct lookup *l)
     if (path != NULL) {
         char *text = read_file(l, path);
         if (text == NULL) return -EACCES;
-        token = trimmed(text);
+        token = s3_trim(text);
     }
     if (token != NULL && !is_printable(token))
         return object_fail(l->call, -EACCES,
@@ -394,9 +343,6 @@ static int renew(struct s3_credential_cache *cache, const struct lookup *l)
     l->out->expires_wall_ms = 0;
     int result = look_up(l);
     int64_t left_ms = l->out->expires_wall_ms == 0 ? 0 : l->out->expires_wall_ms - wall_ms();
-    if (result == 0 && left_ms < 0)
-        result = object_fail(l->call, -EACCES,
-                             "new credentials have already expired; check this machine's clock");
     pthread_mutex_lock(&cache->lock);
     cache->renewing = false;
     if (result == -ECANCELED) return result; /* That says nothing about the source. */
@@ -406,13 +352,15 @@ static int renew(struct s3_credential_cache *cache, const struct lookup *l)
     if (result == 0) cache->current = *l->out;
     if (result == 0 && left_ms > 0)
         cache->renew_ms = object_now_ms() + left_ms - MIN(left_ms / 2, RENEW_BEFORE_MS);
+    if (result == 0 && left_ms < 0) cache->renew_ms = object_now_ms() + EXPIRED_RECHECK_MS;
     return result;
 }
 
-static bool is_valid(const struct s3_credentials *credentials)
+/* The store decides whether credentials have expired. During an outage of its credential service,
+ * Amazon keeps handing out and accepting credentials past their stated time. */
+static bool is_usable(const struct s3_credentials *credentials)
 {
-    return credentials->id[0] != '\0' &&
-           (credentials->expires_wall_ms == 0 || wall_ms() < credentials->expires_wall_ms);
+    return credentials->id[0] != '\0';
 }
 
 int s3_credentials_get(struct s3_credential_cache *cache,
@@ -424,18 +372,18 @@ int s3_credentials_get(struct s3_credential_cache *cache,
     struct lookup l = {cache->config, region, http, s3_http_arena(http), call, out};
     int result = 0;
     pthread_mutex_lock(&cache->lock);
-    while (result == 0 && cache->renewing && !is_valid(&cache->current)) {
+    while (result == 0 && cache->renewing && !is_usable(&cache->current)) {
         pthread_mutex_unlock(&cache->lock);
         result = s3_pause(call, 5);
         pthread_mutex_lock(&cache->lock);
     }
-    bool expired = cache->result == 0 && !is_valid(&cache->current);
+    bool rejected = cache->result == 0 && !is_usable(&cache->current);
     if (result != 0) {
         (void)object_fail(call, result, "the request ended while it waited for credentials");
-    } else if (!cache->renewing && (expired || object_now_ms() >= cache->renew_ms) &&
+    } else if (!cache->renewing && (rejected || object_now_ms() >= cache->renew_ms) &&
                renew(cache, &l) == -ECANCELED) {
         result = -ECANCELED;
-    } else if (cache->result == 0 || is_valid(&cache->current)) {
+    } else if (cache->result == 0 || is_usable(&cache->current)) {
         *out = cache->current;
     } else {
         result = object_fail(call, cache->result, "%s", cache->error);

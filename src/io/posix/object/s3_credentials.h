@@ -24,7 +24,7 @@ struct s3_credential_cache {
 void s3_credentials_init(struct s3_credential_cache *cache, const struct io_s3_config *config);
 void s3_credentials_destroy(struct s3_credential_cache *cache);
 
-/* Copies valid credentials to `out`. One caller renews them well before they expire, while the
+/* Copies credentials to `out`. One caller renews them well before they expire, while the
  * others continue. `region` selects the STS endpoint. 0, or -errno with the call's error set. */
 int s3_credentials_get(struct s3_credential_cache *cache,
                        const char *region,
@@ -34,9 +34,3 @@ int s3_credentials_get(struct s3_credential_cache *cache,
 
 /* The store has rejected `used`: renew them on the next use, unless that has happened already. */
 void s3_credentials_reject(struct s3_credential_cache *cache, const struct s3_credentials *used);
-
-/* A value of the selected profile in the AWS credentials or config file; NULL if there is none. */
-const char *s3_profile_value(struct arena *arena, const char *name);
-
-/* The DNS suffix of Amazon's endpoints in a region. */
-const char *s3_amazon_domain(const char *region);

@@ -7,17 +7,20 @@
 #include <unistd.h>
 
 #include "io/posix/object/s3_library.h"
+#include "io/posix/object/s3_text.h"
 #include "sys/memory.h"
 
 #define BODY_BYTES_MAX     (8u * 1024 * 1024) /* A page of 1,000 encoded keys takes up to 4 MiB. */
 #define BUFFER_BYTES       (128L * 1024)
 #define CONNECT_TIMEOUT_MS 10000L
 #define STALL_SECONDS      30L
+#define SLOW_SILENCE_MS    120000  /* A slow request may send nothing for so long, */
+#define SLOW_TIMEOUT_MS    1800000 /* and take so long in all. */
+#define RETRY_AFTER_MAX_S  60u
 #define POLL_MS            20 /* How soon a cancellation is noticed. */
 
 struct s3_http {
     CURLM *multi; /* Owns the connections. */
-    CURL *easy;
     struct mem mem;
     struct arena arena;
     char *body;
@@ -26,6 +29,8 @@ struct s3_http {
 
 struct exchange {
     struct s3_http *http;
+    CURL *easy; /* Not reused: after a failed name lookup, libcurl 7.88 rejects options for good. */
+    int64_t received_ms; /* When bytes last arrived, or the request began; monotonic. */
     const struct io_object_request *range; /* NULL: the request is not ranged. */
     struct s3_http_response *response;
     size_t body_size, body_capacity;
@@ -42,8 +47,7 @@ struct s3_http *s3_http_new(void)
     memory_init(&http->mem, 0);
     arena_init(&http->arena, &http->mem, 0);
     http->multi = s3_library()->curl_multi_init();
-    http->easy = s3_library()->curl_easy_init();
-    if (http->multi != NULL && http->easy != NULL) return http;
+    if (http->multi != NULL) return http;
     s3_http_free(http);
     return NULL;
 }
@@ -51,7 +55,6 @@ struct s3_http *s3_http_new(void)
 void s3_http_free(struct s3_http *http)
 {
     if (http == NULL) return;
-    s3_library()->curl_easy_cleanup(http->easy);
     (void)s3_library()->curl_multi_cleanup(http->multi);
     arena_free(&http->arena);
     free(http->body);
@@ -89,6 +92,7 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *context)
     struct exchange *x = context;
     struct s3_http_response *response = x->response;
     char line[256];
+    x->received_ms = object_now_ms();
     (void)snprintf(line, sizeof(line), "%.*s", (int)MIN(size, sizeof(line)), bytes);
     line[strcspn(line, "\r\n")] = '\0';
     const char *value = line + strcspn(line, ": ");
@@ -102,6 +106,12 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *context)
         (void)snprintf(response->etag, sizeof(response->etag), "%s", value);
     } else if (strncasecmp(line, "x-amz-bucket-region:", 20) == 0) {
         (void)snprintf(response->region, sizeof(response->region), "%s", value);
+    } else if (strncasecmp(line, "location:", 9) == 0) {
+        (void)snprintf(response->location, sizeof(response->location), "%s", value);
+    } else if (strncasecmp(line, "retry-after:", 12) == 0 && number_at(value) != UINT64_MAX) {
+        response->retry_after_ms = (uint32_t)MIN(number_at(value), RETRY_AFTER_MAX_S) * 1000;
+    } else if (strncasecmp(line, "x-amz-delete-marker:", 20) == 0) {
+        response->delete_marker = strcasecmp(value, "true") == 0;
     } else if (strncasecmp(line, "content-length:", 15) == 0) {
         x->content_length = number_at(value);
     } else if (strncasecmp(line, "content-range:", 14) == 0 && response->status != 200 &&
@@ -152,6 +162,7 @@ static size_t receive_range(struct exchange *x, const char *bytes, size_t size)
 static size_t on_body(char *bytes, size_t one, size_t size, void *context)
 {
     struct exchange *x = context;
+    x->received_ms = object_now_ms();
     bool found = x->response->status == 200 || x->response->status == 206;
     return x->range != NULL && found ? receive_range(x, bytes, size) : receive_text(x, bytes, size);
 }
@@ -173,8 +184,9 @@ static bool configure(struct exchange *x,
                       struct curl_slist *headers)
 {
     __typeof__(curl_easy_setopt) *set = s3_library()->curl_easy_setopt;
-    CURL *easy = x->http->easy;
-    s3_library()->curl_easy_reset(easy);
+    CURL *easy = x->easy;
+    long timeout_ms =
+        request->slow && request->timeout_ms == 0 ? SLOW_TIMEOUT_MS : (long)request->timeout_ms;
 #if LIBCURL_VERSION_NUM >= 0x075700
     (void)set(easy, CURLOPT_QUICK_EXIT, 1L); /* A cancellation does not wait for the resolver. */
 #endif
@@ -183,59 +195,87 @@ static bool configure(struct exchange *x,
          set(easy, CURLOPT_POSTFIELDS, request->body_size > 0 ? request->body : "")))
         return false;
     if (request->direct && set(easy, CURLOPT_PROXY, "")) return false;
-    int failed =
-        set(easy, CURLOPT_URL, request->url) | set(easy, CURLOPT_CUSTOMREQUEST, request->method) |
-        set(easy, CURLOPT_HTTPHEADER, headers) | set(easy, CURLOPT_USERAGENT, "dohle") |
-        set(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) |
-        set(easy, CURLOPT_NOSIGNAL, 1L) | set(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) |
-        set(easy, CURLOPT_TCP_KEEPALIVE, 1L) |
-        set(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS) |
-        set(easy, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms) |
-        set(easy, CURLOPT_LOW_SPEED_LIMIT, 1L) | set(easy, CURLOPT_LOW_SPEED_TIME, STALL_SECONDS) |
-        set(easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES) |
-        set(easy, CURLOPT_ERRORBUFFER, x->http->error) |
-        set(easy, CURLOPT_HEADERFUNCTION, on_header) | set(easy, CURLOPT_HEADERDATA, x) |
-        set(easy, CURLOPT_WRITEFUNCTION, on_body) | set(easy, CURLOPT_WRITEDATA, x);
+    int failed = set(easy, CURLOPT_URL, request->url) |
+                 set(easy, CURLOPT_CUSTOMREQUEST, request->method) |
+                 set(easy, CURLOPT_HTTPHEADER, headers) | set(easy, CURLOPT_USERAGENT, "dohle") |
+                 set(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) |
+                 set(easy, CURLOPT_NOSIGNAL, 1L) | set(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) |
+                 set(easy, CURLOPT_TCP_KEEPALIVE, 1L) |
+                 set(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS) |
+                 set(easy, CURLOPT_TIMEOUT_MS, timeout_ms) |
+                 set(easy, CURLOPT_LOW_SPEED_LIMIT, request->slow ? 0L : 1L) |
+                 set(easy, CURLOPT_LOW_SPEED_TIME, STALL_SECONDS) |
+                 set(easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES) |
+                 set(easy, CURLOPT_ERRORBUFFER, x->http->error) |
+                 set(easy, CURLOPT_HEADERFUNCTION, on_header) | set(easy, CURLOPT_HEADERDATA, x) |
+                 set(easy, CURLOPT_WRITEFUNCTION, on_body) | set(easy, CURLOPT_WRITEDATA, x);
     return failed == 0 && configure_tls(easy, request);
 }
 
 /* CURLE_ABORTED_BY_CALLBACK: the call was interrupted. */
-static CURLcode perform(struct s3_http *http, const struct io_object_call *call)
+static CURLcode perform(struct exchange *x, const struct io_object_call *call, bool slow)
 {
     const struct functions *lib = s3_library();
-    if (lib->curl_multi_add_handle(http->multi, http->easy) != CURLM_OK) return CURLE_OUT_OF_MEMORY;
+    CURLM *multi = x->http->multi;
+    if (lib->curl_multi_add_handle(multi, x->easy) != CURLM_OK) return CURLE_OUT_OF_MEMORY;
     CURLcode code = CURLE_ABORTED_BY_CALLBACK;
     for (int running, queued; interruption(call) == 0;) {
-        bool fine = lib->curl_multi_perform(http->multi, &running) == CURLM_OK;
-        const CURLMsg *message = lib->curl_multi_info_read(http->multi, &queued);
-        if (message == NULL && fine &&
-            lib->curl_multi_poll(http->multi, NULL, 0, POLL_MS, NULL) == CURLM_OK)
+        bool fine = lib->curl_multi_perform(multi, &running) == CURLM_OK;
+        const CURLMsg *message = lib->curl_multi_info_read(multi, &queued);
+        if (message != NULL)
+            code = message->data.result;
+        else if (slow && object_now_ms() - x->received_ms > SLOW_SILENCE_MS)
+            code = CURLE_OPERATION_TIMEDOUT;
+        else if (!fine || lib->curl_multi_poll(multi, NULL, 0, POLL_MS, NULL) != CURLM_OK)
+            code = CURLE_OUT_OF_MEMORY;
+        else
             continue;
-        code = message == NULL ? CURLE_OUT_OF_MEMORY : message->data.result;
         break;
     }
-    (void)lib->curl_multi_remove_handle(http->multi, http->easy);
+    (void)lib->curl_multi_remove_handle(multi, x->easy);
     return code;
+}
+
+/* The variable from which libcurl takes the proxy for this request, unless no_proxy applies. */
+static const char *proxy_variable(const struct s3_http_request *request)
+{
+    static const char *const plain[] = {"http_proxy", "all_proxy", "ALL_PROXY", NULL};
+    static const char *const tls[] = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY", NULL};
+    const char *const *name = strncmp(request->url, "https:", 6) == 0 ? tls : plain;
+    while (*name != NULL && s3_environment(*name) == NULL)
+        name++;
+    return request->direct ? NULL : *name;
+}
+
+/* libcurl's details may quote a proxy's URL, or a piece of its login that it took for the host. */
+static const char *reason_for(const struct exchange *x, const char *proxy, CURLcode code)
+{
+    if (x->problem != NULL) return x->problem;
+    bool has_login = proxy != NULL && strchr(s3_environment(proxy), '@') != NULL;
+    return x->http->error[0] == '\0' || has_login ? s3_library()->curl_easy_strerror(code)
+                                                  : x->http->error;
 }
 
 static int transport_error(const struct exchange *x,
                            struct io_object_call *call,
-                           const char *url,
+                           const struct s3_http_request *request,
                            CURLcode code)
 {
     if (code == CURLE_ABORTED_BY_CALLBACK && interruption(call) == -ECANCELED)
         return object_fail(call, -ECANCELED, "the request was cancelled");
-    const char *reason =
-        x->http->error[0] != '\0' ? x->http->error : s3_library()->curl_easy_strerror(code);
-    const char *host = strstr(url, "://") == NULL ? url : strstr(url, "://") + 3, *hint = "";
+    const char *proxy = proxy_variable(request), *reason = reason_for(x, proxy, code), *hint = "";
+    const char *host = strrchr(request->url, '@'); /* A container's URI may have a login. */
+    if (host == NULL || !request->direct) host = strstr(request->url, "//");
+    host = host == NULL ? "" : host + strspn(host, "@/");
     int error = code == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -EIO;
-    if (x->problem != NULL) reason = x->problem;
     if (code == CURLE_ABORTED_BY_CALLBACK) {
         error = -ETIMEDOUT;
         reason = "the time limit of the call has passed";
     } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
         error = -EACCES;
         hint = "; check dohle.tier.s3.ca.location";
+    } else if (proxy != NULL) {
+        hint = s3_format(&x->http->arena, "; check %s and no_proxy", proxy);
     }
     return object_fail(call, error, "request to %.*s failed: %s%s", (int)strcspn(host, "/?"), host,
                        reason, hint);
@@ -247,18 +287,24 @@ int s3_http_send(struct s3_http *http,
                  struct s3_http_response *response)
 {
     const struct functions *lib = s3_library();
-    struct exchange x = {
-        .http = http, .range = request->ranged ? &call->request : NULL, .response = response};
+    struct exchange x = {.http = http,
+                         .easy = lib->curl_easy_init(),
+                         .received_ms = object_now_ms(),
+                         .range = request->ranged ? &call->request : NULL,
+                         .response = response};
     *response = (struct s3_http_response){0};
     http->error[0] = '\0';
     struct curl_slist *headers = lib->curl_slist_append(NULL, "Expect:");
-    bool ready = headers != NULL && !http->arena.failed;
+    bool ready = x.easy != NULL && headers != NULL && !http->arena.failed;
     for (uint32_t i = 0; ready && i < request->header_count; i++)
         ready = lib->curl_slist_append(headers, request->headers[i]) != NULL;
-    CURLcode code =
-        ready && configure(&x, request, headers) ? perform(http, call) : CURLE_OUT_OF_MEMORY;
+    CURLcode code = CURLE_OUT_OF_MEMORY;
+    if (ready)
+        code = configure(&x, request, headers) ? perform(&x, call, request->slow)
+                                               : CURLE_BAD_FUNCTION_ARGUMENT;
+    lib->curl_easy_cleanup(x.easy);
     lib->curl_slist_free_all(headers);
-    if (code != CURLE_OK && !x.satisfied) return transport_error(&x, call, request->url, code);
+    if (code != CURLE_OK && !x.satisfied) return transport_error(&x, call, request, code);
     response->body = x.body_size > 0 ? view_of(http->body, (uint32_t)x.body_size) : VIEW("");
     if (response->status == 200)
         response->object_bytes = x.content_length != UINT64_MAX ? x.content_length : x.position;

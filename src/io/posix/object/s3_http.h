@@ -19,6 +19,7 @@ struct s3_http_request {
     const char *ca_file; /* NULL: the system's certificates. */
     bool skip_certificate_check;
     bool direct; /* Ignore the proxies of the environment. */
+    bool slow;   /* The server may work on it for minutes, and send only white space meanwhile. */
 };
 
 /* Valid until the next exchange. */
@@ -28,6 +29,9 @@ struct s3_http_response {
     uint64_t range_bytes;       /* In the call's buffer. */
     uint64_t object_bytes;      /* From Content-Range or Content-Length; else UINT64_MAX. */
     char etag[128], region[64]; /* The headers ETag and x-amz-bucket-region, or empty. */
+    char location[256];         /* The start of that header, or empty. */
+    uint32_t retry_after_ms;    /* 0: not stated. */
+    bool delete_marker;         /* The header x-amz-delete-marker. */
 };
 
 struct s3_http *s3_http_new(void); /* NULL without memory. */

@@ -74,6 +74,19 @@ const char *s3_environment(const char *name)
     return value == NULL || value[0] == '\0' ? NULL : value;
 }
 
+const char *s3_amazon_domain(const char *region)
+{
+    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}
+
+char *s3_trim(char *text)
+{
+    size_t size = strlen(text);
+    while (size > 0 && isspace((uint8_t)text[size - 1]))
+        text[--size] = '\0';
+    return text + strspn(text, " \t\r\n");
+}
+
 const char *s3_default_ca_file(void)
 {
     const char *path = s3_environment("AWS_CA_BUNDLE");

@@ -19,6 +19,12 @@ int64_t s3_parse_time(const char *text);
 /* The value of an environment variable; NULL if it is unset or empty. */
 const char *s3_environment(const char *name);
 
+/* The DNS suffix of Amazon's endpoints in a region. */
+const char *s3_amazon_domain(const char *region);
+
+/* Removes the white space around a text, in place. */
+char *s3_trim(char *text);
+
 /* The CA file that the environment names, or NULL. */
 const char *s3_default_ca_file(void);
 
