@@ -2,6 +2,7 @@
 #include "core/config.h"
 
 #include "base/view_sort.h"
+#include "core/config_login.h"
 #include "core/join.h"
 #include "gen/config_table.h"
 
@@ -215,8 +216,7 @@ bool config_quotable(const struct config_def *def, struct view value)
     static const char *const signs[] = {"=", "\n", "passw", "passphrase", "secret", ".key"};
     for (size_t i = 0; i < ARRAY_SIZE(signs); i++)
         if (config_contains(value, view_of_string(signs[i]))) return false;
-    /* A URL with user information. */
-    return !(config_contains(value, VIEW("://")) && config_contains(value, VIEW("@")));
+    return !config_login_in(view_of_string(def->name), value);
 }
 
 bool config_name_quotable(struct view name)

@@ -4,6 +4,7 @@
 #include "broker/config/loggers.h"
 #include "broker/security/auth.h"
 #include "core/config.h"
+#include "core/config_login.h"
 #include "core/group/group_config.h"
 #include "core/join.h"
 #include "gen/describe_configs_request.h"
@@ -73,7 +74,7 @@ static void add_synonym(struct describe_configs_response_describe_configs_resour
         &out->synonyms.items[out->synonyms.count++];
     wire_struct_defaults(&wire_describe_configs_response_describe_configs_synonym_shape, synonym);
     synonym->name = name;
-    synonym->value = out->is_sensitive ? VIEW_NULL : value;
+    synonym->value = out->is_sensitive || config_login_in(name, value) ? VIEW_NULL : value;
     synonym->source = source;
 }
 
@@ -182,6 +183,14 @@ static void add_synonyms(struct describing *d,
     add_broker_synonyms(d, names, count, out);
 }
 
+/* Before its synonyms are added. */
+static void hide_login(struct describe_configs_response_describe_configs_resource_result *out)
+{
+    if (!config_login_in(out->name, out->value)) return;
+    out->is_sensitive = true;
+    out->value = VIEW_NULL;
+}
+
 static void describe_one(struct describing *d,
                          const struct config_def *def,
                          struct describe_configs_response_describe_configs_resource_result *out)
@@ -192,6 +201,7 @@ static void describe_one(struct describing *d,
                      ? VIEW_NULL
                      : config_format(def, cluster_config_text(&value, &d->request->arena),
                                      &d->request->arena);
+    hide_login(out);
     out->config_source = (int8_t)value.source;
     out->read_only = d->scope == CONFIG_BROKER && def->dynamic == CONFIG_READ_ONLY;
     add_synonyms(d, def, out);
@@ -324,6 +334,7 @@ static void describe_extra(struct describing *d, struct view name, int8_t source
     bool prefixed = def != NULL && !view_equal(name, config_name(def));
     entry_init(d, name, def, out);
     out->value = out->is_sensitive ? VIEW_NULL : broker_value(d, source, name);
+    hide_login(out);
     out->config_source = source;
     out->read_only = def == NULL || prefixed || def->dynamic == CONFIG_READ_ONLY;
     if (d->in->resource_name.size == 0) {

@@ -1,6 +1,7 @@
 /* control_requests.c - the list of received requests, decoded and without secrets. */
 #include "cli/server/control/control_command.h"
 #include "core/config.h"
+#include "core/config_login.h"
 #include "sys/clock.h"
 #include "text/json.h"
 #include "wire/form.h"
@@ -49,7 +50,7 @@ static void redact(const struct wire_struct *shape, uint8_t *value)
             struct view *text = slot;
             if (strcmp(wire_text(field->name), "Name") == 0) name = text;
             if (strcmp(wire_text(field->name), "Value") == 0 && name != NULL && !text->null &&
-                is_secret_config(*name))
+                (is_secret_config(*name) || config_login_in(*name, *text)))
                 *text = REDACTED;
         }
     }
