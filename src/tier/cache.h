@@ -149,6 +149,7 @@ struct tier_description {
      * LocalTieredStorage stores no description. */
     bool complete;
     bool compressed, encrypted;
+    int64_t upload_wall_ms; /* On the uploader's clock. 0: unknown. */
 };
 
 /* Describe a segment from the store alone. Uses only the segment's id, first offset and custom

@@ -238,6 +238,7 @@ static void read_description(struct parser *p, json_object *json)
     d->offset_end = number(p, json, "endOffset", INT64_MAX - 1) + 1;
     d->max_timestamp_ms = json_object_get_int64(required(p, json, "maxTimestampMs", json_type_int));
     d->txn_index_empty = m->indexes[TIER_INDEX_TXN].size_bytes == 0;
+    m->upload_wall_ms = json_object_get_int64(json_object_object_get(json, "eventTimestampMs"));
     m->described = uuid_from_base64(string(p, id, "id"), &d->id) &&
                    read_epochs(p, optional(json, "segmentLeaderEpochs", json_type_object), d) &&
                    d->offset_first < d->offset_end && p->result == TIER_OK;

@@ -29,6 +29,7 @@ struct tier_manifest {
     uint32_t checksums[TIER_INDEX_COUNT]; /* CRC-32C of each decoded index. */
     bool described;
     struct remote_segment description;
+    int64_t upload_wall_ms; /* As read. 0: not stated. */
 };
 
 /* The position of a chunk in the .log object; for `chunk_count`, the object's size. */

@@ -3,10 +3,12 @@
 
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
+#include "gen/metadata_request.h"
 #include "record/batch.h"
 
-#define FETCH_VERSION_MAX 12 /* The last one with topic names. */
-#define FETCH_BYTES       (4 * 1024 * 1024)
+#define FETCH_VERSION_MAX    12 /* The last one with topic names. */
+#define METADATA_VERSION_MAX 12
+#define FETCH_BYTES          (4 * 1024 * 1024)
 
 void catalog_init(struct catalog *catalog, struct arena *arena)
 {
@@ -159,11 +161,38 @@ static bool fetch(struct catalog *catalog,
     return false;
 }
 
+bool catalog_topic_error(struct talk *talk, struct view topic, int16_t *out)
+{
+    struct metadata_request_metadata_request_topic wanted = {.name = topic};
+    struct metadata_request request = {
+        .topics = {&wanted, 1},
+          .allow_auto_topic_creation = false
+    };
+    const struct metadata_response *response = talk_ask(
+        talk, &talk->boot,
+        &(struct talk_question){&wire_metadata_request, &request, METADATA_VERSION_MAX, NULL});
+    if (response == NULL) return false;
+    *out = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (response->topics.count == 1) *out = response->topics.items[0].error_code;
+    return true;
+}
+
+static bool may_describe(struct talk *talk)
+{
+    int16_t error;
+    if (!catalog_topic_error(talk, VIEW(REMOTE_METADATA_TOPIC), &error)) return false;
+    if (error != KAFKA_TOPIC_AUTHORIZATION_FAILED) return true;
+    (void)cli_fail(
+        talk->cli, CLI_FAILED,
+        "not authorized: this user needs the permissions Describe and Read on the topic " REMOTE_METADATA_TOPIC);
+    return false;
+}
+
 bool catalog_read(struct catalog *catalog, struct talk *talk)
 {
     struct offset_rows rows = {0};
     if (talk_find_topic(talk, VIEW(REMOTE_METADATA_TOPIC)) == NULL && catalog->positions == NULL)
-        return true;
+        return may_describe(talk);
     if (!offsets_add_topic(talk, &rows, REMOTE_METADATA_TOPIC) ||
         !offsets_list(talk, &rows, OFFSETS_START) || !offsets_list(talk, &rows, OFFSETS_END) ||
         !offsets_report(talk, &rows))

@@ -14,6 +14,7 @@ struct catalog_segment {
     /* The caller's: */
     bool expected;       /* Its copy was finished before the store was listed. */
     bool deleted_before; /* Its deletion was. */
+    bool verified;       /* It was downloaded. */
     uint32_t found;      /* A bit for each enum tier_object. */
     const char *damage;  /* NULL: none is known. */
 };
@@ -27,6 +28,7 @@ struct catalog_partition {
     struct remote_partition name;
     struct catalog_segment *first, **last;
     struct catalog_partition *next;
+    int64_t log_start; /* The caller's. 0: unknown. INT64_MAX: the topic does not exist. */
 };
 
 struct catalog {
@@ -45,6 +47,10 @@ void catalog_free(struct catalog *catalog);
 /* Applies the records that were committed before this call and that earlier calls have not read.
  * A cluster without the topic has none. Keeps nothing of `talk`. */
 MUST_USE bool catalog_read(struct catalog *catalog, struct talk *talk);
+
+/* The error with which the cluster answers a request for this topic's metadata. Unlike a listing,
+ * that tells a missing topic from a missing permission. */
+MUST_USE bool catalog_topic_error(struct talk *talk, struct view topic, int16_t *out);
 
 struct catalog_segment *catalog_segment(const struct catalog *catalog, struct uuid id);
 struct catalog_partition *catalog_partition(const struct catalog *catalog,

@@ -5,13 +5,22 @@
 #include <stdio.h>
 
 #include "base/arena.h"
+#include "base/uuid.h"
 #include "log/format/partition_metadata.h"
 #include "record/control.h"
 
-#define STAGED             ".log.deleted"
+#define STAGED             ".tmp"
+#define PARTIAL            ".partial" STAGED
+#define NAME_BYTES         64
 #define OFFSET_DIGITS      20
 #define PENDING_BYTES      (1024u * 1024)
 #define PRODUCER_ID_OFFSET ((int64_t)1 << 56)
+
+struct restore_staged {
+    struct restore_staged *next;
+    int64_t offset_first;
+    char name[NAME_BYTES];
+};
 
 struct producer {
     struct map_node by_id;
@@ -54,26 +63,72 @@ static int require_empty(struct restore_log *log, const char *name, const char *
                                                                                         : result;
 }
 
+static int delete_file(struct restore_log *log, const char *name)
+{
+    return io_disk_unlink(log->io, disk_join(log->path.text, name).text);
+}
+
+static bool is_staged(const char *suffix)
+{
+    const char *last = strrchr(suffix, '.');
+    return last != NULL && strcmp(last, STAGED) == 0;
+}
+
+static int delete_partial(struct restore_log *log, const char *name, const char *suffix)
+{
+    return strcmp(suffix, PARTIAL) == 0 ? delete_file(log, name) : 0;
+}
+
 static int delete_staged(struct restore_log *log, const char *name, const char *suffix)
 {
-    return strcmp(suffix, STAGED) == 0
-               ? io_disk_unlink(log->io, disk_join(log->path.text, name).text)
-               : 0;
+    return is_staged(suffix) ? delete_file(log, name) : 0;
 }
 
 static int delete_others(struct restore_log *log, const char *name, const char *suffix)
 {
-    return strcmp(suffix, STAGED) != 0
-               ? io_disk_unlink(log->io, disk_join(log->path.text, name).text)
-               : 0;
+    return is_staged(suffix) ? 0 : delete_file(log, name);
 }
 
-static int publish(struct restore_log *log, const char *name, const char *suffix)
+static int rename_staged(struct restore_log *log,
+                         struct restore_staged *staged,
+                         const char name[NAME_BYTES])
 {
-    char final[OFFSET_DIGITS + 8];
-    (void)snprintf(final, sizeof(final), "%.*s.log", OFFSET_DIGITS, name);
-    return io_disk_rename(log->io, disk_join(log->path.text, name).text,
-                          disk_join(log->path.text, final).text);
+    int result = io_disk_rename(log->io, disk_join(log->path.text, staged->name).text,
+                                disk_join(log->path.text, name).text);
+    if (result == 0) memcpy(staged->name, name, NAME_BYTES);
+    return result;
+}
+
+static int publish(struct restore_log *log)
+{
+    int result = 0;
+    for (struct restore_staged *s = log->staged; s != NULL && result == 0; s = s->next) {
+        char name[NAME_BYTES];
+        (void)snprintf(name, sizeof(name), "%020llu.log", (unsigned long long)s->offset_first);
+        result = rename_staged(log, s, name);
+    }
+    return result;
+}
+
+static void name_range(const struct restore_range *range, char name[NAME_BYTES])
+{
+    char id[UUID_BASE64_BYTES + 1] = "";
+    uuid_to_base64(range->segment_id, id);
+    (void)snprintf(name, NAME_BYTES, "%020llu.%s-%x" STAGED,
+                   (unsigned long long)range->offset_first, id,
+                   (uint32_t)(range->offset_end - range->offset_first));
+}
+
+static bool add_staged(struct restore_log *log, int64_t offset_first, const char name[NAME_BYTES])
+{
+    struct restore_staged *staged = arena_get(log->arena, sizeof(*staged));
+    if (staged == NULL) return false;
+    staged->offset_first = offset_first;
+    memcpy(staged->name, name, NAME_BYTES);
+    *(log->staged == NULL ? &log->staged : &log->last_staged->next) = staged;
+    log->last_staged = staged;
+    if (log->offset_first < 0) log->offset_first = offset_first;
+    return true;
 }
 
 int restore_log_open(struct restore_log *log,
@@ -91,7 +146,7 @@ int restore_log_open(struct restore_log *log,
     int result = io_disk_mkdir(io, path.text);
     if (result == -EEXIST) result = each_file(log, require_empty);
     if (result == 0) result = disk_replace(io, path.text, PARTITION_METADATA_NAME, identity);
-    return result != 0 ? result : each_file(log, delete_staged);
+    return result != 0 ? result : each_file(log, delete_partial);
 }
 
 int restore_log_commit(struct restore_log *log)
@@ -102,7 +157,8 @@ int restore_log_commit(struct restore_log *log)
     (void)snprintf(epochs, sizeof(epochs), "0\n1\n0 %lld\n", (long long)log->offset_first);
     int result = each_file(log, delete_others);
     if (result == 0) result = io_disk_sync_dir(log->io, log->path.text);
-    if (result == 0) result = each_file(log, publish);
+    if (result == 0) result = publish(log);
+    if (result == 0) result = each_file(log, delete_staged);
     if (result == 0)
         result = disk_replace(log->io, log->path.text, "leader-epoch-checkpoint",
                               view_of_string(epochs));
@@ -112,7 +168,7 @@ int restore_log_commit(struct restore_log *log)
 void restore_log_close(struct restore_log *log)
 {
     io_disk_close(log->io, log->file);
-    (void)each_file(log, delete_staged);
+    (void)each_file(log, delete_partial);
     out_free(&log->pending);
     map_free(&log->producers);
 }
@@ -129,7 +185,7 @@ static int write_pending(struct restore_log *log)
     return (int)MIN(result, 0);
 }
 
-int restore_log_roll(struct restore_log *log)
+int restore_log_roll(struct restore_log *log, const struct restore_range *whole)
 {
     if (log->file == NULL) return 0;
     int result = write_pending(log);
@@ -139,23 +195,26 @@ int restore_log_roll(struct restore_log *log)
     log->file_bytes = 0;
     out_free(&log->pending);
     out_init(&log->pending, log->arena->mem);
-    return result;
+    if (result != 0 || whole == NULL) return result;
+    char name[NAME_BYTES];
+    name_range(whole, name);
+    return rename_staged(log, log->last_staged, name);
 }
 
 /* Copies the batch to the end of `pending`. */
 static int add(struct restore_log *log, int64_t offset_first, int64_t offset_end, struct view batch)
 {
     assert(offset_first >= log->offset_end);
-    char name[OFFSET_DIGITS + sizeof(STAGED)];
+    char name[NAME_BYTES];
     int result = log->pending.size_bytes >= PENDING_BYTES ? write_pending(log) : 0;
     if (log->file == NULL) {
-        (void)snprintf(name, sizeof(name), "%020llu" STAGED, (unsigned long long)offset_first);
+        (void)snprintf(name, sizeof(name), "%020llu" PARTIAL, (unsigned long long)offset_first);
+        if (!add_staged(log, offset_first, name)) return -ENOMEM;
         result = io_disk_open(log->io, disk_join(log->path.text, name).text,
                               IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_EXCLUSIVE, &log->file);
     }
     if (result != 0) return result;
     out_view(&log->pending, batch);
-    if (log->offset_first < 0) log->offset_first = offset_first;
     log->offset_end = offset_end;
     log->size_bytes += batch.size;
     return log->pending.failed ? -ENOMEM : 0;
@@ -193,6 +252,82 @@ int restore_log_append(struct restore_log *log,
     return (header->attributes & BATCH_TRANSACTIONAL) != 0 ? track_transaction(log, &changed) : 0;
 }
 
+/* ---- what an earlier run has staged ---------------------------------------------------------- */
+
+struct reading {
+    struct io_file *file;
+    uint64_t size_bytes, position;
+    uint8_t *batch;
+    uint32_t room_bytes;
+};
+
+/* False: the batch at the position is cut or corrupt, or there is no memory. */
+static bool read_batch(struct restore_log *log, struct reading *in, struct batch_header *out)
+{
+    uint8_t start[BATCH_HEADER_BYTES];
+    int64_t got = io_disk_read(log->io, in->file, start, sizeof(start), in->position);
+    if (got <= 0 || batch_header_load(view_of(start, (uint32_t)got), out) != RECORD_OK)
+        return false;
+    uint32_t size = batch_size(out);
+    if (size > in->size_bytes - in->position) return false;
+    if (size > in->room_bytes) {
+        mem_put(log->arena->mem, in->batch, in->room_bytes);
+        in->batch = mem_take(log->arena->mem, size);
+        in->room_bytes = in->batch == NULL ? 0 : size;
+    }
+    in->position += size;
+    return in->batch != NULL &&
+           io_disk_read(log->io, in->file, in->batch, size, in->position - size) == size &&
+           batch_crc_valid(out, view_of(in->batch, size));
+}
+
+/* Verifies the file. With `apply`, it also becomes part of the log. */
+static bool scan_staged(struct restore_log *log,
+                        struct reading *in,
+                        const struct restore_range *range,
+                        bool apply)
+{
+    int64_t next = range->offset_first;
+    char name[NAME_BYTES];
+    name_range(range, name);
+    for (in->position = 0; in->position < in->size_bytes;) {
+        struct batch_header header;
+        bool first = in->position == 0;
+        if (!read_batch(log, in, &header) || header.base_offset < next ||
+            header.base_offset >= range->offset_end)
+            return false;
+        next = batch_last_offset(&header) + 1;
+        if (!apply) continue;
+        if (first && !add_staged(log, header.base_offset, name)) return false;
+        log->offset_end = next;
+        log->size_bytes += batch_size(&header);
+        if (header.magic < 2) continue;
+        log->max_timestamp_ms = MAX(log->max_timestamp_ms, header.max_timestamp);
+        if (header.producer_id >= 0 && (header.attributes & BATCH_TRANSACTIONAL) != 0 &&
+            track_transaction(log, &header) != 0)
+            return false;
+    }
+    /* A file that ends early, as after compaction, cannot be told from a truncated one. */
+    return next == range->offset_end;
+}
+
+int restore_log_reuse(struct restore_log *log, const struct restore_range *range, bool *reused)
+{
+    char name[NAME_BYTES];
+    struct reading in = {0};
+    name_range(range, name);
+    *reused = false;
+    if (io_disk_open(log->io, disk_join(log->path.text, name).text, 0, &in.file) != 0) return 0;
+    int64_t size_bytes = io_disk_size(log->io, in.file);
+    in.size_bytes = (uint64_t)MAX(size_bytes, 0);
+    *reused = scan_staged(log, &in, range, false);
+    int result = !*reused || scan_staged(log, &in, range, true) ? 0 : -EIO;
+    log->reused += *reused;
+    mem_put(log->arena->mem, in.batch, in.room_bytes);
+    io_disk_close(log->io, in.file);
+    return result;
+}
+
 int restore_log_finish(struct restore_log *log)
 {
     int result = 0;
@@ -209,5 +344,5 @@ int restore_log_finish(struct restore_log *log)
         result = add(log, log->offset_end, log->offset_end + 1, view_of(batch, sizeof(batch)));
         log->aborted++;
     }
-    return result != 0 ? result : restore_log_roll(log);
+    return result != 0 ? result : restore_log_roll(log, NULL);
 }

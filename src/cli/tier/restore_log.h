@@ -2,7 +2,8 @@
  *
  * Offsets, timestamps and records are kept. Leader epochs become 0, which every leader's epoch
  * follows. Producer ids are moved out of the range that the new cluster assigns, or a new producer
- * could be mistaken for an old one. Segments are staged under names that a starting node deletes.
+ * could be mistaken for an old one. Segments are staged under names that a starting node deletes,
+ * and that let a repeated command reuse them.
  *
  * Functions return 0 or -errno. */
 #pragma once
@@ -18,13 +19,21 @@ struct restore_log {
     struct disk_path path;            /* Of the partition's directory. */
     int64_t offset_first, offset_end; /* Both -1 while it is empty. */
     uint64_t size_bytes;
+    uint32_t reused;  /* Segments that an earlier run had staged. */
     uint32_t aborted; /* Transactions that restore_log_finish() has ended. */
     /* Private: */
+    struct restore_staged *staged, *last_staged; /* `file` is the last one's. */
     struct io_file *file;
     uint64_t file_bytes;
     struct out pending;
     struct map producers;
     int64_t max_timestamp_ms;
+};
+
+/* A range of offsets of one remote segment, which becomes one local segment. */
+struct restore_range {
+    struct uuid segment_id;
+    int64_t offset_first, offset_end;
 };
 
 /* Creates the directory if it is missing. -ENOTEMPTY: the log has or had records.
@@ -40,8 +49,14 @@ MUST_USE int restore_log_append(struct restore_log *log,
                                 const struct batch_header *header,
                                 struct view batch);
 
-/* Makes the current segment durable; the next batch starts another. */
-MUST_USE int restore_log_roll(struct restore_log *log);
+/* Appends the range, if an earlier run has staged it and it is still intact. */
+MUST_USE int restore_log_reuse(struct restore_log *log,
+                               const struct restore_range *range,
+                               bool *reused);
+
+/* Makes the current segment durable; the next batch starts another. `whole` is its range, or NULL
+ * if it lacks a part of it. */
+MUST_USE int restore_log_roll(struct restore_log *log, const struct restore_range *whole);
 
 /* Aborts the transactions that have no marker, which would block read_committed for ever. */
 MUST_USE int restore_log_finish(struct restore_log *log);
@@ -50,5 +65,5 @@ MUST_USE int restore_log_finish(struct restore_log *log);
  * removes the clean shutdown file first. */
 MUST_USE int restore_log_commit(struct restore_log *log);
 
-/* Deletes what is still staged. */
+/* Deletes what is staged and cannot be reused. */
 void restore_log_close(struct restore_log *log);

@@ -8,6 +8,8 @@
 #include "security/sasl/text.h"
 
 #define CHECK_TIMEOUT_MS 60000
+#define RETRY_SECONDS    120
+#define DELAY_REPORT_MS  15000
 
 /* Of the lines "DATE TIME LEVEL LOGGER: TEXT", warnings and errors concern these commands. */
 static void print_problem(void *context, const char *line, size_t size)
@@ -67,6 +69,7 @@ static const char *connect_store(struct session *session, const struct tier_opti
     struct tier_store *store = &session->store;
     session->config = options->store;
     session->config.create_root = false; /* It may be missing because a volume is not mounted. */
+    session->config.s3.retry_ms = session->retry_ms;
     *store = (struct tier_store){.io = posix_new(session->cli->mem), .format = &options->format};
     if (store->io == NULL) return strerror(errno);
     if (io_object_open(store->io, &session->config, &store->objects, session->op.error) != 0)
@@ -76,14 +79,54 @@ static const char *connect_store(struct session *session, const struct tier_opti
     return session->cache != NULL ? NULL : "out of memory";
 }
 
-enum cli_exit session_open(struct cli *cli, struct session *out)
+static enum cli_exit open_store(struct cli *cli, struct session *out)
 {
-    init(cli, out);
     enum cli_exit code = load_settings(out);
     const char *error = code == CLI_OK ? connect_store(out, out->settings.tier) : NULL;
     return error == NULL
                ? code
                : (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not open the store: %s", error);
+}
+
+enum cli_exit session_open(struct cli *cli, struct session *out)
+{
+    init(cli, out);
+    return open_store(cli, out);
+}
+
+enum cli_exit session_open_patient(struct cli *cli, struct session *out)
+{
+    long long seconds = RETRY_SECONDS;
+    init(cli, out);
+    enum cli_exit code = cli_integer(cli, "retry-for", (struct cli_range){0, 86400}, &seconds);
+    out->retry_ms = (uint32_t)seconds * 1000;
+    return code == CLI_OK ? open_store(cli, out) : code;
+}
+
+/* Runs the event loop once, for a wait that began at `since_ms`. */
+static void wait_once(struct session *session, int64_t since_ms, int64_t until_ms)
+{
+    struct io *io = session->store.io;
+    bool quiet = session->retry_ms == 0 || session->delay_reported;
+    io_turn(io, quiet ? until_ms : MIN(until_ms, since_ms + DELAY_REPORT_MS));
+    if (quiet || io_now_us(io) / 1000 < since_ms + DELAY_REPORT_MS) return;
+    session->delay_reported = true;
+    cli_warn(session->cli,
+             "the store is slow or failing; each request is repeated for up to %u s (--retry-for)",
+             session->retry_ms / 1000);
+}
+
+/* Whether a call of tier/cache.h with this result must be repeated. If so, it has waited. */
+static bool must_repeat(struct session *session, enum tier_result result)
+{
+    if (result != TIER_LATER && result != TIER_BUSY) {
+        session->waiting_since_ms = 0;
+        return false;
+    }
+    int64_t now_ms = io_now_us(session->store.io) / 1000;
+    if (session->waiting_since_ms == 0) session->waiting_since_ms = now_ms;
+    wait_once(session, session->waiting_since_ms, now_ms + TIER_BUSY_RETRY_MS);
+    return true;
 }
 
 void session_check_store(struct cli *cli, const struct tier_options *options, const struct say *log)
@@ -111,7 +154,7 @@ void session_close(struct session *session)
 {
     if (session->cache != NULL) tier_cache_stop(session->cache);
     while (session->cache != NULL && !tier_cache_idle(session->cache))
-        (void)session_must_repeat(session, TIER_LATER);
+        (void)must_repeat(session, TIER_LATER);
     tier_cache_free(session->cache);
     io_object_close(session->store.objects);
     io_free(session->store.io);
@@ -123,9 +166,10 @@ int64_t session_wait(struct session *session, int64_t timeout_ms)
 {
     struct io *io = session->store.io;
     struct io_object_op *op = &session->op;
-    int64_t until_ms = timeout_ms == 0 ? INT64_MAX : io_now_us(io) / 1000 + timeout_ms;
+    int64_t since_ms = io_now_us(io) / 1000;
+    int64_t until_ms = timeout_ms == 0 ? INT64_MAX : since_ms + timeout_ms;
     while (op->in_flight && io_now_ms(io) < until_ms)
-        io_turn(io, until_ms);
+        wait_once(session, since_ms, until_ms);
     io_object_cancel(session->store.objects, op);
     while (op->in_flight)
         io_turn(io, INT64_MAX);
@@ -157,11 +201,38 @@ bool session_list(struct session *session,
     return result >= 0 && !session->stopped;
 }
 
-bool session_must_repeat(struct session *session, enum tier_result result)
+enum tier_result session_read(struct session *session,
+                              struct tier_ref ref,
+                              int64_t offset,
+                              struct tier_batches *out)
 {
-    if (result != TIER_LATER && result != TIER_BUSY) return false;
-    io_turn(session->store.io, io_now_us(session->store.io) / 1000 + TIER_BUSY_RETRY_MS);
-    return true;
+    struct tier_read read = {ref, offset, INT64_MAX, .max_bytes = UINT32_MAX / 4, .min_one = true};
+    enum tier_result result;
+    while (must_repeat(session, result = tier_cache_read(session->cache, &read, out)))
+        continue;
+    return result;
+}
+
+enum tier_result session_index(struct session *session,
+                               struct tier_ref ref,
+                               enum tier_index index,
+                               struct tier_bytes *out)
+{
+    enum tier_result result;
+    *out = (struct tier_bytes){0};
+    while (must_repeat(session, result = tier_cache_index(session->cache, ref, index, out)))
+        continue;
+    return result;
+}
+
+enum tier_result session_describe(struct session *session,
+                                  struct tier_ref ref,
+                                  struct tier_description *out)
+{
+    enum tier_result result;
+    while (must_repeat(session, result = tier_cache_describe(session->cache, ref, out)))
+        continue;
+    return result;
 }
 
 const char *session_location(const struct tier_options *options, struct arena *arena)

@@ -3,8 +3,8 @@
  * The metadata is read before and after the store. A segment must be intact only if it is finished
  * both times. An object is judged by the second reading: since a copy is recorded before it starts,
  * no upload in progress can look like an orphan. */
-#include "cli/tier/catalog.h"
-#include "cli/tier/session.h"
+#include "cli/tier/check_compare.h"
+#include "cli/tier/check_coverage.h"
 #include "security/sasl/text.h"
 
 enum finding { MISSING, DAMAGED, ORPHANED, UNKNOWN, FINDINGS };
@@ -15,6 +15,9 @@ static const char *const finding_names[] = {"missing", "damaged", "orphaned", "u
 struct extra {
     struct extra *next;
     uint64_t size_bytes;
+    enum finding kind; /* FINDINGS: it is in use. */
+    const char *reason;
+    bool has_batches;
     char key[];
 };
 
@@ -22,11 +25,19 @@ struct check {
     struct cli *cli;
     struct session session;
     struct catalog catalog;
+    struct check_coverage coverage;
     const char *topic; /* NULL: all. */
     bool json;
     struct extra *extras, **last_extra;
     uint64_t segments, objects, object_bytes, deleted;
     uint64_t counts[FINDINGS];
+    /* The intact segments of the partition that was judged last. */
+    const struct catalog_partition *judged;
+    const struct remote_segment **copies;
+    uint32_t copy_count;
+    /* The object that was compared last, and the result. */
+    char compared_key[IO_OBJECT_KEY_BYTES];
+    int64_t compared_needed;
 };
 
 static bool is_chosen(const struct check *c, struct view topic)
@@ -47,6 +58,16 @@ static enum cli_exit read_catalog(struct check *c)
             p = p->next;
         if (p == NULL && talk_topic(&talk, c->topic) == NULL) code = CLI_FAILED;
     }
+    talk_close(&talk);
+    return code;
+}
+
+static enum cli_exit read_coverage(struct check *c)
+{
+    struct talk talk;
+    enum cli_exit code = talk_open(c->cli, &talk);
+    if (code == CLI_OK && !check_coverage_read(&c->coverage, &c->catalog, &talk, c->topic))
+        code = CLI_FAILED;
     talk_close(&talk);
     return code;
 }
@@ -83,6 +104,8 @@ static bool note_object(void *context, const struct io_object_entry *entry)
     char room[IO_OBJECT_KEY_BYTES];
     bool temporary, valid = parse_key(c, entry->key, room, &parsed, &temporary);
     if (c->topic != NULL && !(valid && is_chosen(c, parsed.partition.topic))) return true;
+    if (strncmp(entry->key + strlen(c->session.store.format->prefix), "dohle-cluster-", 14) == 0)
+        return true;
     c->objects++;
     c->object_bytes += entry->size_bytes;
     struct catalog_segment *s = valid ? catalog_segment(&c->catalog, parsed.segment_id) : NULL;
@@ -117,47 +140,183 @@ static uint32_t missing_objects(const struct check *c, const struct catalog_segm
 static enum tier_result read_segment(struct session *session, struct tier_ref ref)
 {
     enum tier_result result = TIER_OK;
-    struct tier_read read = {.ref = ref,
-                             .offset = ref.segment->offset_first,
-                             .offset_end = INT64_MAX,
-                             .max_bytes = UINT32_MAX / 4,
-                             .min_one = true};
     for (uint32_t index = 0; index < TIER_INDEX_COUNT && result == TIER_OK; index++) {
-        struct tier_bytes bytes = {0};
-        while (session_must_repeat(session,
-                                   result = tier_cache_index(session->cache, ref, index, &bytes)))
-            continue;
-        if (result == TIER_OK && bytes.buf != NULL) buf_release(bytes.buf);
+        struct tier_bytes bytes;
+        result = session_index(session, ref, index, &bytes);
+        if (result == TIER_OK) buf_release(bytes.buf);
     }
-    while (result == TIER_OK && read.offset < ref.segment->offset_end) {
-        struct tier_batches batches = {0};
-        while (
-            session_must_repeat(session, result = tier_cache_read(session->cache, &read, &batches)))
-            continue;
+    for (int64_t offset = ref.segment->offset_first;
+         result == TIER_OK && offset < ref.segment->offset_end;) {
+        struct tier_batches batches;
+        result = session_read(session, ref, offset, &batches);
         if (result != TIER_OK || batches.data.buf == NULL) break;
         buf_release(batches.data.buf);
-        read.offset = batches.offset_next;
+        offset = batches.offset_next;
     }
     return result;
 }
 
-static enum cli_exit verify_segments(struct check *c)
+/* Verifies the partition's segments that have offsets from `first` to `end`. */
+static enum cli_exit verify_segments(struct check *c,
+                                     const struct catalog_partition *p,
+                                     int64_t first,
+                                     int64_t end)
 {
     struct session *session = &c->session;
-    for (struct catalog_partition *p = c->catalog.first; p != NULL; p = p->next) {
-        for (struct catalog_segment *s = p->first; s != NULL; s = s->next) {
-            if (!s->expected || missing_objects(c, s) != 0) continue;
-            enum tier_result result =
-                read_segment(session, (struct tier_ref){&p->name, &s->segment});
-            if (result == TIER_OK) continue;
-            const char *error = tier_cache_error(session->cache);
-            if (result != TIER_E_DAMAGED && result != TIER_E_MISSING)
-                return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not check a segment: %s",
-                                               error);
-            s->damage = sasl_string(sasl_format(&session->arena, "%s", error));
-        }
+    for (struct catalog_segment *s = p->first; s != NULL; s = s->next) {
+        if (!s->expected || s->verified || missing_objects(c, s) != 0 ||
+            s->segment.offset_end <= first || s->segment.offset_first >= end)
+            continue;
+        enum tier_result result = read_segment(session, (struct tier_ref){&p->name, &s->segment});
+        s->verified = true;
+        if (result == TIER_OK) continue;
+        const char *error = tier_cache_error(session->cache);
+        if (result != TIER_E_DAMAGED && result != TIER_E_MISSING)
+            return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not check a segment: %s",
+                                           error);
+        s->damage = sasl_string(sasl_format(&session->arena, "%s", error));
+        if (session->arena.failed)
+            return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "out of memory");
     }
     return CLI_OK;
+}
+
+/* --quick downloads only the segments on which a deletion could rely. */
+static enum cli_exit verify_copies_of_extras(struct check *c)
+{
+    enum cli_exit code = CLI_OK;
+    for (const struct extra *extra = c->extras; extra != NULL && code == CLI_OK;
+         extra = extra->next) {
+        struct tier_parsed_key parsed;
+        char room[IO_OBJECT_KEY_BYTES];
+        bool temporary;
+        const struct catalog_segment *s = parse_key(c, extra->key, room, &parsed, &temporary)
+                                              ? catalog_segment(&c->catalog, parsed.segment_id)
+                                              : NULL;
+        if (s != NULL && (s->deleted_before || s->expected))
+            code = verify_segments(c, s->partition, s->segment.offset_first, s->segment.offset_end);
+    }
+    return code;
+}
+
+/* ---- orphans --------------------------------------------------------------------------------- */
+
+static bool is_intact(const struct check *c, const struct catalog_segment *s)
+{
+    return s->expected && s->segment.state == REMOTE_COPY_FINISHED && s->damage == NULL &&
+           missing_objects(c, s) == 0;
+}
+
+static struct remote_orphan_query query_for(struct check *c,
+                                            const struct catalog_partition *partition,
+                                            const struct remote_segment *segment,
+                                            enum remote_orphan_kind kind)
+{
+    if (c->judged != partition) {
+        size_t count = 1;
+        for (const struct catalog_segment *s = partition->first; s != NULL; s = s->next)
+            count++;
+        c->judged = partition;
+        c->copies = arena_get(&c->session.arena, count * sizeof(void *));
+        c->copy_count = 0;
+        for (const struct catalog_segment *s = partition->first; s != NULL; s = s->next)
+            if (c->copies != NULL && is_intact(c, s)) c->copies[c->copy_count++] = &s->segment;
+    }
+    return (struct remote_orphan_query){segment, kind, partition->log_start, c->copies,
+                                        .copy_count = c->copy_count};
+}
+
+/* A segment's indexes and manifest follow its batches. */
+static int64_t needed_of_unrecorded(struct check *c,
+                                    const struct catalog_partition *partition,
+                                    const struct tier_parsed_key *parsed,
+                                    const struct extra *extra)
+{
+    struct remote_segment segment = {.id = parsed->segment_id,
+                                     .offset_first = parsed->offset_first,
+                                     .custom_metadata = VIEW_NULL};
+    struct remote_orphan_query query = query_for(c, partition, &segment, REMOTE_ORPHAN_UNRECORDED);
+    char key[IO_OBJECT_KEY_BYTES];
+    tier_format_key(c->session.store.format, &parsed->partition, &segment, TIER_OBJECT_LOG, key);
+    if (extra->has_batches) (void)snprintf(key, sizeof(key), "%s", extra->key);
+    if (strcmp(key, c->compared_key) != 0)
+        c->compared_needed = check_compare_segment(&c->session, &partition->name, key, &query);
+    memcpy(c->compared_key, key, sizeof(key));
+    return c->compared_needed;
+}
+
+static void conclude(struct check *c, struct extra *extra, const char *origin, int64_t needed)
+{
+    extra->kind = needed == REMOTE_ORPHAN_NONE ? ORPHANED : UNKNOWN;
+    extra->reason = extra->kind == ORPHANED
+                        ? origin
+                        : sasl_string(sasl_format(
+                              &c->session.arena,
+                              "%s, but it may be the only copy of records from offset %lld on",
+                              origin, (long long)needed));
+}
+
+/* What the metadata cannot account for may belong to another cluster, or be the only copy after
+ * metadata was lost. */
+static void judge(struct check *c, struct extra *extra)
+{
+    struct tier_parsed_key parsed;
+    char room[IO_OBJECT_KEY_BYTES];
+    bool temporary;
+    extra->kind = UNKNOWN;
+    extra->reason = "it is not part of a segment";
+    if (!parse_key(c, extra->key, room, &parsed, &temporary)) return;
+    extra->has_batches = parsed.object == TIER_OBJECT_LOG;
+    const struct catalog_partition *partition = catalog_partition(&c->catalog, &parsed.partition);
+    const struct catalog_segment *s = catalog_segment(&c->catalog, parsed.segment_id);
+    if (partition == NULL) {
+        extra->reason = "this cluster has no remote metadata for its partition";
+    } else if (s == NULL && cli_has(c->cli, "quick")) {
+        extra->reason =
+            "its segment was never recorded, and --quick cannot tell whether it is needed";
+    } else if (s == NULL) {
+        conclude(c, extra, "its segment was never recorded",
+                 needed_of_unrecorded(c, partition, &parsed, extra));
+        if (extra->kind == ORPHANED)
+            extra->reason = "its segment was never recorded, and others have the same records";
+    } else if (!is_key_of(c, s, parsed.object, room)) {
+        extra->reason = "its segment is recorded with another key";
+    } else if (s->deleted_before) {
+        struct remote_orphan_query query =
+            query_for(c, partition, &s->segment, REMOTE_ORPHAN_DELETED);
+        conclude(c, extra, "its segment was deleted", remote_orphan_needed_offset(&query));
+    } else if (temporary && s->expected && s->segment.state == REMOTE_COPY_FINISHED) {
+        conclude(c, extra, "its upload was interrupted",
+                 is_intact(c, s) ? REMOTE_ORPHAN_NONE : s->segment.offset_first);
+    } else {
+        extra->kind = FINDINGS;
+    }
+}
+
+static enum cli_exit delete_orphans(struct check *c)
+{
+    struct session *session = &c->session;
+    bool versioned = false;
+    if (c->counts[ORPHANED] == 0 || !cli_has(c->cli, "delete-orphans")) return CLI_OK;
+    if (!c->json && cli_flush(c->cli) != CLI_OK) return CLI_FAILED;
+    enum cli_exit code = cli_confirm(c->cli, "Delete the orphaned objects?");
+    /* The batches go last, since a repeated run judges the other objects by them. */
+    for (int batches = 0; batches <= 1 && code == CLI_OK; batches++) {
+        for (const struct extra *extra = c->extras; extra != NULL; extra = extra->next) {
+            if (extra->kind != ORPHANED || extra->has_batches != batches) continue;
+            io_object_delete(session->store.objects, &session->op, extra->key);
+            if (session_wait(session, 0) < 0)
+                return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not delete an orphan: %s",
+                                               session->op.error);
+            versioned = versioned || session->op.version_kept;
+            c->deleted++;
+        }
+    }
+    if (versioned)
+        cli_warn(
+            c->cli,
+            "the bucket is versioned, so it keeps the deleted objects until a lifecycle rule expires noncurrent versions");
+    return code;
 }
 
 /* ---- findings -------------------------------------------------------------------------------- */
@@ -204,62 +363,15 @@ static void report_segment(struct check *c, const struct catalog_segment *s)
     if (s->damage != NULL) report(c, DAMAGED, key, detail);
 }
 
-static bool is_covered(const struct check *c,
-                       const struct catalog_partition *partition,
-                       int64_t offset)
+static void report_gap(struct check *c, const struct check_gap *gap)
 {
-    for (const struct catalog_segment *s = partition->first; s != NULL; s = s->next)
-        if (s->expected && s->segment.state == REMOTE_COPY_FINISHED && s->damage == NULL &&
-            missing_objects(c, s) == 0 && s->segment.offset_first <= offset &&
-            offset < s->segment.offset_end)
-            return true;
-    return false;
-}
-
-/* FINDINGS: the object is in use. What the metadata cannot account for is never an orphan: it may
- * belong to another cluster, or be the only copy after metadata was lost. */
-static enum finding judge(const struct check *c, const char *key, const char **reason)
-{
-    struct tier_parsed_key parsed;
-    char room[IO_OBJECT_KEY_BYTES];
-    bool temporary;
-    *reason = "it is not part of a segment";
-    if (!parse_key(c, key, room, &parsed, &temporary)) return UNKNOWN;
-    const struct catalog_partition *partition = catalog_partition(&c->catalog, &parsed.partition);
-    const struct catalog_segment *s = catalog_segment(&c->catalog, parsed.segment_id);
-    *reason = "this cluster has no remote metadata for its partition";
-    if (partition == NULL) return UNKNOWN;
-    if (s == NULL) {
-        *reason = "its segment was never recorded, and --quick cannot tell whether it is needed";
-        if (cli_has(c->cli, "quick")) return UNKNOWN;
-        bool covered = is_covered(c, partition, parsed.offset_first);
-        *reason = covered ? "its segment was never recorded, and another one has that offset"
-                          : "its segment was never recorded, and no intact one has that offset";
-        return covered ? ORPHANED : UNKNOWN;
-    }
-    *reason = "its segment is recorded with another key";
-    if (!is_key_of(c, s, parsed.object, room)) return UNKNOWN;
-    *reason = temporary ? "its upload was interrupted" : "its segment was deleted";
-    return s->deleted_before || (temporary && s->expected) ? ORPHANED : FINDINGS;
-}
-
-static enum cli_exit delete_orphans(struct check *c)
-{
-    struct session *session = &c->session;
-    const char *reason;
-    if (c->counts[ORPHANED] == 0 || !cli_has(c->cli, "delete-orphans")) return CLI_OK;
-    if (!c->json && cli_flush(c->cli) != CLI_OK) return CLI_FAILED;
-    enum cli_exit code = cli_confirm(c->cli, "Delete the orphaned objects?");
-    for (const struct extra *extra = c->extras; extra != NULL && code == CLI_OK;
-         extra = extra->next) {
-        if (judge(c, extra->key, &reason) != ORPHANED) continue;
-        io_object_delete(session->store.objects, &session->op, extra->key);
-        if (session_wait(session, 0) < 0)
-            return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "could not delete an orphan: %s",
-                                           session->op.error);
-        c->deleted++;
-    }
-    return code;
+    char name[300], detail[160];
+    (void)snprintf(name, sizeof(name), "%.*s-%d", SASL_ARG(gap->topic), gap->partition);
+    (void)snprintf(detail, sizeof(detail),
+                   "offsets %lld to %lld cannot be read: " REMOTE_METADATA_TOPIC
+                   " has no segment for them",
+                   (long long)gap->offset_first, (long long)gap->offset_end - 1);
+    report(c, MISSING, name, detail);
 }
 
 static void print_summary(struct check *c)
@@ -280,15 +392,18 @@ static void print_summary(struct check *c)
 
 static enum cli_exit report_all(struct check *c)
 {
+    for (struct extra *extra = c->extras; extra != NULL; extra = extra->next)
+        judge(c, extra);
+    if (c->session.arena.failed)
+        return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "out of memory");
     if (c->json) out_text(&c->cli->out, "{\"findings\":[");
+    for (const struct check_gap *gap = c->coverage.gaps; gap != NULL; gap = gap->next)
+        report_gap(c, gap);
     for (const struct catalog_partition *p = c->catalog.first; p != NULL; p = p->next)
         for (const struct catalog_segment *s = p->first; s != NULL; s = s->next)
             if (s->expected && s->segment.state == REMOTE_COPY_FINISHED) report_segment(c, s);
-    for (const struct extra *extra = c->extras; extra != NULL; extra = extra->next) {
-        const char *reason;
-        enum finding kind = judge(c, extra->key, &reason);
-        if (kind != FINDINGS) report(c, kind, extra->key, reason);
-    }
+    for (const struct extra *extra = c->extras; extra != NULL; extra = extra->next)
+        if (extra->kind != FINDINGS) report(c, extra->kind, extra->key, extra->reason);
     if (c->catalog.invalid_records > 0)
         cli_warn(c->cli, "skipped %llu invalid records of " REMOTE_METADATA_TOPIC,
                  (unsigned long long)c->catalog.invalid_records);
@@ -299,7 +414,8 @@ static enum cli_exit report_all(struct check *c)
             c->cli, CLI_FAILED,
             "nothing was checked, because this cluster has no topic " REMOTE_METADATA_TOPIC
             "; give -b with a broker of the cluster that uses the store");
-    bool clean = c->counts[MISSING] + c->counts[DAMAGED] == 0 && c->counts[ORPHANED] == c->deleted;
+    bool clean = c->counts[MISSING] + c->counts[DAMAGED] == 0 &&
+                 c->counts[ORPHANED] == c->deleted && !c->coverage.incomplete;
     return code == CLI_OK && !clean ? CLI_FAILED : code;
 }
 
@@ -315,8 +431,12 @@ static enum cli_exit check_all(struct check *c)
     }
     if (!session_list(&c->session, c->topic == NULL ? "" : c->topic, note_object, c))
         return CLI_FAILED;
-    if (!cli_has(c->cli, "quick")) code = verify_segments(c);
-    if (code == CLI_OK) code = read_catalog(c);
+    bool quick = cli_has(c->cli, "quick");
+    for (struct catalog_partition *p = c->catalog.first; p != NULL && !quick && code == CLI_OK;
+         p = p->next)
+        code = verify_segments(c, p, 0, INT64_MAX);
+    if (quick && cli_has(c->cli, "delete-orphans")) code = verify_copies_of_extras(c);
+    if (code == CLI_OK) code = read_coverage(c);
     return code == CLI_OK ? report_all(c) : code;
 }
 
@@ -326,7 +446,7 @@ static int run(struct cli *cli)
                       .topic = cli->word_count > 0 ? cli->words[0] : NULL,
                       .json = cli_has(cli, "json"),
                       .last_extra = &c.extras};
-    enum cli_exit code = session_open(cli, &c.session);
+    enum cli_exit code = session_open_patient(cli, &c.session);
     catalog_init(&c.catalog, &c.session.arena);
     if (code == CLI_OK) code = check_all(&c);
     catalog_free(&c.catalog);
@@ -336,9 +456,10 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     SESSION_OPTIONS,
-    CLI_FLAG("quick", 0, "Only compare the keys; download nothing."),
+    CLI_FLAG("quick", 0, "Only compare the keys; download nothing, except to justify a deletion."),
     CLI_FLAG("delete-orphans", 0, "Delete the orphaned objects."),
     CLI_FLAG("yes", 'y', "Do not ask before deleting."),
+    SESSION_RETRY_OPTION,
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -351,9 +472,9 @@ const struct cli_command command_tier_check = {
     .arguments = "[TOPIC] --config FILE|--tier URL [--quick] [--delete-orphans [--yes]]",
     .about =
         "Compares the store with the topic __remote_log_metadata of a running cluster, and "
-        "downloads and verifies every segment. Objects that the cluster's metadata cannot "
+        "downloads and verifies every segment. An object is an orphan only if each of its offsets was deleted or has a verified copy. Other objects that the cluster's metadata cannot "
         "account for are listed as unknown, and are never deleted.\n\n"
-        "The exit code is 1 if an object is missing or damaged, if an orphan remains, or if the store has objects and the cluster has no remote metadata.",
+        "The exit code is 1 if an object is missing or damaged, if offsets have no segment, if a tiered partition is offline, if an orphan remains, or if the store has objects and the cluster has no remote metadata.",
     .options = options,
     .words_max = 1,
     .run = run,

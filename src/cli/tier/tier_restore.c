@@ -1,28 +1,19 @@
 /* tier_restore.c - `dohle tier restore`: fills an empty topic of a stopped node from a store alone.
  *
- * After an unclean election, a store can hold two branches of a partition. The segment with the
- * highest leader epoch belongs to the surviving one, and its epoch checkpoint says which batches of
- * the other segments do too. No partition is changed until all are downloaded. */
+ * No partition is changed until all are downloaded. */
 #include <errno.h>
+#include <sys/stat.h>
 
 #include "base/sort.h"
 #include "base/uuid.h"
 #include "cli/log/log_journals.h"
 #include "cli/server/start.h"
 #include "cli/server/stored_metadata.h"
+#include "cli/tier/restore_history.h"
 #include "cli/tier/restore_log.h"
-#include "cli/tier/session.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
-#include "log/partition/epochs.h"
 #include "security/sasl/text.h"
-
-struct source {
-    struct remote_partition partition;
-    struct remote_segment segment; /* Without epochs; `offset_end` is INT64_MAX if it is unknown. */
-    int32_t last_epoch;
-    bool incomplete; /* Its upload or deletion was interrupted. */
-};
 
 struct directory {
     const char *path;
@@ -34,8 +25,11 @@ struct target {
     struct target *next;
     const struct directory *directory;
     struct restore_log log;
-    struct source *sources; /* By first offset. */
+    struct restore_source *sources; /* By first offset. */
     size_t source_count;
+    int64_t covered_end; /* The offsets below it are restored or given up. */
+    const char *damage;  /* Why offsets below `damage_end` are not restored so far; else NULL. */
+    int64_t damage_end;
 };
 
 struct restore {
@@ -44,7 +38,7 @@ struct restore {
     const char *topic, *new_name;
     bool id_given;
     struct uuid topic_id;
-    struct out sources;  /* An array of struct source. */
+    struct out sources;  /* An array of struct restore_source. */
     struct image *image; /* Of the new cluster. */
     const struct image_topic *new_topic;
     struct directory dirs[LOG_DIRS_MAX];
@@ -65,10 +59,13 @@ static bool note_object(void *context, const struct io_object_entry *entry)
         !view_is(key.partition.topic, r->topic) ||
         (r->id_given && !uuid_equal(key.partition.topic_id, r->topic_id)))
         return true;
-    struct source source = {
+    struct restore_source source = {
         .partition = key.partition,
-        .segment = {
-                    .id = key.segment_id, .offset_first = key.offset_first, .custom_metadata = VIEW_NULL}
+        .segment = {.id = key.segment_id,
+                    .offset_first = key.offset_first,
+                    .custom_metadata = VIEW_NULL},
+        .has_batches = key.object == TIER_OBJECT_LOG,
+        .upload_wall_ms = entry->modified_wall_ms,
     };
     source.partition.topic = view_of_string(r->topic);
     out_bytes(&r->sources, &source, sizeof(source));
@@ -77,7 +74,7 @@ static bool note_object(void *context, const struct io_object_entry *entry)
 
 static int compare_sources(const void *left, const void *right)
 {
-    const struct source *a = left, *b = right;
+    const struct restore_source *a = left, *b = right;
     int order = memcmp(&a->partition.topic_id, &b->partition.topic_id, sizeof(struct uuid));
     if (order != 0) return order;
     if (a->partition.partition != b->partition.partition)
@@ -87,20 +84,22 @@ static int compare_sources(const void *left, const void *right)
     return memcmp(&a->segment.id, &b->segment.id, sizeof(struct uuid));
 }
 
-static enum cli_exit find_sources(struct restore *r, struct source **sources, size_t *count)
+static enum cli_exit find_sources(struct restore *r, struct restore_source **sources, size_t *count)
 {
     if (!session_list(&r->session, r->topic, note_object, r)) return CLI_FAILED;
     if (r->sources.failed) return FAIL(r, "out of memory");
-    struct source *all = *sources = (void *)r->sources.text;
-    *count = r->sources.size_bytes / sizeof(struct source);
+    struct restore_source *all = *sources = (void *)r->sources.text;
+    *count = r->sources.size_bytes / sizeof(struct restore_source);
     if (*count == 0)
         return FAIL(r, "%s has no segments of topic %s%s",
                     session_location(r->session.settings.tier, &r->session.arena), r->topic,
                     r->id_given ? " with that id" : "");
     sort_items(all, *count, sizeof(*all), compare_sources);
     size_t distinct = 1;
-    for (size_t i = 1; i < *count; i++)
+    for (size_t i = 1; i < *count; i++) {
         if (compare_sources(&all[i], &all[distinct - 1]) != 0) all[distinct++] = all[i];
+        if (all[i].has_batches) all[distinct - 1] = all[i];
+    }
     *count = distinct;
     if (uuid_equal(all[0].partition.topic_id, all[*count - 1].partition.topic_id)) return CLI_OK;
     (void)FAIL(r, "the store has several topics named %s; choose one", r->topic);
@@ -113,173 +112,215 @@ static enum cli_exit find_sources(struct restore *r, struct source **sources, si
     return CLI_FAILED;
 }
 
-/* The caller frees `out`. */
-static enum tier_result read_epochs(struct session *session,
-                                    const struct source *source,
-                                    struct epochs *out)
+/* Records that cannot be restored end the command, unless --allow-gaps gives them up. */
+static enum cli_exit give_up(struct restore *r, const char *problem)
 {
-    struct tier_bytes text = {0};
-    enum tier_result result;
-    while (session_must_repeat(
-        session, result = tier_cache_index(session->cache,
-                                           (struct tier_ref){&source->partition, &source->segment},
-                                           TIER_INDEX_EPOCHS, &text)))
-        continue;
-    if (result != TIER_OK) return result;
-    int error = epochs_read(session->cli->mem, out, text.bytes);
-    if (text.buf != NULL) buf_release(text.buf);
-    return error == 0 ? TIER_OK : TIER_E_LOCAL;
-}
-
-static enum cli_exit fail_to_read(struct restore *r,
-                                  const struct source *source,
-                                  enum tier_result result)
-{
-    return FAIL(r, "could not read the segment of %s-%d at offset %lld: %s", r->topic,
-                source->partition.partition, (long long)source->segment.offset_first,
-                result == TIER_E_LOCAL ? "its leader epoch checkpoint is invalid"
-                                       : tier_cache_error(r->session.cache));
-}
-
-/* With --allow-gaps, damage only ends a segment early. */
-static enum cli_exit tolerate(struct restore *r,
-                              const struct source *source,
-                              enum tier_result result)
-{
-    if (result == TIER_OK) return CLI_OK;
-    bool damage = result == TIER_E_DAMAGED || result == TIER_E_MISSING;
-    if (!damage || !cli_has(r->cli, "allow-gaps")) {
-        (void)fail_to_read(r, source, result);
-        if (damage) cli_hint(r->cli, "--allow-gaps restores the rest");
-        return CLI_FAILED;
-    }
-    cli_warn(r->cli, "skipped: %s", tier_cache_error(r->session.cache));
-    return CLI_OK;
-}
-
-static enum tier_result describe(struct session *session, struct source *source)
-{
-    struct tier_description description;
-    struct epochs epochs = {0};
-    enum tier_result result;
-    while (session_must_repeat(
-        session,
-        result = tier_cache_describe(
-            session->cache, (struct tier_ref){&source->partition, &source->segment}, &description)))
-        continue;
-    if (result != TIER_OK) return result;
-    source->segment = description.segment;
-    source->segment.epochs = NULL;
-    source->segment.epoch_count = 0;
-    result = read_epochs(session, source, &epochs);
-    source->last_epoch = epochs.count > 0 ? epochs.entries[epochs.count - 1].epoch : -1;
-    epochs_free(session->cli->mem, &epochs);
-    return result;
-}
-
-/* ---- one partition --------------------------------------------------------------------------- */
-
-static bool in_lineage(const struct epochs *lineage, const struct batch_header *header)
-{
-    uint32_t count = lineage->count;
-    while (count > 0 && lineage->entries[count - 1].start > header->base_offset)
-        count--;
-    return count == 0 || header->magic < 2 || header->leader_epoch < 0 ||
-           header->leader_epoch == lineage->entries[count - 1].epoch;
-}
-
-/* Appends the segment's batches from the log's end on. `*covered_end` advances with them. */
-static enum cli_exit copy_segment(struct restore *r,
-                                  struct restore_log *log,
-                                  const struct source *source,
-                                  const struct epochs *lineage,
-                                  int64_t *covered_end)
-{
-    struct tier_read read = {
-        .ref = {&source->partition, &source->segment},
-        .offset = MAX(log->offset_end, source->segment.offset_first),
-        .offset_end = INT64_MAX,
-        .max_bytes = UINT32_MAX / 4,
-        .min_one = true
-    };
-    enum tier_result result = TIER_OK;
-    bool diverged = false;
-    int error = 0;
-    while (!diverged && error == 0 && read.offset < source->segment.offset_end) {
-        struct tier_batches batches = {0};
-        while (session_must_repeat(&r->session,
-                                   result = tier_cache_read(r->session.cache, &read, &batches)))
-            continue;
-        if (result != TIER_OK || batches.data.buf == NULL) break;
-        struct batch_scan scan = batch_scan_of(batches.data.bytes);
-        struct batch_header header;
-        struct view batch;
-        while (!diverged && error == 0 && batch_next(&scan, &header, &batch)) {
-            diverged = header.base_offset < log->offset_end || !in_lineage(lineage, &header);
-            if (!diverged) error = restore_log_append(log, &header, batch);
-        }
-        buf_release(batches.data.buf);
-        read.offset = batches.offset_next;
-    }
-    *covered_end = MAX(*covered_end, log->offset_end);
-    if (result == TIER_OK && !diverged && source->segment.offset_end != INT64_MAX)
-        *covered_end = MAX(*covered_end, source->segment.offset_end);
-    if (error == 0) error = restore_log_roll(log);
-    return error != 0 ? FAIL(r, "could not write to %s: %s", log->path.text, say_errno(error))
-                      : tolerate(r, source, result);
-}
-
-static enum cli_exit check_gap(struct restore *r, const struct source *source, int64_t covered_end)
-{
-    if (covered_end < 0 || source->segment.offset_first <= covered_end) return CLI_OK;
-    const char *text = sasl_string(sasl_format(
-        &r->session.arena, "the store lacks offsets %lld to %lld of %s-%d", (long long)covered_end,
-        (long long)source->segment.offset_first - 1, r->topic, source->partition.partition));
+    if (r->session.arena.failed) return FAIL(r, "out of memory");
     if (cli_has(r->cli, "allow-gaps")) {
-        cli_warn(r->cli, "%s", text);
+        cli_warn(r->cli, "skipped: %s", problem);
         return CLI_OK;
     }
-    (void)FAIL(r, "%s", text);
+    (void)FAIL(r, "%s", problem);
     cli_hint(r->cli, "--allow-gaps restores the rest");
     return CLI_FAILED;
 }
 
-/* Describes all sources. `*newest` is the last one of the surviving branch, or NULL. */
-static enum cli_exit describe_all(struct restore *r,
-                                  struct target *target,
-                                  const struct source **newest)
+static const char *read_problem(struct restore *r,
+                                const struct restore_source *source,
+                                enum tier_result result)
 {
-    *newest = NULL;
-    for (struct source *s = target->sources; s < target->sources + target->source_count; s++) {
-        enum tier_result result = describe(&r->session, s);
-        s->incomplete = result != TIER_OK;
-        if (result == TIER_E_MISSING)
-            cli_warn(r->cli, "skipped an incomplete segment: %s",
-                     tier_cache_error(r->session.cache));
-        else if (tolerate(r, s, result) != CLI_OK)
-            return CLI_FAILED;
-        if (!s->incomplete && (*newest == NULL || s->last_epoch >= (*newest)->last_epoch))
-            *newest = s;
+    const char *cause = result == TIER_E_LOCAL    ? "its leader epoch checkpoint is invalid"
+                        : result == TIER_E_MEMORY ? "out of memory"
+                                                  : tier_cache_error(r->session.cache);
+    struct view text = sasl_format(
+        &r->session.arena, "could not read the segment of %s-%d at offset %lld: %s", r->topic,
+        source->partition.partition, (long long)source->segment.offset_first, cause);
+    return r->session.arena.failed ? "out of memory" : sasl_string(text);
+}
+
+static bool is_damage(enum tier_result result)
+{
+    return result == TIER_E_DAMAGED || result == TIER_E_MISSING || result == TIER_E_LOCAL;
+}
+
+/* ---- choosing the segments of a partition ---------------------------------------------------- */
+
+static bool is_named(const struct restore_source *source, const char *history)
+{
+    struct uuid id;
+    return uuid_from_base64(view_of_string(history), &id) && uuid_equal(id, source->segment.id);
+}
+
+static enum cli_exit check_history_options(struct restore *r,
+                                           const struct restore_source *sources,
+                                           size_t count)
+{
+    const char *history;
+    for (int at = 0; (history = cli_next(r->cli, "history", &at)) != NULL;) {
+        size_t i = 0;
+        while (i < count && !is_named(&sources[i], history))
+            i++;
+        if (i == count)
+            return FAIL(
+                r,
+                "the store has no history %s of topic %s; without --history, this command names the histories that it leaves out",
+                history, r->topic);
     }
     return CLI_OK;
 }
 
+/* Describes all sources. `*named` is the one that --history names, or NULL. */
+static enum cli_exit describe_all(struct restore *r,
+                                  struct target *target,
+                                  struct restore_source **named)
+{
+    *named = NULL;
+    for (struct restore_source *s = target->sources; s < target->sources + target->source_count;
+         s++) {
+        enum tier_result result =
+            restore_history_describe(&r->session, s, s == target->sources ? NULL : s - 1);
+        if (result == TIER_E_MISSING)
+            cli_warn(r->cli, "found an incomplete segment: %s", tier_cache_error(r->session.cache));
+        else if (result != TIER_OK && !is_damage(result))
+            return FAIL(r, "%s", read_problem(r, s, result));
+        else if (result != TIER_OK && give_up(r, read_problem(r, s, result)) != CLI_OK)
+            return CLI_FAILED;
+        const char *history;
+        for (int at = 0; (history = cli_next(r->cli, "history", &at)) != NULL;) {
+            if (!is_named(s, history)) continue;
+            if (s->offset_end == 0)
+                return FAIL(r, "the last segment of history %s cannot be read", history);
+            if (*named != NULL && *named != s)
+                return FAIL(
+                    r,
+                    "--history names two histories of %s-%d; restore each into a topic of its own",
+                    r->topic, s->partition.partition);
+            *named = s;
+        }
+    }
+    return CLI_OK;
+}
+
+/* Finds what the listing and the manifests show to be lost, before anything is downloaded. */
+static enum cli_exit check_gaps(struct restore *r, const struct target *target)
+{
+    const struct restore_source *end = target->sources + target->source_count;
+    int32_t partition = target->sources->partition.partition;
+    int64_t offset_first = INT64_MAX, offset_end = 0;
+    enum cli_exit code = CLI_OK;
+    for (const struct restore_source *s = target->sources; s < end && code == CLI_OK; s++) {
+        if (s->until == 0) continue;
+        if (offset_end > 0 && s->segment.offset_first > offset_end)
+            code =
+                give_up(r, sasl_string(sasl_format(
+                               &r->session.arena, "the store lacks offsets %lld to %lld of %s-%d",
+                               (long long)offset_end, (long long)s->segment.offset_first - 1,
+                               r->topic, partition)));
+        offset_first = MIN(offset_first, s->segment.offset_first);
+        offset_end = MAX(offset_end, s->until);
+    }
+    /* No gap reveals an incomplete segment before the first or after the last complete one. */
+    for (const struct restore_source *s = target->sources; s < end && code == CLI_OK; s++) {
+        int64_t first = s->segment.offset_first;
+        int64_t known_end = s->segment.offset_end == INT64_MAX ? 0 : s->segment.offset_end;
+        if (s->offset_end == 0 &&
+            (first < offset_first || first >= offset_end || known_end > offset_end))
+            code = give_up(
+                r,
+                sasl_string(sasl_format(
+                    &r->session.arena,
+                    "the segment of %s-%d at offset %lld is incomplete, and no other has its records; an interrupted upload or deletion also leaves one",
+                    r->topic, partition, (long long)first)));
+    }
+    return code;
+}
+
+static enum cli_exit choose_sources(struct restore *r, struct target *target)
+{
+    struct restore_source *named;
+    enum cli_exit code = describe_all(r, target, &named);
+    if (code != CLI_OK) return code;
+    return restore_history_choose(&r->session, target->sources, target->source_count, named)
+               ? check_gaps(r, target)
+               : CLI_FAILED;
+}
+
+/* ---- downloading a partition ----------------------------------------------------------------- */
+
+/* Appends the range's batches. `*error` is the log's. */
+static enum tier_result copy_range(struct restore *r,
+                                   struct restore_log *log,
+                                   const struct restore_source *source,
+                                   const struct restore_range *range,
+                                   int *error)
+{
+    struct tier_ref ref = {&source->partition, &source->segment};
+    for (int64_t offset = range->offset_first; *error == 0 && offset < range->offset_end;) {
+        struct tier_batches batches;
+        enum tier_result result = session_read(&r->session, ref, offset, &batches);
+        if (result != TIER_OK || batches.data.buf == NULL) return result;
+        struct batch_scan scan = batch_scan_of(batches.data.bytes);
+        struct batch_header header;
+        struct view batch;
+        bool overlaps = false;
+        while (!overlaps && *error == 0 && batch_next(&scan, &header, &batch) &&
+               header.base_offset < range->offset_end) {
+            overlaps = header.base_offset < log->offset_end;
+            if (!overlaps) *error = restore_log_append(log, &header, batch);
+        }
+        buf_release(batches.data.buf);
+        if (overlaps) return TIER_E_CANCELED;
+        offset = batches.offset_next;
+    }
+    return TIER_OK;
+}
+
+static enum cli_exit copy_segment(struct restore *r,
+                                  struct target *target,
+                                  const struct restore_source *source)
+{
+    struct restore_log *log = &target->log;
+    struct restore_range range = {
+        source->segment.id, MAX(log->offset_end, source->segment.offset_first), source->until};
+    enum tier_result result = TIER_OK;
+    bool reused;
+    int error = restore_log_reuse(log, &range, &reused);
+    if (error == 0 && !reused) result = copy_range(r, log, source, &range, &error);
+    if (error == 0) error = restore_log_roll(log, result == TIER_OK ? &range : NULL);
+    if (error != 0) return FAIL(r, "could not write to %s: %s", log->path.text, say_errno(error));
+    target->covered_end =
+        MAX(target->covered_end, result == TIER_OK ? source->until : log->offset_end);
+    if (result == TIER_OK) return CLI_OK;
+    const char *problem =
+        result != TIER_E_CANCELED
+            ? read_problem(r, source, result)
+            : sasl_string(sasl_format(
+                  &r->session.arena, "the batches of two segments of %s-%d overlap at offset %lld",
+                  r->topic, source->partition.partition, (long long)log->offset_end));
+    if (result != TIER_E_CANCELED && !is_damage(result)) return FAIL(r, "%s", problem);
+    target->damage = problem;
+    target->damage_end = MAX(target->damage_end, source->until);
+    return CLI_OK;
+}
+
+/* No source is left that starts below `offset`, so no second copy repairs damage there. */
+static enum cli_exit check_covered(struct restore *r, struct target *target, int64_t offset)
+{
+    bool lost = target->covered_end < MIN(offset, target->damage_end);
+    target->covered_end = MAX(target->covered_end, offset);
+    return lost ? give_up(r, target->damage) : CLI_OK;
+}
+
 static enum cli_exit download(struct restore *r, struct target *target)
 {
-    const struct source *newest;
-    struct epochs lineage = {0};
-    int64_t covered_end = -1;
-    enum cli_exit code = describe_all(r, target, &newest);
-    if (code != CLI_OK || newest == NULL) return code;
-    enum tier_result result = read_epochs(&r->session, newest, &lineage);
-    if (result != TIER_OK) code = fail_to_read(r, newest, result);
-    /* What starts after the newest segment has an older epoch, and so was abandoned. */
-    for (const struct source *s = target->sources; code == CLI_OK && s <= newest; s++) {
-        if (s->incomplete) continue;
-        code = check_gap(r, s, covered_end);
-        if (code == CLI_OK) code = copy_segment(r, &target->log, s, &lineage, &covered_end);
+    const struct restore_source *end = target->sources + target->source_count;
+    enum cli_exit code = CLI_OK;
+    for (const struct restore_source *s = target->sources; code == CLI_OK && s < end; s++) {
+        if (s->until <= target->covered_end) continue;
+        code = check_covered(r, target, s->segment.offset_first);
+        if (code == CLI_OK) code = copy_segment(r, target, s);
     }
-    epochs_free(r->cli->mem, &lineage);
+    if (code == CLI_OK) code = check_covered(r, target, INT64_MAX);
     int error = code == CLI_OK ? restore_log_finish(&target->log) : 0;
     return error != 0
                ? FAIL(r, "could not write to %s: %s", target->log.path.text, say_errno(error))
@@ -331,12 +372,29 @@ static const struct directory *directory_with(const struct restore *r, const cha
     return NULL;
 }
 
+/* The settings are the old cluster's, and say nothing about this node. So the new files deny what
+ * those deny that the node wrote last. */
+static void adopt_permissions(const char *log_dir)
+{
+    static const char *const names[] = {"__cluster_metadata-0", "__cluster_metadata-0/quorum-state",
+                                        LOG_MARK_NAME};
+    mode_t mask = umask(0);
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        struct stat status;
+        if (stat(disk_join(log_dir, names[i]).text, &status) != 0) continue;
+        mode_t denied = ~status.st_mode & (S_IRGRP | S_IWGRP | S_IROTH | S_IWOTH);
+        mask |= denied | (denied & (S_IRGRP | S_IROTH)) >> 2; /* Who may not read may not enter. */
+    }
+    umask(mask);
+}
+
 static enum cli_exit find_new_topic(struct restore *r, int32_t last_partition)
 {
     const struct directory *d = directory_with(r, "__cluster_metadata-0");
     struct io *io = r->session.store.io;
     if (d == NULL)
         return FAIL(r, "these directories lack the metadata log; add its directory with --data");
+    adopt_permissions(d->path);
     r->image = image_new(r->cli->mem, io_random(io, IO_RANDOM_HASH));
     if (r->image == NULL) return FAIL(r, "out of memory");
     if (!stored_metadata_load(&(struct stored_metadata){.io = io, .image = r->image}, d->path,
@@ -364,7 +422,7 @@ static const struct directory *choose_directory(const struct restore *r,
 }
 
 static enum cli_exit add_target(struct restore *r,
-                                struct source *sources,
+                                struct restore_source *sources,
                                 size_t count,
                                 struct target ***last)
 {
@@ -412,6 +470,9 @@ static enum cli_exit commit(struct restore *r)
                        (long long)log->offset_first,
                        (long long)(log->offset_end - log->aborted - 1),
                        (unsigned long long)log->size_bytes);
+        if (log->reused > 0)
+            out_format(&r->cli->out, "%s-%d: segments that an earlier run had downloaded: %u\n",
+                       r->new_name, t->sources->partition.partition, log->reused);
         if (log->aborted > 0)
             cli_warn(
                 r->cli,
@@ -421,14 +482,30 @@ static enum cli_exit commit(struct restore *r)
     return CLI_OK;
 }
 
+static void warn_of_absent_partitions(struct restore *r,
+                                      const struct restore_source *sources,
+                                      size_t count)
+{
+    size_t at = 0;
+    for (int32_t index = 0; index < r->new_topic->partition_count; index++) {
+        while (at < count && sources[at].partition.partition < index)
+            at++;
+        if (at == count || sources[at].partition.partition != index)
+            cli_warn(r->cli, "the store has no segments of %s-%d, so it stays empty", r->topic,
+                     index);
+    }
+}
+
 static enum cli_exit restore_all(struct restore *r)
 {
-    struct source *sources = NULL;
+    struct restore_source *sources = NULL;
     struct target **last = &r->targets;
     size_t count = 0;
     enum cli_exit code = lock_directories(r);
     if (code == CLI_OK) code = find_sources(r, &sources, &count);
+    if (code == CLI_OK) code = check_history_options(r, sources, count);
     if (code == CLI_OK) code = find_new_topic(r, sources[count - 1].partition.partition);
+    if (code == CLI_OK) warn_of_absent_partitions(r, sources, count);
     for (size_t first = 0, end = 0; code == CLI_OK && first < count; first = end) {
         while (end < count &&
                sources[end].partition.partition == sources[first].partition.partition)
@@ -436,8 +513,15 @@ static enum cli_exit restore_all(struct restore *r)
         code = add_target(r, &sources[first], end - first, &last);
     }
     for (struct target *t = r->targets; t != NULL && code == CLI_OK; t = t->next)
+        code = choose_sources(r, t);
+    if (code != CLI_OK) return code;
+    for (struct target *t = r->targets; t != NULL && code == CLI_OK; t = t->next)
         code = download(r, t);
-    return code == CLI_OK ? commit(r) : code;
+    if (code == CLI_OK) return commit(r);
+    cli_hint(
+        r->cli,
+        "no partition was changed; until the node starts, a repeated command reuses the segments that are downloaded");
+    return code;
 }
 
 static bool is_topic_name(const char *name)
@@ -460,7 +544,7 @@ static int run(struct cli *cli)
     if (id != NULL && !uuid_from_base64(view_of_string(id), &r.topic_id))
         return cli_fail(cli, CLI_USAGE, "--topic-id must have 22 characters of base64");
     out_init(&r.sources, cli->mem);
-    enum cli_exit code = session_open(cli, &r.session);
+    enum cli_exit code = session_open_patient(cli, &r.session);
     if (code == CLI_OK) code = restore_all(&r);
     for (struct target *t = r.targets; t != NULL; t = t->next) {
         restore_log_close(&t->log);
@@ -482,6 +566,12 @@ static const struct cli_option options[] = {
                0,
                "ID",
                "Which topic to restore, if the store has several of that name."),
+    CLI_OPTION(
+        "history",
+        0,
+        "ID",
+        "Which history of a partition to restore, if the store has several; may be repeated."),
+    SESSION_RETRY_OPTION,
     CLI_FLAG("allow-gaps", 0, "Skip missing and damaged records instead of failing."),
     CLI_OPTIONS_END,
 };
@@ -492,12 +582,14 @@ const struct cli_command command_tier_restore = {
     .group = CLI_CHECK,
     .summary = "rebuild a topic, with its offsets, from tiered storage alone",
     .arguments = "TOPIC --config FILE|--tier URL --data DIR [--to TOPIC] [--topic-id ID]",
-    .about = "Create the topic with one replica and enough partitions, stop the node, and run this "
-             "command. It downloads the partitions that the log directories hold, which "
-             "must be empty, and does not change the store. --config and --tier name the old "
-             "cluster's store.\n\n"
-             "Records that were never copied to the store are not restored. A transaction whose "
-             "marker is among them is aborted. See docs/tiered-storage.md.",
+    .about =
+        "Create the topic with one replica and enough partitions, stop the node, and run this "
+        "command. It downloads the partitions that the log directories hold, which "
+        "must be empty, and does not change the store. --config and --tier name the old "
+        "cluster's store.\n\n"
+        "Records that were never copied to the store are not restored. A transaction whose "
+        "marker is among them is aborted. Of several histories of a partition, the one with the highest leader epoch is restored, and the others are named. "
+        "After a failure, the same command resumes. See docs/tiered-storage.md.",
     .options = options,
     .words_min = 1,
     .words_max = 1,
