@@ -1,4 +1,4 @@
-"""Stores for tiered storage behind one interface: a folder, the strict S3 mock, and SeaweedFS.
+"""Stores for tiered storage behind one interface: a folder, the strict S3 mock, SeaweedFS and MinIO.
 
     with new_store() as store, Node(store.settings()) as node:
         with store.down():
@@ -8,6 +8,8 @@
 new_store() gives a folder, except inside `with selected(...)`. So the same case runs against each store.
 """
 import contextlib
+import hashlib
+import hmac
 import json
 import os
 import re
@@ -18,6 +20,7 @@ import socketserver
 import subprocess
 import tempfile
 import threading
+import time
 import urllib.error
 import urllib.request
 import uuid
@@ -26,12 +29,13 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
+from xml.etree import ElementTree
 
 from dohle import DOHLE, ROOT, Skip, build_lock, free_port
 from nodes import wait_for
 from s3_mock import BUCKET, KEY_ID, SECRET, S3Mock
 
-SEAWEEDFS = "seaweedfs=4.18"
+SEAWEEDFS, MINIO = "seaweedfs=4.18", "minio-server=2025.01.20.14.49.07"
 BACKENDS = "io.aiven.kafka.tieredstorage.storage"
 # Before a suite removes the machine's proxies and home directory from its own.
 INSTALL_ENVIRONMENT = dict(os.environ)
@@ -267,6 +271,45 @@ class SeaweedBucket(S3Store):
         self.request("DELETE", key)
 
 
+class SignedBucket(S3Store):
+    """A new bucket, whose objects the test reaches through the S3 API."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(port, uuid.uuid4().hex)
+        self.host = f"127.0.0.1:{port}"
+        wait_for("a new bucket", lambda: self.request("PUT", "") is not None, 600)
+
+    def request(self, method: str, key: str, data: bytes = b"", query: str = "") -> bytes:
+        path, stamp = quote(f"/{self.bucket}/{key}"), time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        payload, scope = hashlib.sha256(data).hexdigest(), f"{stamp[:8]}/us-east-1/s3/aws4_request"
+        headers = {"host": self.host, "x-amz-content-sha256": payload, "x-amz-date": stamp}
+        canonical = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", ";".join(headers), payload])
+        signature = f"AWS4{SECRET}".encode()
+        for part in [*scope.split("/"), "\n".join(["AWS4-HMAC-SHA256", stamp, scope, hashlib.sha256(canonical.encode()).hexdigest()])]:
+            signature = hmac.digest(signature, part.encode(), "sha256")
+        headers["Authorization"] = f"AWS4-HMAC-SHA256 Credential={KEY_ID}/{scope}, SignedHeaders={';'.join(headers)}, Signature={signature.hex()}"
+        request = urllib.request.Request(f"http://{self.host}{path}?{query}", data, headers | {"Content-Type": "application/octet-stream"}, method=method)
+        with urllib.request.urlopen(request, timeout=120) as response:
+            return bytes(response.read())
+
+    def keys(self) -> list[str]:
+        found: list[str] = []
+        while True:
+            page = ElementTree.fromstring(self.request("GET", "", query="list-type=2&start-after=" + quote("".join(found[-1:]), safe="")))
+            found += [key.text or "" for key in page.iterfind("{*}Contents/{*}Key")]
+            if page.findtext("{*}IsTruncated") != "true":
+                return found
+
+    def read(self, key: str) -> bytes:
+        return self.request("GET", key)
+
+    def write(self, key: str, data: bytes) -> None:
+        self.request("PUT", key, data)
+
+    def delete(self, key: str) -> None:
+        self.request("DELETE", key)
+
+
 Factory = Callable[[], AbstractContextManager[Any]]
 
 
@@ -283,17 +326,18 @@ def mock_store() -> Iterator[S3Store]:
         yield store
 
 
-def install_seaweedfs() -> Path:
-    prefix = ROOT / "build/seaweedfs"
-    with build_lock("seaweedfs"):
+def install(name: str, package: str) -> Path:
+    """Returns the directory of the package's programs."""
+    prefix = ROOT / "build" / name
+    with build_lock(name):
         if not (prefix / "installed").exists():
             if not shutil.which("micromamba"):
-                raise Skip("SeaweedFS comes from conda-forge, which needs micromamba on PATH; see test/toolchains/README.md")
+                raise Skip(f"{name} comes from conda-forge, which needs micromamba on PATH; see test/toolchains/README.md")
             shutil.rmtree(prefix, ignore_errors=True)
-            subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "--override-channels", "-c", "conda-forge", SEAWEEDFS],
+            subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "--override-channels", "-c", "conda-forge", package],
                            check=True, env=INSTALL_ENVIRONMENT)
             (prefix / "installed").touch()
-    return prefix / "bin/weed"
+    return prefix / "bin"
 
 
 def passes_doctor(store: Store, directory: Path) -> bool:
@@ -305,7 +349,7 @@ def passes_doctor(store: Store, directory: Path) -> bool:
 @contextlib.contextmanager
 def seaweedfs() -> Iterator[Factory]:
     """Runs one server, on loopback and without telemetry. The result gives each store a bucket of its own."""
-    program = install_seaweedfs()
+    program = install("seaweedfs", SEAWEEDFS) / "weed"
     ports = {f"{server}.port{kind}": free_port() for server in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")}
     with tempfile.TemporaryDirectory(prefix="dohle-seaweedfs-") as name:
         directory = Path(name)
@@ -332,6 +376,27 @@ def seaweedfs() -> Iterator[Factory]:
             process.wait()
             for option, port in ports.items():  # No option moves these.
                 Path(f"/tmp/seaweedfs-{option.partition('.')[0]}-grpc-{port}.sock").unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def minio() -> Iterator[Factory]:
+    """As seaweedfs(), without update checks or a console."""
+    program, port = install("minio", MINIO) / "minio", free_port()
+    with tempfile.TemporaryDirectory(prefix="dohle-minio-") as name:
+        directory = Path(name)
+        variables = {"HOME": name, "MINIO_ROOT_USER": KEY_ID, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
+                     "MINIO_CALLHOME_ENABLE": "off", "MINIO_CI_CD": "on"}
+        with open(directory / "log", "w") as log:
+            process = subprocess.Popen([program, "server", "--quiet", "--address", f"127.0.0.1:{port}", "--certs-dir", directory / "certs",
+                                        directory / "data"], stdout=log, stderr=log, env=variables)
+        try:
+            yield lambda: SignedBucket(port)
+        except Exception:
+            print((directory / "log").read_text()[-3000:])
+            raise
+        finally:
+            process.kill()
+            process.wait()
 
 
 FACTORIES: list[Factory] = []
