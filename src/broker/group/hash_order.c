@@ -1,7 +1,7 @@
 /* hash_order.c - see hash_order.h. */
 #include "broker/group/hash_order.h"
 
-#include "broker/shard/shards.h"
+#include "base/java_hash.h"
 
 #define FIBONACCI_MULTIPLIER 0x9e3779b97f4a7c15u /* 2^64 divided by the golden ratio. */
 
@@ -18,7 +18,7 @@ static uint32_t slot_of(const uint8_t *item, size_t key_at, uint32_t bits)
 {
     struct view key;
     memcpy(&key, item + key_at, sizeof(key));
-    int64_t hash = (int32_t)shards_key_hash(key);
+    int64_t hash = (int32_t)java_hash(key);
     return (uint32_t)(((uint64_t)hash * FIBONACCI_MULTIPLIER) >> (64 - bits));
 }
 

@@ -2,6 +2,7 @@
  * They are altered by core/controller/cluster_quota.c. */
 #include "broker/broker.h"
 #include "broker/metadata_listing.h"
+#include "broker/quota/quota_order.h"
 #include "gen/client_quota_record.h"
 #include "gen/describe_client_quotas_request.h"
 #include "gen/describe_client_quotas_response.h"
@@ -138,6 +139,7 @@ static bool quotas_fill(struct request *request,
         values++;
         out->entries.items[out->entries.count - 1].values.count++;
     }
+    quota_order_sort(out);
     return true;
 }
 

@@ -17,9 +17,6 @@
 /* Index of the shard that owns a partition. */
 uint32_t shards_owner(const struct node *node, struct view topic, int32_t partition);
 
-/* Java's String.hashCode() of UTF-8 text. */
-uint32_t shards_key_hash(struct view key);
-
 /* The partition of a key: the absolute value of Java's string hash, modulo `partitions`. */
 uint32_t shards_key_partition(struct view key, uint32_t partitions);
 

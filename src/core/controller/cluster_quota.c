@@ -228,6 +228,13 @@ static bool limiting_copy_entity(struct limiting *limiting)
         limiting->record.entity.items[i].entity_type = part->entity_type;
         limiting->record.entity.items[i].entity_name = part->entity_name;
     }
+    /* Kafka responds with client-id before user. */
+    struct alter_client_quotas_response_entity_data *parts = limiting->out->entity.items;
+    if (count == 2 && view_is(parts[1].entity_type, "client-id")) {
+        struct alter_client_quotas_response_entity_data first = parts[0];
+        parts[0] = parts[1];
+        parts[1] = first;
+    }
     return true;
 }
 
