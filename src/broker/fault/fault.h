@@ -47,7 +47,7 @@ struct fault_name {
 };
 
 /* Take the first of a list of names: a kind byte, a big-endian uint16 size and the bytes, each.
- * False: no whole name is left. */
+ * A group or transactional id precedes its topics. False: no whole name is left. */
 MUST_USE bool fault_name_next(struct view *names, struct fault_name *out);
 
 /* A request, as it is matched and kept. */
@@ -59,6 +59,7 @@ struct fault_request {
     int16_t api_key;
     int16_t version;
     bool from_node;
+    bool no_place; /* For the error of a rule that is per topic; such a rule does not match. */
     struct view client_id, principal_type, principal_name;
     struct view names;
     struct view body; /* Encoded; null: too large to keep. */
@@ -132,6 +133,9 @@ struct fault_slot *fault_rule_next(struct fault_state *state, uint64_t *id);
 uint64_t fault_rule_fire(struct fault_state *state,
                          const struct fault_request *request,
                          struct fault_rule *out);
+
+/* Do clients ignore, or misread, most errors at the top level of this API's responses? */
+bool fault_has_only_topic_errors(int16_t api_key);
 
 /* Does the rule concern single topics or partitions, rather than the request as a whole? */
 bool fault_rule_is_per_topic(const struct fault_rule *rule);

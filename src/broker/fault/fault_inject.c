@@ -4,8 +4,10 @@
 #include "broker/fault/fault_inject.h"
 
 #include "broker/api_error.h"
-#include "broker/fault/fault_message.h"
+#include "broker/fault/fault_error.h"
+#include "broker/partition_filter.h"
 #include "broker/shard/spread.h"
+#include "broker/share/share.h"
 #include "gen/fetch_request.h"
 #include "gen/produce_request.h"
 
@@ -14,12 +16,12 @@
 
 /* In the request's arena. */
 struct fault {
-    struct request_filter filter;
+    struct partition_filter hooks;
     struct request *request;
     uint64_t id;
     struct fault_rule rule;
-    bool per_topic; /* The error concerns only the matching topics and partitions. */
-    void *errors;   /* Their response. */
+    const void *named; /* The request's message, with the partitions of its share session. */
+    struct fault_error error;
     struct shard_timer timer;
     int64_t until_ms;
     void (*resume)(struct request *request);
@@ -27,19 +29,12 @@ struct fault {
 
 static struct fault *fault_of(const struct request *request)
 {
-    return container_of(request->filter, struct fault, filter);
+    return container_of(request->filter, struct fault, hooks.filter);
 }
 
 static struct fault_state *state_of(const struct request *request)
 {
     return node_of(request->shard)->options.faults;
-}
-
-static struct fault_message message_of(const struct request *request,
-                                       const struct wire_message *type,
-                                       const void *value)
-{
-    return (struct fault_message){type, request->version, value, node_of(request->shard)->image};
 }
 
 static void call_handler(struct request *request)
@@ -81,7 +76,7 @@ static void delay(struct fault *fault, void (*resume)(struct request *request))
 {
     struct request *request = fault->request;
     int64_t now_ms = io_now_ms(request->shard->io);
-    request->filter = &fault->filter;
+    request->filter = &fault->hooks.filter;
     request->gone = delay_cancel;
     fault->resume = resume;
     fault->until_ms = now_ms + fault->rule.action.delay_ms + 1; /* The clock is rounded down. */
@@ -91,28 +86,6 @@ static void delay(struct fault *fault, void (*resume)(struct request *request))
 
 /* ---- responses ------------------------------------------------------------------------------- */
 
-/* The response that fails `message`. NULL: no memory. */
-static void *error_response(struct request *request, const void *message, int16_t code, bool items)
-{
-    struct api api = node_of(request->shard)->process->apis[request->api->key];
-    api.net.api_key = request->api->key; /* ApiVersions has no row. */
-    struct api_error error = {&api, request->version, code, &request->arena, items};
-    void *response = request_response(request);
-    return response != NULL && api_error_build(&error, message, response) ? response : NULL;
-}
-
-static void *with_errors(struct fault *fault, void *response)
-{
-    struct request *request = fault->request;
-    struct fault_message message = message_of(request, request->api->response, response);
-    if (!fault->per_topic || response == fault->errors) return fault->errors;
-    if (fault->rule.action.apply)
-        message.value =
-            fault_message_select(&message, &fault->rule.match, false, &request->arena).value;
-    return message.value == NULL ? NULL
-                                 : fault_message_merge(&message, fault->errors, &request->arena);
-}
-
 static bool has_response(const struct request *request)
 {
     return request->api->key != API_PRODUCE ||
@@ -121,7 +94,7 @@ static bool has_response(const struct request *request)
 
 static void respond(struct request_filter *filter, void *response)
 {
-    struct fault *fault = container_of(filter, struct fault, filter);
+    struct fault *fault = container_of(filter, struct fault, hooks.filter);
     struct request *request = fault->request;
     const struct fault_action *action = &fault->rule.action;
     bool late = action->apply && action->delay_ms > 0;
@@ -133,7 +106,8 @@ static void respond(struct request_filter *filter, void *response)
         delay(fault, request_drop);
     } else if (response == NULL) {
         request_finish(request);
-    } else if (action->error != KAFKA_NONE && (response = with_errors(fault, response)) == NULL) {
+    } else if (action->error != KAFKA_NONE &&
+               (response = fault_error_merge(&fault->error, request, response)) == NULL) {
         request_close(request, "not enough memory for the response");
     } else if (!late) {
         request_reply(request, response);
@@ -145,39 +119,19 @@ static void respond(struct request_filter *filter, void *response)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* Leave the failing partitions out of the request. False: the handler has nothing to do. */
-static bool split(struct fault *fault)
+static int16_t partition_error(struct partition_filter *hooks, struct view topic, int32_t partition)
 {
-    struct request *request = fault->request;
-    struct fault_message message = message_of(request, request->api->request, request->message);
-    struct fault_selection rest =
-        fault_message_select(&message, &fault->rule.match, false, &request->arena);
-    if (rest.value == NULL) return false;
-    request->message = rest.value;
-    if (request->api->key == API_FETCH) /* An error ends the wait. */
-        ((struct fetch_request *)rest.value)->max_wait_ms = 0;
-    /* The one lists the brokers too, and the other advances its share session. */
-    return rest.count > 0 || request->api->key == API_METADATA ||
-           request->api->key == API_SHARE_ACKNOWLEDGE;
+    const struct fault_rule *rule = &container_of(hooks, struct fault, hooks)->rule;
+    if (rule->action.apply || !fault_matches_partition(&rule->match, topic, partition))
+        return KAFKA_NONE;
+    return rule->action.error;
 }
 
 /* False: no memory. */
-static bool prepare_errors(struct fault *fault)
+static bool prepare_error(struct fault *fault)
 {
-    struct request *request = fault->request;
-    struct fault_message failing = message_of(request, request->api->request, request->message);
-    /* A share session would miss a partition that is left out of a ShareFetch. */
-    fault->per_topic = fault_rule_is_per_topic(&fault->rule) &&
-                       request->api->key != API_SHARE_FETCH &&
-                       fault_message_has_topic_errors(request->api->response, request->version);
-    if (fault->per_topic)
-        failing.value =
-            fault_message_select(&failing, &fault->rule.match, true, &request->arena).value;
-    if (failing.value == NULL) return false;
-    fault->errors =
-        error_response(request, failing.value, fault->rule.action.error, fault->per_topic);
-    request_error(request, fault->rule.action.error);
-    return fault->errors != NULL;
+    request_error(fault->request, fault->rule.action.error);
+    return fault_error_prepare(&fault->error, fault->request, fault->named, &fault->rule);
 }
 
 static void act(struct request *request)
@@ -187,15 +141,19 @@ static void act(struct request *request)
     request_throttle(request, action->throttle_ms);
     if (action->disconnect || request->connection == NULL)
         request_drop(request);
-    else if (action->error != KAFKA_NONE && !prepare_errors(fault))
+    else if (action->error != KAFKA_NONE && !prepare_error(fault))
         request_close(request, "not enough memory for the response");
-    else if (action->error == KAFKA_NONE || action->apply || (fault->per_topic && split(fault)))
+    else if (action->error == KAFKA_NONE || action->apply ||
+             fault_error_split(&fault->error, request))
         call_handler(request);
     else
-        request_reply(request, fault->errors);
+        request_reply(request, fault->error.response);
 }
 
-static void fire(struct request *request, uint64_t id, const struct fault_rule *rule)
+static void fire(struct request *request,
+                 const void *named,
+                 uint64_t id,
+                 const struct fault_rule *rule)
 {
     char client[80];
     say(request->shard->say, SAY_INFO, SAY_IN_REQUEST,
@@ -207,8 +165,14 @@ static void fire(struct request *request, uint64_t id, const struct fault_rule *
         request_close(request, "not enough memory for the request");
         return;
     }
-    *fault = (struct fault){.filter = {respond}, .request = request, .id = id, .rule = *rule};
-    request->filter = &fault->filter;
+    *fault = (struct fault){
+        .hooks = {{respond}, partition_error},
+        .request = request,
+        .id = id,
+        .rule = *rule,
+        .named = named
+    };
+    request->filter = &fault->hooks.filter;
     request->exclusive = true; /* A pipelined request must not overtake it. */
     if (rule->action.delay_ms > 0 && !rule->action.apply)
         delay(fault, act);
@@ -262,12 +226,15 @@ static void handle(struct shard *shard, struct request *request)
         call_handler(request);
         return;
     }
-    struct fault_message message = message_of(request, request->api->request, request->message);
+    struct fault_message message = {request->api->request, request->version, request->message,
+                                    node_of(shard)->image};
+    if (seen.api_key == API_SHARE_FETCH) message.value = share_fetch_with_session(request);
     struct fault_rule rule;
     struct out names;
     out_init(&names, shard->mem);
     fault_message_names(&message, &names);
     seen.names = out_so_far(&names);
+    seen.no_place = fault_error_has_no_place(request, seen.names);
     bool refused = seen.api_key == API_FETCH && fault_rule_needs_topics(state, &seen) &&
                    !end_fetch_session(request);
     if (!refused) seen.rule = fault_rule_fire(state, &seen, &rule);
@@ -276,7 +243,8 @@ static void handle(struct shard *shard, struct request *request)
     if (refused)
         api_error_reply(request, KAFKA_FETCH_SESSION_ID_NOT_FOUND);
     else if (seen.rule != 0)
-        fire(request, seen.rule, &rule);
+        fire(request, seen.api_key == API_SHARE_FETCH ? message.value : request->message, seen.rule,
+             &rule);
     else
         call_handler(request);
 }

@@ -8,6 +8,7 @@
 
 #define ANY_VERSION (-1)
 #define ARRAYS_MAX  8u
+#define ID_KINDS    (FAULT_GROUP | FAULT_TRANSACTIONAL_ID)
 
 /* ---- the schema ------------------------------------------------------------------------------ */
 
@@ -88,6 +89,26 @@ bool fault_message_has_topic_errors(const struct wire_message *response, int16_t
     return has_topic_errors(response->shape, version, false);
 }
 
+/* The list of groups or transactional ids at the top level, or NULL. */
+static const struct wire_field *id_list(const struct fault_message *message)
+{
+    static const char *const coordinators[] = {"CoordinatorKeys", "Coordinators", NULL};
+    const struct wire_struct *shape = message->type->shape;
+    for (uint32_t i = 0; i < shape->field_count; i++) {
+        const struct wire_field *field = wire_struct_field(shape, i);
+        if (!is_in(field, message->version) || !(field->flags & WIRE_FIELD_ARRAY)) continue;
+        uint32_t kinds =
+            is_nested(field) ? kinds_in(wire_field_shape(field), message->version) : kind_of(field);
+        if (kinds & ID_KINDS || is_named(field, coordinators)) return field;
+    }
+    return NULL;
+}
+
+bool fault_message_lists_ids(const struct fault_message *message)
+{
+    return id_list(message) != NULL;
+}
+
 /* The fields of a struct that lead to topics and partitions. */
 struct layout {
     const struct wire_field *topic_name, *topic_id, *partition;
@@ -150,12 +171,24 @@ static int32_t int32_at(const uint8_t *at)
     return value;
 }
 
+/* Of an item of id_list(). */
+static struct view id_at(const struct wire_field *list, const uint8_t *item)
+{
+    if (list->type == WIRE_STRING) return view_at(item);
+    const struct wire_field *field = wire_struct_field(wire_field_shape(list), 0);
+    while (!(kind_of(field) & ID_KINDS) && strcmp(wire_text(field->name), "Key") != 0)
+        field++;
+    return view_at(item + field->offset);
+}
+
 /* ---- visiting topics and partitions ---------------------------------------------------------- */
 
 struct walk {
     const struct fault_message *message;
     /* Called for each partition, and with -1 for a topic without any. True: keep it. */
     bool (*visit)(struct walk *walk, struct view topic, int32_t partition);
+    const struct wire_field *ids; /* id_list(), if `enter` is to be called for its items. */
+    void (*enter)(struct walk *walk, const uint8_t *item);
     struct arena *arena; /* For copies; NULL: only visit. */
     bool keep_others;    /* Items that have no topics. */
     uint32_t visited, kept;
@@ -204,6 +237,7 @@ static struct wire_array walk_array(struct walk *walk,
         const uint8_t *item = item_at(in, field, i);
         uint8_t *copy = out.items != NULL ? item_at(out, field, out.count) : NULL;
         if (copy != NULL) memcpy(copy, item, item_bytes(field));
+        if (field == walk->ids) walk->enter(walk, item);
         if (field->type == WIRE_STRUCT)
             out.count += walk_struct(walk, &layout, topic, item, copy);
         else if (field->type == WIRE_STRING)
@@ -269,7 +303,7 @@ static bool put_partition(struct walk *walk, struct view topic, int32_t partitio
     return true;
 }
 
-/* Groups and transactional ids. */
+/* Groups and transactional ids, except in a list whose items have topics. */
 static void put_ids(const struct wire_struct *shape,
                     int16_t version,
                     const uint8_t *in,
@@ -280,7 +314,7 @@ static void put_ids(const struct wire_struct *shape,
         if (!is_in(field, version)) continue;
         uint32_t kinds =
             is_nested(field) ? kinds_in(wire_field_shape(field), version) : kind_of(field);
-        if ((kinds & (FAULT_GROUP | FAULT_TRANSACTIONAL_ID)) == 0) continue;
+        if ((kinds & ID_KINDS) == 0 || kinds & FAULT_TOPIC) continue;
         if ((field->flags & WIRE_FIELD_ARRAY) == 0) {
             put_name(names, kinds, view_at(in + field->offset));
             continue;
@@ -293,6 +327,13 @@ static void put_ids(const struct wire_struct *shape,
                 put_name(names, kinds, view_at(item_at(array, field, k)));
         }
     }
+}
+
+static void put_item_id(struct walk *walk, const uint8_t *item)
+{
+    struct naming *naming = container_of(walk, struct naming, walk);
+    put_ids(wire_field_shape(walk->ids), walk->message->version, item, naming->names);
+    naming->topic = VIEW_NULL;
 }
 
 static void put_coordinator_keys(const struct fault_message *request, struct out *names)
@@ -309,8 +350,12 @@ static void put_coordinator_keys(const struct fault_message *request, struct out
 void fault_message_names(const struct fault_message *request, struct out *names)
 {
     struct naming naming = {
-        .walk = {.message = request, .visit = put_partition},
-          .names = names, .topic = VIEW_NULL
+        .walk = {.message = request,
+                 .visit = put_partition,
+                 .ids = id_list(request),
+                 .enter = put_item_id},
+        .names = names,
+        .topic = VIEW_NULL
     };
     if (request->type == &wire_find_coordinator_request) put_coordinator_keys(request, names);
     put_ids(request->type->shape, request->version, request->value, names);
@@ -338,7 +383,7 @@ static uint8_t *copy_of(const struct fault_message *message, struct arena *arena
     return copy;
 }
 
-struct fault_selection fault_message_select(const struct fault_message *message,
+static struct fault_selection select_topics(const struct fault_message *message,
                                             const struct fault_match *match,
                                             bool matching,
                                             struct arena *arena)
@@ -353,7 +398,68 @@ struct fault_selection fault_message_select(const struct fault_message *message,
     };
     uint8_t *copy = copy_of(message, arena);
     if (copy != NULL) walk_message(&selecting.walk, copy);
-    return (struct fault_selection){arena->failed ? NULL : copy, selecting.walk.kept};
+    if (copy == NULL || arena->failed) return (struct fault_selection){0};
+    /* A group whose offsets are all asked for is left over too, although it names no topic. */
+    const struct wire_field *list = matching ? NULL : id_list(message);
+    return (struct fault_selection){
+        copy, list != NULL ? (uint32_t)MAX(array_at(copy, list).count, 0) : selecting.walk.kept};
+}
+
+static struct fault_selection select_ids(const struct fault_message *message,
+                                         const struct fault_match *match,
+                                         bool matching,
+                                         struct arena *arena)
+{
+    const struct wire_field *list = id_list(message);
+    assert(list != NULL);
+    struct view id = fault_text_view(match->group.given ? &match->group : &match->transactional_id);
+    struct wire_array in = array_at(message->value, list), out = {0};
+    uint8_t *copy = copy_of(message, arena);
+    out.items = arena_take(arena, ((size_t)MAX(in.count, 0) + 1) * item_bytes(list));
+    if (copy == NULL || out.items == NULL) return (struct fault_selection){0};
+    for (int32_t i = 0; i < in.count; i++)
+        if (view_equal(id_at(list, item_at(in, list, i)), id) == matching)
+            memcpy(item_at(out, list, out.count++), item_at(in, list, i), item_bytes(list));
+    memcpy(copy + list->offset, &out, sizeof(out));
+    return (struct fault_selection){copy, (uint32_t)out.count};
+}
+
+/* Append the id_list() of `more` to that of `copy`. False: no memory. */
+static bool append_ids(const struct wire_field *list,
+                       uint8_t *copy,
+                       const uint8_t *more,
+                       struct arena *arena)
+{
+    struct wire_array old = array_at(copy, list), added = array_at(more, list);
+    if (added.count <= 0) return true;
+    old.count = MAX(old.count, 0);
+    struct wire_array all = {.count = old.count + added.count};
+    all.items = arena_take(arena, (size_t)all.count * item_bytes(list));
+    if (all.items == NULL) return false;
+    if (old.count > 0) memcpy(all.items, old.items, (size_t)old.count * item_bytes(list));
+    memcpy(item_at(all, list, old.count), added.items, (size_t)added.count * item_bytes(list));
+    memcpy(copy + list->offset, &all, sizeof(all));
+    return true;
+}
+
+struct fault_selection fault_message_select(const struct fault_message *message,
+                                            const struct fault_target *target,
+                                            bool matching,
+                                            struct arena *arena)
+{
+    assert(target->by_id || target->by_topic);
+    if (!target->by_id) return select_topics(message, target->match, matching, arena);
+    if (!target->by_topic) return select_ids(message, target->match, matching, arena);
+    struct fault_message of_id = *message;
+    of_id.value = select_ids(message, target->match, true, arena).value;
+    if (of_id.value == NULL) return (struct fault_selection){0};
+    struct fault_selection topics = select_topics(&of_id, target->match, matching, arena);
+    if (matching || topics.value == NULL) return topics;
+    struct fault_selection rest = select_ids(message, target->match, false, arena);
+    if (rest.value == NULL || !append_ids(id_list(message), rest.value, topics.value, arena))
+        return (struct fault_selection){0};
+    return (struct fault_selection){rest.value,
+                                    (uint32_t)array_at(rest.value, id_list(message)).count};
 }
 
 /* The item of `array` with the same first field as `item`, if that is a name or an id; or NULL. */
@@ -406,9 +512,12 @@ static void merge_struct(const struct wire_struct *shape,
 
 void *fault_message_merge(const struct fault_message *response,
                           const void *more,
+                          const struct fault_target *target,
                           struct arena *arena)
 {
     uint8_t *copy = copy_of(response, arena);
-    if (copy != NULL) merge_struct(response->type->shape, response->version, copy, more, arena);
+    if (copy == NULL) return NULL;
+    if (!target->by_topic) return append_ids(id_list(response), copy, more, arena) ? copy : NULL;
+    merge_struct(response->type->shape, response->version, copy, more, arena);
     return arena->failed ? NULL : copy;
 }

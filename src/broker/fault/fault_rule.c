@@ -43,20 +43,26 @@ bool fault_matches(const struct fault_match *match, const struct fault_request *
     if (!sender_matches(match, request)) return false;
     bool has_topic = !fault_has_topic(match), has_group = !match->group.given;
     bool has_transaction = !match->transactional_id.given;
+    bool in_group = true, in_transaction = true; /* The topics that follow belong to a match. */
     struct view names = request->names, topic = VIEW_EMPTY;
     struct fault_name next;
     while (fault_name_next(&names, &next)) {
         switch (next.kind) {
         case FAULT_TOPIC:
             topic = next.name;
-            has_topic |= fault_matches_partition(match, topic, -1);
+            has_topic |= in_group && in_transaction && fault_matches_partition(match, topic, -1);
             break;
         case FAULT_PARTITION:
-            has_topic |= fault_matches_partition(match, topic, (int32_t)load_be32(next.name.data));
+            has_topic |= in_group && in_transaction &&
+                         fault_matches_partition(match, topic, (int32_t)load_be32(next.name.data));
             break;
-        case FAULT_GROUP: has_group |= text_matches(&match->group, next.name); break;
+        case FAULT_GROUP:
+            in_group = text_matches(&match->group, next.name);
+            has_group |= in_group;
+            break;
         case FAULT_TRANSACTIONAL_ID:
-            has_transaction |= text_matches(&match->transactional_id, next.name);
+            in_transaction = text_matches(&match->transactional_id, next.name);
+            has_transaction |= in_transaction;
             break;
         }
     }
@@ -135,21 +141,39 @@ uint64_t fault_rule_fire(struct fault_state *state,
     uint64_t id = 0;
     for (struct fault_slot *slot; (slot = fault_rule_next(state, &id)) != NULL;) {
         *out = slot->rule;
+        if (request->no_place && fault_rule_is_per_topic(out)) continue;
         if (fault_matches(&out->match, request) && slot->id == id && count_match(slot, out))
             return id;
     }
     return 0;
 }
 
-/* Clients take every top-level error of a Fetch response for a problem of the session. */
+bool fault_has_only_topic_errors(int16_t api_key)
+{
+    return api_key == API_FETCH || api_key == API_METADATA || api_key == API_SHARE_FETCH ||
+           api_key == API_SHARE_ACKNOWLEDGE;
+}
+
 bool fault_rule_is_per_topic(const struct fault_rule *rule)
 {
-    int16_t error = rule->action.error;
-    return fault_has_topic(&rule->match) ||
-           (rule->match.api_key == API_FETCH && error != KAFKA_NONE &&
-            error != KAFKA_FETCH_SESSION_ID_NOT_FOUND &&
-            error != KAFKA_INVALID_FETCH_SESSION_EPOCH &&
-            error != KAFKA_FETCH_SESSION_TOPIC_ID_ERROR);
+    switch (rule->action.error) {
+    case KAFKA_NONE:
+    case KAFKA_FETCH_SESSION_ID_NOT_FOUND:
+    case KAFKA_INVALID_FETCH_SESSION_EPOCH:
+    case KAFKA_FETCH_SESSION_TOPIC_ID_ERROR:
+    case KAFKA_SHARE_SESSION_NOT_FOUND:
+    case KAFKA_INVALID_SHARE_SESSION_EPOCH:
+    case KAFKA_SHARE_SESSION_LIMIT_REACHED:
+    case KAFKA_REBOOTSTRAP_REQUIRED: return fault_has_topic(&rule->match);
+    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+    case KAFKA_UNKNOWN_TOPIC_ID:
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+    case KAFKA_UNSTABLE_OFFSET_COMMIT:
+    case KAFKA_GROUP_SUBSCRIBED_TO_TOPIC:
+    case KAFKA_NOT_LEADER_OR_FOLLOWER: return true;
+    default:
+        return fault_has_topic(&rule->match) || fault_has_only_topic_errors(rule->match.api_key);
+    }
 }
 
 bool fault_rule_needs_topics(struct fault_state *state, const struct fault_request *request)

@@ -12,6 +12,12 @@ MUST_USE int share_open(struct node *node);
 /* Whether a key of FindCoordinator has the form GROUP:TOPIC_ID:PARTITION. */
 bool share_coordinator_key_valid(struct view key);
 
+/* A ShareFetch request that names, without acknowledgements, all partitions that this one concerns:
+ * also those of its share session. In the request's arena; the original if it is invalid, has no
+ * session, or there is no memory. Changes nothing. */
+struct share_fetch_request;
+const struct share_fetch_request *share_fetch_with_session(struct request *request);
+
 /* Of one shard. */
 struct share_stats {
     uint64_t sessions;   /* Now. The first shard reports those of the node. */

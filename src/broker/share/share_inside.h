@@ -141,6 +141,10 @@ void share_sessions_init(struct share_sessions *sessions, struct node *node);
  * is SHARE_SESSION_LIMIT_REACHED. */
 MUST_USE enum kafka_error share_session_use(struct share_work *work, struct share_keys *keys);
 
+/* Set `*keys` as share_session_use() would for a ShareFetch, but leave the session as it is. False:
+ * there is no session. */
+MUST_USE bool share_session_preview(struct share_work *work, struct share_keys *keys);
+
 /* Close the request's session and release the member's records. */
 void share_session_close(const struct share_work *work);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/utf8.h"
+#include "broker/partition_filter.h"
 #include "broker/quota/quotas.h"
 #include "broker/security/auth.h"
 #include "broker/shard/shards.h"
@@ -263,7 +264,8 @@ static void validate_item(const struct share_work *work, struct share_item *item
     else if (image_partition(topic, item->key.partition) == NULL)
         error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     else
-        item->owner = shards_owner(node, topic->name, item->key.partition);
+        error = partition_filter_error(work->request, topic->name, item->key.partition);
+    if (error == KAFKA_NONE) item->owner = shards_owner(node, topic->name, item->key.partition);
     if (item->fetch) item->out.error_code = error;
     if (item->acks.count <= 0 && work->request->api->key == API_SHARE_FETCH) return;
     if (topic != NULL &&
@@ -347,6 +349,37 @@ static void start(struct request *request,
     } else {
         share_refuse(request, error, invalid);
     }
+}
+
+const struct share_fetch_request *share_fetch_with_session(struct request *request)
+{
+    const struct share_fetch_request *in = request->message;
+    struct share_work work = {.request = request, .in = in};
+    struct share_keys keys = {0};
+    if (in->share_session_epoch <= 0 || in->is_renew_ack || invalid_reason(in) != NULL ||
+        collect_items(&work, list_fetch_items) != NULL || collect_forgotten(&work, &keys) != NULL ||
+        !share_session_preview(&work, &keys))
+        return in;
+    add_session_items(&work, keys);
+    struct share_fetch_request *out = broker_array(request, 1, sizeof(*out));
+    struct share_fetch_request_fetch_topic *topics =
+        broker_array(request, work.item_count, sizeof(*topics));
+    struct share_fetch_request_fetch_partition *partitions =
+        broker_array(request, work.item_count, sizeof(*partitions));
+    if (request->arena.failed) return in;
+    int32_t count = 0;
+    for (uint32_t i = 0; i < work.item_count; i++) {
+        struct share_key key = work.items[i].key;
+        if (count == 0 || !uuid_equal(topics[count - 1].topic_id, key.topic_id))
+            topics[count++] = (struct share_fetch_request_fetch_topic){
+                .topic_id = key.topic_id, .partitions.items = &partitions[i]};
+        partitions[i].partition_index = key.partition;
+        topics[count - 1].partitions.count++;
+    }
+    *out = *in;
+    out->topics.items = topics;
+    out->topics.count = count;
+    return out;
 }
 
 void handle_share_fetch(struct shard *shard, struct request *request)

@@ -229,3 +229,13 @@ enum kafka_error share_session_use(struct share_work *work, struct share_keys *k
     unlock(all);
     return error;
 }
+
+bool share_session_preview(struct share_work *work, struct share_keys *keys)
+{
+    struct share_sessions *all = lock(node_of(work->request->shard));
+    work->member = map_hash(all->seed, work->in->member_id);
+    const struct session *session = find(all, work);
+    if (session != NULL) *keys = combine(work, session->keys, *keys);
+    unlock(all);
+    return session != NULL;
+}

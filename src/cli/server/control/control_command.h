@@ -82,6 +82,13 @@ void control_remove(struct control_command *command);
 
 void control_requests(struct control_command *command);
 
+/* ---- control_records.c */
+
+/* Append the records of `request` as a JSON array; `names` is that of its struct fault_request.
+ * Appends null if `request` is NULL, or its records are damaged or too large. */
+struct produce_request;
+void control_put_records(struct out *out, const struct produce_request *request, struct view names);
+
 /* ---- control_events.c */
 
 void control_expire_member(struct control_command *command);
@@ -92,5 +99,5 @@ void control_leader(struct control_command *command);
 void control_fence(struct control_command *command); /* And unfence. */
 void control_disk(struct control_command *command);  /* fill-disk and free-disk. */
 
-/* Undo `fence` and `fill-disk` on all nodes. */
+/* Undo `kill`, `stop`, `pause`, `fence` and `fill-disk` on all nodes. */
 void control_undo_events(struct control_command *command);

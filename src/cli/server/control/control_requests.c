@@ -58,7 +58,10 @@ static void redact(const struct wire_struct *shape, uint8_t *value)
 
 /* ---- one request ----------------------------------------------------------------------------- */
 
-static void put_body(struct out *out, const struct fault_request *request, struct arena *arena)
+/* Returns the decoded request, in the arena; or NULL. */
+static const void *put_body(struct out *out,
+                            const struct fault_request *request,
+                            struct arena *arena)
 {
     const struct wire_message *type = wire_api(request->api_key)->request;
     const struct wire_form *form = wire_form(type, request->version);
@@ -71,10 +74,11 @@ static void put_body(struct out *out, const struct fault_request *request, struc
     }
     if (bytes == NULL) {
         out_text(out, "null");
-        return;
+        return NULL;
     }
     size_t size = wire_encode(form, message, bytes, NULL, 0, NULL);
     (void)json_write(out, form, view_of(bytes, (uint32_t)size));
+    return message;
 }
 
 static void put_topics(struct out *out, struct view names)
@@ -117,7 +121,11 @@ static void put_request(struct out *out,
         out_text(out, "],\"rule\":null,\"body\":");
     else
         out_format(out, "],\"rule\":%llu,\"body\":", (unsigned long long)request->rule);
-    put_body(out, request, arena);
+    const void *message = put_body(out, request, arena);
+    if (request->api_key == API_PRODUCE) {
+        out_text(out, ",\"records\":");
+        control_put_records(out, message, request->names);
+    }
     out_char(out, '}');
     arena_reset(arena);
 }
