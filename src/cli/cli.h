@@ -62,6 +62,7 @@ struct cli_command {
     int (*run)(struct cli *cli); /* Returns an enum cli_exit. */
     bool destructive;            /* Never suggested for a mistyped command. */
     bool argparse_spellings;     /* Also -x=VALUE, -xy and shortened names, as Kafka's tool has. */
+    bool takes_program;          /* Its first word and all that follows go to `cli->program`. */
 };
 
 /* One run of a command. */
@@ -75,6 +76,7 @@ struct cli {
     int given_count;
     const char *words[CLI_WORDS_MAX + 1];
     int word_count;
+    char **program; /* A command line to execute, ended by NULL; NULL: none was given. */
     struct mem *mem;
     struct out out; /* Written to standard output when the command returns. */
     FILE *errors;   /* Standard error. */

@@ -47,6 +47,7 @@ extern const struct cli_command command_log_dump;
 extern const struct cli_command command_man;
 extern const struct cli_command command_produce;
 extern const struct cli_command command_ready;
+extern const struct cli_command command_run;
 extern const struct cli_command command_start;
 extern const struct cli_command command_completions;
 extern const struct cli_command command_tier_check;
@@ -79,6 +80,7 @@ const struct cli_command *const cli_commands[] = {
     &command_start,
     &command_format,
     &command_ready,
+    &command_run,
     &command_fault,
     &command_config_list,
     &command_config_explain,

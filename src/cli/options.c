@@ -349,6 +349,9 @@ enum cli_exit cli_parse(struct cli *cli, int argc, char **argv)
             enum cli_exit code = take_option(cli, argv + i, &used);
             if (code != CLI_OK) return code;
             i += used;
+        } else if (command->takes_program) {
+            cli->program = argv + i;
+            break;
         } else if (cli->word_count < MIN(command->words_max, CLI_WORDS_MAX)) {
             cli->words[cli->word_count++] = argv[i];
         } else {

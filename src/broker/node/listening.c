@@ -201,6 +201,13 @@ static uint32_t addresses_of(const struct node_listener *in,
     return count;
 }
 
+/* Some clients try only the first address of localhost, which may be ::1. */
+static bool is_test_localhost(const struct node *node, const struct node_listener *in)
+{
+    return node->options.faults != NULL && in->port != 0 && strcmp(in->host, "127.0.0.1") == 0 &&
+           strcmp(in->advertised_host, "localhost") == 0;
+}
+
 static int open_one(struct node *first, uint32_t place)
 {
     const struct node_listener *in = &first->options.listeners[place];
@@ -212,7 +219,8 @@ static int open_one(struct node *first, uint32_t place)
         .inter_broker = in->inter_broker,
         .connections_max = INT32_MAX,
         .addresses = addresses,
-        .address_count = addresses_of(in, first->options.loopback, addresses),
+        .address_count =
+            addresses_of(in, first->options.loopback || is_test_localhost(first, in), addresses),
     };
     int result = sasl_node_listen(first, in);
     if (result != 0) return result;

@@ -40,6 +40,9 @@ static uint32_t node_memory_share(const struct node *node, uint32_t usual)
 
 /* ---- logs ------------------------------------------------------------------------------------ */
 
+/* Of a test server. The ballast is as large, and parallel tests share a small temporary disk. */
+#define TEST_UNSYNCED_MAX (1024u * 1024u)
+
 static void node_log_says(void *context, const char *text)
 {
     struct node *node = context;
@@ -82,7 +85,9 @@ static int node_logs(struct node *node)
         .node_id = node->options.node_id,
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,
-        .unsynced_max_bytes = node_memory_share(node, LOG_UNSYNCED_MAX),
+        .unsynced_max_bytes = node->options.faults != NULL
+                                  ? TEST_UNSYNCED_MAX / node->count
+                                  : node_memory_share(node, LOG_UNSYNCED_MAX),
         .cleaner_map_bytes = node_memory_share(node, LOG_CLEANER_MAP_BYTES),
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),

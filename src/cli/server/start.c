@@ -68,6 +68,7 @@ struct start {
     struct start_cluster cluster; /* `count` is 0 without --nodes, until the node serves. */
     const char *set[START_SETTINGS_MAX];
     uint32_t set_count;
+    char chosen_set[3][64];         /* The settings for --port and --node-id. */
     struct io *ios[NET_SHARDS_MAX]; /* By shard; the first one's turns are the main thread's. */
     uint32_t shard_count;
     struct process *node;
@@ -100,9 +101,6 @@ static enum cli_exit collect_set(struct start *start)
         "dohle.ack.durability=replicated",
     };
     enum cli_exit code = CLI_OK;
-    if (start->test.on && start->cluster.count == 0)
-        code = add_set(start, start->secure != NULL ? "listeners=SASL_SSL://127.0.0.1:0"
-                                                    : "listeners=PLAINTEXT://127.0.0.1:0");
     for (size_t i = 0; start->test.on && i < ARRAY_SIZE(quick) && code == CLI_OK; i++)
         code = add_set(start, quick[i]);
     for (size_t i = 0; start->secure != NULL && i < START_SECURE_SETTINGS && code == CLI_OK; i++)
@@ -136,6 +134,22 @@ static enum cli_exit load_settings_quietly(struct start *start)
     enum cli_exit code = load_settings(start);
     start->say.levels = &start->levels;
     return code;
+}
+
+/* The listener and the id of a test server without --nodes. */
+static enum cli_exit add_single_set(struct start *start)
+{
+    const char *protocol = start->secure != NULL ? "SASL_SSL" : "PLAINTEXT";
+    const struct start_ports *chosen = &start->test.chosen;
+    char(*texts)[sizeof(start->chosen_set[0])] = start->chosen_set;
+    (void)snprintf(texts[0], sizeof(*texts), "listeners=%s://127.0.0.1:%u", protocol,
+                   chosen->ports[0]);
+    (void)snprintf(texts[1], sizeof(*texts), "advertised.listeners=%s://localhost:%u", protocol,
+                   chosen->ports[0]);
+    (void)snprintf(texts[2], sizeof(*texts), "node.id=%d", chosen->ids[0]);
+    enum cli_exit code = add_set(start, texts[0]);
+    if (code == CLI_OK && chosen->by_name[0]) code = add_set(start, texts[1]);
+    return code == CLI_OK && cli_has(start->cli, "node-id") ? add_set(start, texts[2]) : code;
 }
 
 static enum cli_exit open_node(struct start *start)
@@ -486,10 +500,17 @@ static enum cli_exit begin_test(struct start *start)
             return (enum cli_exit)cli_fail(cli, CLI_FAILED, "OpenSSL could not generate the keys");
     }
     start->test.on = cli_has(cli, "test");
-    if (start->test.on) return start_test_begin(cli, &start->test);
-    if (count == 0 && !cli_has(cli, "topic")) return CLI_OK;
-    return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s goes with --test",
-                                   count > 0 ? "nodes" : "topic");
+    if (start->test.on) {
+        enum cli_exit code = start_test_begin(cli, &start->test);
+        if (code == CLI_OK) code = start_ports_read(cli, (int)MAX(count, 1), &start->test.chosen);
+        return code == CLI_OK && count == 0 ? add_single_set(start) : code;
+    }
+    static const char *const test_options[] = {"nodes", "topic", "port", "node-id"};
+    for (size_t i = 0; i < ARRAY_SIZE(test_options); i++)
+        if (cli_has(cli, test_options[i]))
+            return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--%s goes with --test",
+                                           test_options[i]);
+    return CLI_OK;
 }
 
 static int run(struct cli *cli)
@@ -514,6 +535,9 @@ static int run(struct cli *cli)
             "--data is ignored: --test uses a temporary directory and removes it at exit; omit --test to keep the data");
     if (code == CLI_OK)
         code = start.cluster.count > 0 ? load_settings_quietly(&start) : load_settings(&start);
+    if (code == CLI_OK && start.cluster.count > 0)
+        code = start_ports_check_settings(cli, &start.settings, start.cluster.count,
+                                          &start.test.chosen);
     if (code == CLI_OK)
         code = start.cluster.count > 0 ? start_cluster_run(&start.cluster) : run_node(&start);
     if (start.test.on) start_test_end(&start.test);
@@ -543,6 +567,9 @@ static const struct cli_option options[] = {
     {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"           },
     {"nodes",           0,   "N",               NULL,
      "with --test: a cluster of N processes, which can be killed, paused and restarted; see `dohle help fault`"                      },
+    {"port",            0,   "PORT,...",        NULL,
+     "with --test: the nodes' ports on localhost; 0 or none: a free one"                                                             },
+    {"node-id",         0,   "ID,...",          NULL,                    "with --test: the nodes' ids, instead of 1, 2 and so on"    },
     {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"          },
     {"tap",             0,   "FILE",            NULL,
      "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                   },

@@ -4,6 +4,8 @@
 #include "broker/node/node.h"
 #include "broker/settings/settings.h"
 #include "cli/cli.h"
+#include "cli/server/start_directory.h"
+#include "cli/server/start_ports.h"
 
 /* With TLS, SASL or ACLs: removes the permissions of other users from all files that the process
  * creates, and warns if they can enter an existing metadata log. Call it before any thread starts.
@@ -42,7 +44,8 @@ struct start_topic {
 /* --test: a private directory that goes with the process, and who ends it. */
 struct start_test {
     bool on;
-    char directory[128];
+    char directory[START_DIRECTORY_BYTES];
+    struct start_ports chosen;
     struct start_topic topics[START_TOPICS_MAX];
     uint32_t topic_count;
     bool watches_input; /* Standard input is a pipe or terminal: its end is ours. */

@@ -1,7 +1,6 @@
 /* start_cluster.c - the processes of a test cluster and its commands; see start_cluster.h. */
 #include "cli/server/start_cluster.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -72,7 +71,7 @@ PRINTF(2, 3) static void add_setting(struct member_settings *out, const char *fo
         out->set[out->count++] = text;
 }
 
-/* Empty unless the user has asked for an HTTP listener, whose address goes to node 1. */
+/* Empty unless the user has asked for an HTTP listener, whose address goes to the first node. */
 static struct view http_address(const struct start_cluster *cluster,
                                 const struct start_member *member,
                                 char text[static 32])
@@ -80,30 +79,47 @@ static struct view http_address(const struct start_cluster *cluster,
     const struct property *given =
         properties_find(&cluster->settings->given, VIEW("dohle.http.listener"));
     if (given == NULL || given->value.size == 0) return VIEW("");
-    if (member->id == 1) return given->value;
+    if (member == cluster->members) return given->value;
     (void)snprintf(text, 32, "127.0.0.1:%u", member->ports[2]);
     return view_of_string(text);
+}
+
+/* The user's client listener (--nodes 1) is joined with the controller's. */
+static void add_listeners(struct member_settings *out,
+                          const struct start_cluster *cluster,
+                          const struct start_member *member)
+{
+    const char *protocol = cluster->secure != NULL ? "SASL_SSL" : "PLAINTEXT";
+    bool given = !cluster->settings->loopback;
+    char *text = out->texts[out->count];
+    (void)snprintf(text, sizeof(out->texts[0]),
+                   "listeners=%s://%.128s:%u,CONTROLLER://127.0.0.1:%u", protocol,
+                   given ? cluster->settings->listeners[0].named : "127.0.0.1", member->ports[0],
+                   member->ports[1]);
+    out->set[out->count++] = text;
+    if (cluster->test->chosen.by_name[member - cluster->members])
+        add_setting(out, "advertised.listeners=%s://localhost:%u", protocol, member->ports[0]);
 }
 
 static int run_member(struct start_cluster *cluster, const struct start_member *member)
 {
     struct member_settings out = {.given = cluster->settings};
-    int id = member->id, factor = MIN(cluster->count, 3);
-    char voters[START_NODES_MAX * 20] = "";
+    int factor = MIN(cluster->count, 3);
+    bool first = member == cluster->members;
+    char voters[START_NODES_MAX * 28] = "";
     for (int i = 0; i < cluster->count; i++)
         (void)snprintf(voters + strlen(voters), sizeof(voters) - strlen(voters),
-                       "%s%d@127.0.0.1:%u", i > 0 ? "," : "", i + 1, cluster->members[i].ports[1]);
+                       "%s%d@127.0.0.1:%u", i > 0 ? "," : "", cluster->members[i].id,
+                       cluster->members[i].ports[1]);
     char http[32], http_setting[64];
-    if (id > 1) { /* Only one node can bind the user's addresses. */
+    if (!first) { /* Only one node can bind the user's addresses. */
         (void)snprintf(http_setting, sizeof(http_setting), "dohle.http.listener=%s",
                        (const char *)http_address(cluster, member, http).data);
         out.set[out.count++] = http_setting;
         out.set[out.count++] = "dohle.console.https.listener=";
     }
-    add_setting(&out, "node.id=%d", id);
-    add_setting(&out, "listeners=%s://127.0.0.1:%u,CONTROLLER://127.0.0.1:%u",
-                cluster->secure != NULL ? "SASL_SSL" : "PLAINTEXT", member->ports[0],
-                member->ports[1]);
+    add_setting(&out, "node.id=%d", member->id);
+    add_listeners(&out, cluster, member);
     if (cluster->secure != NULL) {
         add_setting(&out, "listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL");
         add_setting(&out, "sasl.mechanism.controller.protocol=PLAIN");
@@ -112,8 +128,8 @@ static int run_member(struct start_cluster *cluster, const struct start_member *
     }
     add_setting(&out, "controller.listener.names=CONTROLLER");
     add_setting(&out, "controller.quorum.voters=%s", voters);
-    /* Node 1 wins the first election without waiting long or splitting the vote. */
-    add_setting(&out, "controller.quorum.election.timeout.ms=%d", id == 1 ? 50 : 300);
+    /* The first node wins the first election without waiting long or splitting the vote. */
+    add_setting(&out, "controller.quorum.election.timeout.ms=%d", first ? 50 : 300);
     add_setting(&out, "controller.quorum.fetch.timeout.ms=1500");
     add_setting(&out, "broker.heartbeat.interval.ms=250");
     add_setting(&out, "broker.session.timeout.ms=2000");
@@ -284,21 +300,32 @@ const char *start_cluster_change(struct start_cluster *cluster, const char *name
     return run_command(cluster, command, nodes);
 }
 
+const char *start_cluster_start_missing(struct start_cluster *cluster)
+{
+    const char *error = NULL;
+    for (int i = 0; i < cluster->count && error == NULL; i++)
+        if (cluster->members[i].pid == 0) error = launch(cluster, &cluster->members[i]);
+    for (int i = 0; i < cluster->count && error == NULL; i++)
+        if (cluster->members[i].starting) error = await_ready(cluster, &cluster->members[i]);
+    return error;
+}
+
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
-/* A socket that is bound but does not listen keeps others from being given its port, while
- * SO_REUSEADDR lets the node listen there. */
-static bool reserve_port(int *fd, uint16_t *port)
+/* The ids and the chosen ports, before a free port could be one of them. Errors are printed. */
+static enum cli_exit take_chosen(struct start_cluster *cluster)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t size = sizeof(address);
-    int on = 1;
-    *fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (*fd < 0 || bind(*fd, (struct sockaddr *)&address, size) != 0 ||
-        getsockname(*fd, (struct sockaddr *)&address, &size) != 0)
-        return false;
-    *port = ntohs(address.sin_port);
-    return setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0;
+    for (int i = 0; i < cluster->count; i++) {
+        struct start_member *member = &cluster->members[i];
+        member->id = cluster->test->chosen.ids[i];
+        member->ports[0] = cluster->test->chosen.ports[i];
+        if (member->ports[0] != 0 && !start_ports_reserve(&member->ports[0]))
+            return (enum cli_exit)cli_fail(
+                cluster->cli, CLI_FAILED,
+                "could not listen on 127.0.0.1:%u: %s; free the port, or choose another with --port",
+                member->ports[0], strerror(errno));
+    }
+    return CLI_OK;
 }
 
 /* False: see errno. The descriptors stay open until the process exits. */
@@ -322,32 +349,14 @@ static bool prepare(struct start_cluster *cluster)
     for (int i = 0; i < cluster->count; i++) {
         struct start_member *member = &cluster->members[i];
         char directory[sizeof(member->directory)];
-        member->id = i + 1;
-        (void)snprintf(directory, sizeof(directory), "%.110s/%d", cluster->test->directory, i + 1);
+        (void)snprintf(directory, sizeof(directory), "%.110s/%d", cluster->test->directory,
+                       member->id);
         memcpy(member->directory, directory, sizeof(directory));
         for (size_t k = 0; k < ARRAY_SIZE(member->ports); k++)
-            if (!reserve_port(&member->reservations[k], &member->ports[k])) return false;
+            if (member->ports[k] == 0 && !start_ports_reserve(&member->ports[k])) return false;
     }
     cluster->control = control_open(cluster);
     return cluster->control != NULL;
-}
-
-/* A setting that differs between the nodes and was given by the user, or NULL. */
-static const char *reserved_setting(const struct settings *settings)
-{
-    static const char *const names[] = {"node.id",
-                                        "broker.id",
-                                        "process.roles",
-                                        "listeners",
-                                        "advertised.listeners",
-                                        "controller.listener.names",
-                                        "controller.quorum.voters",
-                                        "controller.quorum.bootstrap.servers"};
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        const struct property *given = properties_find(&settings->given, view_of_string(names[i]));
-        if (given != NULL && given->value.size > 0) return names[i];
-    }
-    return NULL;
 }
 
 static enum cli_exit put_ready(const struct start_cluster *cluster)
@@ -366,7 +375,8 @@ static enum cli_exit put_ready(const struct start_cluster *cluster)
     for (int i = 0; i < cluster->count; i++) {
         const struct start_member *member = &cluster->members[i];
         out_format(out, "%s{\"node\":%d,\"port\":%u,\"controller_port\":%u,\"pid\":%d,\"data\":",
-                   i > 0 ? "," : "", i + 1, member->ports[0], member->ports[1], (int)member->pid);
+                   i > 0 ? "," : "", member->id, member->ports[0], member->ports[1],
+                   (int)member->pid);
         out_quoted(out, view_of_string(member->directory));
         char text[32];
         struct view http = http_address(cluster, member, text);
@@ -387,7 +397,7 @@ static enum cli_exit serve(struct start_cluster *cluster)
 {
     struct cli *cli = cluster->cli;
     cluster->deadline_ms = clock_now_ms() + START_CLUSTER_WAIT_MS;
-    const char *error = run_command(cluster, &node_commands[0], (1u << cluster->count) - 1);
+    const char *error = start_cluster_start_missing(cluster);
     cluster->formatted = true;
     if (error == NULL) error = start_cluster_create_topics(cluster);
     if (cluster->ending) return CLI_OK;
@@ -400,9 +410,9 @@ static enum cli_exit serve(struct start_cluster *cluster)
 enum cli_exit start_cluster_run(struct start_cluster *cluster)
 {
     struct cli *cli = cluster->cli;
-    const char *reserved = cli_has(cli, "tap") ? "--tap" : reserved_setting(cluster->settings);
-    if (reserved != NULL)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s cannot be used with --nodes", reserved);
+    if (cli_has(cli, "tap"))
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--tap cannot be used with --nodes");
+    if (take_chosen(cluster) != CLI_OK) return CLI_FAILED;
     if (!prepare(cluster))
         return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not prepare the cluster: %s",
                                        strerror(errno));

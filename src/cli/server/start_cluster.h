@@ -17,12 +17,11 @@ struct start_member {
     int32_t id;
     pid_t pid; /* 0: not running. */
     bool paused;
-    bool starting;       /* Its ready line has not been read. */
-    int crash_signal;    /* Of its last crash, even if it was started again; 0: none. */
-    int link;            /* For control_link_ask(). */
-    int output;          /* Its standard output, which ends when it exits. */
-    uint16_t ports[3];   /* Of the broker, the controller and the HTTP listener. */
-    int reservations[3]; /* Sockets that keep the ports while the node is down. */
+    bool starting;     /* Its ready line has not been read. */
+    int crash_signal;  /* Of its last crash, even if it was started again; 0: none. */
+    int link;          /* For control_link_ask(). */
+    int output;        /* Its standard output, which ends when it exits. */
+    uint16_t ports[3]; /* Of the broker, the controller and the HTTP listener. */
     char directory[128];
 };
 
@@ -40,7 +39,7 @@ struct start_cluster {
 
     struct client_security security; /* Of the admin requests. */
     char id[LOG_CLUSTER_ID_MAX];
-    struct start_member members[START_NODES_MAX]; /* By node id - 1. */
+    struct start_member members[START_NODES_MAX]; /* In the order of the ready line. */
     int signals;                                  /* Readable when the cluster is to end. */
     struct control *control;
     uint64_t event_serial;       /* Of the last event that was sent to a node. */
@@ -70,6 +69,10 @@ bool start_cluster_responds(struct start_cluster *cluster, struct start_member *
  * or a literal that says what failed. */
 const char *start_cluster_change(struct start_cluster *cluster, const char *name, uint32_t nodes);
 
+/* Start the nodes that are not running, and wait until all are ready. None may be paused. Returns
+ * as start_cluster_change(). */
+const char *start_cluster_start_missing(struct start_cluster *cluster);
+
 /* Wait for poll() `events` on `fd` (-1: none). False: clock_now_ms() has reached `until_ms`, or the
  * cluster is ending. */
 bool start_cluster_await(struct start_cluster *cluster, int fd, short events, int64_t until_ms);
@@ -77,9 +80,10 @@ bool start_cluster_await(struct start_cluster *cluster, int fd, short events, in
 /* Wait briefly before another attempt. False: the deadline has passed, or the cluster is ending. */
 bool start_cluster_retry(struct start_cluster *cluster);
 
-/* start_cluster_admin.c. Both return once every responsive node shows the result; with NULL, or
+/* start_cluster_admin.c. These return once every responsive node shows the result; with NULL, or
  * with a literal that says what failed. */
 const char *start_cluster_create_topics(struct start_cluster *cluster);
+const char *start_cluster_await_in_sync(struct start_cluster *cluster); /* All replicas. */
 const char *start_cluster_move_leader(struct start_cluster *cluster,
                                       struct view topic,
                                       int32_t partition,

@@ -26,13 +26,14 @@ struct admin {
 struct goal {
     struct view topic; /* Null: the goal is that all brokers are listed. */
     int32_t partition;
-    int32_t leader;                        /* 0: any. */
+    int32_t leader; /* -1: any. */
+    bool in_sync;   /* With a null topic: all replicas must be in sync too. */
     struct find_coordinator_request *find; /* Only for find_coordinator(). */
 };
 
 static bool admin_connect(struct admin *admin, int32_t id)
 {
-    struct dial_host host = {"127.0.0.1", admin->cluster->members[id - 1].ports[0]};
+    struct dial_host host = {"127.0.0.1", start_cluster_member(admin->cluster, id)->ports[0]};
     struct dial_addresses addresses;
     struct api_versions_response versions;
     dial_close(&admin->dial);
@@ -52,7 +53,7 @@ static bool describe(struct admin *admin, const struct goal *goal, struct metada
 {
     struct metadata_request_metadata_request_topic topic = {.name = goal->topic};
     struct metadata_request in = {
-        .topics = {&topic, goal->topic.null ? 0 : 1}
+        .topics = {&topic, goal->in_sync ? -1 : !goal->topic.null}
     };
     return admin_request(admin, API_METADATA, &in, out);
 }
@@ -66,21 +67,36 @@ static const struct metadata_response_metadata_response_partition *partition_of(
     return &metadata->topics.items[0].partitions.items[index];
 }
 
+static bool are_in_sync(const struct metadata_response *metadata)
+{
+    for (int32_t i = 0; i < metadata->topics.count; i++) {
+        const struct metadata_response_metadata_response_topic *topic = &metadata->topics.items[i];
+        for (int32_t k = 0; k < topic->partitions.count; k++)
+            if (topic->partitions.items[k].leader_id < 0 ||
+                topic->partitions.items[k].isr_nodes.count <
+                    topic->partitions.items[k].replica_nodes.count)
+                return false;
+    }
+    return true;
+}
+
 static bool is_reached(struct admin *admin, const struct goal *goal)
 {
     struct metadata_response metadata;
     if (!describe(admin, goal, &metadata)) return false;
-    if (goal->topic.null) return metadata.brokers.count == admin->cluster->count;
+    if (goal->topic.null)
+        return metadata.brokers.count >= admin->cluster->count && are_in_sync(&metadata);
     const struct metadata_response_metadata_response_partition *partition =
         partition_of(&metadata, goal->partition);
-    return partition != NULL && (goal->leader == 0 || partition->leader_id == goal->leader);
+    return partition != NULL && (goal->leader < 0 || partition->leader_id == goal->leader);
 }
 
 static const char *await_everywhere(struct admin *admin, const struct goal *goal)
 {
-    for (int32_t id = 1; id <= admin->cluster->count; id++) {
-        if (!start_cluster_responds(admin->cluster, &admin->cluster->members[id - 1])) continue;
-        if (!admin_connect(admin, id)) return "could not connect to a node";
+    for (int i = 0; i < admin->cluster->count; i++) {
+        struct start_member *member = &admin->cluster->members[i];
+        if (!start_cluster_responds(admin->cluster, member)) continue;
+        if (!admin_connect(admin, member->id)) return "could not connect to a node";
         while (!is_reached(admin, goal))
             if (!start_cluster_retry(admin->cluster)) return "timed out waiting for the metadata";
     }
@@ -99,7 +115,8 @@ static const char *create_topics(struct admin *admin, const struct goal *all_bro
     if (!admin_request(admin, API_CREATE_TOPICS, &in, &out) ||
         !start_test_created(&out, admin->cluster->settings->say))
         return "the topics were not created";
-    return await_everywhere(admin, &(struct goal){.topic = topics[test->topic_count - 1].name});
+    return await_everywhere(
+        admin, &(struct goal){.topic = topics[test->topic_count - 1].name, .leader = -1});
 }
 
 /* Put the node first among the replicas. */
@@ -164,9 +181,9 @@ static const char *move_leader(struct admin *admin, const struct goal *goal)
 static const char *find_coordinator(struct admin *admin, const struct goal *goal)
 {
     struct find_coordinator_response out;
-    for (int32_t id = 1; id <= admin->cluster->count; id++)
-        if (start_cluster_responds(admin->cluster, &admin->cluster->members[id - 1]) &&
-            admin_connect(admin, id) &&
+    for (int i = 0; i < admin->cluster->count; i++)
+        if (start_cluster_responds(admin->cluster, &admin->cluster->members[i]) &&
+            admin_connect(admin, admin->cluster->members[i].id) &&
             admin_request(admin, API_FIND_COORDINATOR, goal->find, &out))
             break;
     return NULL;
@@ -195,12 +212,19 @@ const char *start_cluster_create_topics(struct start_cluster *cluster)
     return with_admin(cluster, create_topics, (struct goal){.topic = VIEW_NULL});
 }
 
+const char *start_cluster_await_in_sync(struct start_cluster *cluster)
+{
+    return with_admin(cluster, await_everywhere,
+                      (struct goal){.topic = VIEW_NULL, .in_sync = true});
+}
+
 const char *start_cluster_move_leader(struct start_cluster *cluster,
                                       struct view topic,
                                       int32_t partition,
                                       int32_t leader)
 {
-    return with_admin(cluster, move_leader, (struct goal){topic, partition, leader, NULL});
+    return with_admin(cluster, move_leader,
+                      (struct goal){.topic = topic, .partition = partition, .leader = leader});
 }
 
 void start_cluster_find_coordinator(struct start_cluster *cluster, struct view key, bool group)

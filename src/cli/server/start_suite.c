@@ -4,7 +4,6 @@
  * a pidfd (the death signal of prctl follows the parent's *thread*, which in Java and Go is not
  * what is meant), and when standard input ends, if that is a pipe, a socket or a terminal. */
 #include <errno.h>
-#include <ftw.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -56,15 +55,16 @@ static void find_ends(struct start_test *test)
 enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
 {
     const char *folder = getenv("TMPDIR");
+    /* Ctrl-C signals the whole process group, but the test's teardown still needs the server. */
+    const char *new_session = getenv("DOHLE_NEW_SESSION");
+    if (new_session != NULL && strcmp(new_session, "1") == 0) (void)setsid();
     find_ends(test);
     if (folder == NULL || folder[0] != '/' || strlen(folder) > 80) folder = "/tmp";
-    (void)snprintf(test->directory, sizeof(test->directory), "%s/dohle-XXXXXX", folder);
-    if (mkdtemp(test->directory) == NULL) {
-        cli_fail(cli, CLI_FAILED, "could not create a directory in %s: %s", folder,
-                 strerror(errno));
-        test->directory[0] = '\0';
-        return CLI_FAILED;
-    }
+    start_directory_remove_leftovers(folder);
+    int error = start_directory_create(folder, test->directory);
+    if (error != 0)
+        return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not create a directory in %s: %s",
+                                       folder, strerror(error));
     (void)snprintf(test->control_path, sizeof(test->control_path), "%.93s/" CONTROL_SOCKET_NAME,
                    test->directory);
     test->faults = mmap(NULL, sizeof(*test->faults), PROT_READ | PROT_WRITE,
@@ -80,19 +80,9 @@ enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
     return code;
 }
 
-static int remove_one(const char *path, const struct stat *s, int kind, struct FTW *place)
-{
-    (void)s;
-    (void)kind;
-    (void)place;
-    (void)remove(path);
-    return 0;
-}
-
 void start_test_end(const struct start_test *test)
 {
-    if (test->directory[0] != '\0')
-        (void)nftw(test->directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    if (test->directory[0] != '\0') start_directory_remove(test->directory);
     if (test->parent_fd >= 0) close(test->parent_fd);
 }
 

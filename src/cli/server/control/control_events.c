@@ -242,10 +242,27 @@ void control_disk(struct control_command *command)
         if (nodes & 1u << i) set_full(command, i, full);
 }
 
+/* Returns whether a node was paused or is not running. */
+static bool resume_all(struct start_cluster *cluster)
+{
+    bool disturbed = false;
+    for (int i = 0; i < cluster->count; i++) {
+        disturbed |= !start_cluster_responds(cluster, &cluster->members[i]);
+        if (cluster->members[i].paused) (void)start_cluster_change(cluster, "resume", 1u << i);
+    }
+    return disturbed;
+}
+
+/* In this order: a node needs space to start, and unfencing needs a majority. */
 void control_undo_events(struct control_command *command)
 {
-    for (int i = 0; i < command->cluster->count; i++)
+    struct start_cluster *cluster = command->cluster;
+    bool disturbed = resume_all(cluster);
+    for (int i = 0; i < cluster->count; i++)
         if (command->faults->nodes[i].disk != POSIX_SPACE_REAL) set_full(command, i, false);
-    for (int i = 0; i < command->cluster->count; i++)
+    const char *error = disturbed ? start_cluster_start_missing(cluster) : NULL;
+    for (int i = 0; i < cluster->count && error == NULL; i++)
         if (command->faults->nodes[i].fenced) set_fenced(command, i, false);
+    if (disturbed && error == NULL) error = start_cluster_await_in_sync(cluster);
+    if (error != NULL) control_fail(command, "could not restore the nodes: %s", error);
 }
