@@ -11,6 +11,7 @@
 #include "core/tier/remote_index.h"
 #include "log/partition/epochs.h"
 #include "record/batch.h"
+#include "security/sasl/text.h"
 
 struct history_step {
     struct restore_source *source;
@@ -263,7 +264,8 @@ static struct restore_source *find_histories(struct sorting *s)
     return newest;
 }
 
-static void warn_of(struct sorting *s, struct restore_source *last)
+/* Describes a history, and ends with the option that selects it. */
+static const char *summary(struct sorting *s, struct restore_source *last)
 {
     char id[UUID_BASE64_BYTES + 1] = "";
     char date[32] = "an unknown time";
@@ -273,13 +275,36 @@ static void warn_of(struct sorting *s, struct restore_source *last)
         (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%SZ", &parts);
     uuid_to_base64(last->segment.id, id);
     follow(s, last);
-    cli_warn(
-        s->session->cli,
-        "%.*s-%d: left out another history, with offsets %lld to %lld and leader epoch %d, last uploaded at %s; restore it into another topic with --history=%s",
-        (int)last->partition.topic.size, (const char *)last->partition.topic.data,
-        last->partition.partition,
-        (long long)s->steps[s->step_count - 1].source->segment.offset_first,
-        (long long)last->offset_end - 1, last_epoch(last), date, id);
+    struct view text =
+        sasl_format(&s->session->arena,
+                    "offsets %lld to %lld, leader epoch %d, last upload at %s: --history=%s",
+                    (long long)s->steps[s->step_count - 1].source->segment.offset_first,
+                    (long long)last->offset_end - 1, last_epoch(last), date, id);
+    return s->session->arena.failed ? "out of memory" : sasl_string(text);
+}
+
+/* Returns the last segment of the default history; NULL if there is none, or after a failure. */
+static struct restore_source *sort_sources(struct sorting *s)
+{
+    s->steps = arena_get(&s->session->arena, s->count * sizeof(*s->steps));
+    s->failed = s->steps == NULL;
+    if (s->failed) (void)cli_fail(s->session->cli, CLI_FAILED, "out of memory");
+    for (size_t i = 0; i < s->count; i++)
+        s->sources[i].highest_end =
+            MAX(s->sources[i].offset_end, i > 0 ? s->sources[i - 1].highest_end : 0);
+    struct restore_source *newest = find_histories(s);
+    return s->failed ? NULL : newest;
+}
+
+bool restore_history_list(struct session *session, struct restore_source *sources, size_t count)
+{
+    struct sorting s = {.session = session, .sources = sources, .count = count};
+    const struct restore_source *newest = sort_sources(&s);
+    for (struct restore_source *c = sources; c < sources + count && !s.failed; c++)
+        if (c->place == RESTORE_LAST)
+            out_format(&session->cli->out, "%.*s-%d: %s%s\n", SASL_ARG(c->partition.topic),
+                       c->partition.partition, summary(&s, c), c == newest ? " (default)" : "");
+    return !s.failed;
 }
 
 bool restore_history_choose(struct session *session,
@@ -287,15 +312,8 @@ bool restore_history_choose(struct session *session,
                             size_t count,
                             struct restore_source *last)
 {
-    struct sorting s = {session, sources, count,
-                        .steps = arena_get(&session->arena, count * sizeof(struct history_step))};
-    if (s.steps == NULL) {
-        (void)cli_fail(session->cli, CLI_FAILED, "out of memory");
-        return false;
-    }
-    for (size_t i = 0; i < count; i++)
-        sources[i].highest_end = MAX(sources[i].offset_end, i > 0 ? sources[i - 1].highest_end : 0);
-    struct restore_source *newest = find_histories(&s);
+    struct sorting s = {.session = session, .sources = sources, .count = count};
+    struct restore_source *newest = sort_sources(&s);
     if (newest == NULL) return !s.failed;
     follow(&s, last != NULL ? last : newest);
     for (size_t i = 0; i < s.step_count; i++)
@@ -305,6 +323,8 @@ bool restore_history_choose(struct session *session,
         if (is_inside(&s, &sources[i])) sources[i].until = sources[i].offset_end;
     for (size_t i = 0; i < count && !s.failed; i++)
         if (sources[i].place == RESTORE_LAST && sources[i].until < sources[i].offset_end)
-            warn_of(&s, &sources[i]);
+            cli_warn(session->cli, "%.*s-%d: left out another history, with %s",
+                     SASL_ARG(sources->partition.topic), sources->partition.partition,
+                     summary(&s, &sources[i]));
     return !s.failed;
 }

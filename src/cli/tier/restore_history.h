@@ -36,3 +36,8 @@ MUST_USE bool restore_history_choose(struct session *session,
                                      struct restore_source *sources,
                                      size_t count,
                                      struct restore_source *last);
+
+/* Prints a line for each history instead. */
+MUST_USE bool restore_history_list(struct session *session,
+                                   struct restore_source *sources,
+                                   size_t count);

@@ -161,10 +161,8 @@ static enum cli_exit check_history_options(struct restore *r,
         while (i < count && !is_named(&sources[i], history))
             i++;
         if (i == count)
-            return FAIL(
-                r,
-                "the store has no history %s of topic %s; without --history, this command names the histories that it leaves out",
-                history, r->topic);
+            return FAIL(r, "the store has no history %s of topic %s; --list shows them", history,
+                        r->topic);
     }
     return CLI_OK;
 }
@@ -496,6 +494,30 @@ static void warn_of_absent_partitions(struct restore *r,
     }
 }
 
+/* The position of the next partition's first source. */
+static size_t partition_end(const struct restore_source *sources, size_t count, size_t first)
+{
+    size_t end = first;
+    while (end < count && sources[end].partition.partition == sources[first].partition.partition)
+        end++;
+    return end;
+}
+
+static enum cli_exit list_histories(struct restore *r)
+{
+    struct restore_source *sources = NULL, *named;
+    size_t count = 0;
+    enum cli_exit code = find_sources(r, &sources, &count);
+    for (size_t first = 0, end; code == CLI_OK && first < count; first = end) {
+        end = partition_end(sources, count, first);
+        code = describe_all(
+            r, &(struct target){.sources = &sources[first], .source_count = end - first}, &named);
+        if (code == CLI_OK && !restore_history_list(&r->session, &sources[first], end - first))
+            code = CLI_FAILED;
+    }
+    return code;
+}
+
 static enum cli_exit restore_all(struct restore *r)
 {
     struct restore_source *sources = NULL;
@@ -507,9 +529,7 @@ static enum cli_exit restore_all(struct restore *r)
     if (code == CLI_OK) code = find_new_topic(r, sources[count - 1].partition.partition);
     if (code == CLI_OK) warn_of_absent_partitions(r, sources, count);
     for (size_t first = 0, end = 0; code == CLI_OK && first < count; first = end) {
-        while (end < count &&
-               sources[end].partition.partition == sources[first].partition.partition)
-            end++;
+        end = partition_end(sources, count, first);
         code = add_target(r, &sources[first], end - first, &last);
     }
     for (struct target *t = r->targets; t != NULL && code == CLI_OK; t = t->next)
@@ -537,7 +557,10 @@ static int run(struct cli *cli)
                         .topic = cli->words[0],
                         .new_name = cli_has(cli, "to") ? cli_value(cli, "to") : cli->words[0],
                         .id_given = id != NULL};
-    if (!cli_has(cli, "data")) return cli_fail(cli, CLI_USAGE, "--data DIR is required");
+    const char *mode = NULL;
+    if (cli_only_one(cli, (const char *const[]){"data", "list", NULL}, &mode) != CLI_OK)
+        return CLI_USAGE;
+    if (mode == NULL) return cli_fail(cli, CLI_USAGE, "--data DIR is required");
     if (!is_topic_name(r.topic) || !is_topic_name(r.new_name))
         return cli_fail(cli, CLI_USAGE,
                         "a topic name has up to 249 letters, digits, '.', '_' and '-'");
@@ -545,7 +568,7 @@ static int run(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "--topic-id must have 22 characters of base64");
     out_init(&r.sources, cli->mem);
     enum cli_exit code = session_open_patient(cli, &r.session);
-    if (code == CLI_OK) code = restore_all(&r);
+    if (code == CLI_OK) code = cli_has(cli, "list") ? list_histories(&r) : restore_all(&r);
     for (struct target *t = r.targets; t != NULL; t = t->next) {
         restore_log_close(&t->log);
         start_restore_owner(t->log.io, t->directory->path, t->log.path.text);
@@ -571,6 +594,7 @@ static const struct cli_option options[] = {
         0,
         "ID",
         "Which history of a partition to restore, if the store has several; may be repeated."),
+    CLI_FLAG("list", 0, "Only list the histories of each partition; needs no node."),
     SESSION_RETRY_OPTION,
     CLI_FLAG("allow-gaps", 0, "Skip missing and damaged records instead of failing."),
     CLI_OPTIONS_END,
@@ -581,7 +605,9 @@ const struct cli_command command_tier_restore = {
     .name = "tier restore",
     .group = CLI_CHECK,
     .summary = "rebuild a topic, with its offsets, from tiered storage alone",
-    .arguments = "TOPIC --config FILE|--tier URL --data DIR [--to TOPIC] [--topic-id ID]",
+    .arguments =
+        "TOPIC --config FILE|--tier URL --data DIR [--to TOPIC] [--topic-id ID] [--history ID]\n"
+        "TOPIC --config FILE|--tier URL --list",
     .about =
         "Create the topic with one replica and enough partitions, stop the node, and run this "
         "command. It downloads the partitions that the log directories hold, which "
