@@ -311,6 +311,7 @@ int metadata_checkpoint_write(struct io *io,
     int64_t put = io_disk_write(io, *file, bytes.data, bytes.size, 0);
     if (put >= 0) return 0;
     io_disk_close(io, *file);
+    *file = NULL;
     return (int)put;
 }
 

@@ -191,12 +191,28 @@ static void what_cannot_be_listed_is_not_absent(void **state)
     sim_world_free(world);
 }
 
+/* The caller closes whatever it is given. */
+static void a_failed_write_returns_no_file(void **state)
+{
+    (void)state;
+    struct sim_world *world = sim_world_new(1, NULL);
+    struct sim_node *node = sim_node_new(world, "node");
+    struct io *io = sim_node_start(node);
+    struct io_file *file = NULL;
+    assert_int_equal(io_disk_mkdir(io, DIR), 0);
+    sim_node_fault(node, &(struct sim_fault){.calls = SIM_CALL_WRITE, .error = -ENOSPC});
+    assert_int_equal(metadata_checkpoint_write(io, DIR, old_id, VIEW("bytes"), &file), -ENOSPC);
+    assert_null(file);
+    sim_world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_cannot_be_listed_is_not_absent),
         cmocka_unit_test(test_crash_at_every_call),
         cmocka_unit_test(test_failing_calls),
+        cmocka_unit_test(a_failed_write_returns_no_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
