@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
+#include "core/metadata/image.h"
 #include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
 #include "log/journal/journal_format.h"
@@ -22,7 +23,8 @@
 struct search {
     struct world *world;
     enum copies_duty level; /* COPIES_SERVE or COPIES_KEEP: which files count. */
-    bool durable;           /* Only synced bytes count. */
+    bool durable;           /* Only synced bytes count, and no file that is to be deleted. */
+    int32_t node_id;        /* Whose disk is read; 0: none. */
     bool collects;
     enum copies_duty duty_max; /* With `collects`. */
     uint64_t from, to;         /* With `collects`: the bytes of interest. */
@@ -76,6 +78,7 @@ static void visit_batch(struct search *search, const struct batch_header *header
     struct copies_batch *batch =
         find_batch(copies, record.key.data[0] / 8U, header->base_offset, first);
     if (batch == NULL) return;
+    if (search->durable && copies->unassigned[batch->log] >> search->node_id & 1U) return;
     if (!search->collects)
         want(copies, batch, false);
     else if (duty_of(search->world, batch) <= search->duty_max)
@@ -179,6 +182,7 @@ static void read_entry(void *context, const struct sim_entry *entry)
     if (entry->content.size == 0 || search->world->copies.wanted_count == 0) return;
     if (search->journals ? !is_journal(entry->path) : !is_data_segment(entry->path)) return;
     if (search->level == COPIES_SERVE && !is_served(entry->path)) return;
+    if (search->durable && strstr(entry->path, "delete") != NULL) return;
     struct view bytes = search->durable ? entry->synced : entry->content;
     if (search->journals)
         read_journal(search, bytes);
@@ -189,10 +193,11 @@ static void read_entry(void *context, const struct sim_entry *entry)
 static void read_server(struct search *search, const struct server *server)
 {
     if (search->world->copies.wanted_count == 0) return;
+    search->node_id = server->id;
     for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++)
         sim_files_walk(server->base.machine, cluster_log_dirs[i], read_entry, search);
-    /* The operator puts these back. */
-    sim_files_walk(server->base.machine, COPIES_MOVED_DIR, read_entry, search);
+    if (search->level == COPIES_KEEP)
+        sim_files_walk(server->base.machine, COPIES_MOVED_DIR, read_entry, search);
 }
 
 /* Afterwards, only the batches that have no copy are wanted. */
@@ -239,6 +244,18 @@ static bool before_removal(void *context, const struct sim_removal *removal)
     return search.world->copies.wanted_count > 0;
 }
 
+/* No replica can tell such a batch from one that was never acknowledged. */
+static bool looks_uncommitted(const struct world *world,
+                              const struct sim_removal *removal,
+                              const struct copies_batch *batch)
+{
+    if (!batch->taken_unnoticed || removal->kind >= SIM_REMOVAL_OBJECT_DELETE) return false;
+    for (uint32_t i = 0; i < world->server_count; i++)
+        if (world->servers[i].base.machine == removal->node)
+            return batch->offset >= world->copies.watermarks[world->servers[i].id][batch->log];
+    return false;
+}
+
 static void after_removal(void *context, const struct sim_removal *removal)
 {
     static const char *const verbs[] = {
@@ -252,12 +269,15 @@ static void after_removal(void *context, const struct sim_removal *removal)
     struct world *world = context;
     world->counts[COUNT_REMOVALS_CHECKED]++;
     search_everywhere(world, COPIES_KEEP, false);
-    for (const struct copies_batch *batch; (batch = take_wanted(&world->copies)) != NULL;)
-        history_violation(&world->history, "last copy of offset %lld of log %u: %s %s %s",
-                          (long long)batch->offset, batch->log,
-                          removal->node == NULL ? "the operator's command"
-                                                : sim_node_name(removal->node),
-                          verbs[removal->kind], removal->name);
+    for (struct copies_batch *batch; (batch = take_wanted(&world->copies)) != NULL;)
+        if (looks_uncommitted(world, removal, batch))
+            batch->duty = COPIES_LOST;
+        else
+            history_violation(&world->history, "last copy of offset %lld of log %u: %s %s %s",
+                              (long long)batch->offset, batch->log,
+                              removal->node == NULL ? "the operator's command"
+                                                    : sim_node_name(removal->node),
+                              verbs[removal->kind], removal->name);
 }
 
 void copies_delete_object(struct world *world, const char *key)
@@ -321,8 +341,43 @@ static void excuse_missing(struct world *world, uint32_t first)
     }
 }
 
+void copies_before_change(struct world *world, const struct server *server)
+{
+    struct copies *copies = &world->copies;
+    copies_audit(world);
+    for (uint32_t i = 0; i < copies->count; i++) {
+        want(copies, &copies->batches[i], true);
+        copies->batches[i].was_held = true;
+    }
+    read_server(&(struct search){.world = world}, server);
+    for (struct copies_batch *batch; (batch = take_wanted(copies)) != NULL;)
+        batch->was_held = false;
+}
+
+void copies_excuse_unnoticed(struct world *world,
+                             const struct server *server,
+                             uint32_t log,
+                             int64_t known_end)
+{
+    struct copies *copies = &world->copies;
+    for (uint32_t i = 0; i < copies->count; i++)
+        want(copies, &copies->batches[i],
+             copies->batches[i].log == log && copies->batches[i].was_held);
+    read_server(&(struct search){.world = world, .durable = true}, server);
+    bool noticeable = false;
+    for (uint32_t i = 0; i < copies->count; i++)
+        noticeable =
+            noticeable || (copies->batches[i].wanted && copies->batches[i].offset < known_end);
+    for (struct copies_batch *batch; (batch = take_wanted(copies)) != NULL;) {
+        if (noticeable) continue;
+        batch->taken_unnoticed = true;
+        batch->duty = MAX(batch->duty, COPIES_KEEP);
+    }
+}
+
 void copies_changed_by_hand(struct world *world)
 {
+    memset(world->copies.watermarks, 0, sizeof(world->copies.watermarks));
     world->copies.changed_us = sim_now_us(world->sim);
     excuse_missing(world, 0);
 }
@@ -342,6 +397,29 @@ void copies_delete_topic(struct world *world, struct uuid topic_id)
     struct copies *copies = &world->copies;
     assert(copies->deleted_count < ARRAY_SIZE(copies->deleted_topics));
     copies->deleted_topics[copies->deleted_count++] = topic_id;
+}
+
+void copies_follow_metadata(struct world *world, const struct image *image)
+{
+    struct uuid known = {0};
+    for (uint32_t i = 0; i < world->copies.count; i++) {
+        struct copies_batch *batch = &world->copies.batches[i];
+        if (batch->duty != COPIES_SERVE || uuid_equal(batch->topic_id, known)) continue;
+        if (image_topic_by_id(image, batch->topic_id) != NULL)
+            known = batch->topic_id;
+        else
+            batch->duty = COPIES_KEEP;
+    }
+}
+
+void copies_excuse_stale_replica(struct world *world, uint32_t log)
+{
+    for (uint32_t i = 0; i < world->copies.count; i++) {
+        struct copies_batch *batch = &world->copies.batches[i];
+        if (batch->log != log) continue;
+        batch->taken_unnoticed = true;
+        batch->duty = MAX(batch->duty, COPIES_KEEP);
+    }
 }
 
 void copies_allow_aside(struct world *world)

@@ -15,8 +15,10 @@
 
 #include "sim/checkers/history.h"
 
+#define COPIES_NODES_MAX 5U
 #define COPIES_MOVED_DIR "/moved" /* Files that an operator has moved here are kept too. */
 
+struct image;
 struct server;
 struct world;
 
@@ -39,6 +41,10 @@ struct copies_batch {
     /* Zero for copies_acknowledged(). */
     enum copies_duty duty;
     uint32_t next; /* One plus the index of the next batch in its bucket; 0: none. */
+    /* An operator has taken it from its only in-sync replica, which cannot notice that. Another
+     * replica may then truncate it, unless it knows it to be committed. */
+    bool taken_unnoticed;
+    bool was_held; /* By the node whose files an operator is changing. */
     bool wanted;   /* By the search that is under way. */
 };
 
@@ -47,7 +53,12 @@ struct copies {
     uint32_t count, capacity;
     uint32_t wanted_count;
     uint32_t buckets[1024]; /* By log and offset; as `next`. */
-    int64_t changed_us;     /* When an operator last changed files. */
+    /* By log, bit i: the metadata no longer assigns it to node i, or is removing that replica. */
+    uint32_t unassigned[HISTORY_LOGS_MAX];
+    /* By node id and log: the highest high watermark that the process has had; at least since an
+     * operator last changed files. */
+    int64_t watermarks[COPIES_NODES_MAX + 1][HISTORY_LOGS_MAX];
+    int64_t changed_us; /* When an operator last changed files. */
     struct uuid deleted_topics[64];
     uint32_t deleted_count;
     uint8_t *payload; /* Room for the entries of a journal. */
@@ -68,8 +79,18 @@ void copies_acknowledged(struct world *world, const struct copies_batch *batch);
 /* Check that every batch is served or kept, as its duty says. */
 void copies_audit(struct world *world);
 
-/* An operator has changed files, right after copies_audit(). Excuse what has no durable copy now.
- */
+/* Audit, because an operator is about to change the node's files. */
+void copies_before_change(struct world *world, const struct server *server);
+
+/* Before copies_changed_by_hand(): the node is the log's only in-sync replica, and nothing on its
+ * disk shows that it had the offsets from `known_end` on. Excuse it if it has lost only those. */
+void copies_excuse_unnoticed(struct world *world,
+                             const struct server *server,
+                             uint32_t log,
+                             int64_t known_end);
+
+/* The operator has changed them. Excuse what has no durable copy now,
+ * apart from replicas that are to be deleted. */
 void copies_changed_by_hand(struct world *world);
 
 /* An operator has asked to delete the log's batches so far, except those that `keeper` (or NULL)
@@ -82,8 +103,15 @@ void copies_delete_topic(struct world *world, struct uuid topic_id);
 /* Delete an object for an operator's command, and check that as any other destructive call. */
 void copies_delete_object(struct world *world, const char *key);
 
+/* Because an operator has destroyed metadata, a replica that lacks batches counts as in sync. */
+void copies_excuse_stale_replica(struct world *world, uint32_t log);
+
 /* An operator has accepted that all batches so far may end up in files that are set aside. */
 void copies_allow_aside(struct world *world);
+
+/* An operator has destroyed metadata. The topics that the quorum's image lacks need only be kept.
+ */
+void copies_follow_metadata(struct world *world, const struct image *image);
 
 /* The byte position of a random sector with entries in a journal file. 0: it has none. */
 uint32_t copies_journal_sector(struct world *world, struct view journal);

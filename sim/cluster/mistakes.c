@@ -2,8 +2,9 @@
 #include "sim/cluster/mistakes.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
-#include "gen/alter_partition_reassignments_request.h"
+#include "broker/replica/replica.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
@@ -55,7 +56,36 @@ static struct server *choose_broker(struct world *world)
 static void note(struct world *world, const struct server *server, const char *what)
 {
     world_trace(world, "mistake: %s, %s", what, server->name);
-    copies_audit(world);
+    copies_before_change(world, server);
+}
+
+/* From the node's replication-offset-checkpoint files; 0 if they lack the topic. */
+static int64_t stored_watermark(const struct world *world,
+                                const struct server *server,
+                                uint32_t topic)
+{
+    char line[32];
+    size_t size = (size_t)snprintf(line, sizeof(line), "\n%s 0 ", topic_name(world, topic));
+    int64_t watermark = 0;
+    for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++) {
+        struct view file =
+            sim_node_peek(server->base.machine,
+                          disk_join(cluster_log_dirs[i], "replication-offset-checkpoint").text);
+        const char *at = memmem(file.data, file.size, line, size);
+        if (at != NULL && file.data[file.size - 1] == '\n')
+            watermark = MAX(watermark, strtoll(at + size, NULL, 10));
+    }
+    return watermark;
+}
+
+/* The change has left the node as a crash at an earlier time could have. */
+static void changed_without_trace(struct world *world, const struct server *server)
+{
+    for (uint32_t i = 0; i < MISTAKES_TOPICS; i++)
+        if (world->mistakes.eligible[i] == 1U << server->id)
+            copies_excuse_unnoticed(world, server, mistakes_log(i),
+                                    stored_watermark(world, server, i));
+    copies_changed_by_hand(world);
 }
 
 /* Stop the victim. Often the other brokers go down too, and return after it, so that it matters
@@ -105,7 +135,8 @@ static void restore(struct world *world,
     operator_remove(server, which);
     backup_restore(backup, server, which);
     backup_free(backup);
-    copies_changed_by_hand(world);
+    world->mistakes.metadata_destroyed |= server->base.shape.controller;
+    changed_without_trace(world, server);
 }
 
 static void restore_later(struct world *world, struct server *server)
@@ -172,7 +203,9 @@ static void wipe_volume(struct world *world)
     struct server *server = happens(world, 30) ? &world->servers[0] : choose_broker(world);
     begin_outage(world, server, any_stop(world));
     note(world, server, "wiped volume");
-    for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++)
+    world->mistakes.metadata_destroyed |= server->base.shape.controller;
+    uint32_t count = server->base.shape.log_dir_count;
+    for (uint32_t i = count > 1 && happens(world, 40) ? count - 1 : 0; i < count; i++)
         (void)sim_files_remove(server->base.machine, cluster_log_dirs[i]);
     copies_changed_by_hand(world);
     end_outage(world, server);
@@ -184,7 +217,7 @@ static void copy_without_hidden_files(struct world *world)
     begin_outage(world, server, happens(world, 70) ? OPERATOR_POWER_CUT : any_stop(world));
     note(world, server, "copy without hidden files");
     operator_remove(server, OPERATOR_HIDDEN);
-    copies_changed_by_hand(world);
+    changed_without_trace(world, server);
     end_outage(world, server);
 }
 
@@ -231,7 +264,6 @@ static void each_journal(struct world *world,
         change(world, server->base.machine, journal.text, guard);
     }
     backup_free(&files);
-    copies_changed_by_hand(world);
 }
 
 static void flip_bit(struct world *world,
@@ -275,6 +307,7 @@ static void accept_loss(struct world *world)
     begin_outage(world, server, OPERATOR_POWER_CUT);
     note(world, server, "accepted loss");
     if (happens(world, 85)) each_journal(world, server, flip_bit);
+    copies_changed_by_hand(world);
     (void)operator_replay(world, server, false, true);
     end_outage(world, server);
 }
@@ -285,6 +318,7 @@ static void force_replay(struct world *world)
     begin_outage(world, server, OPERATOR_POWER_CUT);
     note(world, server, "broken guard");
     each_journal(world, server, break_guard);
+    copies_changed_by_hand(world);
     world->mistakes.forces_replay = true;
     if (happens(world, 30)) (void)operator_replay(world, server, true, false);
     end_outage(world, server);
@@ -295,6 +329,7 @@ static void remove_open_journal(struct world *world)
     struct server *server = choose_broker(world);
     note(world, server, "removed journal");
     each_journal(world, server, remove_files);
+    changed_without_trace(world, server);
     pass_ms(world, 0, 1500);
     begin_outage(world, server, OPERATOR_POWER_CUT);
     end_outage(world, server);
@@ -339,7 +374,8 @@ static void set_tiering(struct world *world, const struct server *except, const 
     world_trace(world, "mistake: remote.storage.enable=%s", value);
     int64_t began_us = sim_now_us(world->sim);
     while (goes_on(world, began_us) && !is_tiering(world, operator_image(world), value))
-        operator_request(world, except, API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+        operator_request(world, operator_any_broker(world, except), API_INCREMENTAL_ALTER_CONFIGS,
+                         1, &request);
 }
 
 static void link_controllers(struct world *world, struct server *server, bool up)
@@ -368,8 +404,55 @@ static void switch_tiering(struct world *world)
 
 /* ---- the seed -------------------------------------------------------------------------------- */
 
+static uint32_t members(const struct image_partition *state, enum image_list list)
+{
+    struct image_ids ids = image_list(state, list);
+    uint32_t nodes = 0;
+    for (uint32_t i = 0; i < ids.count; i++)
+        nodes |= 1U << ids.items[i];
+    return nodes;
+}
+
+static void follow_partition(struct world *world,
+                             uint32_t topic,
+                             const struct image_partition *state)
+{
+    if (state == NULL) return;
+    struct mistakes *mistakes = &world->mistakes;
+    uint32_t *known = &world->copies.unassigned[mistakes_log(topic)];
+    uint32_t unassigned = (~members(state, IMAGE_REPLICAS) | members(state, IMAGE_REMOVING)) & ~1U;
+    uint32_t eligible = members(state, IMAGE_ISR) | members(state, IMAGE_ELR);
+    bool went_back =
+        mistakes->metadata_destroyed && state->partition_epoch <= mistakes->partition_epochs[topic];
+    if (went_back && unassigned != *known) copies_allow_aside(world);
+    if (went_back && (eligible & ~mistakes->eligible[topic]) != 0)
+        copies_excuse_stale_replica(world, mistakes_log(topic));
+    *known = unassigned;
+    mistakes->partition_epochs[topic] = state->partition_epoch;
+    if (eligible != 0) mistakes->eligible[topic] = eligible;
+}
+
+static void follow_watermarks(struct world *world, uint32_t topic)
+{
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        const struct server *server = &world->servers[i];
+        const struct replica *replica =
+            operator_replica(server, world->history.topics[mistakes_topic(topic)].id, 0);
+        int64_t *watermark = &world->copies.watermarks[server->id][mistakes_log(topic)];
+        if (server->base.node == NULL) *watermark = 0;
+        if (replica != NULL && replica->log != NULL && log_is_ready(replica->log))
+            *watermark = MAX(*watermark, log_high_watermark(replica->log));
+    }
+}
+
 void mistakes_tick(struct world *world)
 {
+    const struct image *image = world->features[FEATURE_MISTAKES] ? operator_image(world) : NULL;
+    for (uint32_t i = 0; world->features[FEATURE_MISTAKES] && i < MISTAKES_TOPICS; i++) {
+        follow_partition(world, i, operator_partition(image, topic_name(world, i)));
+        follow_watermarks(world, i);
+    }
+    if (image != NULL && world->mistakes.metadata_destroyed) copies_follow_metadata(world, image);
     if (!world->features[FEATURE_TIERING_OFF_AND_ON]) return;
     for (uint32_t i = 0; i < world->controller_count; i++)
         if (is_tiering(world, operator_image_of(&world->servers[i]), "false"))

@@ -20,10 +20,13 @@ struct mistakes {
     int16_t replication_factor;          /* Of those topics. */
     uint32_t topic_count;                /* The writers of so many topics are at work. */
     int64_t written_us[MISTAKES_TOPICS]; /* When the last acknowledged batch was sent. */
-    struct actor *client;                /* The operator's. */
-    bool begun;                          /* From now on a node may exit with an error. */
-    bool forces_replay;                  /* With a refused journal, --force is tried first. */
-    bool prefers_older_metadata;         /* If a node refuses the leader, the leader is right. */
+    uint32_t eligible[MISTAKES_TOPICS];  /* Bit i: node i was last seen in the ISR or the ELR. */
+    int32_t partition_epochs[MISTAKES_TOPICS];
+    struct actor *client;        /* The operator's. */
+    bool begun;                  /* From now on a node may exit with an error. */
+    bool metadata_destroyed;     /* A controller has been restored or wiped. */
+    bool forces_replay;          /* With a refused journal, --force is tried first. */
+    bool prefers_older_metadata; /* If a node refuses the leader, the leader is right. */
     struct mistakes_move {
         struct server *server;
         struct disk_path from, to;

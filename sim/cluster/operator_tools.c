@@ -22,15 +22,20 @@ const struct image *operator_image_of(const struct server *server)
     return process != NULL && process->state == PROCESS_SERVING ? process->peers[0]->image : NULL;
 }
 
+const struct raft *operator_raft(const struct server *server)
+{
+    const struct process *process = server->base.node;
+    if (process == NULL || process->state >= PROCESS_SYNCING || process->raft == NULL) return NULL;
+    return raft_loaded(process->raft) ? process->raft : NULL;
+}
+
 const struct image *operator_image(const struct world *world)
 {
     const struct image *image = NULL;
     int32_t epoch = -1;
     for (uint32_t i = 0; i < world->controller_count; i++) {
         const struct process *process = world->servers[i].base.node;
-        if (process == NULL || process->state >= PROCESS_SYNCING || process->raft == NULL ||
-            !raft_loaded(process->raft))
-            continue;
+        if (operator_raft(&world->servers[i]) == NULL) continue;
         const struct quorum *quorum = raft_quorum(process->raft);
         if (!quorum_leads(quorum) || quorum_epoch(quorum) < epoch) continue;
         image = process->peers[0]->image;
@@ -202,8 +207,16 @@ static void ignore_response(struct actor *actor, int16_t api, const void *respon
     (void)response;
 }
 
+const struct server *operator_any_broker(struct world *world, const struct server *except)
+{
+    for (;;) {
+        int32_t id = world_any_broker(world, &world->mistakes.chance);
+        if (&world->servers[id - 1] != except) return &world->servers[id - 1];
+    }
+}
+
 void operator_request(struct world *world,
-                      const struct server *except,
+                      const struct server *server,
                       int16_t api,
                       int16_t version,
                       const void *request)
@@ -213,8 +226,7 @@ void operator_request(struct world *world,
     if (world->mistakes.client == NULL) world->mistakes.client = actor_new(world, &kind);
     struct actor *client = world->mistakes.client;
     client->finished = true;
-    struct server *server = &world->servers[world_any_broker(world, &client->chance) - 1];
-    if (server == except || operator_image_of(server) == NULL || client->in_flight > 0) {
+    if (operator_image_of(server) == NULL || client->in_flight > 0) {
         world_tick(world);
         return;
     }
@@ -233,5 +245,5 @@ void operator_delete_topic(struct world *world, const struct image_topic *topic)
                                                              .topic_id = topic->id};
     struct delete_topics_request request = {
         .topics.items = &state, .topics.count = 1, .timeout_ms = ACTOR_TIMEOUT_MS};
-    operator_request(world, NULL, API_DELETE_TOPICS, 6, &request);
+    operator_request(world, operator_any_broker(world, NULL), API_DELETE_TOPICS, 6, &request);
 }

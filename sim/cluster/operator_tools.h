@@ -4,12 +4,16 @@
 #include "core/metadata/image.h"
 #include "sim/cluster/world.h"
 
+struct raft;
 struct replica;
 
 /* ---- looking. Results are valid until the world runs. ---------------------------------------- */
 
 /* NULL: the node is not serving. */
 const struct image *operator_image_of(const struct server *server);
+
+/* NULL: the node is not running, or has not loaded its metadata log. */
+const struct raft *operator_raft(const struct server *server);
 
 /* Of the controller that leads the highest epoch, or NULL. */
 const struct image *operator_image(const struct world *world);
@@ -57,10 +61,13 @@ void operator_remove(struct server *server, enum operator_files which);
 /* `dohle log replay` on all log directories of a node that is down. False: a journal is refused. */
 bool operator_replay(struct world *world, struct server *server, bool force, bool accept_loss);
 
-/* Send a request to a running broker other than `except` (or NULL), and wait for the response or a
- * timeout. Its effect shows in the metadata. */
+/* A random broker other than `except`, which may be NULL. */
+const struct server *operator_any_broker(struct world *world, const struct server *except);
+
+/* Send a request if the broker is serving, and wait for the response or a timeout. Its effect shows
+ * in the metadata. */
 void operator_request(struct world *world,
-                      const struct server *except,
+                      const struct server *server,
                       int16_t api,
                       int16_t version,
                       const void *request);

@@ -2,10 +2,12 @@
 #include "sim/cluster/repairs.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
 #include "core/replication/log_comparison.h"
+#include "gen/delete_records_request.h"
 #include "gen/elect_leaders_request.h"
 #include "io/sim/sim_files.h"
 #include "sim/clients/actor.h"
@@ -64,15 +66,25 @@ static bool repair_journals(struct world *world)
     return acted;
 }
 
+/* The leader that the node refuses, or the only voter if its epoch is below the node's; or NULL. */
+static struct server *refused_by(struct world *world, const struct server *server)
+{
+    const struct raft *raft = operator_raft(server), *first = operator_raft(&world->servers[0]);
+    if (raft == NULL) return NULL;
+    int32_t id = quorum_refusal(raft_quorum(raft)).leader_id;
+    if (world->controller_count == 1 && first != NULL && quorum_leads(raft_quorum(first)) &&
+        quorum_epoch(raft_quorum(first)) < quorum_epoch(raft_quorum(raft)))
+        id = 1;
+    return id < 0 ? NULL : &world->servers[id - 1];
+}
+
 /* The node that refuses a leader and has the most committed metadata, or NULL. */
 static struct server *find_refusing(struct world *world)
 {
     struct server *best = NULL;
     for (uint32_t i = 0; i < world->server_count; i++) {
         const struct process *process = world->servers[i].base.node;
-        if (process == NULL || process->state >= PROCESS_SYNCING || process->raft == NULL ||
-            !raft_loaded(process->raft) || quorum_refusal(raft_quorum(process->raft)).leader_id < 0)
-            continue;
+        if (refused_by(world, &world->servers[i]) == NULL) continue;
         if (best == NULL || raft_committed(process->raft) > raft_committed(best->base.node->raft))
             best = &world->servers[i];
     }
@@ -84,12 +96,12 @@ static bool repair_metadata(struct world *world)
 {
     struct server *source = find_refusing(world);
     if (source == NULL) return false;
-    if (world->mistakes.prefers_older_metadata)
-        source =
-            &world->servers[quorum_refusal(raft_quorum(source->base.node->raft)).leader_id - 1];
+    if (world->mistakes.prefers_older_metadata) source = refused_by(world, source);
     world_trace(world, "operator: the metadata of %s is to count", source->name);
     for (uint32_t i = 0; i < world->server_count; i++)
         operator_stop(world, &world->servers[i], OPERATOR_KILL);
+    if (world->mistakes.prefers_older_metadata || world->features[FEATURE_REASSIGNMENTS])
+        copies_allow_aside(world);
     struct backup metadata = {0};
     backup_add(&metadata, source, METADATA_DIR);
     for (uint32_t i = 0; i < world->server_count; i++) {
@@ -166,7 +178,7 @@ static void elect(struct world *world,
         .timeout_ms = ACTOR_TIMEOUT_MS,
         .tags = log_designated_write(leader->id, tags)
     };
-    operator_request(world, NULL, API_ELECT_LEADERS, 2, &request);
+    operator_request(world, operator_any_broker(world, NULL), API_ELECT_LEADERS, 2, &request);
 }
 
 /* Without a leader, or with one whose log is offline. */
@@ -195,16 +207,59 @@ static bool repair_partition(struct world *world)
     return false;
 }
 
+/* Do what a leader logs if __remote_log_metadata has lost the record of its remote offsets. */
+static bool give_up_remote_offsets(struct world *world,
+                                   const struct server *server,
+                                   const char *line)
+{
+    static const char advice[] = "give them up by deleting the records before offset ";
+    const char *number = strstr(line, advice);
+    for (uint32_t i = 0; number != NULL && i < MISTAKES_TOPICS; i++) {
+        const char *name = world->history.topics[mistakes_topic(i)].name;
+        char subject[32];
+        (void)snprintf(subject, sizeof(subject), " %s-0: ", name);
+        const struct image_partition *state = operator_partition(operator_image(world), name);
+        if (strstr(line, subject) == NULL || state == NULL || state->leader != server->id) continue;
+        struct delete_records_request_delete_records_partition partition = {
+            .offset = strtoll(number + strlen(advice), NULL, 10)};
+        struct delete_records_request_delete_records_topic topic = {
+            .name = view_of_string(name), .partitions = {&partition, 1}
+        };
+        struct delete_records_request request = {
+            .topics = {&topic, 1},
+              .timeout_ms = ACTOR_TIMEOUT_MS
+        };
+        world_trace(world, "operator: deletes the records of %s before %lld", name,
+                    (long long)partition.offset);
+        history_delete_asked(&world->history, mistakes_log(i), partition.offset);
+        operator_request(world, server, API_DELETE_RECORDS, 2, &request);
+        return true;
+    }
+    return false;
+}
+
+static bool follow_advice(struct world *world)
+{
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        struct cluster *base = &world->servers[i].base;
+        for (uint32_t k = 0; k < CLUSTER_SAID_MAX; k++) {
+            if (!give_up_remote_offsets(world, &world->servers[i], base->said[k])) continue;
+            memset(base->said, 0, sizeof(base->said));
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 static bool find_node_problem(const struct world *world, struct problem *out)
 {
     for (uint32_t i = 0; i < world->server_count; i++) {
         const struct server *server = &world->servers[i];
-        const char *problem = server->base.node == NULL ? cluster_last_words(&server->base)
-                                                        : node_not_ready(server->base.node);
-        if (problem == NULL && (operator_image_of(server) == NULL || has_failed(server)))
-            problem = "it is not serving from all log directories";
+        const char *problem = operator_image_of(server) == NULL ? cluster_last_words(&server->base)
+                                                                : node_not_ready(server->base.node);
+        if (problem == NULL && has_failed(server)) problem = "a log directory is offline";
         if (problem == NULL) continue;
         (void)snprintf(out->text, sizeof(out->text), "%s: %.150s", server->name, problem);
         return true;
@@ -248,7 +303,7 @@ void repairs_await(struct world *world)
             history_violation(&world->history, "I23: the manual does not help: %s", problem.text);
         } else if (repair_journals(world) || repair_metadata(world) ||
                    (waited && return_moved_directories(world)) ||
-                   (waited && nodes_ready && repair_partition(world))) {
+                   (waited && nodes_ready && (repair_partition(world) || follow_advice(world)))) {
             world->counts[COUNT_REPAIRS]++;
             acted_us = sim_now_us(world->sim);
         }

@@ -529,7 +529,7 @@ int sim_object_open(struct io *io,
         return -ENOMEM;
     }
     uint32_t part_bytes = config->part_bytes > 0 ? config->part_bytes : SIM_OBJECT_PART_BYTES;
-    **out = (struct io_object_store){&methods, io, part_bytes};
+    **out = (struct io_object_store){.methods = &methods, .io = io, .part_bytes = part_bytes};
     return 0;
 }
 
