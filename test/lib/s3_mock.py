@@ -156,7 +156,7 @@ class Handler(BaseHTTPRequestHandler):
                 raise S3Error(404, "NoSuchBucket")
             if mock.redirect:
                 raise S3Error(307, "TemporaryRedirect", headers={"Location": mock.redirect + self.path})
-            if operation in mock.denied or key in mock.denied or (operation == "GetObject" and key not in mock.objects and "ListObjects" in mock.denied):
+            if operation in mock.denied or key in mock.denied or (operation == "GetObject" and key not in mock.objects and mock.hides_absence):
                 raise S3Error(403, "AccessDenied", "Access Denied")
             if self.fault == "503":
                 raise S3Error(503, "SlowDown")
@@ -243,6 +243,7 @@ class S3Mock(ThreadingHTTPServer):
         self.expired: set[str] = set()
         self.denied: set[str] = set()  # Operations and keys.
         self.redirect, self.versioned, self.slow_seconds = "", False, 45
+        self.hides_absence = False  # As without s3:ListBucket on the whole bucket.
         self.keys_read: set[str] = set()
         self.faults: dict[str, list[str]] = {}
         self.region, self.page_size, self.clock_skew, self.lifetime = "us-east-1", 1000, 0, 3600

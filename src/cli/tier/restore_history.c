@@ -87,11 +87,23 @@ static enum tier_result find_end(struct session *session, struct restore_source 
     return result;
 }
 
+/* The listing decides, because S3 may answer a request for a missing object with a denial. */
+static bool lacks(struct session *session, struct restore_source *source, enum tier_object object)
+{
+    char key[IO_OBJECT_KEY_BYTES];
+    if (!tier_format_has(session->store.format, object) || (source->listed >> object & 1) != 0)
+        return false;
+    tier_format_key(session->store.format, &source->partition, &source->segment, object, key);
+    source->missing_key = sasl_string(sasl_format(&session->arena, "%s", key));
+    return true;
+}
+
 enum tier_result restore_history_describe(struct session *session,
                                           struct restore_source *source,
                                           const struct restore_source *previous)
 {
     struct tier_description description;
+    if (lacks(session, source, TIER_OBJECT_MANIFEST)) return TIER_E_MISSING;
     enum tier_result result = session_describe(
         session, (struct tier_ref){&source->partition, &source->segment}, &description);
     if (result != TIER_OK) return result;
@@ -99,16 +111,11 @@ enum tier_result restore_history_describe(struct session *session,
     source->segment.epochs = NULL;
     source->segment.epoch_count = 0;
     if (description.upload_wall_ms > 0) source->upload_wall_ms = description.upload_wall_ms;
+    if (lacks(session, source, TIER_OBJECT_LOG) || lacks(session, source, TIER_OBJECT_INDEXES))
+        return TIER_E_MISSING;
     result = read_epochs(session, source, previous);
     if (result != TIER_OK) return result;
     if (!description.complete) return find_end(session, source);
-    if (!source->has_batches) { /* Reading gives the error, unless the object has just appeared. */
-        struct tier_batches batches;
-        result = session_read(session, (struct tier_ref){&source->partition, &source->segment},
-                              source->segment.offset_first, &batches);
-        if (result != TIER_OK) return result;
-        buf_release(batches.data.buf);
-    }
     source->offset_end = source->segment.offset_end;
     return TIER_OK;
 }

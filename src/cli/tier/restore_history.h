@@ -10,8 +10,9 @@ struct restore_source {
     struct remote_partition partition;
     struct remote_segment segment; /* Without epochs; `offset_end` is INT64_MAX if it is unknown. */
     int64_t upload_wall_ms;
-    bool has_batches; /* Its .log object was listed. */
+    uint32_t listed; /* A bit for each enum tier_object. */
     /* Set by restore_history_describe(): */
+    const char *missing_key;           /* Of an object that was not listed; else NULL. */
     int64_t offset_end;                /* 0: the segment cannot be used. */
     const struct remote_epoch *epochs; /* Its leader epoch checkpoint, in the session's arena. */
     uint32_t epoch_count;

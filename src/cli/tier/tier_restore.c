@@ -64,7 +64,7 @@ static bool note_object(void *context, const struct io_object_entry *entry)
         .segment = {.id = key.segment_id,
                     .offset_first = key.offset_first,
                     .custom_metadata = VIEW_NULL},
-        .has_batches = key.object == TIER_OBJECT_LOG,
+        .listed = 1u << key.object,
         .upload_wall_ms = entry->modified_wall_ms,
     };
     source.partition.topic = view_of_string(r->topic);
@@ -98,7 +98,7 @@ static enum cli_exit find_sources(struct restore *r, struct restore_source **sou
     size_t distinct = 1;
     for (size_t i = 1; i < *count; i++) {
         if (compare_sources(&all[i], &all[distinct - 1]) != 0) all[distinct++] = all[i];
-        if (all[i].has_batches) all[distinct - 1] = all[i];
+        all[distinct - 1].listed |= all[i].listed;
     }
     *count = distinct;
     if (uuid_equal(all[0].partition.topic_id, all[*count - 1].partition.topic_id)) return CLI_OK;
@@ -177,7 +177,10 @@ static enum cli_exit describe_all(struct restore *r,
          s++) {
         enum tier_result result =
             restore_history_describe(&r->session, s, s == target->sources ? NULL : s - 1);
-        if (result == TIER_E_MISSING)
+        if (s->missing_key != NULL)
+            cli_warn(r->cli, "found an incomplete segment: object \"%s\" is missing",
+                     s->missing_key);
+        else if (result == TIER_E_MISSING)
             cli_warn(r->cli, "found an incomplete segment: %s", tier_cache_error(r->session.cache));
         else if (result != TIER_OK && !is_damage(result))
             return FAIL(r, "%s", read_problem(r, s, result));

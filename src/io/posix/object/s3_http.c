@@ -296,6 +296,8 @@ int s3_http_send(struct s3_http *http,
     http->error[0] = '\0';
     struct curl_slist *headers = lib->curl_slist_append(NULL, "Expect:");
     bool ready = x.easy != NULL && headers != NULL && !http->arena.failed;
+    if (ready && request->method[0] == 'D') /* Google Cloud Storage documents it as required. */
+        ready = lib->curl_slist_append(headers, "Content-Length: 0") != NULL;
     for (uint32_t i = 0; ready && i < request->header_count; i++)
         ready = lib->curl_slist_append(headers, request->headers[i]) != NULL;
     CURLcode code = CURLE_OUT_OF_MEMORY;
