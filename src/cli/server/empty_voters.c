@@ -1,273 +1,300 @@
-/* empty_voters.c - see empty_voters.h.
- *
- * The probe is an ApiVersions v0 request in plaintext, whatever the listener's protocol. A waiting
- * voter sends "dohle-empty CLUSTER-ID NODE-ID\n", and the prober confirms with one byte. A running
- * controller sends a response or a TLS alert. OpenSSL sends no alert for input that does not look
- * like TLS, so after silence the prober sends a malformed ClientHello. Only answers from the
- * configured addresses count as evidence; a confirmation only tells a voter that it need not keep
- * answering.
- */
+/* empty_voters.c - see empty_voters.h. */
 #include "cli/server/empty_voters.h"
 
 #include <errno.h>
-#include <netinet/in.h>
 #include <poll.h>
-#include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
-#include <unistd.h>
 
-#include "client/dial.h"
+#include "cli/server/empty_voters_probe.h"
 #include "core/config.h"
+#include "core/raft/quorum_voters.h"
+#include "log/format/disk.h"
 #include "log/format/meta_properties.h"
 #include "sys/clock.h"
 
-#define VOTERS_MAX    32U
-#define STEP_MS       2000 /* For one connection, request or answer. */
-#define PAUSE_MS      100
-#define REPORT_MS     10000
-#define ANSWER_PREFIX "dohle-empty "
-#define ANSWER_BYTES  (sizeof(ANSWER_PREFIX) + LOG_CLUSTER_ID_MAX + 16)
-
-/* Size, API key 18, version 0, the prober's node id as correlation id, and the client id. */
-static const uint8_t probe_template[] = "\0\0\0\x15"
-                                        "\0\x12\0\0"
-                                        "\0\0\0\0"
-                                        "\0\x0b"
-                                        "dohle-empty";
-#define PROBE_BYTES (sizeof(probe_template) - 1)
-#define PROBE_ID_AT 8
-
-/* A handshake record with a ClientHello that is too short. It is as long as the other probe, so
- * that a waiting voter does not wait for more. */
-static const uint8_t tls_probe[PROBE_BYTES] = {
-    0x16, 3, 1, 0, PROBE_BYTES - 5, 1, 0, 0, PROBE_BYTES - 9, 3, 3};
-#define TLS_ALERT 0x15
-
-struct peer {
-    struct settings_voter voter;
-    bool empty;           /* It has answered that it is. */
-    bool formatted;       /* It has been empty, and is now running. */
-    bool answers;         /* It has answered the latest probe. */
-    atomic_bool informed; /* It has confirmed this node's answer. */
-    atomic_bool current;  /* It has done so since it last failed to answer. */
-};
+#define VOTERS_MAX      32U
+#define PAUSE_MS        50
+#define FIRST_REPORT_MS 2000
+#define REPORT_MS       10000
+#define METADATA_LOG    QUORUM_TOPIC "-0"
+#define AGREEMENT_FILE  "dohle-first-start" /* In METADATA_LOG, so that it is lost with the log. */
+#define NAME_ROOM_BYTES 64U                 /* Of a path, for those two names. */
 
 struct waiting {
+    const struct empty_voters_request *request;
     const struct node_options *options;
-    struct peer peers[VOTERS_MAX];
-    uint32_t peer_count;
-    int listener;
-    atomic_bool done;
+    struct settings_voter voters[VOTERS_MAX]; /* The other ones. */
+    enum formation_voter answers[VOTERS_MAX];
+    uint32_t voter_count;
+    uint16_t own_port; /* At which the others expect this node; 0: any. */
+    bool directory_used[LOG_DIRS_MAX];
+    struct probe_listener listener;
 };
 
-enum answer { ANSWER_NONE, ANSWER_EMPTY, ANSWER_RUNNING, ANSWER_OTHER_NODE };
+/* ---- the directories ------------------------------------------------------------------------- */
 
-static void write_probe(uint8_t probe[PROBE_BYTES], int32_t node_id)
+static struct disk_path metadata_log_path(const struct node_options *options)
 {
-    memcpy(probe, probe_template, PROBE_BYTES);
-    store_be32(probe + PROBE_ID_AT, (uint32_t)node_id);
+    return disk_join(options->log_dirs[options->metadata_dir], METADATA_LOG);
 }
 
-static struct view write_answer(char text[ANSWER_BYTES], const char *cluster_id, int32_t node_id)
+static bool note_metadata_file(void *context, const char *name)
 {
-    (void)snprintf(text, ANSWER_BYTES, ANSWER_PREFIX "%s %d\n", cluster_id, node_id);
+    bool *found = context;
+    *found = strcmp(name, "quorum-state") == 0 || strstr(name, ".log") != NULL;
+    return !*found;
+}
+
+static bool note_partition(void *context, const char *name)
+{
+    bool *found = context;
+    const char *dash = strrchr(name, '-');
+    *found = dash != NULL && dash[1] >= '0' && dash[1] <= '9' && name[0] != '.' &&
+             strcmp(name, METADATA_LOG) != 0;
+    return !*found;
+}
+
+/* Whether it has a partition or a metadata log, or cannot be read. */
+static bool has_data(struct io *io, const char *path)
+{
+    bool found = false;
+    int result = io_disk_list(io, path, note_partition, &found);
+    if (result == 0 && !found)
+        result = io_disk_list(io, disk_join(path, METADATA_LOG).text, note_metadata_file, &found);
+    return found || (result != 0 && result != -ENOENT);
+}
+
+/* Returns the first directory with data, or NULL. `*formatted`: one has a meta.properties. */
+static const char *read_directories(struct waiting *waiting, bool *formatted)
+{
+    const struct node_options *options = waiting->options;
+    const char *with_data = NULL;
+    for (uint32_t i = 0; i < node_dir_count(options); i++) {
+        struct log_meta meta;
+        bool has_meta = log_meta_read(options->io, options->log_dirs[i], &meta) != LOG_META_MISSING;
+        bool data = has_data(options->io, options->log_dirs[i]);
+        if (data && with_data == NULL) with_data = options->log_dirs[i];
+        waiting->directory_used[i] = has_meta || data;
+        *formatted |= has_meta;
+    }
+    return with_data;
+}
+
+static struct view agreement_text(const struct node_options *options, char *text, size_t size)
+{
+    (void)snprintf(text, size, "cluster.id=%s\nnode.id=%d\n", options->cluster_id,
+                   options->node_id);
     return view_of_string(text);
 }
 
-/* ---- answering ------------------------------------------------------------------------------- */
-
-static void answer_probe(struct waiting *waiting, struct dial *link)
+static bool has_agreed(const struct node_options *options)
 {
-    uint8_t received[PROBE_BYTES] = {0};
-    uint8_t expected[PROBE_BYTES];
-    char text[ANSWER_BYTES];
-    uint32_t size = 0;
-    int64_t limit_ms = clock_now_ms() + STEP_MS;
-    if (dial_receive(link, received, PROBE_BYTES, limit_ms, &size) != DIAL_OK) return;
-    int32_t from = (int32_t)load_be32(received + PROBE_ID_AT);
-    write_probe(expected, from);
-    if (memcmp(received, expected, PROBE_BYTES) != 0) return;
-    struct view answer =
-        write_answer(text, waiting->options->cluster_id, waiting->options->node_id);
-    if (dial_send(link, answer, limit_ms) != DIAL_OK ||
-        dial_receive(link, received, 1, limit_ms, &size) != DIAL_OK)
-        return;
-    for (uint32_t i = 0; i < waiting->peer_count; i++) {
-        if (waiting->peers[i].voter.id != from) continue;
-        waiting->peers[i].informed = true;
-        waiting->peers[i].current = true;
+    char text[LOG_CLUSTER_ID_MAX + 64];
+    struct disk_bytes bytes;
+    struct mem *mem = io_mem(options->io);
+    struct disk_path path = disk_join(metadata_log_path(options).text, AGREEMENT_FILE);
+    if (disk_read_whole(options->io, mem, path.text, sizeof(text), &bytes) != 0) return false;
+    bool same = view_equal(view_of(bytes.data, bytes.size_bytes),
+                           agreement_text(options, text, sizeof(text)));
+    disk_free(mem, &bytes);
+    return same;
+}
+
+/* Creates the directory and the missing ones above it, durably. */
+static int make_directories(struct io *io, struct disk_path path)
+{
+    struct disk_path parent = disk_path_of("/");
+    for (char *slash = path.text; slash != NULL;) {
+        slash = strchr(slash + 1, '/');
+        if (slash != NULL) *slash = '\0';
+        int result = io_disk_mkdir(io, path.text);
+        if (result == 0) result = io_disk_sync_dir(io, parent.text);
+        if (result != 0 && result != -EEXIST) return result;
+        parent = path;
+        if (slash != NULL) *slash = '/';
     }
+    return 0;
 }
 
-static void *answer_probes(void *argument)
+static bool store_agreement(const struct node_options *options)
 {
-    struct waiting *waiting = argument;
-    while (!waiting->done) {
-        if (!dial_wait(waiting->listener, POLLIN, clock_now_ms() + PAUSE_MS)) continue;
-        struct dial link = {
-            .fd = accept4(waiting->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)};
-        if (link.fd < 0) continue;
-        answer_probe(waiting, &link);
-        dial_close(&link);
+    char text[LOG_CLUSTER_ID_MAX + 64];
+    struct disk_path path = metadata_log_path(options);
+    int result = make_directories(options->io, path);
+    if (result == 0)
+        result = disk_replace(options->io, path.text, AGREEMENT_FILE,
+                              agreement_text(options, text, sizeof(text)));
+    if (result != 0)
+        say(options->say, SAY_ERROR, SAY_IN_START, "could not format \"%s\": %s", path.text,
+            say_errno(result));
+    return result == 0;
+}
+
+/* A file that stays is harmless: only a directory without a metadata log is asked for it. */
+void empty_voters_finish(const struct node_options *options)
+{
+    if (options->quorum == NODE_QUORUM_STANDALONE || options->broker_only) return;
+    (void)io_disk_unlink(options->io,
+                         disk_join(metadata_log_path(options).text, AGREEMENT_FILE).text);
+}
+
+/* ---- a voter --------------------------------------------------------------------------------- */
+
+static void report_waiting(const struct waiting *waiting, const struct formation_facts *facts)
+{
+    const struct say *log = waiting->options->say;
+    const struct probe_listener *listener = &waiting->listener;
+    if (facts->callers == FORMATION_CALLERS_MEMBER)
+        say(log, SAY_ERROR, SAY_IN_START,
+            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, see \"A majority of the voters is lost\" in docs/troubleshooting.md",
+            listener->member_id);
+    if (facts->callers == FORMATION_CALLERS_UNKNOWN)
+        say(log, SAY_ERROR, SAY_IN_START,
+            "not forming a new cluster: this voter is empty, and a node that may belong to an existing cluster connects with TLS or SASL. Mount this voter's disk and restart it. Only for a cluster that has never run, stop the brokers and restart the voters, or format them with `dohle format`");
+    for (uint32_t i = 0; i < waiting->voter_count; i++) {
+        const struct settings_voter *voter = &waiting->voters[i];
+        if (waiting->answers[i] == FORMATION_SILENT ||
+            (facts->agreed && waiting->answers[i] == FORMATION_EMPTY))
+            say(log, SAY_WARN, SAY_IN_START,
+                "this voter is not formatted, and forms a new cluster only if all voters are empty: voter %d at %s:%u %s",
+                voter->id, voter->host, voter->port,
+                waiting->answers[i] == FORMATION_SILENT
+                    ? "does not answer"
+                    : "is empty, but is still waiting; its log says why");
     }
-    return NULL;
+    for (uint32_t i = 0; i < listener->broker_count; i++)
+        if (!listener->brokers[i].empty)
+            say(log, SAY_WARN, SAY_IN_START,
+                "this voter is not formatted, and forms a new cluster only if all brokers are empty: broker %d is not running, or has data",
+                listener->brokers[i].id);
 }
 
-/* A listening socket, or -errno. */
-static int listen_at(const char *host_name, uint16_t port)
+/* The caller knows that there is one. */
+static const struct settings_voter *find_voter(const struct waiting *waiting,
+                                               enum formation_voter answer)
 {
-    struct dial_host host = {.port = port};
-    struct dial_addresses addresses;
-    (void)snprintf(host.name, sizeof(host.name), "%s", host_name);
-    if (dial_resolve(&host, &addresses) != 0) return -EADDRNOTAVAIL;
-    const struct dial_address *address = &addresses.items[0];
-    int fd = socket(address->at.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0) return -errno;
-    const int on = 1;
-    const int off = 0;
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
-    if (bind(fd, (const struct sockaddr *)&address->at, address->size) == 0 &&
-        listen(fd, SOMAXCONN) == 0)
-        return fd;
-    int error = -errno;
-    close(fd);
-    return error;
+    uint32_t index = 0;
+    while (waiting->answers[index] != answer)
+        index++;
+    return &waiting->voters[index];
 }
 
-static int listen_as_controller(const struct node_options *options, uint16_t voter_port)
+static enum empty_voters_result report_foreign(const struct waiting *waiting)
 {
-    const struct node_listener *chosen = NULL;
-    for (uint32_t i = 0; i < options->listener_count; i++) {
-        const struct node_listener *listener = &options->listeners[i];
-        if (listener->controller && (chosen == NULL || listener->port == voter_port))
-            chosen = listener;
-    }
-    if (chosen == NULL) return -EADDRNOTAVAIL;
-    if (chosen->host[0] != '\0') return listen_at(chosen->host, chosen->port);
-    int fd = listen_at("::", chosen->port);
-    return fd >= 0 ? fd : listen_at("0.0.0.0", chosen->port);
-}
-
-/* ---- probing --------------------------------------------------------------------------------- */
-
-static enum answer probe_link(const struct node_options *options, int32_t id, struct dial *link)
-{
-    uint8_t probe[PROBE_BYTES];
-    uint8_t received[ANSWER_BYTES];
-    char text[ANSWER_BYTES];
-    uint32_t size = 0;
-    struct view expected = write_answer(text, options->cluster_id, id);
-    int64_t limit_ms = clock_now_ms() + STEP_MS;
-    write_probe(probe, options->node_id);
-    if (dial_send(link, view_of(probe, PROBE_BYTES), limit_ms) != DIAL_OK) return ANSWER_NONE;
-    (void)!dial_receive(link, received, expected.size, limit_ms, &size);
-    if (size == 0) return ANSWER_NONE; /* A proxy accepts connections before its target does. */
-    if (received[0] != ANSWER_PREFIX[0]) return ANSWER_RUNNING;
-    if (memcmp(received, expected.data, size) != 0) return ANSWER_OTHER_NODE;
-    if (size < expected.size) return ANSWER_NONE;
-    return dial_send(link, VIEW("\n"), limit_ms) == DIAL_OK ? ANSWER_EMPTY : ANSWER_NONE;
-}
-
-static bool speaks_tls(const struct dial_address *address)
-{
-    struct dial link = {.fd = -1};
-    uint8_t type = 0;
-    uint32_t size = 0;
-    if (dial_open(&link, address, STEP_MS) != 0) return false;
-    int64_t limit_ms = clock_now_ms() + STEP_MS;
-    if (dial_send(&link, view_of(tls_probe, PROBE_BYTES), limit_ms) == DIAL_OK)
-        (void)!dial_receive(&link, &type, 1, limit_ms, &size);
-    dial_close(&link);
-    return size == 1 && type == TLS_ALERT;
-}
-
-static enum answer probe_voter(const struct node_options *options,
-                               const struct settings_voter *voter)
-{
-    struct dial_host host = {.port = voter->port};
-    struct dial_addresses addresses;
-    (void)snprintf(host.name, sizeof(host.name), "%s", voter->host);
-    if (dial_resolve(&host, &addresses) != 0) return ANSWER_NONE;
-    enum answer answer = ANSWER_NONE;
-    for (uint32_t i = 0; i < addresses.count && answer == ANSWER_NONE; i++) {
-        struct dial link = {.fd = -1};
-        if (dial_open(&link, &addresses.items[i], STEP_MS) != 0) continue;
-        answer = probe_link(options, voter->id, &link);
-        dial_close(&link);
-        if (answer == ANSWER_NONE && speaks_tls(&addresses.items[i])) answer = ANSWER_RUNNING;
-    }
-    return answer;
-}
-
-static void report_waiting(const struct waiting *waiting)
-{
-    for (uint32_t i = 0; i < waiting->peer_count; i++) {
-        const struct peer *peer = &waiting->peers[i];
-        if (peer->formatted || (peer->answers && peer->current)) continue;
-        say(waiting->options->say, SAY_WARN, SAY_IN_START,
-            "this voter is not formatted, and forms a new cluster only if all voters are empty: "
-            "voter %d at %s:%u %s",
-            peer->voter.id, peer->voter.host, peer->voter.port,
-            peer->answers ? "is empty, but has not reached this node" : "does not answer");
-    }
-}
-
-static enum empty_voters_result report_refusal(const struct node_options *options,
-                                               const struct settings_voter *voter,
-                                               enum answer answer)
-{
-    if (answer == ANSWER_RUNNING) {
-        say(options->say, SAY_WARN, SAY_IN_START,
-            "not forming a new cluster: voter %d at %s:%u is already running", voter->id,
-            voter->host, voter->port);
-        return EMPTY_VOTERS_NOT_ALL;
-    }
-    say(options->say, SAY_ERROR, SAY_IN_START,
-        "the empty node at %s:%u is not voter %d of cluster %s; give all voters the same cluster "
-        "id and controller.quorum.voters",
-        voter->host, voter->port, voter->id, options->cluster_id);
+    const struct settings_voter *voter = find_voter(waiting, FORMATION_FOREIGN);
+    say(waiting->options->say, SAY_ERROR, SAY_IN_START,
+        "the empty node at %s:%u is not the expected voter of cluster %s; give all nodes the same cluster id and list of voters",
+        voter->host, voter->port, waiting->options->cluster_id);
     return EMPTY_VOTERS_FAILED;
 }
 
-/* A voter that restarts forgets who was empty, and could not join a cluster that was formed while
- * it was down. So the first voter to be formatted waits until all answer in the same round. */
-static bool may_format(const struct waiting *waiting)
+static enum empty_voters_result report_running(const struct waiting *waiting)
 {
-    bool all_answer = true;
-    bool formed = false;
-    for (uint32_t i = 0; i < waiting->peer_count; i++) {
-        const struct peer *peer = &waiting->peers[i];
-        if (!peer->empty || !peer->informed) return false;
-        all_answer &= peer->answers && peer->current;
-        formed |= peer->formatted;
-    }
-    return all_answer || formed;
+    const struct settings_voter *voter = find_voter(waiting, FORMATION_RUNNING);
+    say(waiting->options->say, SAY_WARN, SAY_IN_START,
+        "not forming a new cluster: voter %d at %s:%u is already running", voter->id, voter->host,
+        voter->port);
+    return EMPTY_VOTERS_NOT_ALL;
 }
 
-static enum empty_voters_result probe_all(struct waiting *waiting,
-                                          const volatile sig_atomic_t *stop)
+static void probe_voters(struct waiting *waiting)
 {
-    int64_t report_ms = clock_now_ms() + STEP_MS;
-    while (*stop == 0) {
-        for (uint32_t i = 0; i < waiting->peer_count && *stop == 0; i++) {
-            struct peer *peer = &waiting->peers[i];
-            if (peer->formatted) continue;
-            enum answer answer = probe_voter(waiting->options, &peer->voter);
-            if (answer == ANSWER_RUNNING && peer->empty) {
-                peer->formatted = true;
-                peer->informed = true;
-            } else if (answer == ANSWER_RUNNING || answer == ANSWER_OTHER_NODE) {
-                return report_refusal(waiting->options, &peer->voter, answer);
-            }
-            peer->empty |= answer == ANSWER_EMPTY;
-            peer->answers = answer != ANSWER_NONE;
-            if (!peer->answers) peer->current = false; /* It may be restarting. */
+    for (uint32_t i = 0; i < waiting->voter_count; i++)
+        waiting->answers[i] = *waiting->request->stop == 0
+                                  ? empty_voters_probe(waiting->options, &waiting->voters[i])
+                                  : FORMATION_SILENT;
+}
+
+/* Reads the listener's state before the voters are asked, as formation_facts requires. */
+static struct formation_facts current_facts(const struct waiting *waiting)
+{
+    const struct probe_listener *listener = &waiting->listener;
+    struct formation_facts facts = {.directory_used = waiting->directory_used,
+                                    .directory_count = node_dir_count(waiting->options),
+                                    .agreed = listener->agreed,
+                                    .voters = waiting->answers,
+                                    .voter_count = waiting->voter_count,
+                                    .listened = listener->listened};
+    /* Without --form-cluster, empty brokers connect in the same way. */
+    if (listener->unknown && waiting->request->form_cluster)
+        facts.callers = FORMATION_CALLERS_UNKNOWN;
+    if (listener->member_id >= 0) facts.callers = FORMATION_CALLERS_MEMBER;
+    for (uint32_t i = 0; i < listener->broker_count; i++)
+        facts.silent_brokers += !listener->brokers[i].empty;
+    return facts;
+}
+
+static enum empty_voters_result await_decision(struct waiting *waiting)
+{
+    int64_t report_ms = clock_now_ms() + FIRST_REPORT_MS;
+    for (;;) {
+        struct formation_facts facts = current_facts(waiting);
+        probe_voters(waiting);
+        if (*waiting->request->stop != 0) return EMPTY_VOTERS_STOPPED;
+        switch (formation_decide(&facts)) {
+        case FORMATION_NOT_EMPTY: return EMPTY_VOTERS_NOT_ALL;
+        case FORMATION_FORMAT: return EMPTY_VOTERS_ALL;
+        case FORMATION_CLUSTER_EXISTS: return report_running(waiting);
+        case FORMATION_MISCONFIGURED: return report_foreign(waiting);
+        case FORMATION_AGREE:
+            if (!store_agreement(waiting->options)) return EMPTY_VOTERS_FAILED;
+            waiting->listener.agreed = true;
+            continue;
+        case FORMATION_WAIT: break;
         }
-        if (*stop == 0 && may_format(waiting)) return EMPTY_VOTERS_ALL;
         if (clock_now_ms() >= report_ms) {
-            report_waiting(waiting);
+            report_waiting(waiting, &facts);
+            report_ms = clock_now_ms() + REPORT_MS;
+        }
+        (void)poll(NULL, 0, PAUSE_MS);
+    }
+}
+
+static enum empty_voters_result await_as_voter(struct waiting *waiting)
+{
+    waiting->listener.agreed = waiting->voter_count > 0 && has_agreed(waiting->options);
+    int error = empty_voters_listen(&waiting->listener, waiting->own_port);
+    /* It has no fixed port at which a broker could reach it. */
+    if (error == -EADDRNOTAVAIL && waiting->voter_count == 0 && waiting->listener.broker_count == 0)
+        return EMPTY_VOTERS_ALL;
+    if (error != 0) {
+        say(waiting->options->say, SAY_ERROR, SAY_IN_START,
+            "could not listen for the other nodes on the controller listener: %s",
+            strerror(-error));
+        return EMPTY_VOTERS_FAILED;
+    }
+    enum empty_voters_result result = await_decision(waiting);
+    empty_voters_close(&waiting->listener);
+    return result;
+}
+
+/* ---- a broker or an observer ----------------------------------------------------------------- */
+
+/* Its TLS or SASL handshake would look to a waiting voter like that of an existing cluster. */
+static enum empty_voters_result await_running_voter(struct waiting *waiting)
+{
+    const struct node_options *options = waiting->options;
+    int64_t timeout_ms =
+        settings_number(waiting->request->settings, "initial.broker.registration.timeout.ms");
+    int64_t answered_ms = clock_now_ms();
+    int64_t report_ms = answered_ms + FIRST_REPORT_MS;
+    while (*waiting->request->stop == 0) {
+        for (uint32_t i = 0; i < waiting->voter_count; i++) {
+            waiting->answers[i] = empty_voters_probe(options, &waiting->voters[i]);
+            if (waiting->answers[i] == FORMATION_RUNNING) return EMPTY_VOTERS_NOT_ALL;
+            if (waiting->answers[i] == FORMATION_FOREIGN) return report_foreign(waiting);
+            if (waiting->answers[i] != FORMATION_SILENT) answered_ms = clock_now_ms();
+        }
+        if (options->broker_only && clock_now_ms() - answered_ms > timeout_ms) {
+            say(options->say, SAY_ERROR, SAY_IN_START,
+                "no controller has responded within initial.broker.registration.timeout.ms (%lld ms); check that they run, and their addresses, such as %s:%u",
+                (long long)timeout_ms, waiting->voters[0].host, waiting->voters[0].port);
+            return EMPTY_VOTERS_FAILED;
+        }
+        if (clock_now_ms() >= report_ms) {
+            say(options->say, SAY_WARN, SAY_IN_START,
+                "this node is not formatted, and waits until a voter runs, such as the one at %s:%u",
+                waiting->voters[0].host, waiting->voters[0].port);
             report_ms = clock_now_ms() + REPORT_MS;
         }
         (void)poll(NULL, 0, PAUSE_MS);
@@ -275,64 +302,98 @@ static enum empty_voters_result probe_all(struct waiting *waiting,
     return EMPTY_VOTERS_STOPPED;
 }
 
-/* ---- the whole wait -------------------------------------------------------------------------- */
+/* ---- who is asked ---------------------------------------------------------------------------- */
 
-static bool is_empty_static_voter(const struct node_options *options)
+static void add_voter(struct waiting *waiting, const struct settings_voter *voter)
 {
-    if (options->broker_only || options->quorum != NODE_QUORUM_STATIC) return false;
-    for (uint32_t i = 0; i < options->log_dir_count; i++) {
-        struct log_meta meta;
-        if (log_meta_read(options->io, options->log_dirs[i], &meta) != LOG_META_MISSING)
+    if (voter->id == waiting->options->node_id)
+        waiting->own_port = voter->port;
+    else if (waiting->voter_count < VOTERS_MAX)
+        waiting->voters[waiting->voter_count++] = *voter;
+}
+
+static void collect_voters(struct waiting *waiting)
+{
+    const struct empty_voters_request *request = waiting->request;
+    struct settings_voter voter;
+    for (uint32_t i = 0; i < request->initial_count; i++)
+        add_voter(waiting, &request->initial[i]);
+    struct view rest = config_list(settings_value(request->settings, "controller.quorum.voters"));
+    for (struct view item; config_list_next(&rest, &item);)
+        if (settings_parse_voter(item, &voter)) add_voter(waiting, &voter);
+    if (request->initial != NULL || waiting->options->quorum != NODE_QUORUM_JOIN) return;
+    uint32_t count = 0;
+    const struct quorum_voter *servers = quorum_voters_parse(
+        settings_value(request->settings, "controller.quorum.bootstrap.servers"),
+        settings_controller_listener(request->settings), request->settings->config, &count);
+    for (uint32_t i = 0; servers != NULL && i < count; i++) {
+        const struct quorum_endpoint *endpoint = servers[i].endpoints;
+        voter = (struct settings_voter){.id = -1, .port = endpoint->port};
+        (void)snprintf(voter.host, sizeof(voter.host), "%.*s", (int)endpoint->host.size,
+                       (const char *)endpoint->host.data);
+        add_voter(waiting, &voter);
+    }
+}
+
+static bool collect_brokers(struct waiting *waiting)
+{
+    struct probe_listener *listener = &waiting->listener;
+    if (waiting->request->brokers == NULL) return true;
+    struct view rest = config_list(view_of_string(waiting->request->brokers));
+    for (struct view item; config_list_next(&rest, &item);) {
+        int64_t id = 0;
+        if (!waiting->request->form_cluster || !config_parse_int64(item, &id) || id < 0 ||
+            id > INT32_MAX || listener->broker_count == PROBE_BROKERS_MAX) {
+            say(waiting->options->say, SAY_ERROR, SAY_IN_START,
+                "--await-brokers needs --form-cluster, and takes up to %u node ids with commas between them",
+                PROBE_BROKERS_MAX);
             return false;
+        }
+        if (id != waiting->options->node_id)
+            listener->brokers[listener->broker_count++].id = (int32_t)id;
     }
     return true;
 }
 
-/* Returns the port at which the others expect this node. */
-static uint16_t collect_peers(struct waiting *waiting, struct settings *settings)
+/* Whether brokers may depend on this sole voter. One whose settings name no quorum starts at once.
+ */
+static bool names_quorum(const struct empty_voters_request *request)
 {
-    uint16_t own_port = 0;
-    struct view rest = config_list(settings_value(settings, "controller.quorum.voters"));
-    for (struct view item; config_list_next(&rest, &item);) {
-        struct settings_voter voter;
-        bool parsed = settings_parse_voter(item, &voter);
-        assert(parsed);
-        if (voter.id == waiting->options->node_id)
-            own_port = voter.port;
-        else
-            waiting->peers[waiting->peer_count++].voter = voter;
-    }
-    return own_port;
+    return request->settings->voter_count > 0 || request->options->controller_only ||
+           request->brokers != NULL || request->initial != NULL ||
+           config_list(settings_value(request->settings, "controller.quorum.bootstrap.servers"))
+                   .size > 0;
 }
 
-enum empty_voters_result empty_voters_await(struct settings *settings,
-                                            const struct node_options *options,
-                                            const volatile sig_atomic_t *stop)
+enum empty_voters_result empty_voters_await(const struct empty_voters_request *request)
 {
-    if (!is_empty_static_voter(options)) return EMPTY_VOTERS_NOT_ALL;
-    if (options->cluster_id == NULL || settings->voter_count > VOTERS_MAX) {
+    const struct node_options *options = request->options;
+    struct waiting waiting = {.request = request, .options = options, .listener.options = options};
+    bool alone = options->quorum == NODE_QUORUM_STANDALONE;
+    bool formatted = false;
+    if (!collect_brokers(&waiting)) return EMPTY_VOTERS_FAILED;
+    if (alone ? !names_quorum(request) : !request->form_cluster) return EMPTY_VOTERS_NOT_ALL;
+    for (uint32_t i = 0; i < node_dir_count(options); i++) /* The start refuses such a path. */
+        if (strlen(options->log_dirs[i]) + NAME_ROOM_BYTES > DISK_PATH_MAX)
+            return EMPTY_VOTERS_NOT_ALL;
+    const char *with_data = read_directories(&waiting, &formatted);
+    collect_voters(&waiting);
+    if (options->broker_only || (options->quorum == NODE_QUORUM_JOIN && request->initial == NULL)) {
+        bool waits = with_data == NULL && options->cluster_id != NULL && waiting.voter_count > 0;
+        return waits ? await_running_voter(&waiting) : EMPTY_VOTERS_NOT_ALL;
+    }
+    if (with_data != NULL && !formatted) {
+        say(options->say, SAY_ERROR, SAY_IN_START,
+            "log directory \"%s\" contains data but no meta.properties; restore that file. Only if other nodes have all of its data, move the directory aside instead",
+            with_data);
+        return EMPTY_VOTERS_FAILED;
+    }
+    struct formation_facts facts = current_facts(&waiting);
+    if (formation_decide(&facts) == FORMATION_NOT_EMPTY) return EMPTY_VOTERS_NOT_ALL;
+    if (!alone && (options->cluster_id == NULL || request->settings->voter_count > VOTERS_MAX)) {
         say(options->say, SAY_ERROR, SAY_IN_START,
             "--form-cluster needs --cluster-id and at most %u voters", VOTERS_MAX);
         return EMPTY_VOTERS_FAILED;
     }
-    struct waiting waiting = {.options = options};
-    pthread_t thread;
-    waiting.listener = listen_as_controller(options, collect_peers(&waiting, settings));
-    int error = waiting.listener < 0 ? -waiting.listener
-                                     : pthread_create(&thread, NULL, answer_probes, &waiting);
-    enum empty_voters_result result = EMPTY_VOTERS_FAILED;
-    if (error == 0) {
-        result = probe_all(&waiting, stop);
-        waiting.done = true;
-        pthread_join(thread, NULL);
-    } else {
-        say(options->say, SAY_ERROR, SAY_IN_START,
-            "could not listen for the other voters on the controller listener: %s",
-            strerror(error));
-    }
-    if (waiting.listener >= 0) close(waiting.listener);
-    if (result == EMPTY_VOTERS_ALL)
-        say(options->say, SAY_INFO, SAY_IN_START, "all %u voters are empty: forming a new cluster",
-            settings->voter_count);
-    return result;
+    return await_as_voter(&waiting);
 }

@@ -1,9 +1,8 @@
-/* empty_voters.h - `dohle start --form-cluster`: find out whether all static voters are empty.
+/* empty_voters.h - what an unformatted node does before `dohle start` may format it.
  *
- * A voter that formats itself beside a cluster can vote away committed metadata, and two of them
- * can form a second cluster. So an empty voter waits on its controller address, and is formatted
- * only once every other voter has answered from the same state. Any earlier cluster is then gone
- * from all of them, and this node has never voted in a later one. */
+ * An empty voter collects the facts for core/raft/formation.h: it asks the other voters, and
+ * listens on its controller address, where every running broker connects. With --form-cluster, an
+ * empty broker or observer tells the voters that it is empty, and waits until one of them runs. */
 #pragma once
 
 #include <signal.h>
@@ -11,14 +10,25 @@
 #include "broker/options.h"
 #include "broker/settings/settings.h"
 
+struct empty_voters_request {
+    struct settings *settings;
+    const struct node_options *options;
+    bool form_cluster;   /* Without it, only the sole voter of a quorum waits. */
+    const char *brokers; /* Node ids with commas, which must report that they are empty; or NULL. */
+    const struct settings_voter *initial; /* The first voters of a dynamic quorum, or NULL. */
+    uint32_t initial_count;
+    const volatile sig_atomic_t *stop; /* The wait ends when it is not 0. */
+};
+
 enum empty_voters_result {
     EMPTY_VOTERS_ALL,     /* This node may be formatted for a new cluster. */
-    EMPTY_VOTERS_NOT_ALL, /* Also if this node is formatted, or is not one of several voters. */
+    EMPTY_VOTERS_NOT_ALL, /* Also if this node is formatted, or is no voter. */
     EMPTY_VOTERS_STOPPED,
     EMPTY_VOTERS_FAILED, /* The reason has been logged. */
 };
 
-/* Blocks until the answer is known or `*stop` is not 0. Both structs are borrowed for the call. */
-MUST_USE enum empty_voters_result empty_voters_await(struct settings *settings,
-                                                     const struct node_options *options,
-                                                     const volatile sig_atomic_t *stop);
+/* Blocks until the answer is known. Everything is borrowed for the call. */
+MUST_USE enum empty_voters_result empty_voters_await(const struct empty_voters_request *request);
+
+/* Removes the stored agreement. Call it once the node is formatted, and before it votes. Blocks. */
+void empty_voters_finish(const struct node_options *options);

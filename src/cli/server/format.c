@@ -4,6 +4,7 @@
 
 #include "broker/node/directories.h"
 #include "broker/raft/raft_format.h"
+#include "cli/server/initial_voters.h"
 #include "cli/server/start.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
@@ -11,8 +12,7 @@
 #include "log/format/disk.h"
 #include "security/sasl/scram_argument.h"
 
-#define INITIAL_VOTERS_MAX 16u
-#define CREDENTIALS_MAX    48u /* With the features, they must fit RAFT_BOOTSTRAP_RECORDS. */
+#define CREDENTIALS_MAX 48u /* With the features, they must fit RAFT_BOOTSTRAP_RECORDS. */
 
 struct format {
     struct cli *cli;
@@ -20,56 +20,20 @@ struct format {
     struct settings settings;
     struct node_options options;
     struct node_format contents;
-    struct quorum_voter voters[INITIAL_VOTERS_MAX];
-    struct quorum_endpoint endpoints[INITIAL_VOTERS_MAX];
-    struct settings_voter addresses[INITIAL_VOTERS_MAX];
+    struct initial_voters initial;
     struct node_feature features[CLI_GIVEN_MAX];
     struct user_scram_credential_record credentials[CREDENTIALS_MAX];
 };
 
 /* ---- voters ---------------------------------------------------------------------------------- */
 
-/* Returns what is wrong with the entry, or NULL. */
-static const char *add_voter(struct format *format, struct view entry)
+static int read_initial_voters(struct format *format)
 {
-    uint32_t index = format->contents.voter_count;
-    if (index == INITIAL_VOTERS_MAX) return "too many controllers";
-    struct settings_voter *address = &format->addresses[index];
-    struct quorum_voter *voter = &format->voters[index];
-    struct view front, directory, listener = settings_controller_listener(&format->settings);
-    if (listener.null) return "controller.listener.names is not set";
-    if (!config_map_entry(entry, &front, &directory) || !settings_parse_voter(front, address) ||
-        address->host[0] == '\0' || address->port == 0)
-        return "expected ID@HOST:PORT:DIRECTORY-ID";
-    if (!log_uuid_parse(directory, &voter->directory) || load_be64(voter->directory.bytes) == 0)
-        return "invalid directory id; for a new cluster, `dohle format --random-uuid` prints one";
-    for (uint32_t i = 0; i < index; i++) {
-        if (format->voters[i].id == address->id) return "duplicate node id";
-        if (uuid_equal(format->voters[i].directory, voter->directory))
-            return "duplicate directory id";
-    }
-    format->endpoints[index] =
-        (struct quorum_endpoint){listener, view_of_string(address->host), address->port};
-    voter->id = address->id;
-    voter->endpoints = &format->endpoints[index];
-    voter->endpoint_count = 1;
-    voter->kraft_max = 1;
-    format->contents.voter_count++;
-    return NULL;
-}
-
-static int read_initial_voters(struct format *format, const char *list)
-{
-    for (struct view rest = view_of_string(list), entry; config_list_next(&rest, &entry);) {
-        const char *error = add_voter(format, entry);
-        if (error != NULL)
-            return cli_fail(format->cli, CLI_USAGE, "--initial-controllers: \"%.*s\": %s",
-                            (int)entry.size, (const char *)entry.data, error);
-    }
+    if (initial_voters_read(format->cli, &format->settings, &format->initial) != CLI_OK)
+        return CLI_USAGE;
+    format->contents.voter_count = format->initial.count;
     format->options.quorum = NODE_QUORUM_INITIAL;
-    bool listed = false;
-    for (uint32_t i = 0; i < format->contents.voter_count; i++)
-        listed = listed || format->voters[i].id == format->options.node_id;
+    bool listed = initial_voters_contain(&format->initial, format->options.node_id);
     if (listed != format->settings.broker_only) return CLI_OK;
     return cli_fail(format->cli, CLI_USAGE, "--initial-controllers: node.id %d is %s",
                     format->options.node_id,
@@ -128,7 +92,7 @@ static int read_quorum(struct format *format)
                         "controller.quorum.bootstrap.servers",
                         mode);
     }
-    if (initial != NULL) return read_initial_voters(format, initial);
+    if (initial != NULL) return read_initial_voters(format);
     if (standalone && settings->broker_only)
         return cli_fail(cli, CLI_USAGE, "--standalone requires the controller role");
     if (mode == NULL && !settings->broker_only)
@@ -255,7 +219,8 @@ static int read_options(struct format *format, struct io *io, const struct say *
     int code = (int)start_load_settings(cli, source, &format->settings, &format->arena, say);
     if (code == CLI_OK) code = require_cluster_id(format);
     if (code == CLI_OK) code = (int)start_options(cli, &format->settings, io, &format->options);
-    format->contents = (struct node_format){.voters = format->voters, .features = format->features};
+    format->contents =
+        (struct node_format){.voters = format->initial.voters, .features = format->features};
     format->options.format = &format->contents;
     if (code == CLI_OK) code = read_quorum(format);
     if (code == CLI_OK) code = read_features(format);

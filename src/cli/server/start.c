@@ -22,6 +22,7 @@
 #include "broker/monitoring/stats.h"
 #include "broker/raft/raft.h"
 #include "cli/server/empty_voters.h"
+#include "cli/server/initial_voters.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_secure.h"
 #include "cli/server/start_single.h"
@@ -76,6 +77,8 @@ struct start {
     struct web *web;
     struct start_tap tap;
     struct start_secure *secure; /* NULL without --secure. */
+    struct initial_voters initial;
+    struct node_format new_cluster;
 };
 
 /* What the process has computed until now lies between exec and here. */
@@ -152,21 +155,55 @@ static enum cli_exit add_single_set(struct start *start)
     return code == CLI_OK && cli_has(start->cli, "node-id") ? add_set(start, texts[2]) : code;
 }
 
+/* A node that is not in the list joins the quorum, as it does without the option. */
+static enum cli_exit read_initial_voters(struct start *start, int32_t node_id)
+{
+    struct cli *cli = start->cli;
+    if (!cli_has(cli, "initial-controllers")) return CLI_OK;
+    if (!cli_has(cli, "form-cluster") || start->settings.voter_count > 0)
+        return (enum cli_exit)cli_fail(
+            cli, CLI_USAGE,
+            "--initial-controllers needs --form-cluster, and controller.quorum.bootstrap.servers instead of controller.quorum.voters");
+    if (initial_voters_read(cli, &start->settings, &start->initial) != CLI_OK) return CLI_USAGE;
+    if (start->settings.broker_only || !initial_voters_contain(&start->initial, node_id))
+        start->initial.count = 0;
+    return CLI_OK;
+}
+
+/* Sets what an empty voter is formatted with, if it may form a new cluster. */
+static enum empty_voters_result await_voters(struct start *start, struct node_options *options)
+{
+    const struct initial_voters *initial = &start->initial;
+    enum empty_voters_result result = empty_voters_await(
+        &(struct empty_voters_request){.settings = &start->settings,
+                                       .options = options,
+                                       .form_cluster = cli_has(start->cli, "form-cluster"),
+                                       .brokers = cli_value(start->cli, "await-brokers"),
+                                       .initial = initial->count > 0 ? initial->addresses : NULL,
+                                       .initial_count = initial->count,
+                                       .stop = &stopping.asked});
+    if (result != EMPTY_VOTERS_ALL) return result;
+    start->new_cluster = (struct node_format){
+        .voters = initial->voters, .voter_count = initial->count, .new_cluster = true};
+    options->format = &start->new_cluster;
+    if (initial->count > 0) options->quorum = NODE_QUORUM_INITIAL;
+    return result;
+}
+
 static enum cli_exit open_node(struct start *start)
 {
     static const struct node_format first_start = {.new_cluster = true};
     struct node_options options;
     enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
+    if (code == CLI_OK) code = read_initial_voters(start, options.node_id);
     if (code != CLI_OK) return code;
     if (start->cluster.count > 0) options.cluster_id = start->cluster.id;
     if (start->cluster.count > 0 && !start->cluster.formatted) options.format = &first_start;
     if (start->secure != NULL && !start->cluster.formatted) options.format = &start->secure->format;
-    if (cli_has(start->cli, "form-cluster") && !start->test.on) {
-        enum empty_voters_result voters =
-            empty_voters_await(&start->settings, &options, &stopping.asked);
+    if (!start->test.on && options.format == NULL) {
+        enum empty_voters_result voters = await_voters(start, &options);
         if (voters == EMPTY_VOTERS_STOPPED) return CLI_OK;
         if (voters == EMPTY_VOTERS_FAILED) return CLI_FAILED;
-        if (voters == EMPTY_VOTERS_ALL) options.format = &first_start;
     }
     options.faults = start->test.faults;
     options.fault_index = (uint32_t)start->cluster.index;
@@ -174,7 +211,9 @@ static enum cli_exit open_node(struct start *start)
     options.shard_count = start->shard_count;
     start->node = node_start(&options);
     stopping.node = start->node;
-    return start->node != NULL ? CLI_OK : CLI_FAILED;
+    if (start->node == NULL) return CLI_FAILED;
+    empty_voters_finish(&options);
+    return CLI_OK;
 }
 
 /* Pages that a shard writes; `dohle explain` asks for them. */
@@ -547,33 +586,37 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    {"config",          'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"     },
-    {"data",            'd', "DIR",             NULL,
-     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                      },
-    {"set",             's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"         },
-    {"strict",          0,   NULL,              NULL,                    "refuse an unknown setting instead of warning about it"     },
-    {"cluster-id",      0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"},
-    {"form-cluster",    0,   NULL,              NULL,
-     "an empty static voter waits for the others, and is formatted if they are all empty"                                            },
-    {"release-version", 0,   "RELEASE",         NULL,
-     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                           },
-    {"log",             0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                 },
-    {"log-level",       0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                      },
-    {"test",            't', NULL,              NULL,
+    {"config",              'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"     },
+    {"data",                'd', "DIR",             NULL,
+     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                          },
+    {"set",                 's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"         },
+    {"strict",              0,   NULL,              NULL,                    "refuse an unknown setting instead of warning about it"     },
+    {"cluster-id",          0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"},
+    {"form-cluster",        0,   NULL,              NULL,
+     "an empty voter waits for the others, and is formatted if they are all empty"                                                       },
+    {"await-brokers",       0,   "IDS",             NULL,
+     "with --form-cluster: these brokers, too, must have started with empty directories"                                                 },
+    {"initial-controllers", 0,   "LIST",            NULL,
+     "with --form-cluster: ID@HOST:PORT:DIRECTORY-ID,... of the first voters of a dynamic quorum"                                        },
+    {"release-version",     0,   "RELEASE",         NULL,
+     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                               },
+    {"log",                 0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                 },
+    {"log-level",           0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                      },
+    {"test",                't', NULL,              NULL,
      "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
-     "ready line as JSON, the commands of `dohle fault` on standard input; exits when that closes or the parent process exits"       },
-    {"secure",          0,   NULL,              NULL,
-     "with --test: SASL_SSL and ACLs; the ready line has a new CA and user"                                                          },
-    {"topic",           0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"           },
-    {"nodes",           0,   "N",               NULL,
-     "with --test: a cluster of N processes, which can be killed, paused and restarted; see `dohle help fault`"                      },
-    {"port",            0,   "PORT,...",        NULL,
-     "with --test: the nodes' ports on localhost; 0 or none: a free one"                                                             },
-    {"node-id",         0,   "ID,...",          NULL,                    "with --test: the nodes' ids, instead of 1, 2 and so on"    },
-    {"ready-line",      0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"          },
-    {"tap",             0,   "FILE",            NULL,
-     "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                   },
-    {NULL,              0,   NULL,              NULL,                    NULL                                                        },
+     "ready line as JSON, the commands of `dohle fault` on standard input; exits when that closes or the parent process exits"           },
+    {"secure",              0,   NULL,              NULL,
+     "with --test: SASL_SSL and ACLs; the ready line has a new CA and user"                                                              },
+    {"topic",               0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"           },
+    {"nodes",               0,   "N",               NULL,
+     "with --test: a cluster of N processes, which can be killed, paused and restarted; see `dohle help fault`"                          },
+    {"port",                0,   "PORT,...",        NULL,
+     "with --test: the nodes' ports on localhost; 0 or none: a free one"                                                                 },
+    {"node-id",             0,   "ID,...",          NULL,                    "with --test: the nodes' ids, instead of 1, 2 and so on"    },
+    {"ready-line",          0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"          },
+    {"tap",                 0,   "FILE",            NULL,
+     "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                       },
+    {NULL,                  0,   NULL,              NULL,                    NULL                                                        },
 };
 
 extern const struct cli_command command_start;
