@@ -1,9 +1,9 @@
 # Prints the KAFKA_* variables as lines of a properties file. Values are copied as in Apache Kafka's image, so a backslash is an
-# escape. `listeners` has the listener names that the mounted file or the variables mention.
+# escape. `listeners` has the listener names that the mounted file or the variables mention, and `skipped` the variables that are no settings.
 
 function is_setting(name) {
     if (name !~ /^KAFKA_/) return 0
-    if (index(NOT_SETTINGS, " " substr(name, 7) " ")) return 0
+    if (index(NOT_SETTINGS, " " substr(name, 7) " ") || index(skipped " ", " " name " ")) return 0
     # Kubernetes adds these for each service whose name begins with "kafka".
     return name !~ /_SERVICE_(HOST|PORT)(_|$)|_PORT_[0-9]+_(TCP|UDP)/ && ENVIRON[name] !~ /^(tcp|udp):\/\//
 }
@@ -49,12 +49,15 @@ function value_of(name,    text, lines, count, i, value) {
         print "dohle: " name " ends with a backslash, which would swallow the next setting; write two for a backslash" > "/dev/stderr"
         exit 2
     }
+    if (text ~ /\\/)
+        print "dohle: a backslash in " name " is read as an escape, as in Kafka's image; two stand for one backslash" > "/dev/stderr"
     return value lines[count]
 }
 
 BEGIN {
     NOT_SETTINGS = " VERSION HEAP_OPTS HEAP_OPT LOG4J_OPTS OPTS JMX_OPTS JVM_PERFORMANCE_OPTS GC_LOG_OPTS LOG4J_ROOT_LOGLEVEL" \
-                   " LOG4J_LOGGERS TOOLS_LOG4J_LOGLEVEL JMX_HOSTNAME JMX_PORT KRAFT_CLUSTER_ID ENABLE_KRAFT "
+                   " LOG4J_LOGGERS TOOLS_LOG4J_LOGLEVEL JMX_HOSTNAME JMX_PORT KRAFT_CLUSTER_ID ENABLE_KRAFT" \
+                   " CLUSTER_ID INITIAL_CONTROLLERS "
     for (name in ENVIRON) {
         if (!is_setting(name)) continue
         for (i = ++count; i > 1 && sorted[i - 1] > name; i--) sorted[i] = sorted[i - 1]

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "cli/server/directory_data.h"
 #include "cli/server/empty_voters_probe.h"
 #include "core/config.h"
 #include "core/raft/quorum_voters.h"
@@ -38,44 +39,17 @@ static struct disk_path metadata_log_path(const struct node_options *options)
     return disk_join(options->log_dirs[options->metadata_dir], METADATA_LOG);
 }
 
-static bool note_metadata_file(void *context, const char *name)
-{
-    bool *found = context;
-    *found = strcmp(name, "quorum-state") == 0 || strstr(name, ".log") != NULL;
-    return !*found;
-}
-
-static bool note_partition(void *context, const char *name)
-{
-    bool *found = context;
-    const char *dash = strrchr(name, '-');
-    *found = dash != NULL && dash[1] >= '0' && dash[1] <= '9' && name[0] != '.' &&
-             strcmp(name, METADATA_LOG) != 0;
-    return !*found;
-}
-
-/* Whether it has a partition or a metadata log, or cannot be read. */
-static bool has_data(struct io *io, const char *path)
-{
-    bool found = false;
-    int result = io_disk_list(io, path, note_partition, &found);
-    if (result == 0 && !found)
-        result = io_disk_list(io, disk_join(path, METADATA_LOG).text, note_metadata_file, &found);
-    return found || (result != 0 && result != -ENOENT);
-}
-
-/* Returns the first directory with data, or NULL. `*formatted`: one has a meta.properties. */
-static const char *read_directories(struct waiting *waiting, bool *formatted)
+/* Returns whether one has data, or cannot be read. */
+static bool read_directories(struct waiting *waiting)
 {
     const struct node_options *options = waiting->options;
-    const char *with_data = NULL;
+    bool with_data = false;
     for (uint32_t i = 0; i < node_dir_count(options); i++) {
         struct log_meta meta;
         bool has_meta = log_meta_read(options->io, options->log_dirs[i], &meta) != LOG_META_MISSING;
-        bool data = has_data(options->io, options->log_dirs[i]);
-        if (data && with_data == NULL) with_data = options->log_dirs[i];
+        bool data = directory_data_find(options->io, options->log_dirs[i]) != 0;
+        with_data |= data;
         waiting->directory_used[i] = has_meta || data;
-        *formatted |= has_meta;
     }
     return with_data;
 }
@@ -146,7 +120,7 @@ static void report_waiting(const struct waiting *waiting, const struct formation
     const struct probe_listener *listener = &waiting->listener;
     if (facts->callers == FORMATION_CALLERS_MEMBER)
         say(log, SAY_ERROR, SAY_IN_START,
-            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, see \"A majority of the voters is lost\" in docs/troubleshooting.md",
+            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, see \"All voters are lost\" in docs/troubleshooting.md",
             listener->member_id);
     if (facts->callers == FORMATION_CALLERS_UNKNOWN)
         say(log, SAY_ERROR, SAY_IN_START,
@@ -293,8 +267,11 @@ static enum empty_voters_result await_running_voter(struct waiting *waiting)
         }
         if (clock_now_ms() >= report_ms) {
             say(options->say, SAY_WARN, SAY_IN_START,
-                "this node is not formatted, and waits until a voter runs, such as the one at %s:%u",
-                waiting->voters[0].host, waiting->voters[0].port);
+                "this node is not formatted, and waits until a voter runs, such as the one at %s:%u%s",
+                waiting->voters[0].host, waiting->voters[0].port,
+                options->broker_only
+                    ? ""
+                    : ". A cluster that has never run needs --initial-controllers (in the container: KAFKA_INITIAL_CONTROLLERS)");
             report_ms = clock_now_ms() + REPORT_MS;
         }
         (void)poll(NULL, 0, PAUSE_MS);
@@ -370,24 +347,18 @@ enum empty_voters_result empty_voters_await(const struct empty_voters_request *r
     const struct node_options *options = request->options;
     struct waiting waiting = {.request = request, .options = options, .listener.options = options};
     bool alone = options->quorum == NODE_QUORUM_STANDALONE;
-    bool formatted = false;
     if (!collect_brokers(&waiting)) return EMPTY_VOTERS_FAILED;
     if (alone ? !names_quorum(request) : !request->form_cluster) return EMPTY_VOTERS_NOT_ALL;
     for (uint32_t i = 0; i < node_dir_count(options); i++) /* The start refuses such a path. */
         if (strlen(options->log_dirs[i]) + NAME_ROOM_BYTES > DISK_PATH_MAX)
             return EMPTY_VOTERS_NOT_ALL;
-    const char *with_data = read_directories(&waiting, &formatted);
+    bool with_data = read_directories(&waiting);
     collect_voters(&waiting);
     if (options->broker_only || (options->quorum == NODE_QUORUM_JOIN && request->initial == NULL)) {
-        bool waits = with_data == NULL && options->cluster_id != NULL && waiting.voter_count > 0;
+        bool waits = !with_data && options->cluster_id != NULL && waiting.voter_count > 0;
         return waits ? await_running_voter(&waiting) : EMPTY_VOTERS_NOT_ALL;
     }
-    if (with_data != NULL && !formatted) {
-        say(options->say, SAY_ERROR, SAY_IN_START,
-            "log directory \"%s\" contains data but no meta.properties; restore that file. Only if other nodes have all of its data, move the directory aside instead",
-            with_data);
-        return EMPTY_VOTERS_FAILED;
-    }
+    if (!directory_data_check(options)) return EMPTY_VOTERS_FAILED;
     struct formation_facts facts = current_facts(&waiting);
     if (formation_decide(&facts) == FORMATION_NOT_EMPTY) return EMPTY_VOTERS_NOT_ALL;
     if (!alone && (options->cluster_id == NULL || request->settings->voter_count > VOTERS_MAX)) {

@@ -4,6 +4,7 @@
 
 #include "broker/node/directories.h"
 #include "broker/raft/raft_format.h"
+#include "cli/server/directory_data.h"
 #include "cli/server/initial_voters.h"
 #include "cli/server/start.h"
 #include "core/config.h"
@@ -242,6 +243,7 @@ static int format_directories(struct cli *cli, struct io *io)
     say_levels_init(&levels, SAY_WARN);
     arena_init(&format.arena, cli->mem, 0);
     int code = read_options(&format, io, &say);
+    if (code == CLI_OK && !directory_data_check(node)) code = CLI_FAILED;
     if (code == CLI_OK &&
         directories_format_all(node, cli_has(cli, "ignore-formatted"), formatted) != 0)
         code = CLI_FAILED;

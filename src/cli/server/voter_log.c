@@ -96,6 +96,20 @@ static bool read_record(void *context,
     return true;
 }
 
+/* A damaged length hides the batches after it, which an incomplete write does not have. */
+static bool has_later_batch(struct view rest, int64_t end)
+{
+    for (uint32_t at = 1; at < rest.size; at++) {
+        struct batch_scan scan = batch_scan_of(view_of(rest.data + at, rest.size - at));
+        struct batch_header header;
+        struct view batch;
+        if (batch_next(&scan, &header, &batch) && header.magic == 2 && header.base_offset >= end &&
+            header.base_offset - end <= at && batch_crc_valid(&header, batch))
+            return true;
+    }
+    return false;
+}
+
 static int read_segment(struct walk *walk, const char *name, struct view bytes)
 {
     struct voter_log *log = walk->log;
@@ -124,7 +138,9 @@ static int read_segment(struct walk *walk, const char *name, struct view bytes)
         log->last_epoch = header.leader_epoch;
     }
     log->torn_bytes = bytes.size - log->valid_bytes;
-    return 0;
+    if (log->torn_bytes == 0) return 0;
+    struct view rest = view_of(bytes.data + log->valid_bytes, log->torn_bytes);
+    return has_later_batch(rest, walk->segments_end) ? -EBADMSG : 0;
 }
 
 static int read_snapshot(struct walk *walk)

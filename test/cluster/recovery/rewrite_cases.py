@@ -156,10 +156,13 @@ def it_refuses_what_would_lose_the_cluster():
         cluster[102].format("--no-initial-controllers")
         assert "metadata log is empty" in rewrite(cluster[102], "--only-voter", "--execute", status=1).stderr
         (segment,) = (cluster[101].directory / METADATA).glob("*.log")
-        segment.write_bytes(segment.read_bytes().replace(b"metadata.version", b"metadata.VERSION", 1))
-        before = metadata_files(cluster[101])
-        assert "corrupt" in rewrite(cluster[101], "--only-voter", "--execute", status=1).stderr
-        assert metadata_files(cluster[101]) == before
+        intact = segment.read_bytes()
+        length_at = 12 + int.from_bytes(intact[8:12], "big") + 8  # Of the second batch.
+        for damaged in (intact.replace(b"metadata.version", b"metadata.VERSION", 1), intact[:length_at] + b"\1" + intact[length_at + 1:]):
+            segment.write_bytes(damaged)
+            before = metadata_files(cluster[101])
+            assert "corrupt" in rewrite(cluster[101], "--only-voter", "--execute", status=1).stderr
+            assert metadata_files(cluster[101]) == before
         rewrite(cluster[101], "--execute", status=2)
 
 
