@@ -1,30 +1,34 @@
 # Required: where you pushed the image of `./dev package container`.
 image: ""
 
-# Do not change it, or the number of controllers, after the first start.
-clusterId: 5L6g3nShT-eMCtK--X86sw
+# Empty: an installed release keeps its id, and a new one gets an id that follows from its namespace and name.
+clusterId: ""
 
 brokers:
   replicas: 3
   storage: 10Gi
+  # With limits.memory, dohle.memory.max defaults to three quarters of it, and to at least 64 MiB.
   resources: {}
 
-# With 0 replicas, the first three brokers (or the first one, with fewer) are the controllers too.
+# The voters cannot change after the first start.
 controllers:
+  # Dedicated controllers. With 0, the first brokers are the controllers too.
   replicas: 0
+  # How many brokers are controllers then. 0: three, or one if there are fewer brokers.
+  combined: 0
   storage: 1Gi
   resources: {}
 
 storageClass: ""
 
 # Kafka settings, such as `num.partitions: 6`. The chart itself sets the listeners, node ids, roles, voters and log directories,
-# and with tls also config.providers.
+# and with tls also config.providers. Values need no escapes for a properties file. A Job stores min.insync.replicas in the cluster.
 settings: {}
 
 # Set broker.rack to the pod's label topology.kubernetes.io/zone, and spread the pods over zones.
 rackFromZone: false
 
-# A Secret with tls.crt, tls.key (PKCS #8) and ca.crt. Nodes then need a certificate of that CA to reach each other.
+# A Secret with tls.crt, tls.key (PKCS #8) and ca.crt. Nodes then need a certificate of that CA, and so do clients without scram.
 # The certificate must be valid as a server and as a client, for NAME, *.NAME-nodes.NAMESPACE.svc and external.hosts.
 tls:
   secretName: ""
@@ -37,6 +41,8 @@ scram:
 external:
   hosts: []
   annotations: {}
+  # Admit clients without a certificate or password there. Required for hosts without tls.
+  allowAnonymous: false
 
 # Tiered storage, for topics with remote.storage.enable=true.
 tier:
@@ -48,7 +54,11 @@ tier:
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed if the service account has a web identity.
   secretName: ""
 
-# As in a pod's spec.
+# true: the platform assigns the pods' user id and fsGroup, instead of 1000. auto: true on OpenShift.
+assignedUserId: auto
+
+# As in a pod's spec. podSecurityContext is merged over the chart's.
+podSecurityContext: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}

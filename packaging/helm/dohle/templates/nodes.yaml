@@ -7,6 +7,9 @@ kind: StatefulSet
 metadata:
   name: {{ $.Release.Name }}-{{ $role }}
   labels: {{- $labels | nindent 4 }}
+  {{- with include "dohle.tlsDigests" (list $ $.Values.tls.secretName) }}
+  annotations: {dohle/tls-digests: {{ quote . }}}
+  {{- end }}
 spec:
   serviceName: {{ $.Release.Name }}-nodes
   replicas: {{ $nodes.replicas }}
@@ -17,8 +20,10 @@ spec:
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}
-      annotations:
-        checksum/config: {{ include (print $.Template.BasePath "/config.yaml") $ | sha256sum }}
+      {{- with include "dohle.tlsDigests" (list $ $.Values.tls.secretName) }}
+      # The nodes read the Secret only when they start.
+      annotations: {checksum/tls: {{ sha256sum . }}}
+      {{- end }}
     spec:
       {{- include "dohle.podSecurity" $ | nindent 6 }}
       {{- include "dohle.scheduling" $ | nindent 6 }}
@@ -38,7 +43,8 @@ spec:
           command: [sh, /mnt/shared/config/start]
           env:
             - {name: ROLE, value: {{ $role }}}
-            - {name: CLUSTER_ID, value: {{ quote $.Values.clusterId }}}
+            - {name: CLUSTER_ID, value: {{ quote (include "dohle.clusterId" $) }}}
+            - {name: DOHLE_CLIENT_CONFIG, value: /mnt/shared/config/admin.properties}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           {{- if and $.Values.tier.secretName (eq $role "broker") }}

@@ -18,6 +18,8 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- $labels | nindent 4 }}
 spec:
+  # No pod is ready without a quorum leader, but the brokers still serve their partitions.
+  publishNotReadyAddresses: true
   selector: {{- $labels | nindent 4 }}
     app.kubernetes.io/component: broker
   ports:
@@ -32,6 +34,7 @@ metadata:
   annotations: {{ toJson $.Values.external.annotations }}
 spec:
   type: LoadBalancer
+  publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-broker-{{ $i }}
   ports:
