@@ -231,6 +231,7 @@ static int directories_check_voter(struct node *node, bool missing)
     const struct node_options *options = &node->options;
     const char *path = options->log_dirs[options->metadata_dir];
     bool is_static = options->quorum == NODE_QUORUM_STATIC;
+    const char *join = is_static ? "" : " --no-initial-controllers";
     bool new_cluster = options->format != NULL && options->format->new_cluster;
     if (missing && is_static && !new_cluster && directories_joins_quorum(options))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
@@ -239,11 +240,11 @@ static int directories_check_voter(struct node *node, bool missing)
     else if (!missing && directories_lost_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log \"%s/" QUORUM_TOPIC
-            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s`",
+            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s` (in the container: `/etc/kafka/docker/run format --ignore-formatted%s`)",
             path,
             is_static ? "wait until the other voters have a leader"
                       : "remove this voter with `dohle cluster remove-controller`",
-            node->process->cluster_id, is_static ? "" : " --no-initial-controllers");
+            node->process->cluster_id, join, join);
     else
         return 0;
     return -ENOENT;
@@ -434,7 +435,7 @@ static int directories_check_data(struct node *node, const bool *missing)
         !directories_was_used(node, metadata))
         return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
-        "no directory of log.dirs is formatted, but metadata.log.dir \"%s\" has been used; mount the data disk, or run `dohle format --ignore-formatted` if it is lost",
+        "no directory of log.dirs is formatted, but metadata.log.dir \"%s\" has been used; mount the data disk, or run `dohle format --ignore-formatted` if it is lost (in the container: `/etc/kafka/docker/run format --ignore-formatted`)",
         metadata);
     return -ENOENT;
 }

@@ -194,8 +194,16 @@ static void check_roles(struct settings *settings)
         settings_fault(settings, "process.roles", "must contain broker, controller or both");
 }
 
+#define MEMORY_MIN_BYTES (64 * 1024 * 1024)
+
 static void check_limits(struct settings *settings)
 {
+    int64_t memory_bytes = settings_number(settings, "dohle.memory.max");
+    if (memory_bytes > 0 && memory_bytes < MEMORY_MIN_BYTES)
+        settings_report(
+            settings, SAY_WARN, properties_find(&settings->given, VIEW("dohle.memory.max")),
+            "is below the minimum of %d bytes (64 MiB), so the node may use more than that",
+            MEMORY_MIN_BYTES);
     int64_t budget = settings_number(settings, "queued.max.request.bytes");
     if (budget > 0 && budget < settings_number(settings, "socket.request.max.bytes"))
         settings_fault(settings, "queued.max.request.bytes",

@@ -46,6 +46,8 @@ static bool target_socket(const char *data, struct ask_target *out)
 enum cli_exit ask_where(struct cli *cli, struct ask_target *out)
 {
     const char *http = cli_value(cli, "http"), *data = cli_value(cli, "data");
+    const char *usual = getenv("DOHLE_SOCKET_DIR");
+    if (data == NULL && usual != NULL && *usual != '\0') data = usual;
     *out = (struct ask_target){.size = 0};
     if (http != NULL && !target_http(http, out))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--http takes ADDRESS:PORT, not \"%s\"",

@@ -252,7 +252,12 @@ enum cli_exit client_config_read_properties(struct cli *cli,
     struct property items[CLI_GIVEN_MAX];
     struct properties given = {.items = items, .room = CLI_GIVEN_MAX};
     const char *text = getenv("DOHLE_BOOTSTRAP");
+    const char *file = getenv("DOHLE_CLIENT_CONFIG");
 
+    /* The file's credentials are for its own cluster, not for one that is named elsewhere. */
+    if (r.source == NULL && file != NULL && *file != '\0' && !cli_has(cli, "bootstrap") &&
+        (text == NULL || *text == '\0'))
+        r.source = file;
     *out = (struct client_config){.bootstrap =
                                       text == NULL || *text == '\0' ? "localhost:9092" : text};
     enum cli_exit code = r.source == NULL ? CLI_OK : read_file(&r);

@@ -120,7 +120,7 @@ static void report_waiting(const struct waiting *waiting, const struct formation
     const struct probe_listener *listener = &waiting->listener;
     if (facts->callers == FORMATION_CALLERS_MEMBER)
         say(log, SAY_ERROR, SAY_IN_START,
-            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, see \"All voters are lost\" in docs/troubleshooting.md",
+            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, a broker has a copy of the metadata; see \"A leader lacks committed metadata\" in docs/troubleshooting.md",
             listener->member_id);
     if (facts->callers == FORMATION_CALLERS_UNKNOWN)
         say(log, SAY_ERROR, SAY_IN_START,

@@ -45,6 +45,7 @@ spec:
             - {name: ROLE, value: {{ $role }}}
             - {name: CLUSTER_ID, value: {{ quote (include "dohle.clusterId" $) }}}
             - {name: DOHLE_CLIENT_CONFIG, value: /mnt/shared/config/admin.properties}
+            - {name: DOHLE_SOCKET_DIR, value: /var/lib/kafka/data/log}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           {{- if and $.Values.tier.secretName (eq $role "broker") }}
