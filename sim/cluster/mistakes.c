@@ -198,15 +198,21 @@ static void restore_and_delete_orphans(struct world *world)
 
 /* ---- volumes and folders --------------------------------------------------------------------- */
 
+/* The last log directory, or all. A voter that has lost its metadata first tries to format itself,
+ * and is then formatted by hand, which the manual forbids. */
 static void wipe_volume(struct world *world)
 {
     struct server *server = happens(world, 30) ? &world->servers[0] : choose_broker(world);
     begin_outage(world, server, any_stop(world));
     note(world, server, "wiped volume");
-    world->mistakes.metadata_destroyed |= server->base.shape.controller;
     uint32_t count = server->base.shape.log_dir_count;
-    for (uint32_t i = count > 1 && happens(world, 40) ? count - 1 : 0; i < count; i++)
+    uint32_t first = count > 1 && happens(world, 40) ? count - 1 : 0;
+    bool loses_vote = first == 0 && server->base.shape.controller;
+    for (uint32_t i = first; i < count; i++) {
         (void)sim_files_remove(server->base.machine, cluster_log_dirs[i]);
+        if (loses_vote) operator_form_cluster(world, server);
+    }
+    world->mistakes.metadata_destroyed |= loses_vote;
     copies_changed_by_hand(world);
     end_outage(world, server);
 }
@@ -239,13 +245,13 @@ static void move_partition(struct world *world)
                                    disk_join(target, name)};
     sim_files_put(machine, &(struct sim_entry){.path = target, .is_directory = true});
     world->mistakes.moved_count += sim_files_move(machine, move->from.text, move->to.text);
-    copies_changed_by_hand(world);
+    changed_without_trace(world, server);
     end_outage(world, server);
 }
 
 /* ---- journals -------------------------------------------------------------------------------- */
 
-/* The files of the first shard's journal in each log directory, and of the other shards'. */
+/* Call `change` with the paths of each journal and its guard. */
 static void each_journal(struct world *world,
                          struct server *server,
                          void (*change)(struct world *world,
