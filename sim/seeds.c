@@ -157,7 +157,9 @@ static void seed_tell(const struct seed *seed)
     const struct run_result *result = &seed->result;
     unsigned long long number = options->seed;
     if (result->violation[0] == '\0') {
-        printf("seed %llu: ok, trace %016llx\n", number, (unsigned long long)result->trace_hash);
+        printf("seed %llu: ok, trace %016llx", number, (unsigned long long)result->trace_hash);
+        if (result->unavailable != 0) printf(", unavailable 0x%x", result->unavailable);
+        printf("\n");
         return;
     }
     printf("seed %llu: VIOLATION %s; run again with: make sim ARGS=\"%llu 1 --trace%s", number,

@@ -40,7 +40,9 @@ static void step(struct actor *actor)
     struct committer *committer = container_of(actor, struct committer, actor);
     int32_t node_id = actor_coordinator(actor, ACTOR_GROUP, actor->name);
     if (node_id == 0) return;
-    if (!committer->auditing && chance_percent(&actor->chance, 50)) {
+    /* Long faults must leave enough commits for the time after them. */
+    bool spent = actor->world->storm && committer->commits.logs[0].count >= COMMITS_MAX / 2;
+    if (!committer->auditing && !spent && chance_percent(&actor->chance, 50)) {
         send_commit(committer, node_id);
         return;
     }

@@ -52,6 +52,9 @@ static const struct {
     [FEATURE_PARTIAL_RECOVERY] = {"partial-recovery",          25},
     [FEATURE_SICK_DISKS] = {"sick-disks",                30},
     [FEATURE_LASTING_SICK_DISK] = {"lasting-sick-disk",         8 },
+    [FEATURE_SEVERAL_SICK_DISKS] = {"several-sick-disks",        5 },
+    [FEATURE_LASTING_OUTAGES] = {"lasting-outages",           50},
+    [FEATURE_NO_STEPPING_ASIDE] = {"no-stepping-aside",         0 },
     [FEATURE_TIERED_STORAGE] = {"tiered-storage",            10},
     [FEATURE_STORE_FAULTS] = {"store-faults",              60},
     [FEATURE_LAST_TIERED_OFFSET] = {"last-tiered-offset",        30},
@@ -98,6 +101,8 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_SLOW_SYNCS:
     case FEATURE_RETURNING_LEADER:
     case FEATURE_LASTING_SICK_DISK:
+    case FEATURE_SEVERAL_SICK_DISKS:
+    case FEATURE_LASTING_OUTAGES:
     case FEATURE_STORE_FAULTS:
     case FEATURE_LAST_TIERED_OFFSET:
     case FEATURE_REASSIGNMENTS:

@@ -52,6 +52,9 @@ enum feature {
     FEATURE_PARTIAL_RECOVERY, /* Recovery resumes inside a segment, as it does in large ones. */
     FEATURE_SICK_DISKS,
     FEATURE_LASTING_SICK_DISK,
+    FEATURE_SEVERAL_SICK_DISKS,
+    FEATURE_LASTING_OUTAGES,
+    FEATURE_NO_STEPPING_ASIDE,
     FEATURE_TIERED_STORAGE,
     FEATURE_STORE_FAULTS,
     FEATURE_LAST_TIERED_OFFSET, /* follower.fetch.last.tiered.offset.enable */

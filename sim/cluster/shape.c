@@ -200,6 +200,10 @@ static void configure(const struct world *world, struct cluster *base)
     for (uint32_t i = 0; i < ARRAY_SIZE(settings); i++) {
         uint32_t value = settings[i].values[chance_below(&choices, 2)];
         if (world_is_single(world) && !single_uses_setting(settings[i].name)) continue;
+        /* With small fetches, a follower on a slow disk never catches up. */
+        if (world->features[FEATURE_SEVERAL_SICK_DISKS] &&
+            strcmp(settings[i].name, "replica.fetch.max.bytes") == 0)
+            value = settings[i].values[1];
         cluster_set(base, settings[i].name, value);
         if (base->shape.node_id == 1) world_trace(world, "%s=%u", settings[i].name, value);
     }

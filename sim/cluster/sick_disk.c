@@ -5,7 +5,6 @@
 
 #include "broker/broker.h"
 #include "broker/shard/shards.h"
-#include "core/disk/disk_health.h"
 #include "sim/cluster/inspect.h"
 
 #define SLOW_MS     250U
@@ -20,8 +19,14 @@ struct sickness {
 
 void sick_disk_configure(const struct world *world, struct cluster *base)
 {
-    if (!world->features[FEATURE_SICK_DISKS] && !world->features[FEATURE_LASTING_SICK_DISK]) return;
-    cluster_set(base, "dohle.disk.hung.ms", 400);
+    bool series = world->features[FEATURE_SEVERAL_SICK_DISKS];
+    if (world->features[FEATURE_NO_STEPPING_ASIDE])
+        cluster_set_text(base, "dohle.disk.step.aside.enable", "false");
+    if (!world->features[FEATURE_SICK_DISKS] && !world->features[FEATURE_LASTING_SICK_DISK] &&
+        !series)
+        return;
+    /* The longer time lets other brokers see a hung disk that still counts as healthy. */
+    cluster_set(base, "dohle.disk.hung.ms", series && world->seed / 8 % 2 == 0 ? 3000 : 400);
     cluster_set(base, "dohle.disk.slow.ms", 100);
     cluster_set(base, "dohle.disk.slow.window.ms", 500);
     cluster_set(base, "dohle.disk.recovery.ms", 50);
@@ -46,20 +51,23 @@ static bool choose_disk(struct world *world, struct sickness *sickness)
     return true;
 }
 
-static void begin(struct world *world, const struct sickness *sickness)
+void sick_disk_begin(struct world *world,
+                     struct server *server,
+                     uint32_t disk,
+                     enum disk_condition condition,
+                     uint32_t slow_ms)
 {
-    struct sim_node *machine = sickness->server->base.machine;
+    struct sim_node *machine = server->base.machine;
     world->history.troubles++;
-    world_trace(world, "fault: %s of %s stays %s", cluster_log_dirs[sickness->disk],
-                sickness->server->name, disk_condition_name(sickness->condition));
-    if (sickness->condition == DISK_FULL)
+    world_trace(world, "fault: %s of %s stays %s", cluster_log_dirs[disk], server->name,
+                disk_condition_name(condition));
+    if (condition == DISK_FULL)
         sim_node_fault(machine, &(struct sim_fault){.calls = SIM_CALL_WRITE | SIM_CALL_RESERVE,
-                                                    .under = cluster_log_dirs[sickness->disk],
+                                                    .under = cluster_log_dirs[disk],
                                                     .for_good = true,
                                                     .error = -ENOSPC});
     else
-        sim_node_slow_disk(machine, sickness->disk,
-                           sickness->condition == DISK_SLOW ? SLOW_MS : SIM_DISK_HANGS);
+        sim_node_slow_disk(machine, disk, condition == DISK_SLOW ? slow_ms : SIM_DISK_HANGS);
 }
 
 static bool is_on_disk(const struct sickness *sickness, const struct world_partition *partition)
@@ -138,6 +146,7 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
         .server = &world->servers[world_any_broker(world, &world->faults) - 1],
         .condition = DISK_SLOW + chance_below(&world->faults, DISK_HUNG),
     };
+    if (world->features[FEATURE_NO_STEPPING_ASIDE]) return;
     if (world->replication_factor < 3 || !choose_disk(world, &sickness)) return;
     /* Without waiting for syncs, a slow disk hinders nobody. */
     if (world->unsynced && sickness.condition == DISK_SLOW) sickness.condition = DISK_HUNG;
@@ -147,7 +156,7 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
     world_await(world, "startup", started);
     world_pass(world, 300000 + chance_below(&world->faults, 500000));
     if (history_violated(&world->history)) return;
-    begin(world, &sickness);
+    sick_disk_begin(world, sickness.server, sickness.disk, sickness.condition, SLOW_MS);
     await_none(world, &sickness, find_lingering, "keeps the replica in its ISR");
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         sickness.ends[i] = inspect_ledger(world, i)->end;

@@ -151,6 +151,7 @@ static void run_phases(struct world *world)
 {
     /* Most seeds let the cluster form first, so that the faults meet data. */
     int64_t calm_us = chance_below(&world->faults, 600000);
+    if (world->features[FEATURE_SEVERAL_SICK_DISKS]) sick_disk_series(world, has_topic);
     if (world->features[FEATURE_LASTING_SICK_DISK]) sick_disk_phase(world, has_topic);
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
@@ -244,6 +245,7 @@ void world_run(const struct run_options *options, struct run_result *result)
     copies_audit(world);
     memset(result, 0, sizeof(*result));
     memcpy(result->counts, world->counts, sizeof(result->counts));
+    result->unavailable = world->unavailable;
     result->events = world->events;
     result->trace_hash = sim_trace_hash(world->sim);
     result->simulated_us = sim_now_us(world->sim);

@@ -130,6 +130,7 @@ struct world {
     bool busy;            /* For scenarios: producers do not rest. */
     bool closing;         /* Nodes that stop are not started again. */
     uint32_t fault_interval_ms;
+    uint32_t unavailable; /* See struct run_result. */
     int64_t next_fault_us;
     int64_t absence_us; /* When a broker leaves for long; 0: never. */
 };

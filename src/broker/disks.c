@@ -12,6 +12,9 @@
 #define SHUTDOWN_WARN_MS   3000
 #define SHUTDOWN_REPEAT_MS 10000
 #define REFRESH_MS         400
+#define TESTED_MS                                                                                  \
+    1500 /* Longer than the gap between the probes that a broker's requests cause.                 \
+          */
 
 struct disk {
     struct disk_health health;
@@ -22,8 +25,9 @@ struct disk {
     _Atomic uint8_t shared_condition, shared_symptom;
     _Atomic bool shared_no_space; /* In the file system. */
     _Atomic bool shared_probing;  /* See disk_report.probing. */
+    _Atomic bool shared_overdue;  /* See disk_health_is_overdue(). */
     _Atomic int32_t shared_latency_ms;
-    _Atomic int64_t shared_measured_ms;
+    _Atomic int64_t shared_measured_ms, shared_synced_ms;
 };
 
 struct disks {
@@ -67,6 +71,7 @@ bool disks_open(struct node *node)
     for (uint32_t i = 0; i < count; i++) {
         disk_health_init(&disks->items[i].health, &options);
         disks->items[i].shared_measured_ms = INT64_MIN;
+        disks->items[i].shared_synced_ms = INT64_MIN;
         disks->items[i].idle_ms = INT64_MAX;
     }
     logs_watch_syncs(node->logs, &disks->watch);
@@ -93,18 +98,21 @@ struct disk_report disks_report(const struct node *node, uint32_t index)
         .has_replicas = index < node->options.log_dir_count,
         .has_metadata = index == node->options.metadata_dir,
     };
-    bool no_space = false;
+    bool no_space = false, synced_lately = false;
     for (uint32_t i = 0; i < node->count && info.error == 0; i++) {
         const struct disk *disk = &node->process->peers[i]->disks->items[index];
         enum disk_condition condition = disk->shared_condition, symptom = disk->shared_symptom;
         int32_t latency_ms = disk->shared_latency_ms;
         no_space |= disk->shared_no_space;
+        synced_lately |= disk->shared_synced_ms > io_now_ms(node->io) - TESTED_MS;
+        report.untested |= disk->shared_overdue;
         report.probing |= disk->shared_probing;
         report.symptom = MAX(report.symptom, symptom);
         report.condition = MAX(report.condition, MAX(condition, symptom));
         if (disk->shared_measured_ms > io_now_ms(node->io) - LATENCY_KEPT_MS)
             report.latency_ms = MAX(report.latency_ms, latency_ms);
     }
+    report.untested |= !synced_lately;
     report.at_limit = report.symptom == DISK_FULL && !no_space;
     return report;
 }
@@ -163,6 +171,9 @@ static void publish(struct node *node, struct disk *disk, int64_t now_ms)
     atomic_store_explicit(&disk->shared_latency_ms, (int32_t)MIN(latency_ms, INT32_MAX),
                           memory_order_relaxed);
     atomic_store_explicit(&disk->shared_measured_ms, measured_ms, memory_order_relaxed);
+    atomic_store_explicit(&disk->shared_synced_ms, health->synced_ms, memory_order_relaxed);
+    atomic_store_explicit(&disk->shared_overdue, disk_health_is_overdue(health),
+                          memory_order_relaxed);
     if (disk->shared_condition == health->condition && disk->shared_symptom == health->symptom)
         return;
     disk->shared_condition = (uint8_t)health->condition;

@@ -19,31 +19,15 @@ static bool by_fencing(const struct node *node)
     return !directory_is_supported(node);
 }
 
-static enum peer_disk_state peer_disk(struct node *node,
-                                      const struct image_partition *state,
-                                      int32_t broker,
-                                      struct disk_report *out)
+static struct step_aside_peer peer_disk(struct node *node,
+                                        const struct image_partition *state,
+                                        int32_t broker)
 {
     struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
     struct uuid directory = {{0}};
     for (uint32_t i = 0; i < replicas.count; i++)
         if (replicas.items[i] == broker) directory = image_directory(state, i);
-    return peer_disks_get(node, &node->replicas->aside.peers, broker, directory, out);
-}
-
-/* Apache Kafka does not wait for syncs, and takes a full directory offline. */
-static bool is_better(struct node *node,
-                      const struct image_partition *state,
-                      int32_t broker,
-                      const struct disk_report *own)
-{
-    struct disk_report other;
-    if (!image_broker_active(node->image, broker) ||
-        !image_replica_online(node->image, state, broker))
-        return false;
-    enum peer_disk_state known = peer_disk(node, state, broker, &other);
-    return known == PEER_DISK_SILENT ||
-           (known == PEER_DISK_REPORTED && step_aside_is_better(&other, own));
+    return peer_disks_get(node, &node->replicas->aside.peers, broker, directory);
 }
 
 static bool decide(struct replica *replica,
@@ -52,21 +36,24 @@ static bool decide(struct replica *replica,
                    bool aside)
 {
     struct node *node = replica->node;
+    if (own->condition == DISK_HEALTHY || !node->replicas->aside.enabled) return false;
     struct image_ids isr = image_list(state, IMAGE_ISR);
     int32_t min_insync = MIN(replica_min_insync(replica), state->counts[IMAGE_REPLICAS]);
     struct step_aside_facts facts = {
-        .condition = own->condition,
-        .symptom = own->symptom,
-        .at_limit = own->at_limit,
+        .own = *own,
+        .slow_ms = disks_slow_ms(node),
+        .acks_wait = !node->options.ack_replicated,
         .aside = aside,
         .has_leader = state->leader != IMAGE_NO_LEADER,
-        .delays_acks = !node->options.ack_replicated && own->latency_ms > disks_slow_ms(node),
         .min_insync = (uint32_t)MAX(min_insync, 1),
     };
-    for (uint32_t i = 0; i < isr.count && own->condition != DISK_HEALTHY; i++) {
-        if (isr.items[i] == node->options.node_id) continue;
-        facts.other_count++;
-        facts.better_count += !aside && is_better(node, state, isr.items[i], own);
+    for (uint32_t i = 0; i < isr.count; i++) {
+        int32_t broker = isr.items[i];
+        if (broker == node->options.node_id || !image_broker_active(node->image, broker) ||
+            !image_replica_online(node->image, state, broker))
+            continue;
+        struct step_aside_peer peer = peer_disk(node, state, broker);
+        facts.better_count += step_aside_is_better(&facts, &peer);
     }
     return step_aside_decide(&facts);
 }
@@ -76,9 +63,8 @@ static bool decide(struct replica *replica,
 static bool must_pause(struct replica *replica, const struct image_partition *state)
 {
     struct node *node = replica->node;
-    struct disk_report unused;
     if (replica->aside == DISK_HEALTHY || state->leader == node->options.node_id) return false;
-    return peer_disk(node, state, state->leader, &unused) != PEER_DISK_REPORTED &&
+    return peer_disk(node, state, state->leader).knowledge != PEER_DISK_REPORTED &&
            !image_replica_online(node->image, state, node->options.node_id);
 }
 
@@ -90,10 +76,11 @@ static enum disk_condition wanted_by(struct replica *replica, const struct image
         return DISK_HEALTHY;
     struct disk_report own = disks_report(node, log_directory(replica->log));
     const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
-    bool before_restart =
-        !replica->was_aside &&
-        step_aside_condition(directory_recorded(node, topic, replica->partition)) != DISK_HEALTHY;
-    bool aside = decide(replica, state, &own, replica->aside != DISK_HEALTHY || before_restart);
+    /* After a restart, only the metadata knows that it is aside. */
+    struct uuid recorded = directory_recorded(node, topic, replica->partition);
+    bool aside =
+        decide(replica, state, &own,
+               replica->aside != DISK_HEALTHY || step_aside_condition(recorded) != DISK_HEALTHY);
     return aside ? own.condition : DISK_HEALTHY;
 }
 
@@ -109,7 +96,6 @@ void aside_review(struct replica *replica)
     aside->active = true;
     aside->pass.left_count += before == DISK_HEALTHY;
     aside->pass.returned_count += replica->aside == DISK_HEALTHY;
-    replica->was_aside = true;
     bool paused = must_pause(replica, state);
     if (paused != replica->fetch_paused && replica->log != NULL) log_nudge(replica->log);
     replica->fetch_paused = paused;
@@ -245,6 +231,8 @@ int64_t aside_turn(struct node *node)
     if (aside->changes_seen != disks_changes(node)) {
         aside->changes_seen = disks_changes(node);
         peer_disks_forget(&aside->peers); /* The same cause may have hit them. */
+        aside->enabled =
+            view_is(broker_setting(node, VIEW("dohle.disk.step.aside.enable")), "true");
         aside->active = true;
         aside->changed = aside->next != NULL;
         aside->due_ms = 0;

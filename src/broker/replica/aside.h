@@ -22,6 +22,7 @@ struct aside {
     struct peer_disks peers;
     struct list *next; /* The pass's position in replicas.all; NULL between passes. */
     struct aside_pass pass;
+    bool enabled; /* dohle.disk.step.aside.enable, read when a condition changes. */
     bool active;  /* A directory was not healthy in the last pass, or a replica was aside. */
     bool changed; /* A condition has changed during this pass. */
     int64_t due_ms;

@@ -74,7 +74,6 @@ struct replica {
     struct assignment assignment;
     int log_error;     /* If `log` is NULL: a result of logs_replica(). */
     uint8_t aside;     /* enum disk_condition: why it has stepped aside (aside.c). */
-    bool was_aside;    /* It has done so in this process. */
     bool fetch_paused; /* It is aside, and its leader would not keep it out of the ISR. */
     bool current;      /* `state` has the image's latest change. */
     bool replicated;   /* The partition has other replicas. */

@@ -101,6 +101,11 @@ int64_t disk_health_latency_ms(const struct disk_health *health)
     return MAX(health->average_ms, health->running_ms);
 }
 
+bool disk_health_is_overdue(const struct disk_health *health)
+{
+    return health->running_ms >= POLL_MS && health->running_ms > 2 * health->average_ms;
+}
+
 const char *disk_condition_name(enum disk_condition condition)
 {
     static const char *const names[] = {"healthy", "slow", "full", "hung"};

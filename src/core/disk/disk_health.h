@@ -64,5 +64,8 @@ int64_t disk_health_poll(struct disk_health *health, const struct disk_facts *fa
 /* How long a sync takes at present: the average, or the age of the running one if that is more. */
 int64_t disk_health_latency_ms(const struct disk_health *health);
 
+/* Whether the running sync takes much longer than earlier ones, so that it may be hung. */
+bool disk_health_is_overdue(const struct disk_health *health);
+
 /* "healthy", "slow", "full" or "hung"; a literal. */
 const char *disk_condition_name(enum disk_condition condition);

@@ -4,7 +4,7 @@
 #define TAG         10000u
 #define ENTRY_BYTES 25u /* Without the path. */
 
-enum { FLAG_REPLICAS = 1, FLAG_METADATA = 2, FLAG_LIMIT = 4, FLAG_PROBING = 8 };
+enum { FLAG_REPLICAS = 1, FLAG_METADATA = 2, FLAG_LIMIT = 4, FLAG_PROBING = 8, FLAG_UNTESTED = 16 };
 
 bool disk_report_find(struct view tags, struct reader *entries)
 {
@@ -30,6 +30,7 @@ bool disk_report_next(struct reader *entries, struct disk_report *out)
     out->has_metadata = (flags & FLAG_METADATA) != 0;
     out->at_limit = (flags & FLAG_LIMIT) != 0;
     out->probing = (flags & FLAG_PROBING) != 0;
+    out->untested = (flags & FLAG_UNTESTED) != 0;
     int32_t latency_ms = (int32_t)reader_be32(entries);
     out->latency_ms = MAX(latency_ms, DISK_LATENCY_UNKNOWN);
     uint16_t size = reader_be16(entries);
@@ -77,7 +78,8 @@ void disk_report_write(const struct disk_report *reports, uint32_t count, uint8_
         out[18] =
             (uint8_t)((report->has_replicas ? FLAG_REPLICAS : 0) |
                       (report->has_metadata ? FLAG_METADATA : 0) |
-                      (report->at_limit ? FLAG_LIMIT : 0) | (report->probing ? FLAG_PROBING : 0));
+                      (report->at_limit ? FLAG_LIMIT : 0) | (report->probing ? FLAG_PROBING : 0) |
+                      (report->untested ? FLAG_UNTESTED : 0));
         store_be32(out + 19, (uint32_t)report->latency_ms);
         store_be16(out + 23, (uint16_t)report->path.size);
         memcpy(out + ENTRY_BYTES, report->path.data, report->path.size);

@@ -4,7 +4,8 @@
  * then has that field too, with one entry after the other:
  *
  *   uuid directory id, int8 condition, int8 symptom, int8 flags (1: has replicas, 2: has the
- *   metadata log, 4: at the limit, 8: probing), int32 latency in ms, int16 length, path
+ *   metadata log, 4: at the limit, 8: probing, 16: untested), int32 latency in ms, int16 length,
+ * path
  *
  * Apache Kafka ignores the field, and other clients never get it. Pure. */
 #pragma once
@@ -25,6 +26,8 @@ struct disk_report {
     bool at_limit;                          /* Only dohle.disk.max.bytes makes it full. */
     bool probing;                           /* No sync has ended since a report was requested. */
     bool has_replicas, has_metadata;        /* It is in log.dirs; it is metadata.log.dir. */
+    bool untested; /* No sync has ended lately, or one is overdue, so it may be worse than it seems.
+                    */
 };
 
 /* Whether the `tags` of a request or response have the field. `*entries` then reads its value. */

@@ -2,7 +2,13 @@
  *
  * To step aside, a broker assigns the replica to a directory id that it has not registered. The
  * controller then removes it from the ISR and elects another leader, as for a failed disk, until
- * the real directory is assigned again. Pure. */
+ * the real directory is assigned again.
+ *
+ * A replica is aside only while better replicas in the ISR carry the partition. That is decided
+ * anew from the present facts, so the order in which disks go bad does not matter. Staying aside
+ * takes less evidence than leaving, so that a disk near a threshold does not go back and forth.
+ *
+ * Pure. */
 #pragma once
 
 #include "core/disk/disk_report.h"
@@ -16,23 +22,37 @@ bool step_aside_is_from(struct uuid directory, struct uuid real);
 /* The reverse; DISK_HEALTHY for any other id. */
 enum disk_condition step_aside_condition(struct uuid directory);
 
-/* Whether a replica in the directory `other` would do clearly better than one in `own`. */
-bool step_aside_is_better(const struct disk_report *other, const struct disk_report *own);
-
-struct step_aside_facts {
-    enum disk_condition condition, symptom; /* Of the replica's directory. */
-    bool at_limit;                          /* See struct disk_report: it can still follow. */
-    bool aside;                             /* It has stepped aside. */
-    bool has_leader;
-    bool delays_acks;      /* Its latest syncs were slow, and acknowledgements wait for them. */
-    uint32_t min_insync;   /* At most the number of replicas. */
-    uint32_t other_count;  /* Members of the ISR on other brokers, */
-    uint32_t better_count; /* and those of them that are active and in a better directory. */
+enum step_aside_knowledge {
+    PEER_DISK_PENDING,     /* The first request was sent a moment ago. */
+    PEER_DISK_UNREACHABLE, /* There is no recent response. */
+    PEER_DISK_REPORTED,    /* It is a Dohle broker that knows how replicas step aside. */
+    PEER_DISK_SILENT,      /* Apache Kafka, an older release, or the request was denied. */
 };
 
-/* Whether the replica is to be aside from now on.
- *
- * It leaves if a better replica can lead; if its disk can still write, only if the better ones
- * satisfy min.insync.replicas. It returns when its directory is healthy, when the partition has no
- * leader, or when the ISR is too small and the disk can write. */
+/* What a broker knows of the directory of another broker's replica. */
+struct step_aside_peer {
+    enum step_aside_knowledge knowledge;
+    /* The response is the latest, and late enough to show a cause that has hit both brokers. */
+    bool fresh;
+    /* With PEER_DISK_REPORTED: */
+    struct disk_report report; /* It has no path. */
+    int32_t lowest_latency_ms; /* Of its last few reports, or DISK_LATENCY_UNKNOWN. */
+};
+
+struct step_aside_facts {
+    struct disk_report own; /* Of the replica's directory. */
+    int64_t slow_ms;        /* dohle.disk.slow.ms */
+    bool acks_wait;         /* Acknowledgements wait for syncs. */
+    bool aside;             /* It is aside now. */
+    bool has_leader;
+    uint32_t min_insync; /* At least 1, and at most the number of replicas. */
+    /* Other members of the ISR that are active, and for which step_aside_is_better() holds. */
+    uint32_t better_count;
+};
+
+/* Whether the other replica does clearly better than this one. Ignores `better_count`. */
+bool step_aside_is_better(const struct step_aside_facts *facts, const struct step_aside_peer *peer);
+
+/* Whether the replica is to be aside now. If its disk cannot write, one better replica is enough;
+ * otherwise the better ones must satisfy min.insync.replicas. */
 bool step_aside_decide(const struct step_aside_facts *facts);

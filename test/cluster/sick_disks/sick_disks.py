@@ -267,6 +267,26 @@ def equal_disks_change_nothing(rig, condition):
     partition.produce(1, records(b"afterwards"))
 
 
+def equal_disks_fill_the_isr_in_any_order(rig):
+    partition = rig.partition([1, 2, 3], configs={"min.insync.replicas": 1})
+    for node, leader, isr in ((1, 2, {2, 3}), (2, 3, {3}), (3, 3, {1, 2, 3})):
+        (rig.bad if node == 1 else rig.disks[rig.cluster[node]]).slow()
+        wait_for(f"the ISR {isr}", lambda isr=isr: write_once(partition, partition.state(3)["LeaderId"])
+                 and set(partition.state(3)["IsrNodes"]) == isr)
+        assert partition.state(3)["LeaderId"] == leader
+
+
+def replica_returns_when_the_last_one_fails(rig, condition):
+    partition = rig.partition([1, 2], configs={"min.insync.replicas": 1})
+    rig.spoil("slow", partition)
+    partition.wait_state(3, 2, {2})
+    partition.produce(2, records(b"only on broker 2"))
+    spoil(rig.disks[rig.cluster[2]], condition)
+    partition.wait_state(3, 1, {1})
+    commit(partition, 1)
+    assert b"only on broker 2" in partition.fetch(1)["Records"]
+
+
 def full_replica_leads_when_no_other_can(rig):
     partition = rig.partition([1, 2])
     rig.spoil("full", partition)
@@ -339,3 +359,55 @@ def idle_hung_disk_is_reported_by_health_and_at_shutdown():
         wait_for("the warning", lambda: f'the shutdown is waiting for directory "{node.directory}"' in node.output())
         disks[node].heal()
         assert node.process.wait(timeout=120) == 0
+
+
+def all_disks_hang_at_once(shards):
+    """The controllers' disks too. The two that recover first must carry on without the third."""
+    settings = {**FAST_DETECTION, "dohle.shards": shards, "min.insync.replicas": 2, "broker.heartbeat.interval.ms": 500}
+    with Cluster(combined=["dohle"] * 3, settings=settings) as cluster, Disks(cluster) as disks:
+        cluster.start()
+        partitions = [Partition(cluster, f"t{first}", [(first + i) % 3 + 1 for i in range(3)]) for first in range(3)]
+
+        def acknowledges(partition, value):
+            leader = partition.state(1)["LeaderId"]
+            request = {**partition.produce_request(records(value)), "TimeoutMs": 1000}
+            return leader > 0 and produced(cluster[leader].request("Produce", 11, request))["ErrorCode"] == 0
+
+        def write_all(value):
+            for partition in partitions:
+                wait_for(f"a write to {partition.name}", lambda p=partition: acknowledges(p, value), 120)
+
+        write_all(b"before the hang")
+        for disk in disks.all:
+            disk.hang()
+        for partition in partitions:
+            write_once(partition, partition.state(1)["LeaderId"])
+        for node in cluster.nodes:
+            wait_for("the hang to be noticed", lambda n=node: "is hung" in n.output(10**7))
+        assert not acknowledges(partitions[0], b"during the hang")
+        for partition in partitions:
+            state = partition.state(1)
+            assert len(state["IsrNodes"]) == 3 and b"before the hang" in partition.fetch(state["LeaderId"])["Records"], state
+        assert not any("stepped aside" in node.output(10**7) for node in cluster.nodes)
+
+        disks[cluster[1]].heal()
+        disks[cluster[2]].heal()
+        write_all(b"with two disks")
+        disks[cluster[3]].heal()
+        cluster.wait_in_sync()
+        write_all(b"with all disks")
+        for partition in partitions:
+            def stored(p=partition):
+                copies = {segment_bytes(node.directory / f"{p.name}-0") for node in cluster.nodes}
+                return len(copies) == 1 and copies.pop()
+            data = wait_for("identical replicas", stored)
+            assert all(value in data for value in (b"before the hang", b"with two disks", b"with all disks"))
+        assert all(node.running for node in cluster.nodes)
+
+
+def all_disks_hang_at_once_with_one_shard():
+    all_disks_hang_at_once(1)
+
+
+def all_disks_hang_at_once_with_three_shards():
+    all_disks_hang_at_once(3)

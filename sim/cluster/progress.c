@@ -1,0 +1,133 @@
+/* progress.c - see progress.h. */
+#include "sim/cluster/progress.h"
+
+#include "broker/broker.h"
+#include "broker/replica/replica.h"
+#include "sim/clients/calls.h"
+#include "sim/cluster/inspect.h"
+
+/* Sends one record at a time to each of the partitions in `waiting`, in turn. */
+struct prober {
+    struct actor actor;
+    uint32_t number;  /* As a producer of the history. */
+    uint32_t waiting; /* Bit i: partition i has acknowledged nothing in this round. */
+    uint32_t round, batch_round;
+    uint32_t sequences[HISTORY_PARTITIONS_MAX];
+    uint32_t next; /* The partition to try. */
+    struct calls_batch batch;
+};
+
+static void step(struct actor *actor)
+{
+    struct prober *prober = container_of(actor, struct prober, actor);
+    actor->finished = prober->waiting == 0;
+    if (actor->finished) return;
+    do
+        prober->next = (prober->next + 1) % HISTORY_PARTITIONS_MAX;
+    while ((prober->waiting & 1U << prober->next) == 0);
+    prober->batch = (struct calls_batch){
+        .log = prober->next,
+        .first = {prober->number, prober->sequences[prober->next]++},
+        .count = 1,
+        .producer_id = -1,
+    };
+    prober->batch_round = prober->round;
+    (void)calls_produce(actor, &prober->batch);
+}
+
+static void on_response(struct actor *actor, int16_t api, const void *response)
+{
+    struct prober *prober = container_of(actor, struct prober, actor);
+    assert(api == API_PRODUCE);
+    if (actor_succeeded(actor, calls_produced(actor, &prober->batch, response)) &&
+        prober->batch_round == prober->round)
+        prober->waiting &= ~(1U << prober->batch.log);
+}
+
+static struct prober *begin_round(struct world *world, struct progress *progress)
+{
+    static const struct actor_kind kind = {.name = "prober",
+                                           .size_bytes = sizeof(struct prober),
+                                           .step = step,
+                                           .response = on_response};
+    if (progress->prober == NULL) {
+        assert(world->producer_count < HISTORY_PRODUCERS_MAX);
+        progress->prober = actor_new(world, &kind);
+        progress->prober->number = world->producer_count++;
+    }
+    struct prober *prober = progress->prober;
+    prober->round++;
+    prober->waiting = (1U << world_data_partitions(world)) - 1;
+    prober->actor.finished = false;
+    io_wake(world->client_io);
+    return prober;
+}
+
+const struct replica *progress_replica(const struct world *world,
+                                       uint32_t server,
+                                       uint32_t partition)
+{
+    const struct process *process = world->servers[server].base.node;
+    struct uuid topic_id = world->history.topics[WORLD_DATA_TOPIC].id;
+    if (process == NULL || process->state != PROCESS_SERVING) return NULL;
+    for (uint32_t shard = 0; shard < process->shard_count; shard++) {
+        const struct replica *replica =
+            replica_find(process->peers[shard], topic_id, (int32_t)partition);
+        if (replica != NULL && replica->log != NULL) return replica;
+    }
+    return NULL;
+}
+
+enum disk_condition progress_condition(const struct progress *progress,
+                                       const struct replica *replica)
+{
+    const struct progress_server *server = &progress->servers[replica->node->options.node_id - 1];
+    return (server->directories & 1U << log_directory(replica->log)) != 0 ? server->condition
+                                                                          : DISK_HEALTHY;
+}
+
+static bool must_take_writes(struct world *world, const struct progress *progress, uint32_t index)
+{
+    const struct world_partition *partition =
+        container_of(inspect_ledger(world, index), struct world_partition, ledger);
+    int64_t working_count = 0, min_insync = 1;
+    bool has_records = false;
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        if (progress->servers[i].cut_off) continue;
+        const struct replica *replica = progress_replica(world, i, index);
+        has_records |= ((partition->isr | partition->elr) & 2U << i) != 0;
+        if (replica == NULL) continue;
+        working_count += progress_condition(progress, replica) <= DISK_SLOW;
+        min_insync =
+            topic_setting_number(replica->node, log_topic(replica->log), "min.insync.replicas");
+    }
+    return has_records && working_count >= MIN(min_insync, world->replication_factor);
+}
+
+void progress_require_writes(struct world *world, struct progress *progress)
+{
+    struct prober *prober = begin_round(world, progress);
+    int64_t deadline_us = sim_now_us(world->sim) + PROGRESS_BOUND_US;
+    for (uint32_t i = 0; i < world_data_partitions(world); i++)
+        while (!history_violated(&world->history) && (prober->waiting & 1U << i) != 0 &&
+               must_take_writes(world, progress, i)) {
+            if (sim_now_us(world->sim) >= deadline_us)
+                history_violation(&world->history,
+                                  "I23: %s takes no writes although enough of its replicas work",
+                                  inspect_ledger(world, i)->name);
+            world_tick(world);
+        }
+    prober->waiting = 0;
+}
+
+uint32_t progress_find_unavailable(struct world *world, struct progress *progress, int64_t limit_us)
+{
+    struct prober *prober = begin_round(world, progress);
+    int64_t deadline_us = sim_now_us(world->sim) + limit_us;
+    while (!history_violated(&world->history) && prober->waiting != 0 &&
+           sim_now_us(world->sim) < deadline_us)
+        world_tick(world);
+    uint32_t unavailable = prober->waiting;
+    prober->waiting = 0;
+    return unavailable;
+}
