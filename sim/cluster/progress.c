@@ -13,7 +13,8 @@ struct prober {
     uint32_t waiting; /* Bit i: partition i has acknowledged nothing in this round. */
     uint32_t round, batch_round;
     uint32_t sequences[HISTORY_PARTITIONS_MAX];
-    uint32_t next; /* The partition to try. */
+    uint32_t next;  /* The partition to try. */
+    bool looked_up; /* The last step asked for its leader. */
     struct calls_batch batch;
 };
 
@@ -22,9 +23,10 @@ static void step(struct actor *actor)
     struct prober *prober = container_of(actor, struct prober, actor);
     actor->finished = prober->waiting == 0;
     if (actor->finished) return;
-    do
+    /* A partition gets one lookup of its leader, and then the next has its turn. */
+    if (!prober->looked_up) prober->next = (prober->next + 1) % HISTORY_PARTITIONS_MAX;
+    while ((prober->waiting & 1U << prober->next) == 0)
         prober->next = (prober->next + 1) % HISTORY_PARTITIONS_MAX;
-    while ((prober->waiting & 1U << prober->next) == 0);
     prober->batch = (struct calls_batch){
         .log = prober->next,
         .first = {prober->number, prober->sequences[prober->next]++},
@@ -32,7 +34,7 @@ static void step(struct actor *actor)
         .producer_id = -1,
     };
     prober->batch_round = prober->round;
-    (void)calls_produce(actor, &prober->batch);
+    prober->looked_up = !calls_produce(actor, &prober->batch) && !prober->looked_up;
 }
 
 static void on_response(struct actor *actor, int16_t api, const void *response)

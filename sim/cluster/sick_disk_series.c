@@ -227,22 +227,28 @@ static int64_t draw_gap_us(struct series *series)
     return chance_percent(&series->chance, 25) ? 0 : chance_below(&series->chance, GAP_MAX_US);
 }
 
-/* One broker changes, or one after the other gets the same condition. */
+static enum disk_condition draw_condition(struct series *series)
+{
+    static const enum disk_condition conditions[] = {DISK_HEALTHY, DISK_SLOW, DISK_SLOW, DISK_FULL,
+                                                     DISK_FULL,    DISK_HUNG, DISK_HUNG, DISK_HUNG};
+    return conditions[chance_below(&series->chance, ARRAY_SIZE(conditions))];
+}
+
+/* One broker changes, or all do, one after the other. Only the last may differ from the first. */
 static void inject(struct series *series)
 {
-    static const enum disk_condition conditions[] = {DISK_HEALTHY, DISK_SLOW, DISK_SLOW,
-                                                     DISK_FULL,    DISK_HUNG, DISK_HUNG};
     struct world *world = series->world;
     uint32_t broker_count = world->server_count - world->first_broker;
     uint32_t first = chance_below(&series->chance, broker_count);
-    enum disk_condition condition =
-        conditions[chance_below(&series->chance, ARRAY_SIZE(conditions))];
-    uint32_t count = chance_percent(&series->chance, 25) ? broker_count : 1;
+    enum disk_condition condition = draw_condition(series);
+    uint32_t count = chance_percent(&series->chance, 40) ? broker_count : 1;
     if (chance_percent(&series->chance, 30) && world->features[FEATURE_LASTING_OUTAGES]) {
         toggle_outage(series, world->first_broker + first);
         count = 0;
     }
     for (uint32_t i = 0; i < count; i++) {
+        if (i + 1 == count && chance_percent(&series->chance, 50))
+            condition = draw_condition(series);
         set_disks(series, world->first_broker + (first + i) % broker_count, condition);
         pass(series, draw_gap_us(series));
     }

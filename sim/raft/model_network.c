@@ -99,7 +99,8 @@ static void serve_snapshot(struct model_node *node,
     if (quorum_fetch_snapshot(node->quorum, &node->event, in, out, &read) != QUORUM_READ) return;
     struct fetch_snapshot_response_partition_snapshot *partition =
         out->topics.items[0].partitions.items;
-    if (read.snapshot.end != model_log_start(&node->disk))
+    /* A hung disk cannot be read. */
+    if (read.snapshot.end != model_log_start(&node->disk) || node->condition == DISK_HUNG)
         partition->error_code = KAFKA_SNAPSHOT_NOT_FOUND;
     partition->size = sizeof(void *);
     partition->unaligned_records =

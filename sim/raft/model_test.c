@@ -238,6 +238,27 @@ static void sick_voters_elect_one_leader_until_others_recover(void **state)
     finish(model);
 }
 
+static void a_hung_leader_resigns_although_a_voter_needs_its_snapshot(void **state)
+{
+    for (enum disk_condition before = DISK_HEALTHY; before <= DISK_HUNG; before++) {
+        struct model *model = settled((struct model_options){.voters = 3});
+        struct model_node *hung = model_leader(model), *behind = follower(model);
+        behind->condition = before;
+        model_run(model, LONG_MS);
+        model_crash(behind, 2 * LONG_MS);
+        model_write(hung);
+        model_run(model, LONG_MS);
+        model_snapshot(hung);
+        behind->condition = DISK_HEALTHY;
+        hung->condition = DISK_HUNG;
+        model_run(model, 3 * LONG_MS);
+        assert_ptr_not_equal(model_leader(model), hung);
+        assert_true(model_settle(model));
+        hung->condition = DISK_HEALTHY;
+        finish(model);
+    }
+}
+
 static void a_hung_node_follows_a_new_leader_and_its_snapshot(void **state)
 {
     struct model *model = settled((struct model_options){.voters = 3});
@@ -315,6 +336,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_sick_voter_leaves_an_election_to_the_others),
         cmocka_unit_test(a_sick_leader_stays_unless_a_majority_is_better_off),
         cmocka_unit_test(sick_voters_elect_one_leader_until_others_recover),
+        cmocka_unit_test(a_hung_leader_resigns_although_a_voter_needs_its_snapshot),
         cmocka_unit_test(a_hung_node_follows_a_new_leader_and_its_snapshot),
         cmocka_unit_test(random_faults_break_no_rule),
     };

@@ -189,7 +189,10 @@ enum quorum_answer quorum_fetch(struct quorum *quorum,
     bool redirected = fetch_redirect(event, wanted, answer);
     struct quorum_position position = {wanted->fetch_offset,
                                        quorum_disk_reported(quorum, event, replica, in->rack_id)};
-    if (!redirected) quorum_replica_seen(quorum, event, replica, directory, position);
+    if (redirected)
+        quorum_replica_redirected(quorum, replica, directory, position.disk);
+    else
+        quorum_replica_seen(quorum, event, replica, directory, position);
     answer->high_watermark = quorum->high_watermark;
     answer->log_start_offset = event->log->start;
     if (redirected) return QUORUM_ANSWERED;

@@ -111,19 +111,23 @@ struct view quorum_disk_reports(const struct quorum *q, const struct quorum_even
 
 /* ---- leadership ------------------------------------------------------------------------------ */
 
-/* Only strictly better disks count, so leadership cannot go round in a circle. */
+/* Only strictly better disks count, so leadership cannot go round in a circle. A hung leader does
+ * not wait for a majority to catch up: it cannot read the snapshot that a voter may need. */
 bool quorum_disk_should_resign(const struct quorum *q, const struct quorum_event *event)
 {
     const struct voter_set *set = quorum_set(q);
-    uint32_t better = 0;
+    uint32_t better = 0, caught_up = 0;
     if (event->log->disk == DISK_HEALTHY || !quorum_leads(q)) return false;
     for (uint32_t i = 0; i < set->count; i++) {
         const struct quorum_replica *voter = quorum_replica_of(q, &set->voters[i]);
-        better += voter != NULL && voter->disk < event->log->disk &&
-                  voter->end >= MAX(q->high_watermark, q->epoch_start) &&
-                  event->now_ms - voter->fetched_ms <= q->config.fetch_timeout_ms / 2;
+        if (voter == NULL || voter->disk >= event->log->disk ||
+            event->now_ms - voter->fetched_ms > q->config.fetch_timeout_ms / 2)
+            continue;
+        better++;
+        caught_up += voter->end >= MAX(q->high_watermark, q->epoch_start);
     }
-    return better > set->count / 2;
+    if (event->log->disk == DISK_HUNG) return better > set->count / 2 && caught_up > 0;
+    return caught_up > set->count / 2;
 }
 
 /* It does stand in the end: it may have the only complete log, or all disks may be sick. */

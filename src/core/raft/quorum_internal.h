@@ -259,6 +259,13 @@ void quorum_replica_seen(struct quorum *q,
                          int32_t id,
                          struct uuid directory,
                          struct quorum_position position);
+
+/* A fetch was answered with a snapshot or a diverging epoch. Only a voter's disk is recorded. */
+void quorum_replica_redirected(struct quorum *q,
+                               int32_t id,
+                               struct uuid directory,
+                               enum disk_condition disk);
+
 const struct quorum_replica *quorum_replica_of(const struct quorum *q,
                                                const struct quorum_voter *voter);
 

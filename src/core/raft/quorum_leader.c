@@ -26,7 +26,7 @@ const struct quorum_replica *quorum_replica_of(const struct quorum *q,
     return NULL;
 }
 
-static struct quorum_replica *find_or_add(struct quorum *q, int32_t id, struct uuid directory)
+static struct quorum_replica *find_replica(struct quorum *q, int32_t id, struct uuid directory)
 {
     const struct quorum_voter *voter = quorum_voters_find(quorum_set(q), id);
     bool votes = quorum_voter_matches(voter, id, directory);
@@ -36,8 +36,17 @@ static struct quorum_replica *find_or_add(struct quorum *q, int32_t id, struct u
                   : replica->id == id && uuid_equal(replica->directory, directory))
             return replica;
     }
-    if (q->replica_count >= QUORUM_OBSERVERS_MAX && !votes) return NULL;
-    struct quorum_replica *replica = mem_get(q->mem, sizeof(*replica));
+    return NULL;
+}
+
+static struct quorum_replica *find_or_add(struct quorum *q,
+                                          int32_t id,
+                                          struct uuid directory,
+                                          bool votes)
+{
+    struct quorum_replica *replica = find_replica(q, id, directory);
+    if (replica != NULL || (q->replica_count >= QUORUM_OBSERVERS_MAX && !votes)) return replica;
+    replica = mem_get(q->mem, sizeof(*replica));
     if (replica == NULL) return NULL;
     *replica = (struct quorum_replica){
         .id = id, .end = -1, .leader_end = -1, .fetched_wall_ms = -1, .caught_up_wall_ms = -1};
@@ -57,7 +66,7 @@ void quorum_replica_seen(struct quorum *q,
     bool votes = quorum_voter_matches(quorum_voters_find(quorum_set(q), id), id, directory);
     if (end < 0 && !votes) return;
     quorum_replicas_expire(q, event->now_ms);
-    struct quorum_replica *replica = find_or_add(q, id, directory);
+    struct quorum_replica *replica = find_or_add(q, id, directory, votes);
     if (replica == NULL) return;
     list_remove(&replica->link);
     list_append(&q->replicas, &replica->link);
@@ -73,6 +82,16 @@ void quorum_replica_seen(struct quorum *q,
     replica->leader_end = event->log->end;
     replica->fetched_wall_ms = event->wall_ms;
     if (votes) quorum_durable(q, event);
+}
+
+void quorum_replica_redirected(struct quorum *q,
+                               int32_t id,
+                               struct uuid directory,
+                               enum disk_condition disk)
+{
+    if (!quorum_voter_matches(quorum_voters_find(quorum_set(q), id), id, directory)) return;
+    struct quorum_replica *replica = find_replica(q, id, directory);
+    if (replica != NULL) replica->disk = disk;
 }
 
 struct quorum_progress quorum_voter_progress(const struct quorum *quorum,
