@@ -28,7 +28,6 @@ struct search {
     bool collects;
     enum copies_duty duty_max; /* With `collects`. */
     uint64_t from, to;         /* With `collects`: the bytes of interest. */
-    bool journals;             /* This pass reads the journals; another one reads the rest. */
 };
 
 static uint32_t *bucket_of(struct copies *copies, uint32_t log, int64_t offset)
@@ -180,11 +179,11 @@ static void read_entry(void *context, const struct sim_entry *entry)
 {
     struct search *search = context;
     if (entry->content.size == 0 || search->world->copies.wanted_count == 0) return;
-    if (search->journals ? !is_journal(entry->path) : !is_data_segment(entry->path)) return;
+    if (!is_journal(entry->path) && !is_data_segment(entry->path)) return;
     if (search->level == COPIES_SERVE && !is_served(entry->path)) return;
     if (search->durable && strstr(entry->path, "delete") != NULL) return;
     struct view bytes = search->durable ? entry->synced : entry->content;
-    if (search->journals)
+    if (is_journal(entry->path))
         read_journal(search, bytes);
     else
         read_batches(search, bytes);
@@ -208,11 +207,8 @@ static void search_everywhere(struct world *world, enum copies_duty level, bool 
         const char *key = sim_object_key(world->sim, i);
         if (is_data_segment(key)) read_batches(&search, sim_object_peek(world->sim, key));
     }
-    for (uint32_t pass = 0; pass < 2; pass++) {
-        search.journals = pass == 1;
-        for (uint32_t i = world->first_broker; i < world->server_count; i++)
-            read_server(&search, &world->servers[i]);
-    }
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        read_server(&search, &world->servers[i]);
 }
 
 /* The next wanted batch, which is then no longer wanted; or NULL. */

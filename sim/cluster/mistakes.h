@@ -43,7 +43,7 @@ void mistakes_add_clients(struct world *world);
 /* The phases of the seed, up to its audit. */
 void mistakes_run(struct world *world);
 
-/* Note what the metadata asks to delete. Called in every tick. */
+/* Tell the checker what the metadata and the replicas show. Called after every tick. */
 void mistakes_tick(struct world *world);
 
 /* The number in the history of one of these topics, and of its log. */

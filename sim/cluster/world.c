@@ -41,7 +41,6 @@ void world_tick(struct world *world)
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
     faults_tick(world);
     tiered_tick(world);
-    mistakes_tick(world);
     for (uint32_t turns = 0; !history_violated(&world->history); turns++) {
         struct io *io = NULL;
         enum sim_next next = sim_step(world->sim, until_us, &io);
@@ -56,6 +55,7 @@ void world_tick(struct world *world)
             servers_turn(world, server_of(io), io);
     }
     sim_pass(world->sim, until_us);
+    mistakes_tick(world);
 }
 
 void world_await(struct world *world,
