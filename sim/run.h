@@ -52,7 +52,8 @@ struct run_options {
     /* Features that are forced on and off; see features_draw(). Borrowed. */
     const char *with, *without;
     /* For scenarios. */
-    bool no_clients;                 /* The scenario adds its own topics and clients. */
+    bool no_clients;        /* The scenario adds its own topics and clients. */
+    bool may_draw_mistakes; /* Set by world_run(): a scenario needs the ordinary clients. */
     uint32_t disk_stall_per_million; /* 0: the seed chooses. */
 };
 

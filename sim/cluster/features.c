@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "sim/harness/chance.h"
+#include "sim/run.h"
 
 #define MISTAKES_STREAM 0x0be6 /* Of random numbers. */
 
@@ -198,12 +199,11 @@ static void draw_mistakes(bool features[FEATURES], uint64_t seed)
         features[FEATURE_FIRST_MISTAKE + chance_below(&chance, FEATURE_MISTAKE_KINDS)] = true;
 }
 
-void features_draw(bool features[FEATURES],
-                   uint64_t seed,
-                   bool single_node,
-                   const char *with,
-                   const char *without)
+void features_draw(bool features[FEATURES], const struct run_options *options)
 {
+    uint64_t seed = options->seed;
+    bool single_node = options->world == RUN_SINGLE;
+    const char *with = options->with, *without = options->without;
     for (uint32_t i = 0; i < FEATURES; i++) {
         uint64_t stream = 0;
         for (const char *at = table[i].name; *at != '\0'; at++)
@@ -212,7 +212,7 @@ void features_draw(bool features[FEATURES],
         features[i] =
             chance_percent(&chance, single_node ? single_node_percent(i) : table[i].percent);
     }
-    if (with != NULL) features[FEATURE_MISTAKES] = false;
+    if (with != NULL || !options->may_draw_mistakes) features[FEATURE_MISTAKES] = false;
     force(features, with, true);
     force(features, without, false);
     draw_mistakes(features, seed);

@@ -7,6 +7,8 @@
 
 #include "base/base.h"
 
+struct run_options;
+
 enum feature {
     /* Nodes. */
     FEATURE_SHARDS,
@@ -96,13 +98,10 @@ enum feature {
 #define FEATURE_FIRST_MISTAKE (FEATURE_MISTAKES + 1U)
 #define FEATURE_MISTAKE_KINDS (FEATURES - FEATURE_FIRST_MISTAKE)
 
-/* Draw a seed's features. `with` and `without` are NULL or comma-separated names of features that
- * are on or off whatever the seed says. With a `with`, there are only mistakes if it names some. */
-void features_draw(bool features[FEATURES],
-                   uint64_t seed,
-                   bool single_node,
-                   const char *with,
-                   const char *without);
+/* Draw a seed's features. Those in the options' `with` and `without` are on or off whatever the
+ * seed says. Mistakes exclude most features, so with a `with` there are only those that it names.
+ */
+void features_draw(bool features[FEATURES], const struct run_options *options);
 
 /* Whether a comma-separated list holds only names of features, and with `single_node`, none
  * that need a cluster. NULL is an empty list. */

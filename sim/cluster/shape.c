@@ -240,8 +240,7 @@ static void trace_choices(const struct world *world)
 void shape_world(struct world *world, const struct run_options *options)
 {
     struct chance chance = chance_of(world->seed, 1);
-    features_draw(world->features, world->seed, options->world == RUN_SINGLE, options->with,
-                  options->without);
+    features_draw(world->features, options);
     choose_roles(world, &chance, options);
     choose_transaction_version(world);
     bool sharded = world->features[FEATURE_SHARDS];

@@ -235,7 +235,9 @@ void world_free(struct world *world)
 
 void world_run(const struct run_options *options, struct run_result *result)
 {
-    struct world *world = world_new(options);
+    struct run_options seeded = *options;
+    seeded.may_draw_mistakes = true;
+    struct world *world = world_new(&seeded);
     if (world->features[FEATURE_MISTAKES])
         mistakes_run(world);
     else

@@ -1,0 +1,167 @@
+/* copies_test.c - the checker of the last copy, on disks that no server runs on. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "io/sim/sim_files.h"
+#include "io/sim/sim_object.h"
+#include "record/batch_build.h"
+#include "sim/cluster/world.h"
+
+#define DIRECTORY "/data/topic-0"
+#define SEGMENT   DIRECTORY "/00000000000000000000.log"
+#define OBJECT    "topic-id/0/00000000000000000000-id.log"
+
+struct rig {
+    struct world *world;
+    struct server *first, *second;
+    struct io *io; /* Of the first. */
+    struct sink sink;
+    struct view batch;
+};
+
+static void put_directory(struct server *server, const char *path)
+{
+    sim_files_put(server->base.machine, &(struct sim_entry){.path = path, .is_directory = true});
+}
+
+static void put_replica(struct rig *rig, struct server *server)
+{
+    put_directory(server, "/data");
+    put_directory(server, DIRECTORY);
+    sim_files_put(server->base.machine,
+                  &(struct sim_entry){.path = SEGMENT, .content = rig->batch});
+}
+
+/* One broker has the only copy of an acknowledged batch. */
+static int set_up(void **state)
+{
+    struct rig *rig = test_calloc(1, sizeof(*rig));
+    struct world *world = world_new(&(struct run_options){.seed = 1, .no_clients = true});
+    *rig = (struct rig){.world = world,
+                        .first = &world->servers[world->first_broker],
+                        .second = &world->servers[world->first_broker + 1]};
+    rig->io = sim_node_start(rig->first->base.machine);
+    uint8_t key = copies_key(0, 0), bytes[HISTORY_VALUE_MAX];
+    struct record_input record = {
+        .key = view_of(&key, 1),
+        .value = view_of(bytes, history_value_bytes((struct history_value){0}, bytes))};
+    struct batch_build build;
+    sink_init(&rig->sink, io_mem(rig->io), 4096);
+    batch_build_begin(&build, NULL, &rig->sink, &batch_build_plain);
+    batch_build_add(&build, &record);
+    assert_int_equal(batch_build_finish(&build, -1, &rig->batch), RECORD_OK);
+    put_replica(rig, rig->first);
+    copies_acknowledged(world, &(struct copies_batch){.count = 1});
+    *state = rig;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct rig *rig = *state;
+    sink_free(&rig->sink);
+    world_free(rig->world);
+    test_free(rig);
+    return 0;
+}
+
+/* "": there is no violation. */
+static void expect(struct rig *rig, const char *words)
+{
+    char *violation = rig->world->history.violation;
+    if (words[0] == '\0' || strstr(violation, words) == NULL) assert_string_equal(violation, words);
+    violation[0] = '\0';
+}
+
+static struct io_file *open_file(struct rig *rig, const char *path, int flags)
+{
+    struct io_file *file = NULL;
+    assert_int_equal(io_disk_open(rig->io, path, IO_OPEN_WRITE | flags, &file), 0);
+    return file;
+}
+
+static void each_destructive_call_is_found(void **state)
+{
+    struct rig *rig = *state;
+    assert_int_equal(io_disk_unlink(rig->io, SEGMENT), 0);
+    expect(rig, "unlinks");
+    put_replica(rig, rig->first);
+    assert_int_equal(io_disk_truncate(rig->io, open_file(rig, SEGMENT, 0), rig->batch.size - 1), 0);
+    expect(rig, "truncates");
+    put_replica(rig, rig->first);
+    (void)open_file(rig, SEGMENT, IO_OPEN_TRUNCATE);
+    expect(rig, "truncates");
+    put_replica(rig, rig->first);
+    assert_int_equal(io_disk_write(rig->io, open_file(rig, SEGMENT, 0), "other", 5, 30), 5);
+    expect(rig, "overwrites");
+    put_replica(rig, rig->first);
+    (void)open_file(rig, "/data/other", IO_OPEN_CREATE);
+    assert_int_equal(io_disk_rename(rig->io, "/data/other", SEGMENT), 0);
+    expect(rig, "renames a file over");
+}
+
+static void a_copy_elsewhere_counts_until_it_is_the_last(void **state)
+{
+    struct rig *rig = *state;
+    put_replica(rig, rig->second);
+    assert_int_equal(io_disk_unlink(rig->io, SEGMENT), 0);
+    sim_object_write(rig->world->sim, OBJECT, rig->batch);
+    assert_true(sim_files_remove(rig->second->base.machine, DIRECTORY));
+    copies_audit(rig->world);
+    expect(rig, "");
+    copies_delete_object(rig->world, OBJECT);
+    expect(rig, "deletes the object");
+}
+
+static void a_stray_copy_is_kept_but_not_served(void **state)
+{
+    struct rig *rig = *state;
+    put_replica(rig, rig->second);
+    assert_true(sim_files_move(rig->second->base.machine, DIRECTORY, DIRECTORY ".id-stray"));
+    assert_int_equal(io_disk_unlink(rig->io, SEGMENT), 0);
+    expect(rig, "");
+    copies_audit(rig->world);
+    expect(rig, "is not served");
+}
+
+static void deleted_records_may_be_unlinked_but_not_overwritten(void **state)
+{
+    struct rig *rig = *state;
+    history_delete_asked(&rig->world->history, 0, 1);
+    assert_int_equal(io_disk_write(rig->io, open_file(rig, SEGMENT, 0), "other", 5, 30), 5);
+    expect(rig, "overwrites");
+    put_replica(rig, rig->first);
+    assert_int_equal(io_disk_unlink(rig->io, SEGMENT), 0);
+    copies_audit(rig->world);
+    expect(rig, "");
+}
+
+static void an_operator_excuses_only_the_last_copy(void **state)
+{
+    struct rig *rig = *state;
+    put_replica(rig, rig->second);
+    assert_true(sim_files_remove(rig->second->base.machine, DIRECTORY));
+    copies_changed_by_hand(rig->world);
+    assert_int_equal(io_disk_unlink(rig->io, SEGMENT), 0);
+    expect(rig, "unlinks");
+    copies_changed_by_hand(rig->world);
+    copies_audit(rig->world);
+    expect(rig, "");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(each_destructive_call_is_found),
+        TEST(a_copy_elsewhere_counts_until_it_is_the_last),
+        TEST(a_stray_copy_is_kept_but_not_served),
+        TEST(deleted_records_may_be_unlinked_but_not_overwritten),
+        TEST(an_operator_excuses_only_the_last_copy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
