@@ -7,8 +7,8 @@
 #include "broker/replica/replica.h"
 #include "gen/delete_topics_request.h"
 #include "io/sim/sim_files.h"
-#include "log/format/clean_shutdown.h"
-#include "log/journal/journal_replay.h"
+#include "log/journal/journal_directory.h"
+#include "log/journal/journal_messages.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/servers.h"
 
@@ -157,24 +157,19 @@ void operator_remove(struct server *server, enum operator_files which)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-/* `wanted` has the directory and the flags. */
-static bool replay_directory(struct world *world,
-                             struct io *io,
-                             const struct journal_replay *wanted)
+struct replay_outcome {
+    struct world *world;
+    bool refused;
+};
+
+static bool note_replay(void *context, const struct journal_replay *replay, int error)
 {
-    struct journal_set set;
-    bool replayed = true;
-    if (journal_set_list(io, wanted->directory, &set) != 0) return true;
-    for (uint32_t index = 0; index < JOURNAL_INDEXES_MAX; index++) {
-        if (!journal_set_has(&set, index)) continue;
-        struct journal_replay replay = *wanted;
-        replay.index = index;
-        bool refused = journal_replay_run(io, &replay) != 0 || journal_is_refused(&replay);
-        world_trace(world, "operator: %s",
-                    (refused ? journal_describe_state : journal_describe_result)(&replay).text);
-        replayed = replayed && !refused;
-    }
-    return replayed;
+    struct replay_outcome *outcome = context;
+    bool refused = error != 0 || journal_is_refused(replay);
+    world_trace(outcome->world, "operator: %s",
+                (refused ? journal_describe_state : journal_describe_result)(replay).text);
+    outcome->refused |= refused;
+    return true;
 }
 
 bool operator_replay(struct world *world, struct server *server, bool force, bool accept_loss)
@@ -185,15 +180,16 @@ bool operator_replay(struct world *world, struct server *server, bool force, boo
     if (accept_loss) copies_allow_aside(world);
     sim_node_heal(machine);
     struct io *io = sim_node_start(machine);
-    bool replayed = true;
-    for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++) {
-        struct journal_replay replay = {
-            .directory = cluster_log_dirs[i],
-            .clean = sim_files_exist(machine, disk_join(cluster_log_dirs[i], LOG_MARK_NAME).text),
-            .accept_loss = accept_loss,
-            .force = force};
-        replayed = replay_directory(world, io, &replay) && replayed;
-    }
+    struct replay_outcome outcome = {.world = world};
+    struct journals_request request = {.directories = cluster_log_dirs,
+                                       .directory_count = server->base.shape.log_dir_count,
+                                       .accept_loss = accept_loss,
+                                       .force = force,
+                                       .report = note_replay,
+                                       .context = &outcome};
+    for (uint32_t i = 0; i < request.directory_count; i++)
+        (void)!journals_replay(io, &request, i); /* A wiped directory has no journal. */
+    bool replayed = !outcome.refused;
     io_free(io);
     if (accept_loss && !replayed)
         history_violation(&world->history, "log replay --accept-loss fails on %s", server->name);

@@ -10,30 +10,6 @@
 
 #define PARTITIONS 20
 
-/* The first batch is flushed, and the next three are only in the journal. */
-static struct fixture *fixture_new(bool two_directories)
-{
-    struct fixture *f = calloc(1, sizeof(*f));
-    f->world = rig_world(1);
-    f->model.journal = true;
-    f->model.two = two_directories;
-    fixture_attach(f, sim_node_new(f->world, "n"));
-    if (two_directories) assert_int_equal(io_disk_mkdir(f->run.rig->io, f->run.rig->other), 0);
-    format(f->run.rig);
-    assert_true(start(&f->run) && open_log(&f->run, true));
-    append_settled(f, 4, SMALL_BYTES);
-    assert_int_equal(f->run.log->flushed, 1);
-    return f;
-}
-
-/* Empty the journal. Otherwise the next commit fills half of it, which starts a checkpoint. */
-static void checkpoint(struct fixture *f)
-{
-    f->run.log->directory->commit_wanted = true;
-    settle(&f->run);
-    assert_int_equal(f->run.log->journaled_segments, 0);
-}
-
 static void copy_bytes(const struct fixture *f, uint64_t from, uint64_t to, uint8_t flipped_bits)
 {
     struct io *io = f->run.rig->io;
@@ -417,92 +393,6 @@ static void a_sealed_segment_has_no_entries(void **state)
     fixture_free(f);
 }
 
-static void a_stale_journal_is_set_aside(void **state)
-{
-    (void)state;
-    struct fixture *f = fixture_new(false);
-    for (int sign = 0; sign < 3; sign++) {
-        struct fixture *cut = power_cut(f);
-        struct io *io = cut->run.rig->io;
-        const char *created =
-            sign == 0 ? GUARD "/00000000000000000000.log" : "/tmp/d/" LOG_MARK_NAME;
-        if (sign < 2) assert_int_equal(disk_write_synced(io, created, VIEW_EMPTY), 0);
-        if (sign == 2) assert_int_equal(io_disk_unlink(io, GUARD "/00000000000000000000.guard"), 0);
-        int64_t size = size_of(cut, SEGMENT);
-        cut->model.journal = true;
-        assert_true(start(&cut->run));
-        expect_said(cut, "is stale");
-        assert_int_equal(size_of(cut, SEGMENT), size);
-        assert_true(size_of(cut, JOURNAL ".stray") > 0);
-        fixture_free(cut);
-    }
-    fixture_free(f);
-}
-
-static void without_its_guard_the_operator_decides(void **state)
-{
-    (void)state;
-    struct fixture *f = fixture_new(false);
-    for (int force = 0; force < 2; force++) {
-        struct fixture *cut = power_cut(f);
-        struct io *io = cut->run.rig->io;
-        rig_remove(io, GUARD);
-        assert_false(start(&cut->run));
-        expect_said(cut, "its guard directory is gone");
-        struct journal_replay replay = {
-            .directory = "/tmp/d", .accept_loss = !force, .force = force};
-        assert_int_equal(journal_replay_run(io, &replay), 0);
-        assert_true(start(&cut->run) && open_log(&cut->run, false));
-        assert_int_equal(log_end_assigned(cut->run.log), force ? 4 : 1);
-        fixture_free(cut);
-    }
-    fixture_free(f);
-}
-
-/* As when the partition is on a volume that is not mounted yet. */
-static void the_journal_waits_for_a_missing_segment(void **state)
-{
-    (void)state;
-    struct fixture *f = fixture_new(false);
-    for (int returns = 0; returns < 2; returns++) {
-        struct fixture *cut = power_cut(f);
-        struct io *io = cut->run.rig->io;
-        assert_int_equal(io_disk_rename(io, SEGMENT, "/tmp/away"), 0);
-        assert_false(start(&cut->run));
-        expect_said(cut, "needs the missing segment \"" SEGMENT);
-        if (returns) {
-            assert_int_equal(io_disk_rename(io, "/tmp/away", SEGMENT), 0);
-            expect_all_records(cut);
-        } else {
-            struct journal_replay replay = {.directory = "/tmp/d", .accept_loss = true};
-            assert_int_equal(journal_replay_run(io, &replay), 0);
-            assert_true(size_of(cut, JOURNAL ".stray") > 0);
-            assert_true(start(&cut->run));
-        }
-        fixture_free(cut);
-    }
-    fixture_free(f);
-}
-
-static void skipped_entries_are_reported(void **state)
-{
-    (void)state;
-    struct fixture *f = fixture_new(false);
-    for (int removed = 0; removed < 2; removed++) {
-        struct fixture *cut = power_cut(f);
-        if (removed)
-            rig_remove(cut->run.rig->io, "/tmp/d/t-0");
-        else
-            assert_int_equal(disk_write_synced(cut->run.rig->io, SEGMENT, VIEW_EMPTY), 0);
-        assert_true(start(&cut->run));
-        expect_said(cut, "(0 bytes of records); 3 writes were skipped");
-        expect_said(cut, SEGMENT);
-        assert_int_equal(size_of(cut, SEGMENT), removed ? -1 : 0);
-        fixture_free(cut);
-    }
-    fixture_free(f);
-}
-
 /* Commits that wrap, direct writes, checkpoints and the shutdown. */
 static void writing_survives_a_crash_at_every_call(void **state)
 {
@@ -552,6 +442,7 @@ static void expect_refusal(struct fixture *cut, const char *text, int64_t end_af
     assert_int_equal(journal_replay_run(cut->run.rig->io, &replay), 0);
     assert_true(start(&cut->run) && open_log(&cut->run, false));
     assert_int_equal(log_end_assigned(cut->run.log), end_after_loss);
+    assert_int_equal(log_require_complete(cut->run.log), LOG_E_DAMAGED);
     fixture_free(cut);
 }
 
@@ -595,6 +486,71 @@ static void lost_parts_are_reported(void **state)
     assert_int_equal(io_disk_unlink(cut->run.rig->io, JOURNAL), 0);
     expect_refusal(cut, "is missing", 1);
     fixture_free(f);
+}
+
+/* A bad block matters only where a wrong CRC would. */
+static void an_unreadable_page_is_reported_or_harmless(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    /* The header, the three commits, the page after them, and the search of the whole ring. */
+    for (uint64_t nth = 1; nth <= 6; nth++) {
+        for (int accepted = 0; accepted < 2; accepted++) {
+            struct fixture *cut = power_cut(f);
+            struct sim_fault fault = {
+                .calls = SIM_CALL_READ, .under = JOURNAL, .nth = nth, .error = -EIO};
+            sim_node_fault(cut->run.node, &fault);
+            struct journal_replay replay = {.directory = "/tmp/d", .accept_loss = accepted};
+            assert_int_equal(journal_replay_run(cut->run.rig->io, &replay), 0);
+            assert_int_equal(replay.state, nth < 6 ? JOURNAL_DAMAGED : JOURNAL_PENDING);
+            assert_int_equal(replay.kept, nth < 6 && accepted);
+            if (replay.kept) {
+                assert_true(start(&cut->run) && open_log(&cut->run, false));
+                assert_int_equal(log_end_assigned(cut->run.log), MAX(nth, 2U) - 1);
+            } else {
+                expect_all_records(cut);
+            }
+            fixture_free(cut);
+        }
+    }
+    fixture_free(f);
+}
+
+static void displace(struct fixture *f, int how)
+{
+    struct io *io = f->run.rig->io;
+    struct disk_bytes old;
+    assert_int_equal(disk_read_whole(io, io_mem(io), JOURNAL, UINT32_MAX, &old), 0);
+    if (how != 1) assert_int_equal(io_disk_unlink(io, JOURNAL), 0);
+    if (how == 1 || how == 2) rig_remove(io, GUARD);
+    if (how == 3)
+        assert_int_equal(disk_write_synced(io, JOURNAL, view_of(old.data, old.size_bytes)), 0);
+    assert_int_equal(io_disk_sync_dir(io, "/tmp/d"), 0);
+    disk_free(io_mem(io), &old);
+}
+
+/* The file, the guard or both are removed, or a copy takes the file's place. */
+static void a_displaced_journal_is_noticed_and_replaced(void **state)
+{
+    (void)state;
+    for (int how = 0; how < 8; how++) {
+        struct fixture *f = fixture_new(false);
+        struct rig *rig = f->run.rig;
+        bool idle = how >= 4;
+        displace(f, how % 4);
+        for (int64_t until_ms = io_now_ms(rig->io) + (idle ? 11000 : how % 2 * 200);
+             io_now_ms(rig->io) < until_ms;)
+            io_turn(rig->io, MIN(logs_turn(rig->logs), until_ms));
+        if (!idle) append_settled(f, 1, SMALL_BYTES);
+        settle(&f->run);
+        expect_said(f, "was removed or replaced");
+        assert_int_equal(f->run.log->flushed, log_end_assigned(f->run.log));
+        assert_int_equal(size_of(f, JOURNAL ".stray") > 0, how % 2 == 1);
+        uint64_t commits = journal_commits(f);
+        append_settled(f, 2, SMALL_BYTES);
+        assert_int_equal(journal_commits(f), commits + 2);
+        expect_survival(f);
+    }
 }
 
 static void a_failed_sync_acknowledges_nothing(void **state)
@@ -663,14 +619,12 @@ int main(void)
         cmocka_unit_test(a_deletion_hurries_only_its_own_directory),
         cmocka_unit_test(a_move_leaves_no_entries),
         cmocka_unit_test(a_sealed_segment_has_no_entries),
-        cmocka_unit_test(a_stale_journal_is_set_aside),
-        cmocka_unit_test(without_its_guard_the_operator_decides),
-        cmocka_unit_test(the_journal_waits_for_a_missing_segment),
-        cmocka_unit_test(skipped_entries_are_reported),
         cmocka_unit_test(writing_survives_a_crash_at_every_call),
         cmocka_unit_test(a_replay_survives_a_crash_at_every_call),
         cmocka_unit_test(a_flipped_bit_in_any_sector_is_reported_or_harmless),
         cmocka_unit_test(lost_parts_are_reported),
+        cmocka_unit_test(an_unreadable_page_is_reported_or_harmless),
+        cmocka_unit_test(a_displaced_journal_is_noticed_and_replaced),
         cmocka_unit_test(a_failed_sync_acknowledges_nothing),
         cmocka_unit_test(a_running_commit_counts_for_a_hung_disk),
         cmocka_unit_test(without_space_there_is_no_journal),

@@ -141,7 +141,7 @@ bool log_is_ready(const struct log *log);
 /* Why the log is offline; LOG_OK if it is not, or if its whole directory is. */
 int log_failure(const struct log *log);
 
-/* For an open log that has other replicas: if loading it found synced records missing, take it
+/* For an open log that has other replicas: if loading found that it lost durable records, take it
  * offline and return LOG_E_DAMAGED. Otherwise LOG_OK. */
 MUST_USE int log_require_complete(struct log *log);
 

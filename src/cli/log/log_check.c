@@ -5,6 +5,7 @@
 #include "log/format/checkpoint.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
+#include "log/format/sync_marker.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -223,6 +224,16 @@ static void check_no_segments(struct check_partition *part, const struct check_d
                       (long long)end);
 }
 
+static void check_loss(struct check_partition *part, const struct check_directory *directory)
+{
+    int64_t watermark = checkpoint_of(&directory->watermarks, part, 0);
+    if (part->segment_count > 0 && !part->damaged && part->end < watermark)
+        check_problem(part,
+                      "the log ends at offset %lld, below its high watermark %lld: acknowledged "
+                      "records are lost; if this is a copy, include the hidden journal files",
+                      (long long)part->end, (long long)watermark);
+}
+
 static void check_partition(struct dump *dump,
                             const char *path,
                             const struct check_directory *directory)
@@ -250,6 +261,7 @@ static void check_partition(struct dump *dump,
     check_companions(&part, !unclean);
     if (part.segment_count == 0) check_no_segments(&part, directory);
     check_state(&part);
+    check_loss(&part, directory);
     say_partition(&part, directory, dump->problems - before);
     mem_put(dump->cli->mem, part.segments, part.segment_room * sizeof(*part.segments));
     mem_put(dump->cli->mem, part.snapshots, part.snapshot_room * sizeof(*part.snapshots));
@@ -300,7 +312,11 @@ static struct check_directory open_directory(struct dump *dump, const char *path
 {
     struct check_directory directory = {.known = has_file(path, "meta.properties"),
                                         .clean = has_file(path, LOG_MARK_NAME)};
+    uint32_t before = dump->problems;
     if (directory.known) check_journals(dump, path);
+    /* A journal that needs a replay may have the records below a high watermark. */
+    if (!directory.clean && dump->problems == before && has_file(path, SYNC_MARKER_NAME))
+        open_checkpoint(dump, path, CHECKPOINT_WATERMARK, &directory.watermarks);
     open_checkpoint(dump, path, CHECKPOINT_RECOVERY, &directory.recovery);
     open_checkpoint(dump, path, CHECKPOINT_START, &directory.starts);
     return directory;
@@ -310,6 +326,7 @@ static void close_directory(struct check_directory *directory)
 {
     dump_file_close(&directory->recovery);
     dump_file_close(&directory->starts);
+    dump_file_close(&directory->watermarks);
 }
 
 /* Is this folder a partition's? It has a segment. */

@@ -11,6 +11,7 @@ struct check_directory {
     bool clean;                /* It has the clean-shutdown mark. */
     struct dump_file recovery; /* recovery-point-offset-checkpoint; empty bytes if there is none. */
     struct dump_file starts;   /* log-start-offset-checkpoint, the same. */
+    struct dump_file watermarks; /* replication-offset-checkpoint, if it covers durable records. */
 };
 
 /* One partition. */

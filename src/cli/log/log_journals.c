@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "io/posix/posix.h"
-#include "log/format/clean_shutdown.h"
-#include "log/journal/journal_replay.h"
+#include "log/journal/journal_directory.h"
+#include "log/journal/journal_messages.h"
 #include "sys/say.h"
 
 bool journals_path_fits(const char *directory)
@@ -28,30 +28,45 @@ static bool is_locked(const char *directory)
     return locked;
 }
 
+struct check {
+    const char *directory;
+    void (*report)(void *context, enum journals_finding finding, const char *text);
+    void *context;
+};
+
+static void report_error(const struct check *check, int error)
+{
+    struct journal_message message;
+    (void)snprintf(message.text, sizeof(message.text), "could not read the journals in \"%s\": %s",
+                   check->directory, say_errno(error));
+    check->report(check->context, JOURNALS_UNUSABLE, message.text);
+}
+
+static bool report_journal(void *context, const struct journal_replay *replay, int error)
+{
+    const struct check *check = context;
+    if (error < 0) report_error(check, error);
+    if (error < 0 || replay->state == JOURNAL_EMPTY) return error == 0;
+    enum journals_finding finding = journal_is_obsolete(replay) ? JOURNALS_STALE : JOURNALS_PENDING;
+    check->report(check->context, journal_is_refused(replay) ? JOURNALS_UNUSABLE : finding,
+                  journal_describe_state(replay).text);
+    return true;
+}
+
 void journals_check(struct mem *mem,
                     const char *directory,
                     void (*report)(void *context, enum journals_finding finding, const char *text),
                     void *context)
 {
     if (!journals_path_fits(directory) || is_locked(directory)) return;
-    struct journal_message message;
-    struct journal_set set = {{0}};
+    struct check check = {directory, report, context};
+    struct journals_request request = {.directories = &directory,
+                                       .directory_count = 1,
+                                       .examine_only = true,
+                                       .report = report_journal,
+                                       .context = &check};
     struct io *io = posix_new(mem);
-    int error = io == NULL ? -errno : journal_set_list(io, directory, &set);
-    bool clean = access(disk_join(directory, LOG_MARK_NAME).text, F_OK) == 0;
-    for (uint32_t i = 0; i < JOURNAL_INDEXES_MAX && error == 0; i++) {
-        if (!journal_set_has(&set, i)) continue;
-        struct journal_replay replay = {.directory = directory, .index = i, .clean = clean};
-        error = journal_examine(io, &replay);
-        if (error < 0 || replay.state == JOURNAL_EMPTY) continue;
-        enum journals_finding finding =
-            replay.state == JOURNAL_STALE ? JOURNALS_STALE : JOURNALS_PENDING;
-        message = journal_describe_state(&replay);
-        report(context, journal_is_refused(&replay) ? JOURNALS_UNUSABLE : finding, message.text);
-    }
+    int error = io == NULL ? -errno : journals_replay(io, &request, 0);
     if (io != NULL) io_free(io);
-    if (error == 0) return;
-    (void)snprintf(message.text, sizeof(message.text), "could not read the journals in \"%s\": %s",
-                   directory, say_errno(error));
-    report(context, JOURNALS_UNUSABLE, message.text);
+    if (error < 0) report_error(&check, error);
 }

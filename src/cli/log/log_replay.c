@@ -6,8 +6,8 @@
 #include "cli/cli.h"
 #include "cli/log/log_journals.h"
 #include "io/posix/posix.h"
-#include "log/format/clean_shutdown.h"
-#include "log/journal/journal_replay.h"
+#include "log/journal/journal_directory.h"
+#include "log/journal/journal_messages.h"
 #include "sys/say.h"
 
 static bool has_file(const char *directory, const char *name)
@@ -15,42 +15,58 @@ static bool has_file(const char *directory, const char *name)
     return access(disk_join(directory, name).text, F_OK) == 0;
 }
 
-static int replay_one(struct cli *cli, struct io *io, const char *directory, uint32_t index)
+struct replay_command {
+    struct cli *cli;
+    struct io *io;
+    int code;
+    bool found; /* The current directory has a journal. */
+
+    /* All are locked first, because a partition may have been moved from one to another. */
+    uint32_t count;
+    const char *directories[CLI_WORDS_MAX];
+    struct io_file *locks[CLI_WORDS_MAX];
+    bool lock_existed[CLI_WORDS_MAX];
+};
+
+static bool report(void *context, const struct journal_replay *replay, int error)
 {
-    struct journal_replay replay = {.directory = directory,
-                                    .index = index,
-                                    .clean = has_file(directory, LOG_MARK_NAME),
-                                    .accept_loss = cli_has(cli, "accept-loss"),
-                                    .force = cli_has(cli, "force")};
-    int error = journal_replay_run(io, &replay);
+    struct replay_command *command = context;
+    struct cli *cli = command->cli;
+    command->found = true;
     if (error < 0)
-        return cli_fail(cli, CLI_FAILED, "could not replay the journal: \"%s\": %s",
-                        replay.path.text, say_errno(error));
-    if (journal_is_refused(&replay))
-        return cli_fail(cli, CLI_FAILED, "%s", journal_describe_state(&replay).text);
-    out_format(&cli->out, "%s\n", journal_describe_result(&replay).text);
-    return CLI_OK;
+        command->code = cli_fail(cli, CLI_FAILED, "could not replay the journal: \"%s\": %s",
+                                 replay->path.text, say_errno(error));
+    else if (journal_is_refused(replay))
+        command->code = cli_fail(cli, CLI_FAILED, "%s", journal_describe_state(replay).text);
+    else
+        out_format(&cli->out, "%s\n", journal_describe_result(replay).text);
+    return true;
 }
 
-static int replay_locked(struct cli *cli, struct io *io, const char *directory)
+static void replay_directory(struct replay_command *command, uint32_t which)
 {
-    struct journal_set set;
-    int error = journal_set_list(io, directory, &set);
+    struct cli *cli = command->cli;
+    const char *directory = command->directories[which];
+    struct journals_request request = {.directories = command->directories,
+                                       .directory_count = command->count,
+                                       .accept_loss = cli_has(cli, "accept-loss"),
+                                       .force = cli_has(cli, "force"),
+                                       .report = report,
+                                       .context = command};
+    command->found = false;
+    int error = journals_replay(command->io, &request, which);
     if (error < 0)
-        return cli_fail(cli, CLI_FAILED, "could not list \"%s\": %s", directory, say_errno(error));
-    int code = CLI_OK;
-    bool found = false;
-    for (uint32_t i = 0; i < JOURNAL_INDEXES_MAX; i++) {
-        if (!journal_set_has(&set, i)) continue;
-        found = true;
-        if (replay_one(cli, io, directory, i) != CLI_OK) code = CLI_FAILED;
-    }
-    if (!found) out_format(&cli->out, "\"%s\" has no journal\n", directory);
-    return code;
+        command->code =
+            cli_fail(cli, CLI_FAILED, "could not list \"%s\": %s", directory, say_errno(error));
+    else if (!command->found)
+        out_format(&cli->out, "\"%s\" has no journal\n", directory);
 }
 
-static int replay_directory(struct cli *cli, struct io *io, const char *directory)
+static int lock_directory(struct replay_command *command, const char *directory)
 {
+    struct cli *cli = command->cli;
+    for (uint32_t i = 0; i < command->count; i++)
+        if (strcmp(command->directories[i], directory) == 0) return CLI_OK;
     if (!journals_path_fits(directory))
         return cli_fail(cli, CLI_FAILED, "the path \"%s\" is too long", directory);
     if (!has_file(directory, "meta.properties"))
@@ -58,30 +74,38 @@ static int replay_directory(struct cli *cli, struct io *io, const char *director
                         "could not find \"%s/meta.properties\": %s; give an entry of log.dirs",
                         directory, strerror(errno));
     struct disk_path path = disk_join(directory, ".lock");
-    bool existed = has_file(directory, ".lock");
-    struct io_file *lock = NULL;
-    int error = io_disk_lock(io, path.text, &lock);
+    command->lock_existed[command->count] = has_file(directory, ".lock");
+    int error = io_disk_lock(command->io, path.text, &command->locks[command->count]);
     if (error == -EWOULDBLOCK)
         return cli_fail(cli, CLI_FAILED, "\"%s\" is in use by another process; stop the node first",
                         directory);
     if (error < 0)
         return cli_fail(cli, CLI_FAILED, "could not lock \"%s\": %s", path.text, say_errno(error));
-    int code = replay_locked(cli, io, directory);
+    command->directories[command->count++] = directory;
+    return CLI_OK;
+}
+
+static void unlock_directory(struct replay_command *command, uint32_t which)
+{
     /* Under sudo, the node's user could not open a new lock file. */
-    if (!existed) (void)!io_disk_unlink(io, path.text);
-    io_disk_close(io, lock);
-    return code;
+    if (!command->lock_existed[which])
+        (void)!io_disk_unlink(command->io, disk_join(command->directories[which], ".lock").text);
+    io_disk_close(command->io, command->locks[which]);
 }
 
 static int run(struct cli *cli)
 {
-    struct io *io = posix_new(cli->mem);
-    if (io == NULL) return cli_fail(cli, CLI_FAILED, "could not set up I/O: %s", strerror(errno));
-    int code = CLI_OK;
+    struct replay_command command = {.cli = cli, .io = posix_new(cli->mem), .code = CLI_OK};
+    if (command.io == NULL)
+        return cli_fail(cli, CLI_FAILED, "could not set up I/O: %s", strerror(errno));
     for (int i = 0; i < cli->word_count; i++)
-        if (replay_directory(cli, io, cli->words[i]) != CLI_OK) code = CLI_FAILED;
-    io_free(io);
-    return code;
+        if (lock_directory(&command, cli->words[i]) != CLI_OK) command.code = CLI_FAILED;
+    for (uint32_t i = 0; i < command.count; i++)
+        replay_directory(&command, i);
+    for (uint32_t i = 0; i < command.count; i++)
+        unlock_directory(&command, i);
+    io_free(command.io);
+    return command.code;
 }
 
 static const struct cli_option options[] = {
@@ -89,7 +113,7 @@ static const struct cli_option options[] = {
     CLI_FLAG(
         "force",
         0,
-        "Replay a journal whose guard is gone. This corrupts segments if Apache Kafka or an earlier release has run since the crash."),
+        "Replay a journal that may be stale, or that has another directory id. Entries must still fit their segments."),
     CLI_OPTIONS_END,
 };
 
@@ -104,6 +128,9 @@ const struct cli_command command_log_replay = {
         "power failure can leave acknowledged records only in the journal. This command writes "
         "them into their segments, syncs those and removes the journal. Apache Kafka or an "
         "earlier release can then use the directory. Dohle does the same when it starts.\n\n"
+        "Nothing is written unless every entry continues the log that it was made for. With "
+        "--accept-loss, the journal is kept as *.stray, and replicas that may lack records are "
+        "fetched again from other brokers.\n\n"
         "After an interruption, run the command again.",
     .options = options,
     .words_min = 1,

@@ -1,6 +1,8 @@
 /* journal_commit.c - see journal_commit.h. */
 #include "log/directory/journal_commit.h"
 
+#include <errno.h>
+
 #include "log/directory/activity.h"
 #include "log/directory/commit.h"
 #include "log/journal/journal_files.h"
@@ -8,6 +10,8 @@
 #include "sys/say.h"
 
 #define RETRY_MS 20
+
+#define VERIFY_INTERVAL_MS 100
 
 /* The longest time between checkpoints. Each writes at least a page of every segment. */
 #define CHECKPOINT_INTERVAL_MS 10000
@@ -40,6 +44,22 @@ uint32_t log_journal_index(const struct log_directory *directory)
 
 /* ---- commits --------------------------------------------------------------------------------- */
 
+/* An error proves nothing, and the next check follows soon. Blocks. */
+static bool is_displaced(struct io *io, const struct journal_committer *committer)
+{
+    const struct log_directory *directory = committer->directory;
+    struct io_stat stat;
+    if (!committer->verifying)
+        return io_disk_stat(io, journal_path(directory->path, log_journal_index(directory)).text,
+                            &stat) == -ENOENT;
+    uint64_t written =
+        committer->writing.payload_bytes == 0
+            ? 0
+            : journal_file_offset(&committer->journal.header, committer->writing_position);
+    return journal_is_in_place(io, directory->path, log_journal_index(directory), committer->file,
+                               written) == 0;
+}
+
 static int64_t commit_run(struct io *io, void *argument)
 {
     struct journal_committer *committer = argument;
@@ -50,6 +70,8 @@ static int64_t commit_run(struct io *io, void *argument)
                                      &committer->writing);
     if (error == 0 && committer->writing_header.start != on_disk->start)
         error = journal_write_header(io, committer->file, &committer->writing_header);
+    committer->found_displaced =
+        error == 0 && !committer->journal.displaced && is_displaced(io, committer);
     committer->syncing = error == 0;
     return error < 0 ? error : io_disk_sync(io, committer->file);
 }
@@ -79,6 +101,16 @@ static void commit_acknowledge(struct journal_committer *committer)
     committer->total_commits++;
 }
 
+static void commit_found_displaced(struct journal_committer *committer)
+{
+    struct log_directory *directory = committer->directory;
+    committer->journal.displaced = true;
+    logs_say(directory->logs,
+             "journal \"%s\" or its guard was removed or replaced while the node was running; its "
+             "segments are synced now, and a new journal is created",
+             journal_path(directory->path, log_journal_index(directory)).text);
+}
+
 static void commit_done(struct io_op *op)
 {
     struct journal_committer *committer = container_of(op, struct journal_committer, op);
@@ -93,6 +125,8 @@ static void commit_done(struct io_op *op)
     histogram_observe(&logs->sync_stats->durations, took_us);
     committer->gather_until_us = journal->filling.payload_bytes > 0 ? now_us + took_us : 0;
     committer->gathered_bytes = 0;
+    if (committer->found_displaced) commit_found_displaced(committer);
+    if (journal->displaced) committer->writing.payload_bytes = 0;
     if (committer->writing.payload_bytes > 0) commit_acknowledge(committer);
     journal->header = committer->writing_header;
     list_foreach (node, &journal->segments) {
@@ -145,6 +179,8 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
     if (committer->writing.payload_bytes == 0) commit_take_entries(committer);
     committer->writing_header = committer->journal.header;
     committer->writing_header.start = committer->flushed_position;
+    committer->verifying = now_ms - committer->verified_ms >= VERIFY_INTERVAL_MS;
+    if (committer->verifying) committer->verified_ms = now_ms;
     committer->running = true;
     committer->started_ms = now_ms;
     committer->started_us = io_now_us(logs->io);
@@ -173,7 +209,8 @@ static bool checkpoint_is_urgent(const struct journal_committer *committer)
     const struct log_directory *directory = committer->directory;
     const struct logs *logs = directory->logs;
     return committer->checkpoint_wanted || directory->commit_wanted || directory->full ||
-           logs->stopping || !list_empty(&logs->queues->write_queue) || uses_quarters(committer, 3);
+           committer->journal.displaced || logs->stopping ||
+           !list_empty(&logs->queues->write_queue) || uses_quarters(committer, 3);
 }
 
 static bool checkpoint_is_needed(const struct journal_committer *committer)

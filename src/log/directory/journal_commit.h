@@ -8,6 +8,9 @@
  * header past their entries. Only when that is synced may the ring be overwritten there, and the
  * segments be changed.
  *
+ * Every commit checks that the journal's name exists, and one in 100 ms that it is the same file
+ * and has its guard. If not, the commit acknowledges nothing, and a checkpoint starts at once.
+ *
  * A failed sync takes the log directory offline, and the next start replays the journal. A write
  * that lacks space or memory is repeated. Thread: the shard's. */
 #pragma once
@@ -23,11 +26,14 @@ struct journal_committer {
     struct io_op op;
     bool running;
     bool syncing;                  /* Set by the job: its writes have succeeded. */
+    bool verifying;                /* The job also checks the guard and the content. */
+    bool found_displaced;          /* Set by the job. */
     struct journal_buffer writing; /* Kept after a failed write. May be empty. */
     uint64_t writing_position;
     struct journal_header writing_header;
 
     int64_t started_ms, started_us; /* Monotonic. */
+    int64_t verified_ms;            /* Monotonic: when the last commit that verified began. */
     int64_t retry_ms;               /* Monotonic: no commit starts earlier. */
     int64_t gather_until_us; /* Monotonic: the next commit may wait for appends until then. */
     uint32_t gathered_bytes; /* The payload at the last iteration of that wait. */

@@ -148,8 +148,13 @@ static int64_t step_run(struct io *io, void *argument)
 {
     struct journal_creator *creator = argument;
     struct journal_committer *committer = creator->committer;
-    if (committer->file == NULL && !io_disk_is_journaled(io, committer->directory->path))
+    const struct log_directory *directory = committer->directory;
+    if (committer->file == NULL && creator->replacing) { /* The file may be somebody else's. */
+        int error = journal_remove(io, directory->path, log_journal_index(directory), true);
+        if (error < 0) return error;
+    } else if (committer->file == NULL && !io_disk_is_journaled(io, directory->path)) {
         return STEP_UNSUITABLE;
+    }
     int result = creator->cancelled
                      ? -ECANCELED
                      : write_until(io, creator, creator->done_sectors + STEP_SECTORS);
@@ -182,7 +187,7 @@ static void step_done(struct io_op *op)
     struct disk_path path = journal_path(directory->path, log_journal_index(directory));
     if (op->result == STEP_COMPLETE) {
         publish(committer);
-        if (logs->options.tell != NULL)
+        if (logs->options.tell != NULL && !creator->replacing)
             say(logs->options.tell, SAY_INFO, SAY_IN_LOG,
                 "created the journal \"%s\" because small appends are frequent (dohle.journal.enable=auto)",
                 path.text);
@@ -220,20 +225,46 @@ void log_journal_watch(struct log_directory *directory, int64_t now_ms)
     step_start(creator);
 }
 
+static void begin_empty(struct journal_committer *committer)
+{
+    struct log_journal *journal = &committer->journal;
+    const struct log_directory *directory = committer->directory;
+    journal->header = (struct journal_header){.ring_sectors = ring_sectors(directory->logs),
+                                              .start = JOURNAL_FIRST_POSITION,
+                                              .directory_id = directory->id};
+    journal->head = committer->checkpoint_position = committer->flushed_position =
+        JOURNAL_FIRST_POSITION;
+    journal->displaced = false;
+    list_init(&journal->segments);
+}
+
+void log_journal_replace_displaced(struct log_directory *directory, struct journal_creator *creator)
+{
+    struct journal_committer *committer = creator->committer;
+    const struct log_journal *journal = directory->journal;
+    if (!journal->displaced || directory->error != 0 || committer->running ||
+        !list_empty(&journal->segments) || !log_journal_idle(directory))
+        return;
+    io_disk_close(directory->logs->io, committer->file);
+    committer->file = NULL;
+    directory->journal = NULL;
+    directory->journal_bytes = 0;
+    begin_empty(committer);
+    creator->replacing = true;
+    creator->done_sectors = 0;
+    step_start(creator);
+}
+
 int log_journal_open(struct log_directory *directory,
                      struct journal_creator *creator,
                      struct journal_committer *committer)
 {
     struct logs *logs = directory->logs;
-    struct log_journal *journal = &committer->journal;
     if (logs->options.journal_bytes == 0 || logs->options.ack != LOG_ACK_SYNC ||
         directory->index >= logs_dir_count(logs))
         return 0;
-    journal->header = (struct journal_header){ring_sectors(logs), JOURNAL_FIRST_POSITION};
-    journal->head = committer->checkpoint_position = committer->flushed_position =
-        JOURNAL_FIRST_POSITION;
-    list_init(&journal->segments);
     committer->directory = directory;
+    begin_empty(committer);
     creator->committer = committer;
     if (logs->options.journal_syncs_per_s == 0) return create_at_startup(creator);
     creator->window_started_ms = io_now_ms(logs->io);

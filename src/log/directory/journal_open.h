@@ -2,7 +2,8 @@
  *
  * The journal is created at startup, or when small appends have become frequent
  * (logs_options.journal_syncs_per_s). In the second case jobs write it step by step while segments
- * are still synced directly. That is attempted once per run. Thread: the shard's. */
+ * are still synced directly. That is attempted once per run. A journal that was removed or
+ * replaced is created again in the same way. Thread: the shard's. */
 #pragma once
 
 #include "log/directory/journal_commit.h"
@@ -16,6 +17,7 @@ struct journal_creator {
     /* A step. Its job uses these and the committer. */
     struct io_op op;
     bool cancelled;
+    bool replacing;        /* It follows a journal that was displaced. */
     uint64_t done_sectors; /* Of the ring. */
 };
 
@@ -28,6 +30,11 @@ MUST_USE int log_journal_open(struct log_directory *directory,
 
 /* Call in every turn while log_directory.journal_creator is set. */
 void log_journal_watch(struct log_directory *directory, int64_t now_ms);
+
+/* Call in every turn while the directory has a journal, after log_journal_turn(). Once a displaced
+ * one is empty, this closes it and starts to create another. */
+void log_journal_replace_displaced(struct log_directory *directory,
+                                   struct journal_creator *creator);
 
 /* At a clean shutdown: remove the directory's journal if it is empty. Blocks. */
 void log_journal_close(struct log_directory *directory);

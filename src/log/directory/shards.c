@@ -105,6 +105,7 @@ void shards_inherit(struct logs *logs)
         const struct log_directory *known = &first->directories[i];
         directory->id = known->id;
         directory->clean = known->clean;
+        directory->durable_watermarks = known->durable_watermarks;
         directory->previous_epoch = known->previous_epoch;
         if (known->error != 0 && directory->error == 0) directory->error = known->error;
     }

@@ -85,7 +85,7 @@ int journal_guard_check(struct io *io, const char *directory, uint32_t index)
 {
     struct guard_listing listing = {.path = path_of(directory, FILE_GUARD, index)};
     int error = io_disk_list(io, listing.path.text, guard_count, &listing);
-    if (error < 0) return error == -ENOENT ? JOURNAL_GUARD_GONE : error;
+    if (error < 0) return error == -ENOENT || error == -ENOTDIR ? JOURNAL_GUARD_GONE : error;
     return listing.own == 1 && listing.foreign == 0 ? JOURNAL_GUARD_INTACT : JOURNAL_GUARD_CHANGED;
 }
 
@@ -114,6 +114,9 @@ static bool guard_unlink(void *context, const char *name)
 static int guard_change(struct io *io, const char *directory, uint32_t index)
 {
     struct disk_path guard = path_of(directory, FILE_GUARD, index);
+    struct io_stat stat;
+    if (io_disk_stat(io, guard.text, &stat) == 0 && !stat.is_directory)
+        return disk_set_aside(io, guard.text);
     int error = disk_unlink_if_there(io, disk_join(guard.text, GUARD_FILE).text);
     if (error == 0) error = io_disk_sync_dir(io, guard.text);
     return error == -ENOENT ? 0 : error;
@@ -144,6 +147,47 @@ int journal_install(struct io *io, const char *directory, uint32_t index)
     return error < 0 ? error : guard_create(io, directory, index);
 }
 
+int journal_is_in_place(struct io *io,
+                        const char *directory,
+                        uint32_t index,
+                        struct io_file *file,
+                        uint64_t offset)
+{
+    int guard = journal_guard_check(io, directory, index);
+    if (guard != JOURNAL_GUARD_INTACT) return MIN(guard, 0);
+    struct io_file *named = NULL;
+    int error = io_disk_open(io, journal_path(directory, index).text, IO_OPEN_READ, &named);
+    if (error < 0) return disk_is_bad_path(error) ? 0 : error;
+    uint8_t ours[JOURNAL_SECTOR_BYTES], theirs[JOURNAL_SECTOR_BYTES];
+    int64_t got = io_disk_read(io, file, ours, sizeof(ours), offset);
+    if (got == sizeof(ours)) got = io_disk_read(io, named, theirs, sizeof(theirs), offset);
+    io_disk_close(io, named);
+    if (got < 0) return (int)got;
+    return got == sizeof(ours) && memcmp(ours, theirs, sizeof(ours)) == 0;
+}
+
+/* Unlike disk_set_aside(), this does not run out of names. */
+int journal_stray_path(struct io *io, const char *directory, uint32_t index, struct disk_path *out)
+{
+    int error = 0;
+    for (uint32_t i = 0; error == 0 || error == -ELOOP; i++) {
+        char name[sizeof(struct file_name) + 16];
+        (void)snprintf(name, sizeof(name), "%s.stray%.0u", name_of(FILE_JOURNAL, index).text, i);
+        *out = disk_join(directory, name);
+        struct io_stat stat;
+        error = io_disk_stat(io, out->text, &stat);
+    }
+    return error == -ENOENT ? 0 : error;
+}
+
+static int set_aside(struct io *io, const char *directory, uint32_t index)
+{
+    struct disk_path to;
+    int error = journal_stray_path(io, directory, index, &to);
+    if (error == 0) error = io_disk_rename(io, journal_path(directory, index).text, to.text);
+    return error == -ENOENT ? 0 : error;
+}
+
 int journal_remove(struct io *io, const char *directory, uint32_t index, bool keep)
 {
     struct disk_path path = journal_path(directory, index);
@@ -151,7 +195,7 @@ int journal_remove(struct io *io, const char *directory, uint32_t index, bool ke
     if (error == 0)
         error = disk_unlink_if_there(io, path_of(directory, FILE_TEMPORARY, index).text);
     if (error == 0)
-        error = keep ? disk_set_aside(io, path.text) : disk_unlink_if_there(io, path.text);
+        error = keep ? set_aside(io, directory, index) : disk_unlink_if_there(io, path.text);
     if (error == 0) error = io_disk_sync_dir(io, directory);
     if (error == 0) error = guard_remove(io, directory, index);
     return error < 0 ? error : io_disk_sync_dir(io, directory);

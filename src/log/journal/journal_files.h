@@ -12,6 +12,7 @@
  * server it is a deleted partition. Apache Kafka creates a segment in it while it loads its logs,
  * and removes it later. Earlier releases of Dohle remove its file at startup. So the guard is
  * intact only if that file is its one entry. If it is gone, an operator may have removed it too.
+ * Neither proves that the other server has written anything: only the segments can.
  *
  * The journal is durable before its guard is created, and until that is changed. So an intact guard
  * without a journal means that the journal is lost. Calls block. */
@@ -54,6 +55,20 @@ enum journal_guard { JOURNAL_GUARD_INTACT, JOURNAL_GUARD_CHANGED, JOURNAL_GUARD_
 /* An enum journal_guard, or -errno. */
 MUST_USE int journal_guard_check(struct io *io, const char *directory, uint32_t index);
 
+/* Whether a start would find the open journal `file`: its guard is intact, and the file of its name
+ * has the same sector at `offset`, which the caller has just written. 1, 0 or -errno. */
+MUST_USE int journal_is_in_place(struct io *io,
+                                 const char *directory,
+                                 uint32_t index,
+                                 struct io_file *file,
+                                 uint64_t offset);
+
+/* The name under which journal_remove() would keep it. 0 or -errno. */
+MUST_USE int journal_stray_path(struct io *io,
+                                const char *directory,
+                                uint32_t index,
+                                struct disk_path *out);
+
 /* Remove whichever of the files exist, durably. With `keep`, the journal is renamed to NAME.stray
- * instead. 0 or -errno. */
+ * or NAME.strayN instead. 0 or -errno. */
 MUST_USE int journal_remove(struct io *io, const char *directory, uint32_t index, bool keep);

@@ -1,6 +1,7 @@
 /* journal_format.c - see journal_format.h. */
 #include "log/journal/journal_format.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "record/crc.h"
@@ -11,6 +12,7 @@
 #define HEADER_AT_VERSION 12U
 #define HEADER_AT_RING    16U
 #define HEADER_AT_START   24U
+#define HEADER_AT_ID      32U
 
 #define SECTOR_AT_COMMIT  4U
 #define SECTOR_AT_SIZE    12U
@@ -21,6 +23,11 @@
 #define ENTRY_AT_TOPIC_LENGTH 12U
 #define ENTRY_AT_TOPIC        13U
 #define ENTRY_RANGE_BYTES     8U /* The byte position and the number of bytes. */
+
+#define IDENTITY_AT_DURABLE       16U
+#define IDENTITY_AT_PREVIOUS_SIZE 20U
+#define IDENTITY_AT_PREVIOUS_CRC  24U
+#define IDENTITY_BYTES            28U
 
 static uint32_t sector_crc(const uint8_t *sector)
 {
@@ -38,7 +45,7 @@ static uint8_t *sector_at(const struct journal_buffer *buffer, uint32_t index)
     return buffer->sectors + (size_t)index * JOURNAL_SECTOR_BYTES;
 }
 
-static uint64_t file_offset(const struct journal_header *header, uint64_t position)
+uint64_t journal_file_offset(const struct journal_header *header, uint64_t position)
 {
     return JOURNAL_PAGE_BYTES + position % header->ring_sectors * JOURNAL_SECTOR_BYTES;
 }
@@ -94,17 +101,23 @@ bool journal_buffer_add(struct journal_buffer *buffer,
     assert(entry->topic.size <= TOPIC_NAME_MAX);
     assert(entry->size_bytes <= INT32_MAX);
     uint32_t key_bytes = ENTRY_AT_TOPIC + entry->topic.size;
-    uint32_t end = buffer->payload_bytes + key_bytes + ENTRY_RANGE_BYTES + entry->size_bytes;
+    uint32_t head_bytes = key_bytes + ENTRY_RANGE_BYTES + IDENTITY_BYTES;
+    uint32_t end = buffer->payload_bytes + head_bytes + entry->size_bytes;
     if (journal_commit_sectors(end) > MIN(free_sectors, (uint64_t)buffer->sectors_max))
         return false;
-    uint8_t head[JOURNAL_KEY_BYTES_MAX + ENTRY_RANGE_BYTES];
+    uint8_t head[JOURNAL_KEY_BYTES_MAX + ENTRY_RANGE_BYTES + IDENTITY_BYTES];
     store_be32(head, (uint32_t)entry->partition);
     store_be64(head + ENTRY_AT_BASE, (uint64_t)entry->base);
     head[ENTRY_AT_TOPIC_LENGTH] = (uint8_t)entry->topic.size;
     memcpy(head + ENTRY_AT_TOPIC, entry->topic.data, entry->topic.size);
     store_be32(head + key_bytes, entry->at_bytes);
     store_be32(head + key_bytes + 4, entry->size_bytes);
-    buffer_put(buffer, head, key_bytes + ENTRY_RANGE_BYTES);
+    uint8_t *identity = head + key_bytes + ENTRY_RANGE_BYTES;
+    memcpy(identity, &entry->topic_id, sizeof(entry->topic_id));
+    store_be32(identity + IDENTITY_AT_DURABLE, entry->durable_bytes);
+    store_be32(identity + IDENTITY_AT_PREVIOUS_SIZE, entry->previous_bytes);
+    store_be32(identity + IDENTITY_AT_PREVIOUS_CRC, entry->previous_crc);
+    buffer_put(buffer, head, head_bytes);
     for (; buffer->payload_bytes < end; pieces++)
         buffer_put(buffer, pieces->iov_base, (uint32_t)pieces->iov_len);
     assert(buffer->payload_bytes == end);
@@ -143,6 +156,7 @@ int journal_write_header(struct io *io, struct io_file *file, const struct journ
     store_be32(page + HEADER_AT_VERSION, JOURNAL_VERSION);
     store_be64(page + HEADER_AT_RING, header->ring_sectors);
     store_be64(page + HEADER_AT_START, header->start);
+    memcpy(page + HEADER_AT_ID, &header->directory_id, sizeof(header->directory_id));
     store_be32(page, sector_crc(page));
     return write_sectors(io, file, page, JOURNAL_PAGE_SECTORS, 0);
 }
@@ -158,7 +172,8 @@ int journal_write_commit(struct io *io,
     assert(position + count <= header->start + header->ring_sectors);
     buffer_finish(buffer, position, count);
     uint32_t first = before_wrap(header, position, count);
-    int error = write_sectors(io, file, buffer->sectors, first, file_offset(header, position));
+    int error =
+        write_sectors(io, file, buffer->sectors, first, journal_file_offset(header, position));
     if (error < 0 || first == count) return error;
     return write_sectors(io, file, sector_at(buffer, first), count - first, JOURNAL_PAGE_BYTES);
 }
@@ -175,8 +190,8 @@ int journal_write_empty(struct io *io,
     int error = *done_sectors == 0 ? journal_write_header(io, file, header) : 0;
     while (*done_sectors < MIN(until_sectors, header->ring_sectors) && error == 0) {
         uint32_t count = before_wrap(header, *done_sectors, scratch->sectors_max);
-        error =
-            write_sectors(io, file, scratch->sectors, count, file_offset(header, *done_sectors));
+        error = write_sectors(io, file, scratch->sectors, count,
+                              journal_file_offset(header, *done_sectors));
         *done_sectors += count;
     }
     return error;
@@ -187,7 +202,23 @@ int journal_write_empty(struct io *io,
 static int damaged_at(struct journal_reader *reader, uint64_t offset)
 {
     reader->damage_bytes = offset;
+    reader->unreadable = false;
     return JOURNAL_E_DAMAGED;
+}
+
+/* A bad block is damage. Any other error is returned as it is. */
+static int read_failed(struct journal_reader *reader, int64_t error, uint64_t offset)
+{
+    if (!journal_is_media_error(error)) return (int)error;
+    reader->damage_bytes = offset;
+    reader->unreadable = true;
+    return JOURNAL_E_DAMAGED;
+}
+
+bool journal_is_media_error(int64_t error)
+{
+    return error == -EIO || error == -EBADMSG || error == -EUCLEAN || error == -ENODATA ||
+           error == -EILSEQ;
 }
 
 /* Read `count` sectors of the ring, from `position` on, into the buffer. */
@@ -195,11 +226,11 @@ static int read_sectors(struct journal_reader *reader, uint64_t position, uint32
 {
     for (uint32_t done = 0; done < count;) {
         uint32_t part = before_wrap(&reader->header, position + done, count - done);
-        uint64_t offset = file_offset(&reader->header, position + done);
+        uint64_t offset = journal_file_offset(&reader->header, position + done);
         size_t size = (size_t)part * JOURNAL_SECTOR_BYTES;
         int64_t got =
             io_disk_read(reader->io, reader->file, sector_at(&reader->buffer, done), size, offset);
-        if (got < 0) return (int)got;
+        if (got < 0) return read_failed(reader, got, offset);
         if ((size_t)got < size) return damaged_at(reader, offset + (uint64_t)got);
         done += part;
     }
@@ -211,11 +242,13 @@ int journal_read_header(struct journal_reader *reader)
     uint8_t sector[JOURNAL_SECTOR_BYTES];
     struct journal_header *header = &reader->header;
     int64_t got = io_disk_read(reader->io, reader->file, sector, sizeof(sector), 0);
-    if (got < 0) return (int)got;
+    if (got < 0) return read_failed(reader, got, 0);
     if ((size_t)got < sizeof(sector) || !sector_is_intact(sector) ||
         memcmp(sector + HEADER_AT_MAGIC, MAGIC, sizeof(MAGIC) - 1) != 0)
         return damaged_at(reader, 0);
-    if (load_be32(sector + HEADER_AT_VERSION) != JOURNAL_VERSION) return JOURNAL_E_VERSION;
+    reader->version = load_be32(sector + HEADER_AT_VERSION);
+    if (reader->version < 1 || reader->version > JOURNAL_VERSION) return JOURNAL_E_VERSION;
+    memcpy(&header->directory_id, sector + HEADER_AT_ID, sizeof(header->directory_id));
     header->ring_sectors = load_be64(sector + HEADER_AT_RING);
     header->start = load_be64(sector + HEADER_AT_START);
     if (header->ring_sectors == 0 || header->ring_sectors > UINT32_MAX ||
@@ -235,7 +268,7 @@ static int read_commit_sectors(struct journal_reader *reader, uint32_t count)
     for (uint32_t i = 0; i < count; i++) {
         const uint8_t *sector = sector_at(&reader->buffer, i);
         if (!sector_is_intact(sector))
-            return damaged_at(reader, file_offset(&reader->header, reader->position + i));
+            return damaged_at(reader, journal_file_offset(&reader->header, reader->position + i));
         if (load_be64(sector + SECTOR_AT_COMMIT) != reader->position) result = JOURNAL_END;
     }
     return result;
@@ -250,7 +283,7 @@ static int read_commit(struct journal_reader *reader)
     uint32_t size = load_be32(buffer->sectors + SECTOR_AT_SIZE);
     uint32_t count = journal_commit_sectors(size);
     if (count == 0 || count > buffer->sectors_max || count > reader->header.ring_sectors)
-        return damaged_at(reader, file_offset(&reader->header, reader->position));
+        return damaged_at(reader, journal_file_offset(&reader->header, reader->position));
     if (count > JOURNAL_PAGE_SECTORS) result = read_commit_sectors(reader, count);
     if (result != 0) return result;
     for (uint32_t i = 0; i < count; i++)
@@ -262,18 +295,30 @@ static int read_commit(struct journal_reader *reader)
     return 0;
 }
 
-static bool entry_parse(struct view bytes, struct journal_entry *out)
+static bool identity_parse(const uint8_t *identity, struct journal_entry *out)
 {
+    memcpy(&out->topic_id, identity, sizeof(out->topic_id));
+    out->durable_bytes = load_be32(identity + IDENTITY_AT_DURABLE);
+    out->previous_bytes = load_be32(identity + IDENTITY_AT_PREVIOUS_SIZE);
+    out->previous_crc = load_be32(identity + IDENTITY_AT_PREVIOUS_CRC);
+    return out->durable_bytes <= out->at_bytes && out->previous_bytes <= out->at_bytes &&
+           out->previous_bytes >= JOURNAL_BATCH_ID_BYTES;
+}
+
+static bool entry_parse(struct view bytes, uint32_t version, struct journal_entry *out)
+{
+    *out = (struct journal_entry){0};
     if (bytes.size < ENTRY_AT_TOPIC) return false;
     out->partition = (int32_t)load_be32(bytes.data);
     out->base = (int64_t)load_be64(bytes.data + ENTRY_AT_BASE);
     out->topic = view_of(bytes.data + ENTRY_AT_TOPIC, bytes.data[ENTRY_AT_TOPIC_LENGTH]);
     out->key = view_of(bytes.data, ENTRY_AT_TOPIC + out->topic.size);
-    uint32_t head_bytes = out->key.size + ENTRY_RANGE_BYTES;
+    uint32_t head_bytes = out->key.size + ENTRY_RANGE_BYTES + (version > 1 ? IDENTITY_BYTES : 0);
     if (bytes.size < head_bytes) return false;
     out->at_bytes = load_be32(bytes.data + out->key.size);
     out->size_bytes = load_be32(bytes.data + out->key.size + 4);
     out->bytes = bytes.data + head_bytes;
+    if (version > 1 && !identity_parse(out->bytes - IDENTITY_BYTES, out)) return false;
     /* The name becomes part of a path, which must stay in the log directory. */
     for (uint32_t i = 0; i < out->topic.size; i++)
         if (out->topic.data[i] == '/' || out->topic.data[i] <= ' ' || out->topic.data[i] > '~')
@@ -290,11 +335,32 @@ int journal_read_entry(struct journal_reader *reader, struct journal_entry *out)
     if (result != 0) return result;
     struct view rest =
         view_of(buffer->sectors + reader->used_bytes, buffer->payload_bytes - reader->used_bytes);
-    if (!entry_parse(rest, out)) {
+    if (!entry_parse(rest, reader->version, out)) {
         uint64_t commit = reader->position - journal_commit_sectors(buffer->payload_bytes);
-        return damaged_at(reader, file_offset(&reader->header, commit));
+        return damaged_at(reader, journal_file_offset(&reader->header, commit));
     }
-    reader->used_bytes += out->key.size + ENTRY_RANGE_BYTES + out->size_bytes;
+    reader->used_bytes += (uint32_t)(out->bytes - rest.data) + out->size_bytes;
+    return 0;
+}
+
+static int verify_sectors(struct journal_reader *reader, uint64_t at, uint32_t count)
+{
+    int result = read_sectors(reader, at, count);
+    for (uint32_t i = 0; i < count && result == 0; i++) {
+        const uint8_t *sector = sector_at(&reader->buffer, i);
+        if (load_be64(sector + SECTOR_AT_COMMIT) > reader->position && sector_is_intact(sector))
+            return damaged_at(reader, journal_file_offset(&reader->header, reader->position));
+    }
+    return result;
+}
+
+/* An unreadable page says nothing, like one with a wrong CRC. */
+static int verify_pages(struct journal_reader *reader, uint64_t at, uint32_t count)
+{
+    for (uint32_t done = 0; done < count; done += JOURNAL_PAGE_SECTORS) {
+        int result = verify_sectors(reader, at + done, JOURNAL_PAGE_SECTORS);
+        if (result != 0 && !(result == JOURNAL_E_DAMAGED && reader->unreadable)) return result;
+    }
     return 0;
 }
 
@@ -303,13 +369,10 @@ int journal_verify_end(struct journal_reader *reader)
     const struct journal_buffer *buffer = &reader->buffer;
     for (uint64_t at = 0; at < reader->header.ring_sectors; at += buffer->sectors_max) {
         uint32_t count = before_wrap(&reader->header, at, buffer->sectors_max);
-        int result = read_sectors(reader, at, count);
+        int result = verify_sectors(reader, at, count);
+        if (result == JOURNAL_E_DAMAGED && reader->unreadable)
+            result = verify_pages(reader, at, count);
         if (result != 0) return result;
-        for (uint32_t i = 0; i < count; i++) {
-            const uint8_t *sector = sector_at(buffer, i);
-            if (load_be64(sector + SECTOR_AT_COMMIT) > reader->position && sector_is_intact(sector))
-                return damaged_at(reader, file_offset(&reader->header, reader->position));
-        }
     }
     return 0;
 }

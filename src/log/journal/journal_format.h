@@ -1,4 +1,4 @@
-/* journal_format.h - the file format of the journal, version 1.
+/* journal_format.h - the file format of the journal. Version 2 is written; 1 and 2 are read.
  *
  * A journal holds copies of bytes that were appended to segment files and may not be synced there.
  * It is a header page and a ring of 512-byte sectors, written in full when it is created.
@@ -9,9 +9,10 @@
  *     at size
  *      0    4  CRC-32C of bytes 4..511
  *      4    8  "DOHLEJNL"
- *     12    4  version: 1. Later versions keep these first 16 bytes.
+ *     12    4  version. Later versions keep these first 16 bytes.
  *     16    8  R: the number of sectors in the ring, a multiple of 8
  *     24    8  start: the position of the oldest commit to replay
+ *     32   16  the directory.id of its log directory (not in version 1)
  *
  * A position counts sectors, begins at 8 and never decreases. Position P is stored at byte
  * 4096 + (P mod R) * 512 of the file. A sector of the ring is:
@@ -31,13 +32,20 @@
  *     13    T  topic name
  *   13+T    4  byte position in the segment's .log file
  *   17+T    4  N: the number of bytes
- *   21+T    N  the bytes: whole record batches
+ *   21+T   16  topic ID; zero: the log has none
+ *   37+T    4  how many bytes at the start of the file are durable once this commit is
+ *   41+T    4  the size of the batch before the entry's position
+ *   45+T    4  CRC-32C of the first 21 bytes of that batch, which end with its own CRC
+ *   49+T    N  the bytes: whole record batches
+ *
+ * The 28 bytes from 21+T on identify the log that the entry continues. Version 1 lacks them.
  *
  * Reading begins at `start` and ends at the first commit with a sector that names another commit.
  * A commit is written only after the previous one is synced, and a disk writes a sector completely
  * or not at all. So a power failure can leave only the last commit incomplete, and cannot cause a
  * CRC error. The journal is damaged if the header or a sector that is read has a wrong CRC, if a
- * payload is malformed, or if any sector of the ring names a commit beyond the end.
+ * payload is malformed, or if any sector of the ring names a commit beyond the end. A sector that
+ * cannot be read counts as one with a wrong CRC.
  *
  * Thread: any. Calls that take an `io` block. */
 #pragma once
@@ -45,7 +53,7 @@
 #include "base/limits.h"
 #include "log/format/disk.h"
 
-#define JOURNAL_VERSION            1U
+#define JOURNAL_VERSION            2U
 #define JOURNAL_SECTOR_BYTES       512U
 #define JOURNAL_PAGE_SECTORS       8U
 #define JOURNAL_PAGE_BYTES         4096U
@@ -54,6 +62,9 @@
 
 /* The part of an entry that names its segment. */
 #define JOURNAL_KEY_BYTES_MAX (13U + TOPIC_NAME_MAX)
+
+/* So much of a batch identifies it: its offset, length, leader epoch and CRC. */
+#define JOURNAL_BATCH_ID_BYTES 21U
 
 /* Results besides 0 and -errno. */
 enum journal_result {
@@ -65,6 +76,7 @@ enum journal_result {
 struct journal_header {
     uint64_t ring_sectors;
     uint64_t start;
+    struct uuid directory_id; /* Zero: not known. */
 };
 
 struct journal_entry {
@@ -73,8 +85,12 @@ struct journal_entry {
     int64_t base;
     uint32_t at_bytes;
     uint32_t size_bytes;
-    struct view key;      /* When read: equal for the entries of one segment. */
-    const uint8_t *bytes; /* When read. */
+    struct uuid topic_id;    /* This and the next three are zero in version 1. */
+    uint32_t durable_bytes;  /* Below `at_bytes` only while a direct write awaits its sync. */
+    uint32_t previous_bytes; /* The size of the preceding batch, */
+    uint32_t previous_crc;   /* and the CRC-32C of its first JOURNAL_BATCH_ID_BYTES. */
+    struct view key;         /* When read: equal for the entries of one segment. */
+    const uint8_t *bytes;    /* When read. */
 };
 
 /* The sectors of one commit, in memory. */
@@ -110,6 +126,9 @@ MUST_USE int journal_write_commit(struct io *io,
                                   uint64_t position,
                                   struct journal_buffer *buffer);
 
+/* The byte position in the file of a position in the ring. */
+uint64_t journal_file_offset(const struct journal_header *header, uint64_t position);
+
 /* Extend a journal without commits from `*done_sectors` of its ring to at least `until_sectors`,
  * or to the whole ring. `scratch` is overwritten. */
 MUST_USE int journal_write_empty(struct io *io,
@@ -127,10 +146,15 @@ struct journal_reader {
     struct io_file *file;
     struct journal_buffer buffer;
     struct journal_header header;
+    uint32_t version;
     uint64_t position;     /* Of the next commit. */
     uint32_t used_bytes;   /* Of the payload in `buffer`. */
-    uint64_t damage_bytes; /* After JOURNAL_E_DAMAGED: where in the file. */
+    uint64_t damage_bytes; /* After JOURNAL_E_DAMAGED: where in the file, */
+    bool unreadable;       /* and whether the disk reported an error there. */
 };
+
+/* Whether -errno says that the disk cannot deliver the data. */
+bool journal_is_media_error(int64_t error);
 
 /* Read the header and go to the first entry. 0, JOURNAL_E_DAMAGED, JOURNAL_E_VERSION or -errno. */
 MUST_USE int journal_read_header(struct journal_reader *reader);

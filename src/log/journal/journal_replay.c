@@ -2,91 +2,159 @@
 #include "log/journal/journal_replay.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "base/map.h"
+#include "log/format/clean_shutdown.h"
+#include "log/format/loss_marker.h"
+#include "log/format/meta_properties.h"
 #include "log/format/names.h"
-
-/* Segment files that are synced together. */
-#define OPEN_SEGMENTS_MAX 4096U
-
-struct open_segment {
-    struct map_node node;
-    struct io_file *file; /* NULL: it does not exist. */
-    uint64_t size_bytes;
-    uint8_t key[JOURNAL_KEY_BYTES_MAX];
-};
 
 struct replayer {
     struct io *io;
-    struct mem *mem;
     struct journal_replay *replay;
     struct journal_reader reader;
-    struct map segments;   /* struct open_segment, by journal_entry.key. */
-    struct io_sync *syncs; /* Their files. */
-    uint32_t sync_count;
-    uint32_t segments_max;
-    struct disk_path skipped; /* The segment of a skipped entry; the one that blocks, if any. */
-    bool blocked;             /* A segment is missing, but its partition directory is not. */
+    struct journal_targets targets;
+    int reading;     /* How reading the journal ended: 0 or an enum journal_result. */
+    bool clean;      /* The directory has the clean shutdown file. */
+    bool incomplete; /* A segment lacks an entry that fits it. */
+    bool superseded; /* See journal_target_is_superseded(). */
+    int error;       /* Of a listing's callback. */
 };
+
+static struct journal_target *target_of(struct map_node *node)
+{
+    return container_of(node, struct journal_target, node);
+}
 
 /* ---- examining ------------------------------------------------------------------------------- */
 
-static int count_entries(struct replayer *replayer)
+static int compare_entry(struct replayer *replayer, const struct journal_entry *entry)
 {
-    struct journal_entry entry;
-    int result = journal_read_header(&replayer->reader);
-    while (result == 0 && (result = journal_read_entry(&replayer->reader, &entry)) == 0) {
-        replayer->replay->entries++;
-        replayer->replay->size_bytes += entry.size_bytes;
+    struct journal_replay *replay = replayer->replay;
+    struct journal_target *target = NULL;
+    int error = journal_targets_compare(&replayer->targets, entry, &target);
+    if (error < 0 && target != NULL) replay->path = journal_target_path(target);
+    if (error < 0) return error;
+    replay->entries++;
+    replayer->incomplete |= target->incomplete;
+    if (target->fit == JOURNAL_FIT_OK) {
+        replay->size_bytes += entry->size_bytes;
+        return 0;
     }
-    return result == JOURNAL_END ? journal_verify_end(&replayer->reader) : result;
+    replay->skipped++;
+    replayer->superseded |= journal_target_is_superseded(target);
+    if (target->fit > replay->fit) {
+        replay->fit = target->fit;
+        replay->path = journal_target_path(target);
+    }
+    return 0;
+}
+
+/* 0, an enum journal_result or -errno. */
+static int compare_entries(struct replayer *replayer)
+{
+    struct journal_reader *reader = &replayer->reader;
+    if (!journal_buffer_init(&reader->buffer, io_mem(replayer->io), JOURNAL_COMMIT_SECTORS_MAX))
+        return -ENOMEM;
+    struct journal_entry entry;
+    int result = journal_read_header(reader);
+    while (result == 0 && (result = journal_read_entry(reader, &entry)) == 0)
+        result = compare_entry(replayer, &entry);
+    return result == JOURNAL_END ? journal_verify_end(reader) : result;
+}
+
+/* 1, 0 or -errno. */
+static int is_foreign(const struct replayer *replayer)
+{
+    struct uuid id = replayer->reader.header.directory_id;
+    if (uuid_is_zero(id) || replayer->replay->force) return 0;
+    struct log_meta meta;
+    int result = log_meta_read(replayer->io, replayer->replay->directory, &meta);
+    if (result != LOG_META_OK) return MIN(result, 0);
+    return !uuid_is_zero(meta.directory_id) && !uuid_equal(meta.directory_id, id);
+}
+
+/* An enum journal_state or -errno. Even an empty one may have taken the place of the directory's
+ * own journal. */
+static int foreign_state(const struct replayer *replayer)
+{
+    bool empty = replayer->reading == 0 && replayer->replay->entries == 0;
+    int used = log_dir_has_partitions(replayer->io, replayer->replay->directory);
+    if (used < 0) return used;
+    if (empty && (replayer->clean || !used)) return JOURNAL_EMPTY;
+    return used ? JOURNAL_FOREIGN : JOURNAL_LEFTOVER;
+}
+
+/* A server that only starts changes the guard, and may write the clean shutdown file. */
+static enum journal_state own_state(const struct replayer *replayer)
+{
+    const struct journal_replay *replay = replayer->replay;
+    bool guarded = replay->guard == JOURNAL_GUARD_INTACT || replay->force;
+    bool doubtful = !replay->force && (!guarded || replayer->clean);
+    bool blocked = replay->fit > JOURNAL_FIT_GAP;
+    if (replayer->reading == JOURNAL_E_VERSION) return JOURNAL_NEWER;
+    if (replayer->reading == 0 && replay->entries == 0) return JOURNAL_EMPTY;
+    if (replayer->reading == 0 && replay->skipped == 0 && !replayer->incomplete)
+        return replayer->clean ? JOURNAL_EMPTY : JOURNAL_PENDING;
+    if (!guarded && (replayer->superseded || replay->superseded)) return JOURNAL_STALE;
+    if (doubtful && replayer->incomplete) return JOURNAL_UNGUARDED;
+    if (replayer->reading == JOURNAL_E_DAMAGED) return JOURNAL_DAMAGED;
+    return blocked ? JOURNAL_BLOCKED : JOURNAL_PENDING;
 }
 
 /* Leaves the journal open, if it exists. */
 static int examine(struct replayer *replayer, int open_flags)
 {
+    struct io *io = replayer->io;
     struct journal_replay *replay = replayer->replay;
     struct journal_reader *reader = &replayer->reader;
     replay->path = journal_path(replay->directory, replay->index);
-    int guard = journal_guard_check(replayer->io, replay->directory, replay->index);
-    if (guard < 0) return guard;
-    bool unguarded = guard == JOURNAL_GUARD_GONE && !replay->force;
-    bool stale =
-        replay->clean || guard == JOURNAL_GUARD_CHANGED || (unguarded && replay->accept_loss);
-    int result = io_disk_open(replayer->io, replay->path.text, open_flags, &reader->file);
+    if (!journal_targets_init(&replayer->targets)) return -ENOMEM;
+    int result = journal_guard_check(io, replay->directory, replay->index);
+    if (result < 0) return result;
+    replay->guard = (enum journal_guard)result;
+    struct io_stat stat;
+    result = io_disk_stat(io, disk_join(replay->directory, LOG_MARK_NAME).text, &stat);
+    if (result < 0 && !disk_is_bad_path(result)) return result;
+    replayer->clean = result == 0 && !stat.is_directory && !stat.is_special;
+    result = io_disk_open(io, replay->path.text, open_flags, &reader->file);
     if (result == -ENOENT) {
-        replay->state = stale || guard == JOURNAL_GUARD_GONE ? JOURNAL_EMPTY : JOURNAL_MISSING;
+        bool lost = replay->guard == JOURNAL_GUARD_INTACT && !replayer->clean;
+        replay->state = lost ? JOURNAL_MISSING : JOURNAL_EMPTY;
         return 0;
     }
+    reader->unreadable = journal_is_media_error(result) || result == -EISDIR || result == -ENXIO;
+    if (result == 0)
+        result = compare_entries(replayer);
+    else if (reader->unreadable)
+        result = JOURNAL_E_DAMAGED;
     if (result < 0) return result;
-    if (!journal_buffer_init(&reader->buffer, replayer->mem, JOURNAL_COMMIT_SECTORS_MAX))
-        return -ENOMEM;
-    result = count_entries(replayer);
-    if (result < 0) return result;
+    replayer->reading = result;
     replay->damage_bytes = reader->damage_bytes;
-    if (result == 0 && replay->entries == 0)
-        replay->state = JOURNAL_EMPTY;
-    else if (stale)
-        replay->state = JOURNAL_STALE;
-    else if (unguarded)
-        replay->state = JOURNAL_UNGUARDED;
-    else if (result == 0)
-        replay->state = JOURNAL_PENDING;
-    else
-        replay->state = result == JOURNAL_E_VERSION ? JOURNAL_NEWER : JOURNAL_DAMAGED;
-    return 0;
+    replay->unreadable = reader->unreadable;
+    result = is_foreign(replayer);
+    if (result >= 0) result = result > 0 ? foreign_state(replayer) : (int)own_state(replayer);
+    if (result >= 0) replay->state = (enum journal_state)result;
+    return MIN(result, 0);
 }
 
 static struct replayer replayer_of(struct io *io, struct journal_replay *replay)
 {
-    return (struct replayer){.io = io, .mem = io_mem(io), .replay = replay, .reader.io = io};
+    return (struct replayer){
+        .io = io,
+        .replay = replay,
+        .reader.io = io,
+        .targets = {.io = io,
+                    .directory = replay->directory,
+                    .others = replay->others,
+                    .other_count = replay->other_count}
+    };
 }
 
 static void replayer_close(struct replayer *replayer)
 {
-    journal_buffer_free(&replayer->reader.buffer, replayer->mem);
+    journal_targets_free(&replayer->targets);
+    journal_buffer_free(&replayer->reader.buffer, io_mem(replayer->io));
     io_disk_close(replayer->io, replayer->reader.file);
 }
 
@@ -100,130 +168,72 @@ int journal_examine(struct io *io, struct journal_replay *replay)
 
 bool journal_is_refused(const struct journal_replay *replay)
 {
-    if (replay->state == JOURNAL_DAMAGED || replay->state == JOURNAL_MISSING)
-        return !replay->accept_loss;
-    return replay->state == JOURNAL_NEWER || replay->state == JOURNAL_UNGUARDED ||
-           replay->state == JOURNAL_BLOCKED;
+    switch (replay->state) {
+    case JOURNAL_EMPTY:
+    case JOURNAL_PENDING:
+    case JOURNAL_STALE:
+    case JOURNAL_LEFTOVER: return false;
+    case JOURNAL_UNGUARDED:
+    case JOURNAL_BLOCKED:
+    case JOURNAL_FOREIGN:
+    case JOURNAL_DAMAGED:
+    case JOURNAL_MISSING: return !replay->accept_loss;
+    case JOURNAL_NEWER: break;
+    }
+    return true;
 }
 
 /* ---- writing the segments -------------------------------------------------------------------- */
 
-static struct disk_path entry_path(const struct replayer *replayer,
-                                   const struct journal_entry *entry)
+static bool writes_entries(const struct journal_replay *replay)
 {
-    char name[TOPIC_NAME_MAX + 16 + sizeof(struct segment_name)];
-    (void)snprintf(name, sizeof(name), "%.*s-%d/%s", (int)entry->topic.size,
-                   (const char *)entry->topic.data, entry->partition,
-                   names_segment_file(entry->base, ".log").text);
-    return disk_join(replayer->replay->directory, name);
+    return replay->state == JOURNAL_PENDING || replay->state == JOURNAL_BLOCKED ||
+           replay->state == JOURNAL_DAMAGED;
 }
 
-static void close_segments(struct replayer *replayer)
+/* A segment that gets records needs recovery, so its directory must not count as clean. */
+static int require_recovery(struct replayer *replayer)
 {
-    struct map_node *next = map_next(&replayer->segments, NULL);
-    while (next != NULL) {
-        struct open_segment *segment = container_of(next, struct open_segment, node);
-        next = map_next(&replayer->segments, next);
-        io_disk_close(replayer->io, segment->file);
-        mem_put(replayer->mem, segment, sizeof(*segment));
+    const char *done = NULL;
+    map_foreach (node, &replayer->targets.map) {
+        const struct journal_target *target = target_of(node);
+        if (!target->incomplete || target->directory == done) continue;
+        bool there = false;
+        int64_t broker_epoch = -1;
+        int error = log_mark_take(replayer->io, target->directory, &there, &broker_epoch);
+        if (error < 0) return error;
+        done = target->directory;
     }
-    map_free(&replayer->segments);
-    map_init(&replayer->segments, replayer->mem, io_random(replayer->io, IO_RANDOM_HASH));
-    replayer->sync_count = 0;
+    return 0;
 }
 
-static int sync_segments(struct replayer *replayer)
+static int write_entry(struct replayer *replayer, const struct journal_entry *entry)
 {
-    int error = io_disk_sync_all(replayer->io, replayer->syncs, replayer->sync_count);
-    close_segments(replayer);
-    return error;
+    struct journal_replay *replay = replayer->replay;
+    struct journal_target *target = NULL;
+    int error = journal_targets_write(&replayer->targets, entry, &target);
+    if (error == 0 || target == NULL) return error;
+    replay->path = journal_target_path(target);
+    /* Writing part of a page reads it first. Without a file, another segment's sync has failed. */
+    if (!replay->accept_loss || !journal_is_media_error(error) || target->file == NULL)
+        return error;
+    replay->fit = target->fit = JOURNAL_FIT_UNREADABLE;
+    replay->skipped++;
+    target->fitting_end = 0;
+    return 0;
 }
 
-struct name_search {
-    char name[TOPIC_NAME_MAX + 16];
-    bool found;
-};
-
-static bool search_name(void *context, const char *name)
-{
-    struct name_search *search = context;
-    search->found = strcmp(name, search->name) == 0;
-    return !search->found;
-}
-
-/* Deletion waits for the journal, so a segment is missing only by an operator's doing. One who has
- * removed the whole replica means to lose it. But a broken link or an empty mount point may get its
- * files back, and only a listing shows a broken link. */
-static int note_missing(struct replayer *replayer, const struct journal_entry *entry)
-{
-    if (replayer->blocked) return 0;
-    struct name_search search = {.found = false};
-    (void)snprintf(search.name, sizeof(search.name), "%.*s-%d", (int)entry->topic.size,
-                   (const char *)entry->topic.data, entry->partition);
-    int error = io_disk_list(replayer->io, replayer->replay->directory, search_name, &search);
-    replayer->blocked = search.found;
-    replayer->skipped = entry_path(replayer, entry);
-    return error;
-}
-
-static int open_segment(struct replayer *replayer,
-                        const struct journal_entry *entry,
-                        struct open_segment **out)
-{
-    int error = replayer->segments.count < replayer->segments_max ? 0 : sync_segments(replayer);
-    if (error < 0) return error;
-    struct open_segment *segment = mem_get(replayer->mem, sizeof(*segment));
-    if (segment == NULL) return -ENOMEM;
-    memcpy(segment->key, entry->key.data, entry->key.size);
-    segment->node.key = view_of(segment->key, entry->key.size);
-    if (!map_insert(&replayer->segments, &segment->node)) {
-        mem_put(replayer->mem, segment, sizeof(*segment));
-        return -ENOMEM;
-    }
-    *out = segment;
-    struct disk_path path = entry_path(replayer, entry);
-    error = io_disk_open(replayer->io, path.text, IO_OPEN_WRITE, &segment->file);
-    if (error < 0) return error == -ENOENT ? note_missing(replayer, entry) : error;
-    replayer->syncs[replayer->sync_count++] = (struct io_sync){.file = segment->file};
-    int64_t size = io_disk_size(replayer->io, segment->file);
-    segment->size_bytes = (uint64_t)MAX(size, 0);
-    return size < 0 ? (int)size : 0;
-}
-
-/* The bytes are written even if the file shows them: after a failed sync they may be only in the
- * page cache. */
-static int apply_entry(struct replayer *replayer, const struct journal_entry *entry)
-{
-    struct map_node *node = map_find(&replayer->segments, entry->key);
-    struct open_segment *segment =
-        node == NULL ? NULL : container_of(node, struct open_segment, node);
-    int error = segment != NULL ? 0 : open_segment(replayer, entry, &segment);
-    if (error < 0) return error;
-    /* An entry beyond the end may follow a direct write that was lost, and not be acknowledged. */
-    if (segment->file == NULL || entry->at_bytes > segment->size_bytes) {
-        if (replayer->skipped.text[0] == '\0') replayer->skipped = entry_path(replayer, entry);
-        replayer->replay->skipped++;
-        replayer->replay->size_bytes -= entry->size_bytes;
-        return 0;
-    }
-    segment->size_bytes = MAX(segment->size_bytes, (uint64_t)entry->at_bytes + entry->size_bytes);
-    int64_t put = io_disk_write(replayer->io, segment->file, entry->bytes, entry->size_bytes,
-                                entry->at_bytes);
-    return put < 0 ? (int)put : 0;
-}
-
-static int apply_entries(struct replayer *replayer)
+static int write_entries(struct replayer *replayer)
 {
     struct journal_entry entry;
-    int result = journal_read_header(&replayer->reader);
+    int result = require_recovery(replayer);
+    if (result == 0) result = journal_read_header(&replayer->reader);
     for (uint64_t i = 0; i < replayer->replay->entries && result == 0; i++) {
         result = journal_read_entry(&replayer->reader, &entry);
-        if (result != 0) break;
-        result = apply_entry(replayer, &entry);
-        if (result < 0) replayer->replay->path = entry_path(replayer, &entry);
+        if (result == 0) result = write_entry(replayer, &entry);
     }
     if (result > 0) return -EIO; /* The second reading differs from the first. */
-    return result < 0 ? result : sync_segments(replayer);
+    return result < 0 ? result : journal_targets_flush(&replayer->targets);
 }
 
 static bool remove_ballast(void *context, const char *name)
@@ -234,26 +244,15 @@ static bool remove_ballast(void *context, const char *name)
     return true;
 }
 
-static int apply(struct replayer *replayer)
+/* The ballast has reserved the space for what a replay writes. It may be free only after a sync. */
+static int release_ballast(struct replayer *replayer)
 {
     const char *directory = replayer->replay->directory;
-    uint32_t files_max = io_disk_files_max(replayer->io);
-    replayer->segments_max = MIN(files_max, OPEN_SEGMENTS_MAX);
-    size_t syncs_bytes = replayer->segments_max * sizeof(replayer->syncs[0]);
-    replayer->syncs = mem_get(replayer->mem, syncs_bytes);
-    if (replayer->syncs == NULL) return -ENOMEM;
-    map_init(&replayer->segments, replayer->mem, io_random(replayer->io, IO_RANDOM_HASH));
-    /* The ballast has reserved the space for these bytes. It may be free only after a sync. */
     int error = io_disk_list(replayer->io, directory, remove_ballast, replayer);
-    if (error == 0) error = io_disk_sync_dir(replayer->io, directory);
-    if (error == 0) error = apply_entries(replayer);
-    close_segments(replayer);
-    map_free(&replayer->segments);
-    mem_put(replayer->mem, replayer->syncs, syncs_bytes);
-    return error;
+    return error < 0 ? error : io_disk_sync_dir(replayer->io, directory);
 }
 
-/* Without its guard, a journal with entries would be reported as stale. */
+/* Otherwise a crash while the journal is removed would leave entries without a guard. */
 static int make_empty(struct journal_reader *reader)
 {
     reader->header.start = reader->position;
@@ -261,106 +260,86 @@ static int make_empty(struct journal_reader *reader)
     return error < 0 ? error : io_disk_sync(reader->io, reader->file);
 }
 
+/* ---- marking the replicas that lose records -------------------------------------------------- */
+
+/* A log gets entries only after it has synced a record, so an empty one can have lost none that are
+ * `unknown`. */
+static int mark_folder(struct replayer *replayer, struct disk_path folder, bool unknown)
+{
+    struct log_tail tail;
+    int error = log_tail_find(replayer->io, folder.text, &tail);
+    if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) return 0;
+    if (error == 0 && unknown && tail.size_bytes == 0) return 0;
+    int marked =
+        error < 0 ? error : loss_marker_applies(replayer->io, io_mem(replayer->io), folder.text);
+    error = marked < 0 ? marked : loss_marker_write(replayer->io, folder.text, tail);
+    if (error < 0) replayer->replay->path = disk_join(folder.text, LOSS_MARKER_NAME);
+    replayer->replay->marked += error == 0 && marked == 0;
+    return error;
+}
+
+static bool mark_partition(void *context, const char *name)
+{
+    struct replayer *replayer = context;
+    if (names_parse(name).kind == NAMES_PARTITION)
+        replayer->error = mark_folder(replayer, disk_join(replayer->replay->directory, name), true);
+    return replayer->error == 0;
+}
+
+static bool loses_records(const struct journal_replay *replay, const struct journal_target *target)
+{
+    if (target->fit == JOURNAL_FIT_OTHER_TOPIC) return false;
+    /* The other server has continued the log, and the other replicas with it. */
+    if (replay->state == JOURNAL_STALE && journal_target_is_superseded(target)) return false;
+    return target->fit > JOURNAL_FIT_GAP || (target->incomplete && !writes_entries(replay));
+}
+
+static int mark_losses(struct replayer *replayer)
+{
+    const struct journal_replay *replay = replayer->replay;
+    bool foreign = replay->state == JOURNAL_FOREIGN || replay->state == JOURNAL_LEFTOVER;
+    map_foreach (node, &replayer->targets.map) {
+        if (foreign || !loses_records(replay, target_of(node))) continue;
+        int error = mark_folder(replayer, journal_target_folder(target_of(node)), false);
+        if (error < 0) return error;
+    }
+    /* Nobody knows which partitions had entries in what could not be read. */
+    bool unknown = replay->state == JOURNAL_MISSING || replayer->reading == JOURNAL_E_DAMAGED;
+    if (foreign) unknown = !replayer->clean;
+    if (!unknown || journal_is_obsolete(replay)) return 0;
+    int error = io_disk_list(replayer->io, replay->directory, mark_partition, replayer);
+    return error < 0 ? error : replayer->error;
+}
+
+/* ---- the replay ------------------------------------------------------------------------------ */
+
+static int settle_entries(struct replayer *replayer)
+{
+    struct journal_replay *replay = replayer->replay;
+    if (replay->state == JOURNAL_EMPTY) return 0;
+    int error = release_ballast(replayer);
+    if (error == 0 && writes_entries(replay) && replay->entries > 0)
+        error = write_entries(replayer);
+    if (error == 0) error = mark_losses(replayer);
+    if (error < 0 || replay->state == JOURNAL_MISSING) return error;
+    replay->kept = replay->state != JOURNAL_PENDING || replay->skipped > 0;
+    if (replay->kept) return 0;
+    error = make_empty(&replayer->reader);
+    replay->kept = replay->accept_loss && journal_is_media_error(error);
+    return replay->kept ? 0 : error;
+}
+
 int journal_replay_run(struct io *io, struct journal_replay *replay)
 {
     struct replayer replayer = replayer_of(io, replay);
     int error = examine(&replayer, IO_OPEN_WRITE);
     bool proceed = error == 0 && !journal_is_refused(replay);
-    if (proceed && replay->state != JOURNAL_STALE && replay->entries > 0) error = apply(&replayer);
-    if (replayer.blocked && !replay->accept_loss) {
-        replay->state = JOURNAL_BLOCKED;
-        proceed = false;
-    }
-    bool keep =
-        replay->state == JOURNAL_STALE || replay->state == JOURNAL_DAMAGED || replayer.blocked;
-    if (error == 0 && replay->state == JOURNAL_PENDING && !keep)
-        error = make_empty(&replayer.reader);
+    if (proceed) error = settle_entries(&replayer);
     replayer_close(&replayer);
-    if (proceed && error == 0) error = journal_remove(io, replay->directory, replay->index, keep);
-    if (error == 0) replay->path = replayer.skipped;
+    if (!proceed || error < 0) return error;
+    if (replay->kept)
+        error = journal_stray_path(io, replay->directory, replay->index, &replay->kept_as);
+    if (error == 0) error = journal_remove(io, replay->directory, replay->index, replay->kept);
+    if (error < 0) replay->path = journal_path(replay->directory, replay->index);
     return error;
-}
-
-/* ---- messages -------------------------------------------------------------------------------- */
-
-#define ACCEPT_LOSS                                                                                \
-    "acknowledged records may be lost; to go on without them, run `dohle log replay "              \
-    "--accept-loss %s`"
-#define STALE_REASON                                                                               \
-    "Apache Kafka or an earlier release has used the directory without replaying it"
-
-struct journal_message journal_describe_state(const struct journal_replay *replay)
-{
-    struct journal_message out;
-    size_t used = (size_t)snprintf(out.text, sizeof(out.text), "journal \"%s\" ",
-                                   journal_path(replay->directory, replay->index).text);
-    char *text = out.text + used;
-    size_t size = sizeof(out.text) - used;
-    switch (replay->state) {
-    case JOURNAL_EMPTY: (void)snprintf(text, size, "is empty"); break;
-    case JOURNAL_PENDING:
-        (void)snprintf(text, size,
-                       "holds %llu bytes of records that the segments may lack; before anything "
-                       "else uses the directory, start Dohle or run `dohle log replay %s`",
-                       (unsigned long long)replay->size_bytes, replay->directory);
-        break;
-    case JOURNAL_STALE:
-        (void)snprintf(text, size, "is stale and will be set aside: " STALE_REASON);
-        break;
-    case JOURNAL_UNGUARDED:
-        (void)snprintf(
-            text, size,
-            "may be stale, because its guard directory is gone; if Apache Kafka or an "
-            "earlier release has run since the crash, run `dohle log replay --accept-loss "
-            "%s`; if not, run it with --force instead",
-            replay->directory);
-        break;
-    case JOURNAL_BLOCKED:
-        (void)snprintf(text, size, "needs the missing segment \"%s\"; restore it, or " ACCEPT_LOSS,
-                       replay->path.text, replay->directory);
-        break;
-    case JOURNAL_DAMAGED:
-        (void)snprintf(text, size, "is corrupt at byte %llu: " ACCEPT_LOSS,
-                       (unsigned long long)replay->damage_bytes, replay->directory);
-        break;
-    case JOURNAL_MISSING:
-        (void)snprintf(text, size, "is missing: " ACCEPT_LOSS, replay->directory);
-        break;
-    case JOURNAL_NEWER:
-        (void)snprintf(text, size,
-                       "has an unknown format version; replay it with the release that wrote it");
-        break;
-    }
-    return out;
-}
-
-struct journal_message journal_describe_result(const struct journal_replay *replay)
-{
-    assert(!journal_is_refused(replay));
-    struct journal_message out;
-    size_t used = (size_t)snprintf(out.text, sizeof(out.text), "journal \"%s\" ",
-                                   journal_path(replay->directory, replay->index).text);
-    char *text = out.text + used;
-    size_t size = sizeof(out.text) - used;
-    unsigned long long bytes = replay->size_bytes;
-    if (replay->state == JOURNAL_STALE)
-        (void)snprintf(text, size,
-                       "is stale and was renamed to *.stray: " STALE_REASON
-                       "; if the power had failed, this node may have lost acknowledged records");
-    else if (replay->state == JOURNAL_DAMAGED)
-        (void)snprintf(text, size,
-                       "was replayed up to the corruption (%llu bytes of records) and renamed to "
-                       "*.stray; later records may be lost",
-                       bytes);
-    else if (replay->state == JOURNAL_MISSING)
-        (void)snprintf(text, size, "is missing and was given up; its records may be lost");
-    else
-        (void)snprintf(text, size, "was replayed (%llu bytes of records)", bytes);
-    used = strlen(out.text);
-    if (replay->skipped > 0)
-        (void)snprintf(
-            out.text + used, sizeof(out.text) - used,
-            "; %llu writes were skipped because their segment is missing or too short, such as \"%s\"",
-            (unsigned long long)replay->skipped, replay->path.text);
-    return out;
 }

@@ -185,7 +185,12 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
 {
     int64_t next_ms = INT64_MAX;
     turn_offline(directory);
-    if (directory->journal != NULL) next_ms = log_journal_turn(directory, now_ms);
+    if (directory->journal != NULL) {
+        next_ms = log_journal_turn(directory, now_ms);
+        log_journal_replace_displaced(
+            directory,
+            &log_manager_of(directory->logs)->directories[directory->index].journal_creator);
+    }
     if (directory->journal_creator != NULL) log_journal_watch(directory, now_ms);
     if (!list_empty(&directory->dirty) || !list_empty(&directory->names) ||
         directory->commit_postponed)

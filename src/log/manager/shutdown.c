@@ -15,6 +15,7 @@
 #include "log/directory/shards.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/names.h"
+#include "log/format/sync_marker.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
 #include "log/recovery/recovery.h"
@@ -236,11 +237,12 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     if (directory->shards->reported != logs_other_shards(logs)) return;
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS && error == 0; kind++)
         error = log_checkpoint_write(directory, (enum checkpoint_kind)kind);
+    bool clean = !closing.broken && directory->error == 0 &&
+                 directory->shards->closed_cleanly == logs_other_shards(logs) &&
+                 directory->index < logs_dir_count(logs);
+    if (error == 0 && clean) error = sync_marker_remove(logs->io, directory->path);
     if (error == 0) error = io_disk_sync_dir(logs->io, directory->path);
-    if (error == 0 && !closing.broken && directory->error == 0 &&
-        directory->shards->closed_cleanly == logs_other_shards(logs) &&
-        directory->index < logs_dir_count(logs))
-        error = log_mark_write(logs->io, directory->path, broker_epoch);
+    if (error == 0 && clean) error = log_mark_write(logs->io, directory->path, broker_epoch);
     if (error < 0)
         logs_say(
             logs,

@@ -1,7 +1,7 @@
 /* startup.c - opens the log directories of a shard.
  *
- * For each directory, in order: take the lock, check meta.properties, remove the clean shutdown
- * file, list the partitions, replay the journals of the last run, read the checkpoints, reserve the
+ * For each directory, in order: take the lock, check meta.properties, replay the journals of the
+ * last run, remove the clean shutdown file, list the partitions, read the checkpoints, reserve the
  * ballast, and create a new journal. No log is loaded. */
 #include <errno.h>
 #include <string.h>
@@ -9,28 +9,38 @@
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
 #include "log/format/names.h"
-#include "log/journal/journal_replay.h"
+#include "log/format/sync_marker.h"
+#include "log/journal/journal_directory.h"
+#include "log/journal/journal_messages.h"
 #include "log/manager/manager.h"
 #include "log/partition/failure.h"
 #include "log/replica/outdated.h"
 
 /* ---- meta.properties ------------------------------------------------------------------------- */
 
-/* Take the directory offline, unless the error is a shortage, which fails the startup. `name` is a
- * file in the directory, or NULL. */
-static int open_failed(struct log_directory *directory,
-                       int error,
-                       const char *action,
-                       const char *name)
+/* Take the directory offline, unless the error is a shortage, which fails the startup. */
+static int open_path_failed(struct log_directory *directory,
+                            int error,
+                            const char *action,
+                            struct disk_path path)
 {
-    struct disk_path path =
-        name == NULL ? disk_path_of(directory->path) : disk_join(directory->path, name);
     if (io_is_shortage(error)) {
         logs_say(directory->logs, "could not %s \"%s\": %s", action, path.text, say_errno(error));
         return LOGS_E_MEMORY;
     }
     log_directory_fail(directory, error, action, path.text);
     return LOGS_OK;
+}
+
+/* `name` is a file in the directory, or NULL. */
+static int open_failed(struct log_directory *directory,
+                       int error,
+                       const char *action,
+                       const char *name)
+{
+    return open_path_failed(directory, error, action,
+                            name == NULL ? disk_path_of(directory->path)
+                                         : disk_join(directory->path, name));
 }
 
 static int open_lock(struct log_directory *directory)
@@ -147,6 +157,58 @@ static int open_identity(struct logs *logs)
         if (result != LOGS_OK) return result;
     }
     return LOGS_OK;
+}
+
+/* ---- journals -------------------------------------------------------------------------------- */
+
+struct replaying {
+    struct log_directory *directory;
+    int result; /* enum logs_result. */
+};
+
+static bool replay_report(void *context, const struct journal_replay *replay, int error)
+{
+    struct replaying *replaying = context;
+    struct log_directory *directory = replaying->directory;
+    if (error < 0) {
+        replaying->result = open_path_failed(directory, error, "replay the journal:", replay->path);
+    } else if (journal_is_refused(replay)) {
+        logs_say(directory->logs, "%s", journal_describe_state(replay).text);
+        log_directory_fail(directory, -EBADMSG, "replay",
+                           journal_path(directory->path, replay->index).text);
+    } else if (replay->state != JOURNAL_EMPTY) {
+        logs_say(directory->logs, "%s", journal_describe_result(replay).text);
+    }
+    if (error == 0 && replay->kept)
+        logs_report_removal(directory->logs,
+                            &(struct log_removal){.reason = LOG_REMOVAL_JOURNAL,
+                                                  .offset_end = -1,
+                                                  .kept_as = replay->kept_as.text});
+    /* For a release that wrote no sync marker: only that durability has a journal. */
+    directory->durable_watermarks |= error == 0 && replay->guard == JOURNAL_GUARD_INTACT;
+    return replaying->result == LOGS_OK && directory->error == 0;
+}
+
+/* Those of all shards, however many there were, before another shard opens a directory. A replay
+ * may write to any directory, so it precedes the reading of every clean shutdown file. */
+static int open_journals(struct logs *logs)
+{
+    const char *paths[LOG_DIRS_MAX];
+    struct log_directory *online[LOG_DIRS_MAX];
+    struct replaying replaying = {.result = LOGS_OK};
+    struct journals_request request = {
+        .directories = paths, .report = replay_report, .context = &replaying};
+    for (uint32_t i = 0; i < logs_dir_count(logs); i++) {
+        if (logs->directories[i].error != 0) continue;
+        online[request.directory_count] = &logs->directories[i];
+        paths[request.directory_count++] = logs->directories[i].path;
+    }
+    for (uint32_t i = 0; i < request.directory_count && replaying.result == LOGS_OK; i++) {
+        replaying.directory = online[i];
+        int error = journals_replay(logs->io, &request, i);
+        if (error < 0) replaying.result = open_failed(online[i], error, "list", NULL);
+    }
+    return replaying.result;
 }
 
 /* ---- partitions and checkpoints -------------------------------------------------------------- */
@@ -299,42 +361,30 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
     return enough ? LOGS_OK : LOGS_E_MEMORY;
 }
 
-static int open_replay(struct log_directory *directory, uint32_t index)
+/* The files that tell how the last run ended. */
+static int open_markers(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
-    struct journal_replay replay = {
-        .directory = directory->path, .index = index, .clean = directory->clean};
-    int error = journal_replay_run(logs->io, &replay);
-    if (error < 0) /* The path is in the directory. */
-        return open_failed(directory, error,
-                           "replay the journal:", replay.path.text + strlen(directory->path) + 1);
-    if (journal_is_refused(&replay)) {
-        logs_say(logs, "%s", journal_describe_state(&replay).text);
-        log_directory_fail(directory, -EBADMSG, "replay",
-                           journal_path(directory->path, index).text);
-    } else if (replay.state != JOURNAL_EMPTY) {
-        logs_say(logs, "%s", journal_describe_result(&replay).text);
-    }
-    return LOGS_OK;
+    int error =
+        log_mark_take(logs->io, directory->path, &directory->clean, &directory->previous_epoch);
+    if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
+    bool was_sync = false;
+    error =
+        sync_marker_take(logs->io, directory->path, logs->options.ack == LOG_ACK_SYNC, &was_sync);
+    directory->durable_watermarks =
+        !directory->clean && (was_sync || directory->durable_watermarks);
+    return error < 0 ? open_failed(directory, error, "update", SYNC_MARKER_NAME) : LOGS_OK;
 }
 
 static int open_contents(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
-    int error = 0;
-    if (logs_is_first_shard(logs))
-        error =
-            log_mark_take(logs->io, directory->path, &directory->clean, &directory->previous_epoch);
-    if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
+    int result = logs_is_first_shard(logs) ? open_markers(directory) : LOGS_OK;
+    if (result != LOGS_OK || directory->error != 0) return result;
     struct listing listing = {.directory = directory, .result = LOGS_OK};
-    error = io_disk_list(logs->io, directory->path, list_name, &listing);
+    int error = io_disk_list(logs->io, directory->path, list_name, &listing);
     if (error < 0 && listing.result == LOGS_OK)
         listing.result = open_failed(directory, error, "list", NULL);
-    /* Those of all shards, however many there were, before another shard opens the directory. */
-    for (uint32_t i = 0; i < JOURNAL_INDEXES_MAX && logs_is_first_shard(logs); i++)
-        if (listing.result == LOGS_OK && directory->error == 0 &&
-            journal_set_has(&listing.journals, i))
-            listing.result = open_replay(directory, i);
     return listing.result;
 }
 
@@ -356,6 +406,7 @@ static int open_all(struct logs *logs)
 {
     int result = logs_is_first_shard(logs) ? open_identity(logs) : LOGS_OK;
     uint32_t online = 0;
+    if (logs_is_first_shard(logs) && result == LOGS_OK) result = open_journals(logs);
     if (!logs_is_first_shard(logs)) shards_inherit(logs);
     for (uint32_t i = 0; i < logs_dir_count(logs) && result == LOGS_OK; i++)
         if (logs->directories[i].error == 0) result = open_contents(&logs->directories[i]);

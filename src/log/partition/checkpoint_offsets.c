@@ -18,15 +18,24 @@ int64_t log_recovery_point(const struct log *log)
     return behind ? MIN(point, log->epochs_flushed_end) : point;
 }
 
+/* A log that ends below it after a crash counts as damaged. A truncation below it may cut at an
+ * earlier batch boundary, and an interrupted restart leaves any prefix of the log. */
+static int64_t stored_watermark(const struct log *log)
+{
+    const struct log_task *task = log->truncation.task;
+    if (!log_is_loaded(log)) return log->checkpoint.watermark;
+    if (task == NULL) return log->watermark;
+    int64_t watermark = MIN(log->watermark, task->offset);
+    bool cuts_committed = task->kind == LOG_TRUNCATE_FULLY || task->offset < log->watermark;
+    return cuts_committed ? MIN(watermark, log->truncation.recovery_cap) : watermark;
+}
+
 int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
 {
     if (!log->has_dir || log->kind == LOG_KIND_METADATA) return -1;
     switch (kind) {
     case CHECKPOINT_OF_RECOVERY: return log_recovery_point(log);
-    case CHECKPOINT_OF_WATERMARKS:
-        if (!log_is_loaded(log)) return log->checkpoint.watermark;
-        return log->truncation.task == NULL ? log->watermark
-                                            : MIN(log->watermark, log->truncation.task->offset);
+    case CHECKPOINT_OF_WATERMARKS: return stored_watermark(log);
     case CHECKPOINT_OF_CLEANER: return log->checkpoint.cleaner;
     case CHECKPOINT_OF_STARTS: break;
     }

@@ -26,6 +26,7 @@ enum log_job_kind {
     LOG_JOB_RETENTION,
     LOG_JOB_MOVE_SEED,
     LOG_JOB_EXPORT,
+    LOG_JOB_ACCEPT_LOSS,
     LOG_JOB_TRUNCATION, /* And from its request until the log is loaded again. */
 
     /* These run from log_job_begin() to log_job_end(). */

@@ -4,6 +4,7 @@
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
+#include "record/crc.h"
 
 /* A larger write fills its pages, so writing it twice would cost more than it saves. */
 #define JOURNALED_WRITE_BYTES_MAX (32U * 1024U)
@@ -48,21 +49,27 @@ static bool exceeds_bandwidth(struct log_journal *journal, const struct log_writ
     return journal->busy && write->size_bytes > BUSY_WRITE_BYTES_MAX;
 }
 
-bool log_journal_add(const struct log_write *write)
+static bool add_entry(const struct log_write *write)
 {
     struct log *log = write->log;
     struct segment *segment = write->segment;
     struct log_journal *journal = log->directory->journal;
+    bool follows_direct = segment->flushed_bytes < segment->journal.direct_bytes;
     struct journal_entry entry = {
         .topic = log->topic,
         .partition = log->partition,
         .base = segment->base,
         .at_bytes = write->at_bytes,
         .size_bytes = write->size_bytes,
+        .topic_id = log->topic_id,
+        .durable_bytes = follows_direct ? segment->flushed_bytes : write->at_bytes,
+        .previous_bytes = segment->journal.last_batch_bytes,
+        .previous_crc = segment->journal.last_batch_crc,
     };
     assert(journal->head - journal->header.start <= journal->header.ring_sectors);
     uint64_t free_sectors = journal->header.ring_sectors - (journal->head - journal->header.start);
     if (exceeds_bandwidth(journal, write) || !log_journal_suits(segment, write->size_bytes) ||
+        journal->displaced || entry.previous_bytes == 0 ||
         !journal_buffer_add(&journal->filling, &entry, write->iov, free_sectors))
         return false;
     if (list_empty(&journal->segments)) journal->oldest_ms = io_now_ms(log->logs->io);
@@ -72,6 +79,27 @@ bool log_journal_add(const struct log_write *write)
     segment->journal.position = journal->head;
     segment->journal.added_end = write->offset_end;
     return true;
+}
+
+/* The next entry names this batch as its predecessor. */
+static void remember_last_batch(const struct log_write *write)
+{
+    const struct iovec *piece = &write->iov[write->piece_count - 1];
+    struct view rest = view_of(piece->iov_base, (uint32_t)piece->iov_len);
+    for (uint32_t size; (size = (uint32_t)batch_frame_size(rest)) < rest.size;) {
+        assert(size >= JOURNAL_BATCH_ID_BYTES);
+        rest = view_of(rest.data + size, rest.size - size);
+    }
+    write->segment->journal.last_batch_bytes = rest.size;
+    write->segment->journal.last_batch_crc = crc_32c(rest.data, JOURNAL_BATCH_ID_BYTES);
+}
+
+bool log_journal_add(const struct log_write *write)
+{
+    const struct log *log = write->log;
+    bool added = log->directory->journal != NULL && add_entry(write);
+    if (log->logs->options.journal_bytes > 0) remember_last_batch(write);
+    return added;
 }
 
 void log_journal_acknowledge(const struct segment *segment)

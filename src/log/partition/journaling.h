@@ -19,6 +19,8 @@ struct log_journal {
     struct journal_buffer filling; /* That commit. */
     struct list segments;          /* struct segment with entries, by their latest one. */
     int64_t oldest_ms; /* Monotonic: since when there are entries that no checkpoint covers. */
+    bool
+        displaced; /* Its file or its guard was removed or replaced, so it makes nothing durable. */
 
     int64_t window_started_ms; /* Monotonic: since when `window_bytes` counts. */
     uint64_t window_bytes;     /* Written to the directory's segments. */
@@ -32,7 +34,7 @@ bool log_journal_suits(const struct segment *segment, uint32_t size_bytes);
  * write at once. Segments take turns. */
 bool log_journal_flushes_early(const struct segment *segment);
 
-/* A write to a directory with a journal has completed. False: it is direct. */
+/* A write has completed, in a directory with or without a journal. False: it is direct. */
 bool log_journal_add(const struct log_write *write);
 
 /* Raise the durable offset to what the journal has of this segment, unless a direct write before it

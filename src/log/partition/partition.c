@@ -125,17 +125,6 @@ void log_truncation_done(struct log *log, int result)
     task->done(task);
 }
 
-int log_require_complete(struct log *log)
-{
-    if (log->lost_end == 0) return LOG_OK;
-    log_report(log, "is offline until it is fetched again from another replica");
-    log_fail(log, LOG_E_DAMAGED);
-    log->checkpoint.recovery_point =
-        MAX(log->lost_end, log->end + 1); /* So that it is also detected after a restart. */
-    (void)log_checkpoint_barrier(log->directory);
-    return LOG_E_DAMAGED;
-}
-
 /* ---- offsets --------------------------------------------------------------------------------- */
 
 int64_t log_start(const struct log *log)

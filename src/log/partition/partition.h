@@ -68,6 +68,7 @@ struct log {
     bool configured;  /* It has its topic's config. No record is deleted before that. */
     bool modified;    /* A clean shutdown has files to write for it. */
     bool background;  /* Only a periodic task has used it, so it may be closed again. */
+    bool marked_lost; /* It has a loss marker (loss.h). */
     bool lost_epochs; /* Loading found no leader epochs for the offsets below `local_start`. */
     bool lost_transactions; /* `lost_snapshot` is not reported yet. */
 

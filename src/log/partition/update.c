@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "log/log_remote.h"
+#include "log/partition/loss.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 
@@ -163,7 +164,8 @@ int log_epoch_begin(struct log *log, int32_t epoch)
     assert(epoch >= 0);
     int result = log_open_for_change(log);
     if (result != LOG_OK) return result;
-    if (!epochs_reserve(log->logs->mem, &log->epochs, 1)) return LOG_E_MEMORY;
+    if (!epochs_reserve(log->logs->mem, &log->epochs, 1) || !log_accept_loss(log))
+        return LOG_E_MEMORY;
     epochs_assign(&log->epochs, epoch, log->end);
     return LOG_OK;
 }

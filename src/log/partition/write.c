@@ -103,7 +103,7 @@ static void write_finished(struct log_write *write)
     segment->written_end = write->offset_end;
     assert(segment->written_bytes <= segment->size_bytes);
     log_mark_written(log, write->offset_end);
-    bool journaled = directory->journal != NULL && log_journal_add(write);
+    bool journaled = log_journal_add(write);
     /* Also without a journal, which may be created before this write is flushed. */
     if (!journaled) segment->journal.direct_bytes = segment->written_bytes;
     if ((!journaled || log_journal_flushes_early(segment)) && list_empty(&segment->dirty)) {

@@ -329,6 +329,7 @@ static int load_state(struct load *load)
     if (error < 0 || load->damaged) return error;
     if (load->epochs_rebuild && log->segment_count > 0) error = load_epochs_rebuild(load);
     if (error == 0) error = load_ends(load);
+    if (error == 0) error = load_check_loss(load);
     if (error < 0) return error;
     log_truncate_epochs_from_end(log);
     if (load->unclean || log->kind == LOG_KIND_METADATA) error = load_epochs_extend(load);
@@ -408,6 +409,8 @@ static void load_ready(struct load *load)
     }
     log->modified |= log_needs_recovery(log) || log->recovery.index_errors > 0;
     log->retention.failed = false;
+    log->marked_lost = load->marked_lost;
+    log->logs->changed.high_watermarks |= load->lost_watermark > 0;
     if (log->recovery.durable_lost > 0 || load->missing_count > 0)
         log->lost_end = log->end + log->recovery.durable_lost;
     if (log_needs_recovery(log)) {
@@ -547,6 +550,7 @@ static void load_finish(struct log_work *work, int64_t result)
     if (result == 0 && !load->damaged) {
         load_ready(load);
         load_report(log);
+        load_report_loss(load);
     } else {
         load_failed(load, (int)result);
     }

@@ -56,6 +56,10 @@ struct load {
     struct disk_path path;    /* The file or directory last used, for error messages. */
     struct log_config config; /* A copy: the shard may reconfigure the log meanwhile. */
 
+    bool has_loss_marker;   /* The directory lists one. */
+    bool marked_lost;       /* It applies, or this load has written it. */
+    int64_t lost_watermark; /* The checkpointed high watermark if the log ends below it, or 0. */
+
     int64_t deleted_max;    /* Highest base offset of a .deleted file, or -1. */
     uint32_t missing_count; /* Segments of which only indexes remain. */
     int64_t missing_first;  /* Base offset of the first of them. */
@@ -108,6 +112,11 @@ MUST_USE int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(
 
 /* load.c: the log start offset, given the checkpointed one or 0. */
 int64_t load_start(const struct load *load, int64_t checkpointed);
+
+/* load_loss.c: once the log's end is known, set `marked_lost` and `lost_watermark`. 0 or -errno.
+ * The second call is on the shard. */
+MUST_USE int load_check_loss(struct load *load);
+void load_report_loss(const struct load *load);
 
 /* load_remote.c: these set `lost_snapshot`. Call the first after opening the segments, and the
  * second before a replay without a producer snapshot. 0 or -errno. */

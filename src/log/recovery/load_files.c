@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "log/format/loss_marker.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/partition_dir.h"
@@ -129,6 +130,7 @@ static bool list_name(void *context, const char *name)
 {
     struct load_listing *listing = context;
     struct load_name parsed = name_examine(listing->load, name);
+    listing->load->has_loss_marker |= strcmp(name, LOSS_MARKER_NAME) == 0;
     if (parsed.state != NAME_PLAIN) return true;
     struct load_base *base = base_get(listing->load, parsed.base);
     if (base == NULL) {

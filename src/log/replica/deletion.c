@@ -102,7 +102,7 @@ static void deletion_try(struct log_replica *replica)
 {
     struct log *log = &replica->log;
     const struct log_directory *directory = log->directory;
-    for (uint32_t i = 0; replica->deletion.stray && i < log->segment_count; i++) {
+    for (uint32_t i = 0; i < log->segment_count; i++) {
         if (log->segments[i]->journal.kept) log_unsynced_drop(log->segments[i]);
         log->segments[i]->journal.kept = false;
     }
@@ -162,7 +162,8 @@ static void delete_log(struct log *log, struct log_task *task, bool stray)
     if (log_needs_recovery(log)) log_recovery_done(log);
     for (uint32_t i = 0; log->state != LOG_LOADING && i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
-        segment->journal.kept = stray && !list_empty(&segment->journal.link);
+        /* A checkpoint may free only some of its entries, and a replay needs what those wrote. */
+        segment->journal.kept = !list_empty(&segment->journal.link);
         if (!segment->journal.kept) log_unsynced_drop(segment);
     }
     log_metadata_close(log);

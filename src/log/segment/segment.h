@@ -22,8 +22,10 @@ struct segment_journal {
     int64_t durable_end;       /* and of the latest that is synced. */
     uint32_t direct_bytes;     /* The end of the last write that skipped the journal. */
     uint32_t checkpoint_bytes; /* The latest checkpoint needs this much flushed. */
+    uint32_t last_batch_bytes; /* The size of the last batch written; 0: not known. */
+    uint32_t last_batch_crc;   /* See journal_entry.previous_crc. */
     bool file_synced; /* By this process. What it was loaded with may be only in the page cache. */
-    bool kept;        /* Its log is deleted but its files stay, so the checkpoint flushes it. */
+    bool kept;        /* Its log was deleted while it had entries: a checkpoint still flushes it. */
 };
 
 struct segment {

@@ -120,7 +120,9 @@ bool log_missing_take(struct log_directory *directory,
     struct map *lost = &directory->missing.lost;
     struct entry *entry = entry_find(lost, line->topic, line->number);
     if (entry == NULL) {
-        bool keep = kind == CHECKPOINT_OF_RECOVERY && line->offset > 0 &&
+        bool durable = kind == CHECKPOINT_OF_RECOVERY ||
+                       (kind == CHECKPOINT_OF_WATERMARKS && directory->durable_watermarks);
+        bool keep = durable && line->offset > 0 &&
                     removed_find(directory, line->topic, line->number) == NULL;
         if (elsewhere != LOG_ELSEWHERE_NO) keep = elsewhere == LOG_ELSEWHERE_DUPLICATE;
         if (!keep) { /* Not by name: a shortened name could match a lost partition. */

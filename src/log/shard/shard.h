@@ -38,6 +38,7 @@ struct log_directory {
 
     /* Found at startup. */
     bool clean;                  /* It had the clean shutdown file. */
+    bool durable_watermarks;     /* Its high watermarks covered only durable records. */
     bool metadata_unrecovered;   /* It holds a metadata log that nobody has asked to recover. */
     _Atomic bool entries_synced; /* A recovery has synced the entries that it had. */
     int64_t previous_epoch;      /* The broker epoch in the clean shutdown file, or -1. */

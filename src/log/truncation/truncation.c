@@ -280,7 +280,7 @@ static void truncation_finish(struct log_work *work, int64_t result)
     if (restart && job->remote != NULL && result == 0) log->checkpoint.start = job->remote_start;
     log->remote_end = 0;
     log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
-    log->checkpoint.watermark = MIN(log->watermark, offset);
+    log->checkpoint.watermark = MIN(log->watermark, restart ? offset : job->cut_end);
     int64_t end = restart ? -1 : job->cut_end;
     if (log->checkpoint.cleaner > end) {
         log->checkpoint.cleaner = end;

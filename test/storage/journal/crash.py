@@ -33,7 +33,8 @@ def entries(journal: Path) -> Iterator[tuple[Path, int, bytes]]:
         return data[at:at + SECTOR]
 
     magic, version, ring, position = struct.unpack_from(">8sIQQ", sector(0), 4)
-    assert (magic, version, len(data)) == (b"DOHLEJNL", 1, PAGE + ring * SECTOR)
+    assert (magic, len(data)) == (b"DOHLEJNL", PAGE + ring * SECTOR)
+    head = {1: 21, 2: 49}[version]
     while True:
         commit, size = struct.unpack_from(">QI", sector(PAGE + position % ring * SECTOR), 4)
         count = -(-size // (8 * 496)) * 8
@@ -44,8 +45,8 @@ def entries(journal: Path) -> Iterator[tuple[Path, int, bytes]]:
         while payload:
             partition, base, length = struct.unpack_from(">IQB", payload)
             at, size = struct.unpack_from(">II", payload, 13 + length)
-            topic, end = payload[13:13 + length].decode(), 21 + length + size
-            yield journal.parent / f"{topic}-{partition}/{base:020}.log", at, payload[21 + length:end]
+            topic, end = payload[13:13 + length].decode(), head + length + size
+            yield journal.parent / f"{topic}-{partition}/{base:020}.log", at, payload[head + length:end]
             payload = payload[end:]
         position += count
 

@@ -1,6 +1,7 @@
 /* journal.h - a log with a journal on a simulated disk, and copies of that disk after a crash. */
 #pragma once
 
+#include "log/partition/partition.h"
 #include "test/storage/rig/script.h"
 
 #define JOURNAL "/tmp/d/.dohle-journal.0"
@@ -26,6 +27,30 @@ static inline void append_settled(struct fixture *f, int count, uint32_t value_b
 {
     for (int i = 0; i < count; i++)
         assert_true(append_next(&f->run, 1, value_bytes));
+}
+
+/* The first batch is flushed, and the next three are only in the journal. */
+static inline struct fixture *fixture_new(bool two_directories)
+{
+    struct fixture *f = calloc(1, sizeof(*f));
+    f->world = rig_world(1);
+    f->model.journal = true;
+    f->model.two = two_directories;
+    fixture_attach(f, sim_node_new(f->world, "n"));
+    if (two_directories) assert_int_equal(io_disk_mkdir(f->run.rig->io, f->run.rig->other), 0);
+    format(f->run.rig);
+    assert_true(start(&f->run) && open_log(&f->run, true));
+    append_settled(f, 4, SMALL_BYTES);
+    assert_int_equal(f->run.log->flushed, 1);
+    return f;
+}
+
+/* Empty the journal. Otherwise the next commit fills half of it, which starts a checkpoint. */
+static inline void checkpoint(struct fixture *f)
+{
+    f->run.log->directory->commit_wanted = true;
+    settle(&f->run);
+    assert_int_equal(f->run.log->journaled_segments, 0);
 }
 
 static inline void fixture_free(struct fixture *f)

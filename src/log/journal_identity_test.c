@@ -1,0 +1,542 @@
+/* journal_identity_test.c - a journal meets segments that were changed after the crash, and a
+ * replica finds that it has lost records. On a simulated disk. */
+#include "log/format/clean_shutdown.h"
+#include "log/format/loss_marker.h"
+#include "log/format/partition_metadata.h"
+#include "log/format/sync_marker.h"
+#include "log/journal/journal_directory.h"
+#include "record/crc.h"
+#include "test/storage/rig/journal.h"
+
+#define FOLDER     "/tmp/d/t-0"
+#define GUARD_FILE GUARD "/00000000000000000000.guard"
+
+static struct io *io_of(const struct fixture *f)
+{
+    return f->run.rig->io;
+}
+
+static struct disk_bytes read_file(const struct fixture *f, const char *path)
+{
+    struct disk_bytes bytes;
+    assert_int_equal(disk_read_whole(io_of(f), io_mem(io_of(f)), path, UINT32_MAX, &bytes), 0);
+    return bytes;
+}
+
+static void write_file(const struct fixture *f, const char *path, struct view bytes)
+{
+    assert_int_equal(disk_write_synced(io_of(f), path, bytes), 0);
+}
+
+static uint32_t crc_of(const struct fixture *f, const char *path)
+{
+    if (size_of(f, path) <= 0) return 0;
+    struct disk_bytes bytes = read_file(f, path);
+    uint32_t crc = crc_32c(bytes.data, bytes.size_bytes);
+    disk_free(io_mem(io_of(f)), &bytes);
+    return crc;
+}
+
+/* Give `cut` the first `count` of the four equally large batches of `whole`. Those from `same` on
+ * get other timestamps, as if they had been produced again. */
+static void replace_segment(const struct fixture *cut,
+                            const struct fixture *whole,
+                            uint32_t count,
+                            uint32_t same)
+{
+    struct disk_bytes bytes = read_file(whole, SEGMENT);
+    uint32_t size = bytes.size_bytes / 4;
+    for (uint32_t i = same; i < count; i++) {
+        uint8_t *batch = bytes.data + (size_t)i * size;
+        batch[BATCH_AT_MAX_TIMESTAMP + 6] ^= 0x40;
+        store_be32(batch + BATCH_AT_CRC,
+                   crc_32c(batch + BATCH_AT_ATTRIBUTES, size - BATCH_AT_ATTRIBUTES));
+    }
+    write_file(cut, SEGMENT, view_of(bytes.data, count * size));
+    disk_free(io_mem(io_of(whole)), &bytes);
+}
+
+/* Write the journal again as release a424734e would have: one commit, without the identities. */
+static void downgrade(const struct fixture *f)
+{
+    struct disk_bytes file = read_file(f, JOURNAL);
+    uint8_t payload[JOURNAL_PAGE_BYTES] = {0};
+    uint32_t size = 0;
+    uint8_t *commit = file.data + (size_t)2 * JOURNAL_PAGE_BYTES;
+    for (size_t i = 0; i < 3; i++) {
+        const uint8_t *sector = commit + i * JOURNAL_PAGE_BYTES;
+        uint32_t head = 22, batch = load_be32(sector + 12) - head - 28;
+        memcpy(payload + size, sector + 16, head);
+        memcpy(payload + size + head, sector + 16 + head + 28, batch);
+        size += head + batch;
+    }
+    memset(commit, 0, (size_t)3 * JOURNAL_PAGE_BYTES);
+    for (size_t i = 0; i < (size_t)3 * JOURNAL_PAGE_SECTORS; i++) {
+        uint8_t *sector = commit + i * JOURNAL_SECTOR_BYTES;
+        if (i < JOURNAL_PAGE_SECTORS) {
+            store_be64(sector + 4, JOURNAL_FIRST_POSITION);
+            store_be32(sector + 12, size);
+            memcpy(sector + 16, payload + i * 496, 496);
+        }
+        store_be32(sector, crc_32c(sector + 4, JOURNAL_SECTOR_BYTES - 4));
+    }
+    store_be32(file.data + 12, 1);
+    memset(file.data + 32, 0, 16);
+    store_be32(file.data, crc_32c(file.data + 4, JOURNAL_SECTOR_BYTES - 4));
+    write_file(f, JOURNAL, view_of(file.data, file.size_bytes));
+    disk_free(io_mem(io_of(f)), &file);
+}
+
+static void run_command(const struct fixture *f, bool accept_loss, bool force)
+{
+    struct journal_replay replay = {
+        .directory = "/tmp/d", .accept_loss = accept_loss, .force = force};
+    assert_int_equal(journal_replay_run(io_of(f), &replay), 0);
+    assert_false(journal_is_refused(&replay));
+}
+
+/* Every start fails alike, and changes neither the segment nor the journal. */
+static void expect_refusal(struct fixture *cut, const char *text)
+{
+    uint32_t segment = crc_of(cut, SEGMENT), journal = crc_of(cut, JOURNAL);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        cut->run.rig->said[0] = '\0';
+        assert_false(start(&cut->run));
+        expect_said(cut, text);
+    }
+    assert_int_equal(crc_of(cut, SEGMENT), segment);
+    assert_int_equal(crc_of(cut, JOURNAL), journal);
+}
+
+/* Frees the fixture. */
+static void expect_log(struct fixture *cut, int64_t end, int completeness)
+{
+    assert_true(start(&cut->run) && open_log(&cut->run, false));
+    assert_int_equal(log_end_assigned(cut->run.log), end);
+    assert_int_equal(log_require_complete(cut->run.log), completeness);
+    fixture_free(cut);
+}
+
+static void expect_accepted_loss(struct fixture *cut, int64_t end)
+{
+    uint32_t segment = crc_of(cut, SEGMENT), journal = crc_of(cut, JOURNAL);
+    run_command(cut, true, false);
+    assert_int_equal(crc_of(cut, SEGMENT), segment);
+    assert_int_equal(crc_of(cut, JOURNAL ".stray"), journal);
+    expect_log(cut, end, LOG_E_DAMAGED);
+}
+
+/* ---- another log ----------------------------------------------------------------------------- */
+
+static void entries_are_not_written_into_another_history(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t count, same;
+        const char *why;
+    } cases[] = {
+        {0, 0, "lacks records that were synced"                         },
+        {1, 0, "has other records than those that the journal continues"},
+        {4, 0, "has other records than those that the journal continues"},
+        {2, 1, "continues with other records"                           },
+        {4, 3, "continues with other records"                           },
+    };
+    struct fixture *f = fixture_new(false);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fixture *cut = power_cut(f);
+        replace_segment(cut, f, cases[i].count, cases[i].same);
+        expect_refusal(cut, cases[i].why);
+        struct journal_replay forced = {.directory = "/tmp/d", .force = true};
+        assert_int_equal(journal_replay_run(io_of(cut), &forced), 0);
+        assert_true(journal_is_refused(&forced));
+        expect_accepted_loss(cut, cases[i].count);
+    }
+    fixture_free(f);
+}
+
+static void entries_are_not_written_into_another_topic(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    char text[PARTITION_METADATA_BYTES];
+    uint32_t size = partition_metadata_print(
+        (struct uuid){
+            {9, 9, 9, 9}
+    },
+        text);
+    write_file(cut, FOLDER "/" PARTITION_METADATA_NAME, view_of(text, size));
+    expect_refusal(cut, "belongs to a topic with another id");
+    int64_t before = size_of(cut, SEGMENT);
+    run_command(cut, true, false);
+    assert_int_equal(size_of(cut, SEGMENT), before);
+    assert_int_equal(size_of(cut, FOLDER "/" LOSS_MARKER_NAME), -1);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void a_torn_batch_is_overwritten(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    uint32_t size = (uint32_t)size_of(f, SEGMENT) / 4;
+    for (uint32_t torn = 1; torn < size; torn += torn < 24 ? 1 : 50) {
+        for (int tail = 0; tail < 2; tail++) {
+            struct fixture *cut = power_cut(f);
+            struct disk_bytes bytes = read_file(f, SEGMENT);
+            memset(bytes.data + size + (tail ? torn : 0), 0, tail ? size - torn : torn);
+            write_file(cut, SEGMENT, view_of(bytes.data, bytes.size_bytes));
+            disk_free(io_mem(io_of(f)), &bytes);
+            expect_all_records(cut);
+            fixture_free(cut);
+        }
+    }
+    fixture_free(f);
+}
+
+static void set_directory_id(const struct fixture *f)
+{
+    struct log_meta meta;
+    assert_int_equal(log_meta_read(io_of(f), "/tmp/d", &meta), LOG_META_OK);
+    meta.directory_id.bytes[15] ^= 1;
+    assert_int_equal(log_meta_write(io_of(f), "/tmp/d", &meta), 0);
+}
+
+static void the_journal_of_another_directory_is_not_replayed(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (int force = 0; force < 2; force++) {
+        struct fixture *cut = power_cut(f);
+        set_directory_id(cut);
+        expect_refusal(cut, "another directory.id");
+        if (force) run_command(cut, false, true);
+        force ? expect_log(cut, 4, LOG_OK) : expect_accepted_loss(cut, 1);
+    }
+    struct fixture *wiped = power_cut(f); /* Removing all visible files leaves the journal. */
+    rig_remove(io_of(wiped), FOLDER);
+    set_directory_id(wiped);
+    assert_true(start(&wiped->run));
+    assert_true(size_of(wiped, JOURNAL ".stray") > 0);
+    fixture_free(wiped);
+    fixture_free(f);
+}
+
+static void version_1_is_replayed_with_the_proof_that_it_has(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    downgrade(cut);
+    expect_log(cut, 4, LOG_OK);
+
+    cut = power_cut(f);
+    downgrade(cut);
+    replace_segment(cut, f, 3, 0);
+    expect_refusal(cut, "continues with other records");
+    expect_accepted_loss(cut, 3);
+
+    for (int straddles = 0; straddles < 2; straddles++) { /* Or its offsets overlap the entry's. */
+        cut = power_cut(f);
+        downgrade(cut);
+        struct buf *buf = rig_batch(
+            cut->run.rig,
+            &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES + (straddles ? 300 : 0)});
+        store_be64(buf->data, straddles ? 0 : 1);
+        write_file(cut, SEGMENT, view_of(buf->data, buf->size_bytes));
+        buf_release(buf);
+        expect_refusal(cut, "has other records than those that the journal continues");
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+/* ---- missing files --------------------------------------------------------------------------- */
+
+/* As when the partition is on a volume that is not mounted yet. */
+static void the_journal_waits_for_missing_files(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (int variant = 0; variant < 4; variant++) {
+        struct fixture *cut = power_cut(f);
+        const char *path = variant % 2 == 0 ? SEGMENT : FOLDER;
+        assert_int_equal(io_disk_rename(io_of(cut), path, "/tmp/away"), 0);
+        expect_refusal(cut, "needs the missing segment \"" SEGMENT);
+        if (variant < 2) {
+            assert_int_equal(io_disk_rename(io_of(cut), "/tmp/away", path), 0);
+            expect_all_records(cut);
+        } else {
+            run_command(cut, true, false);
+            assert_true(size_of(cut, JOURNAL ".stray") > 0);
+            assert_true(start(&cut->run));
+        }
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+static void entries_follow_a_moved_partition(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(true);
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(io_disk_rename(io_of(cut), FOLDER, "/tmp/e/t-0"), 0);
+    expect_log(cut, 4, LOG_OK);
+    fixture_free(f);
+}
+
+/* The entry was never acknowledged, so nothing is refused and the replica is not damaged. */
+static void an_entry_after_a_lost_direct_write_is_kept(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct crash_run *run = &f->run;
+    checkpoint(f);
+    struct sim_fault stall = {
+        .kind = SIM_FAULT_STALL, .calls = SIM_CALL_SYNC, .nth = 1, .stall_ms = 2000};
+    sim_node_fault(run->node, &stall);
+    assert_true(append(run, &(struct rig_batch){.count = 1, .value_bytes = LARGE_BYTES}));
+    while (log_end_written(run->log) < 5)
+        rig_turn(run->rig);
+    assert_true(append(run, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES}));
+    while (journal_commits(f) == 3)
+        rig_turn(run->rig);
+    struct fixture *cut = power_cut(f);
+    assert_true(start(&cut->run) && open_log(&cut->run, false));
+    expect_said(cut, "1 writes were skipped");
+    assert_true(size_of(cut, JOURNAL ".stray") > 0);
+    assert_int_equal(logs_removal_count(cut->run.rig->logs, LOG_REMOVAL_JOURNAL), 1);
+    assert_int_equal(log_require_complete(cut->run.log), LOG_OK);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+/* A checkpoint has begun before the log's last entry, and ends after its deletion. */
+static void a_crash_during_a_deletion_blocks_no_replay(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct rig *rig = f->run.rig;
+    struct log *other = NULL;
+    struct logs_replica replica = {.topic = VIEW("u"), .config = &rig->config, .is_new = true};
+    assert_int_equal(logs_replica(rig->logs, &replica, &other), LOG_OK);
+    struct sim_fault stall = {
+        .kind = SIM_FAULT_STALL, .calls = SIM_CALL_SYNC, .nth = 1, .stall_ms = 2000};
+    sim_node_fault(f->run.node, &stall);
+    rig_append(rig, other, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
+    while (log_end_written(other) < 1)
+        rig_turn(rig);
+    for (int i = 0; i < 5; i++) /* Its sync has begun. */
+        rig_turn(rig);
+    f->run.log->directory->commit_wanted = true;
+    rig_turn(rig);
+    assert_true(append(&f->run, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES}));
+    while (log_end_durable(f->run.log) < 5)
+        rig_turn(rig);
+    assert_int_equal(f->run.log->flushed, 1);
+    struct log_task task = {.done = task_over};
+    logs_delete(rig->logs, f->run.log, &task);
+    for (task.result = LOG_LATER; task.result == LOG_LATER; rig_turn(rig)) {
+        struct fixture *cut = power_cut(f);
+        assert_true(start(&cut->run));
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+/* ---- another server -------------------------------------------------------------------------- */
+
+enum sign { SIGN_KAFKA, SIGN_RELEASE, SIGN_GUARD_GONE, SIGN_CLEAN_STOP, SIGNS };
+
+static struct fixture *started_elsewhere(const struct fixture *f, enum sign sign)
+{
+    struct fixture *cut = power_cut(f);
+    if (sign == SIGN_KAFKA) write_file(cut, GUARD "/00000000000000000000.log", VIEW_EMPTY);
+    if (sign == SIGN_RELEASE) assert_int_equal(io_disk_unlink(io_of(cut), GUARD_FILE), 0);
+    if (sign == SIGN_GUARD_GONE) rig_remove(io_of(cut), GUARD);
+    if (sign == SIGN_CLEAN_STOP) write_file(cut, "/tmp/d/" LOG_MARK_NAME, VIEW_EMPTY);
+    return cut;
+}
+
+static void if_no_segment_was_written_the_operator_decides(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (enum sign sign = 0; sign < SIGNS; sign++) {
+        struct fixture *cut = started_elsewhere(f, sign);
+        expect_refusal(cut, "may be stale");
+        run_command(cut, false, true);
+        assert_int_equal(size_of(cut, "/tmp/d/" LOG_MARK_NAME), -1);
+        expect_log(cut, 4, LOG_OK);
+        expect_accepted_loss(started_elsewhere(f, sign), 1);
+    }
+    fixture_free(f);
+}
+
+static void segments_that_have_every_entry_need_no_decision(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (enum sign sign = 0; sign < SIGNS; sign++) {
+        struct fixture *cut = started_elsewhere(f, sign);
+        replace_segment(cut, f, 4, 4);
+        expect_log(cut, 4, LOG_OK);
+    }
+    fixture_free(f);
+}
+
+static void a_journal_is_stale_once_the_log_has_continued(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    for (int variant = 0; variant < 3 * SIGN_CLEAN_STOP; variant++) {
+        struct fixture *cut = started_elsewhere(f, (enum sign)(variant / 3));
+        if (variant % 3 == 0) replace_segment(cut, f, 2, 1);
+        if (variant % 3 > 0) write_file(cut, FOLDER "/00000000000000000001.log", VIEW_EMPTY);
+        if (variant % 3 == 2) assert_int_equal(io_disk_unlink(io_of(cut), SEGMENT), 0);
+        uint32_t segment = crc_of(cut, SEGMENT);
+        assert_true(start(&cut->run));
+        expect_said(cut, "is stale");
+        assert_int_equal(crc_of(cut, SEGMENT), segment);
+        assert_true(size_of(cut, JOURNAL ".stray") > 0);
+        assert_int_equal(size_of(cut, FOLDER "/" LOSS_MARKER_NAME), -1);
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+/* ---- known losses ---------------------------------------------------------------------------- */
+
+static void a_loss_is_remembered_until_the_replica_leads(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = started_elsewhere(f, SIGN_GUARD_GONE);
+    run_command(cut, true, false);
+    for (int run = 0; run < 3; run++) {
+        cut->run.rig->said[0] = '\0';
+        assert_true(start(&cut->run) && open_log(&cut->run, false));
+        expect_said(cut, "may have lost acknowledged records from offset 1 on");
+        if (run == 1) assert_int_equal(log_require_complete(cut->run.log), LOG_E_DAMAGED);
+        if (run == 2) assert_int_equal(log_epoch_begin(cut->run.log, 9), LOG_OK);
+        stop(&cut->run);
+    }
+    expect_log(cut, 1, LOG_OK);
+
+    cut = started_elsewhere(f, SIGN_GUARD_GONE);
+    run_command(cut, true, false);
+    replace_segment(cut, f, 4, 4); /* The operator has found a copy. */
+    expect_log(cut, 4, LOG_OK);
+    fixture_free(f);
+}
+
+static void giving_up_survives_a_crash_at_every_call(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    bool crashed = true;
+    for (uint64_t nth = 1; crashed; nth++) {
+        struct fixture *cut = power_cut(f);
+        replace_segment(cut, f, 0, 0);
+        sim_node_fault(cut->run.node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+        struct journal_replay replay = {.directory = "/tmp/d", .accept_loss = true};
+        (void)!journal_replay_run(io_of(cut), &replay);
+        crashed = dead(&cut->run);
+        struct fixture *again = crash_as(cut, SIM_CRASH_RANDOM, nth);
+        run_command(again, true, false);
+        assert_true(size_of(again, JOURNAL ".stray") > 0);
+        expect_log(again, 0, LOG_E_DAMAGED);
+        fixture_free(cut);
+    }
+    fixture_free(f);
+}
+
+static struct fixture *copy_without_hidden_files(const struct fixture *f)
+{
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(io_disk_unlink(io_of(cut), JOURNAL), 0);
+    rig_remove(io_of(cut), GUARD);
+    return cut;
+}
+
+static void a_log_below_its_high_watermark_is_damaged_if_that_was_durable(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    log_set_high_watermark(f->run.log, 4);
+    uint64_t barrier = log_checkpoint_barrier(f->run.log->directory);
+    while (!log_checkpoint_passed(f->run.log->directory, barrier))
+        rig_turn(f->run.rig);
+    expect_log(power_cut(f), 4, LOG_OK);
+
+    struct fixture *cut = copy_without_hidden_files(f);
+    assert_true(start(&cut->run) && open_log(&cut->run, false));
+    expect_said(cut, "has lost offsets 1 to 3");
+    stop(&cut->run); /* That lowers the high watermark. */
+    assert_int_equal(size_of(cut, "/tmp/d/" SYNC_MARKER_NAME), -1);
+    expect_log(cut, 1, LOG_E_DAMAGED);
+
+    cut = copy_without_hidden_files(f); /* As Kafka or `replicated` leaves it. */
+    assert_int_equal(io_disk_unlink(io_of(cut), "/tmp/d/" SYNC_MARKER_NAME), 0);
+    assert_true(start(&cut->run) && open_log(&cut->run, false));
+    expect_said(cut, "ends at offset 1, below its high watermark 4");
+    assert_int_equal(log_require_complete(cut->run.log), LOG_OK);
+    fixture_free(cut);
+
+    cut = copy_without_hidden_files(f); /* Its recovery point was never checkpointed. */
+    write_file(cut, "/tmp/d/" CHECKPOINT_RECOVERY, VIEW_EMPTY);
+    rig_remove(io_of(cut), FOLDER);
+    assert_true(start(&cut->run));
+    assert_false(open_log(&cut->run, false));
+    expect_said(cut, "is missing, so the partition is offline");
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+/* The first cuts inside a batch, below the high watermark. The second restarts the log above it. */
+static void an_interrupted_truncation_is_no_loss(void **state)
+{
+    (void)state;
+    for (int restart = 0; restart < 2; restart++) {
+        bool crashed = true;
+        for (uint64_t nth = 1; crashed; nth++) {
+            struct fixture *f = fixture_new(false);
+            assert_true(append_next(&f->run, 3, SMALL_BYTES));
+            log_set_high_watermark(f->run.log, 7);
+            sim_node_fault(f->run.node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+            struct log_task task = {.done = task_over};
+            restart ? log_restart(f->run.log, 20, &task) : log_truncate(f->run.log, 6, &task);
+            wait_for(&f->run, &task);
+            crashed = dead(&f->run);
+            struct fixture *cut = crash_as(f, SIM_CRASH_KILL, 0);
+            assert_true(start(&cut->run) && open_log(&cut->run, false));
+            assert_false(cut->run.log->marked_lost);
+            fixture_free(cut);
+            fixture_free(f);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(entries_are_not_written_into_another_history),
+        cmocka_unit_test(entries_are_not_written_into_another_topic),
+        cmocka_unit_test(a_torn_batch_is_overwritten),
+        cmocka_unit_test(the_journal_of_another_directory_is_not_replayed),
+        cmocka_unit_test(version_1_is_replayed_with_the_proof_that_it_has),
+        cmocka_unit_test(the_journal_waits_for_missing_files),
+        cmocka_unit_test(entries_follow_a_moved_partition),
+        cmocka_unit_test(an_entry_after_a_lost_direct_write_is_kept),
+        cmocka_unit_test(a_crash_during_a_deletion_blocks_no_replay),
+        cmocka_unit_test(if_no_segment_was_written_the_operator_decides),
+        cmocka_unit_test(segments_that_have_every_entry_need_no_decision),
+        cmocka_unit_test(a_journal_is_stale_once_the_log_has_continued),
+        cmocka_unit_test(a_loss_is_remembered_until_the_replica_leads),
+        cmocka_unit_test(giving_up_survives_a_crash_at_every_call),
+        cmocka_unit_test(a_log_below_its_high_watermark_is_damaged_if_that_was_durable),
+        cmocka_unit_test(an_interrupted_truncation_is_no_loss),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

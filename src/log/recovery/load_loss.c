@@ -1,0 +1,48 @@
+/* load_loss.c - finds acknowledged records that a log has lost above its recovery point. */
+#include "log/format/loss_marker.h"
+#include "log/partition/partition_dir.h"
+#include "log/recovery/load.h"
+
+int load_check_loss(struct load *load)
+{
+    const struct log *log = load->log;
+    if (log->kind == LOG_KIND_METADATA || log->kind == LOG_KIND_FUTURE) return 0;
+    const char *folder = load_path(load, NULL);
+    if (load->has_loss_marker) {
+        int applies = loss_marker_applies(load->io, load->mem, folder);
+        if (applies < 0) return applies;
+        load->marked_lost = applies > 0;
+        if (!load->marked_lost) (void)!loss_marker_remove(load->io, folder);
+    }
+    /* A log that ends below its recovery point is reported and remembered by that. */
+    if (!load->found_at_start || load->end >= log->checkpoint.watermark ||
+        load->end < load->recovery_point)
+        return 0;
+    load->lost_watermark = log->checkpoint.watermark;
+    if (!log->directory->durable_watermarks) return 0;
+    /* The next checkpoint lowers the high watermark, perhaps before the replica is opened. */
+    load->marked_lost = true;
+    struct log_tail tail;
+    int error = log_tail_find(load->io, folder, &tail);
+    if (error == 0) error = loss_marker_write(load->io, folder, tail);
+    return disk_is_full(error) ? 0 : error;
+}
+
+void load_report_loss(const struct load *load)
+{
+    const struct log *log = load->log;
+    if (load->lost_watermark > 0 && log->directory->durable_watermarks)
+        log_report(log,
+                   "has lost offsets %lld to %lld: the log in \"%s\" ends below its high "
+                   "watermark; if it is a copy, check that it has the hidden journal files",
+                   (long long)log->end, (long long)load->lost_watermark - 1,
+                   log_dir_path(log).text);
+    else if (load->lost_watermark > 0)
+        log_report(log,
+                   "ends at offset %lld, below its high watermark %lld: the last run acknowledged "
+                   "records before it synced them",
+                   (long long)log->end, (long long)load->lost_watermark);
+    else if (load->marked_lost)
+        log_report(log, "may have lost acknowledged records from offset %lld on: it has \"%s\"",
+                   (long long)log->end, log_path(log, LOSS_MARKER_NAME).text);
+}
