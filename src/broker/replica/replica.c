@@ -134,8 +134,10 @@ void replica_moved(struct replica *replica)
 }
 
 /* Take over the image's state, which needs the ends of the open log. True: waits must be woken. If
- * it fails, `current` stays false and the next use of the log tries again. */
-static bool replica_take_role(struct replica *replica)
+ * it fails, `current` stays false and the next use of the log tries again. `error` is set if
+ * the log cannot begin the leader epoch, as at the end of a move: its high watermark is then stale.
+ */
+static bool replica_take_role(struct replica *replica, int *error)
 {
     struct node *node = replica->node;
     const struct image_partition *state = replica_metadata(replica);
@@ -149,9 +151,8 @@ static bool replica_take_role(struct replica *replica)
     bool leader = partition_role(replica->state) == PARTITION_LEADER;
     if (leader != replica_leads(replica)) {
         replica_drop_role(replica);
-        if (leader &&
-            log_epoch_begin(replica->log, partition_leader_epoch(replica->state)) != LOG_OK)
-            return false;
+        if (leader) *error = log_epoch_begin(replica->log, partition_leader_epoch(replica->state));
+        if (*error != LOG_OK) return false;
     }
     if (replica->status == REPLICA_WAITING)
         replica_set_status(replica, leader ? REPLICA_LEADING : REPLICA_FOLLOWING);
@@ -179,7 +180,8 @@ void replica_update(struct replica *replica, const struct image_partition *state
     if (replica_leads(replica)) isr_report(replica, state);
     replica_review_soon(replica);
     if (replica_is_opened(replica)) {
-        if (log_is_ready(replica->log)) (void)replica_take_role(replica);
+        int error = LOG_OK;
+        if (log_is_ready(replica->log)) (void)replica_take_role(replica, &error);
         replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log)) {
         isr_note_recovered(replica); /* There is nothing to recover. */
@@ -201,7 +203,7 @@ static int replica_take(struct replica *replica, bool *moved)
         if (result == LOG_OK) replica_set_status(replica, REPLICA_WAITING);
         if (result == LOG_E_DAMAGED) replica_set_status(replica, REPLICA_DAMAGED);
     }
-    if (result == LOG_OK && !replica->current) *moved = replica_take_role(replica);
+    if (result == LOG_OK && !replica->current) *moved = replica_take_role(replica, &result);
     return result;
 }
 
