@@ -154,9 +154,10 @@ struct watermark_state {
 
 /* See watchdog.h. */
 struct watchdog_peer {
-    bool watched;        /* It was woken and has not responded. Otherwise all fields are 0. */
+    int64_t ran_ms;      /* It has completed an iteration since then. */
+    bool watched;        /* It was woken and has not responded. Otherwise the fields below are 0. */
     uint64_t iterations; /* Its count when it was woken. */
-    int64_t checked_ms, silent_ms;
+    int64_t asked_ms, checked_ms, silent_ms;
 };
 
 struct watchdog {

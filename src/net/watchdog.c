@@ -20,7 +20,7 @@ static void check_peer(struct shard *shard, uint32_t index)
         if (was_blocked)
             say(shard->say, SAY_INFO, SAY_IN_NET, "shard %u responds to shard %u again", index,
                 shard->index);
-        *peer = (struct watchdog_peer){0};
+        *peer = (struct watchdog_peer){.ran_ms = peer->asked_ms};
         return;
     }
     peer->silent_ms += MIN(now_ms - peer->checked_ms, 2 * WATCHDOG_PERIOD_MS);
@@ -61,13 +61,29 @@ void watchdog_ask(struct shard *shard, uint32_t index)
     assert(index < shard->count && index != shard->index);
     if (watchdog->peers[index].watched || shard->peers[index] == NULL) return;
     watchdog->peers[index] = (struct watchdog_peer){
+        .ran_ms = watchdog->peers[index].ran_ms,
         .watched = true,
+        .asked_ms = io_now_ms(shard->io),
         .iterations = iterations_of(shard, index),
         .checked_ms = io_now_ms(shard->io),
     };
     io_wake(shard->peers[index]->io);
     if (watchdog->watched_count++ == 0)
         shard_timer_set(shard, &watchdog->timer, io_now_ms(shard->io) + WATCHDOG_PERIOD_MS);
+}
+
+void watchdog_ask_all(struct shard *shard)
+{
+    for (uint32_t i = 0; i < shard->count; i++)
+        if (i != shard->index) watchdog_ask(shard, i);
+}
+
+int64_t watchdog_all_ran_ms(const struct shard *shard)
+{
+    int64_t ran_ms = io_now_ms(shard->io);
+    for (uint32_t i = 0; i < shard->count; i++)
+        if (i != shard->index) ran_ms = MIN(ran_ms, shard->state->watchdog.peers[i].ran_ms);
+    return ran_ms;
 }
 
 int64_t watchdog_silent_ms(const struct shard *shard, uint32_t index)

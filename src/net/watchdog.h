@@ -19,6 +19,11 @@ struct shard;
 
 /* Wake shard `index` and watch it until it responds. No effect while it is being watched. */
 void watchdog_ask(struct shard *shard, uint32_t index);
+void watchdog_ask_all(struct shard *shard);
+
+/* The latest monotonic time after which all shards are known to have run: now with one shard, and
+ * otherwise that of the last watchdog_ask_all() to which all have responded. */
+int64_t watchdog_all_ran_ms(const struct shard *shard);
 
 /* For how long that shard has not responded, as of the last check; 0 if it is not being watched. */
 int64_t watchdog_silent_ms(const struct shard *shard, uint32_t index);

@@ -276,8 +276,7 @@ static int64_t watch_shards(struct lifecycle *life)
     struct node *node = life->node;
     if (node->count == 1 || image_count(node->image, IMAGE_BROKER) < 2) return INT64_MAX;
     if (io_now_ms(node->io) < life->watch_ms) return life->watch_ms;
-    for (uint32_t i = 1; i < node->count; i++)
-        watchdog_ask(node->shard, i);
+    watchdog_ask_all(node->shard);
     life->watch_ms = io_now_ms(node->io) + WATCH_SHARDS_MS;
     return life->watch_ms;
 }

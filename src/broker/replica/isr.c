@@ -5,6 +5,7 @@
 #include "broker/replica/replica.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
+#include "net/watchdog.h"
 
 #define PARTITIONS_PER_REQUEST 1000
 #define CHECK_INTERVAL_MIN_MS  100
@@ -32,15 +33,24 @@ static void make_due(struct replica *replica)
     list_append(&replica->node->replicas->isr.due, &replica->isr);
 }
 
+/* The time by which followers are judged. Their fetches may be waiting for another shard, and a
+ * leader that removed them for it would be alone in the ISR when its broker is fenced. */
+static int64_t lag_clock_ms(const struct node *node)
+{
+    return watchdog_all_ran_ms(node->shard);
+}
+
 void isr_schedule(struct replica *replica)
 {
     struct isr_changes *changes = &replica->node->replicas->isr;
-    int64_t at_ms = partition_deadline(replica->state, io_now_ms(replica->node->io));
+    int64_t now_ms = io_now_ms(replica->node->io);
+    int64_t at_ms = partition_deadline(replica->state, lag_clock_ms(replica->node));
     if (at_ms == 0) {
         make_due(replica);
     } else if (at_ms != INT64_MAX) {
         if (list_empty(&replica->isr)) list_append(&changes->watched, &replica->isr);
-        changes->check_ms = MIN(changes->check_ms, at_ms);
+        changes->check_ms =
+            MIN(changes->check_ms, at_ms > now_ms ? at_ms : now_ms + CHECK_INTERVAL_MIN_MS);
     }
 }
 
@@ -63,7 +73,7 @@ static bool evaluate(struct replica *replica)
     struct node *node = replica->node;
     list_remove(&replica->isr);
     if (!replica_leads(replica) || !log_is_ready(replica->log)) return false;
-    bool proposes = partition_propose(replica->state, node->image, io_now_ms(node->io));
+    bool proposes = partition_propose(replica->state, node->image, lag_clock_ms(node));
     replica_moved(replica);
     return proposes;
 }
@@ -263,6 +273,7 @@ int64_t isr_turn(struct node *node)
     int64_t now_ms = io_now_ms(node->io);
     if (now_ms >= changes->check_ms) {
         check_watched(changes, now_ms);
+        if (!list_empty(&changes->watched)) watchdog_ask_all(node->shard);
         return 0;
     }
     if (list_empty(&changes->due) || changes->in_flight) return changes->check_ms;
