@@ -56,11 +56,11 @@ static void send_heartbeat(struct member *member, int32_t epoch)
     if (member->send_all || member->send_topics) {
         request.subscribed_topic_names.items = names;
         request.subscribed_topic_names.count = 0;
-        for (uint32_t t = 0; !member->regex && t < HISTORY_TOPICS_MAX; t++)
+        for (uint32_t t = 0; member->regex == NULL && t < HISTORY_TOPICS_MAX; t++)
             if (member->seat->wants[t])
                 names[request.subscribed_topic_names.count++] =
                     view_of_string(member->actor.world->history.topics[t].name);
-        if (member->regex) request.subscribed_topic_regex = VIEW("topic[0-9]*");
+        if (member->regex != NULL) request.subscribed_topic_regex = view_of_string(member->regex);
     }
     if (member->send_all || member->send_owned) {
         request.topic_partitions.items = topics;
@@ -115,8 +115,21 @@ static void leave(struct member *member)
     member_send(member, (struct member_call){.api = API, .epoch = epoch}, &request);
 }
 
+/* A pattern for all data topics, for the first, or for none. It replaces `seat->wants`. */
+static void choose_pattern(struct member *member)
+{
+    enum { ALL, ALL_AGAIN, FIRST, NONE, PATTERNS };
+    static const char *const patterns[PATTERNS] = {"topic[0-9]*", "topic.*", "topic", "later-.*"};
+    uint32_t pick = chance_below(&member->actor.chance, PATTERNS);
+    member->regex = patterns[pick];
+    for (uint32_t t = 0; t < HISTORY_TOPICS_MAX; t++)
+        member->seat->wants[t] = pick < FIRST ? world_is_data_topic(member->actor.world, t)
+                                              : pick == FIRST && t == WORLD_DATA_TOPIC;
+}
+
 static void resubscribe(struct member *member)
 {
+    if (member->regex != NULL) choose_pattern(member);
     member->send_topics = true;
 }
 
@@ -196,6 +209,16 @@ static void on_error(struct member *member, const struct member_call *call, int1
         member_removed(member, call, error);
 }
 
+/* The error's message names the member that has the instance id. */
+static bool is_refused_for_itself(const struct member *member,
+                                  const struct consumer_group_heartbeat_response *in)
+{
+    char owner[sizeof(member->seat->member_id) + sizeof("owned by  member")];
+    if (in->error_code != KAFKA_UNRELEASED_INSTANCE_ID) return false;
+    int size = snprintf(owner, sizeof(owner), "owned by %s member", member->seat->member_id);
+    return memmem(in->error_message.data, in->error_message.size, owner, (size_t)size) != NULL;
+}
+
 static void on_response(struct member *member, const struct member_call *call, const void *response)
 {
     const struct consumer_group_heartbeat_response *in = response;
@@ -205,12 +228,18 @@ static void on_response(struct member *member, const struct member_call *call, c
         history_violation(&member->actor.world->history,
                           "I15: %s: %s was removed, and its heartbeat is accepted",
                           member->membership->name, member->zombie.member_id);
+    if (is_refused_for_itself(member, in))
+        history_violation(&member->actor.world->history, "I23: %s: %s may not repeat its join",
+                          member->membership->name, member->seat->member_id);
     bool active = member->state == MEMBER_IN || member->state == MEMBER_JOINING;
     if (call->zombie || (call->epoch >= 0 && !active)) return;
     if (in->error_code != KAFKA_NONE)
         on_error(member, call, in->error_code);
     else if (call->epoch < 0)
         member_end(member, call);
+    else if (call->epoch == EPOCH_JOIN && member->actor.world->storm &&
+             chance_percent(&member->actor.chance, 10))
+        member_failed(member, KAFKA_REQUEST_TIMED_OUT); /* As if the response was lost. */
     else
         on_success(member, call, in);
 }
@@ -224,7 +253,6 @@ void actor_consumer_add(struct group *group)
     member->versions[API_OFFSET_COMMIT] = actor_version(&member->actor, 9, 10);
     member->session_ms = GROUP_CONSUMER_SESSION_UNITS * group_unit_ms(group->world);
     member->seat->patience_ms = MIN(member->session_ms, member->rebalance_ms);
-    member->regex = member->versions[API] >= 1 && chance_percent(&member->actor.chance, 30);
-    for (uint32_t t = 0; member->regex && t < HISTORY_TOPICS_MAX; t++)
-        member->seat->wants[t] = world_is_data_topic(group->world, t);
+    if (member->versions[API] >= 1 && chance_percent(&member->actor.chance, 50))
+        choose_pattern(member);
 }

@@ -2,7 +2,9 @@
  *
  * In an audit the coordinator must describe the members and assignments that the members know. If
  * they have learned nothing since the audit before, the description must not have changed: the
- * coordinator's state equals the replay of its log (I18). */
+ * coordinator's state equals the replay of its log (I18).
+ *
+ * At all times, a stable consumer group must not keep partitions without an owner (I23). */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -32,6 +34,10 @@ struct describer {
     uint64_t sent_changes;
     char audited[TEXT_BYTES]; /* The last description that matched; empty: none. */
     uint64_t audited_changes;
+    /* When the group was first stable with unowned partitions in this epoch; 0: it was not. */
+    int64_t unowned_us;
+    int32_t unowned_epoch;
+    bool unowned_heard; /* Their member has had a response since, before this request was sent. */
 };
 
 static void add_line(struct description *out, struct view id, const bool logs[HISTORY_LOGS_MAX])
@@ -115,6 +121,52 @@ static void on_classic(struct describer *self, const struct describe_groups_resp
     check(self, &description);
 }
 
+static int32_t count_partitions(const struct consumer_group_describe_response_assignment *in)
+{
+    int32_t count = 0;
+    for (int32_t t = 0; t < in->topic_partitions.count; t++)
+        count += in->topic_partitions.items[t].partitions.count;
+    return count;
+}
+
+static bool has_sent_heartbeat(const struct membership *group, struct view id, int64_t since_us)
+{
+    for (uint32_t i = 0; i < group->seat_count; i++)
+        if (view_is(id, group->seats[i].member_id) && !group->seats[i].classic &&
+            group->seats[i].good_us > since_us)
+            return true;
+    return false;
+}
+
+/* A member may have dropped partitions of its target, but its next heartbeat must free them for the
+ * others. */
+static void check_owners(struct describer *self,
+                         const struct consumer_group_describe_response_described_group *in)
+{
+    const struct membership *group = &self->group.membership;
+    const struct consumer_group_describe_response_member *idle = NULL;
+    for (int32_t i = 0; in->members.count > 1 && i < in->members.count; i++) {
+        const struct consumer_group_describe_response_member *member = &in->members.items[i];
+        if (count_partitions(&member->assignment) < count_partitions(&member->target_assignment))
+            idle = member;
+    }
+    if (idle == NULL) {
+        self->unowned_us = 0;
+    } else if (self->unowned_us == 0 || self->unowned_epoch != in->group_epoch ||
+               idle->member_epoch != in->group_epoch) {
+        self->unowned_us = actor_now_us(&self->actor);
+        self->unowned_epoch = in->group_epoch;
+        self->unowned_heard = false;
+    } else if (self->unowned_heard) {
+        history_violation(&self->actor.world->history,
+                          "I23: %s is stable, but nobody owns partitions that %.*s has given up",
+                          group->name, (int)idle->member_id.size,
+                          (const char *)idle->member_id.data);
+    } else {
+        self->unowned_heard = has_sent_heartbeat(group, idle->member_id, self->unowned_us);
+    }
+}
+
 static void on_consumer(struct describer *self,
                         const struct consumer_group_describe_response *response)
 {
@@ -124,6 +176,7 @@ static void on_consumer(struct describer *self,
     self->classic = in->error_code == KAFKA_GROUP_ID_NOT_FOUND;
     if (self->classic) self->actor.next_ms = 0;
     if (self->classic || !succeeded(self, in->error_code) || !is_stable(in->group_state)) return;
+    check_owners(self, in);
     for (int32_t i = 0; i < in->members.count; i++) {
         const struct consumer_group_describe_response_member *member = &in->members.items[i];
         bool logs[HISTORY_LOGS_MAX] = {false};

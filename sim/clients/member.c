@@ -287,13 +287,14 @@ static bool act(struct member *member)
     member->action_ms = actor_now_ms(&member->actor) + 50 + random_ms(member, 150);
     if (member->state != MEMBER_IN) return pick >= 10 || stall(member, true);
     if (pick >= 82) return stall(member, pick < 92);
+    if (member->regex != NULL && pick < 20) pick = 80; /* Patterns change more often. */
     if (pick < 55) {
         send_commit(member);
     } else if (pick < 70) {
         send_offset_fetch(member);
     } else if (pick < 77) {
         leave(member);
-    } else if (!member->regex) {
+    } else {
         choose_topics(member);
         member->protocol->resubscribe(member);
     }

@@ -63,7 +63,7 @@ struct member {
     /* Consumer protocol. */
     bool target[HISTORY_LOGS_MAX]; /* The assignment. */
     int64_t revoke_ms;             /* When it gives up what is not in `target`; 0: nothing. */
-    bool regex;
+    const char *regex;             /* Its pattern; NULL: it subscribes by name. */
     bool send_all, send_topics, send_owned; /* Fields of the next heartbeat. */
 };
 

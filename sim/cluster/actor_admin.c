@@ -1,6 +1,6 @@
 /* actor_admin.c - creates the topics, then reassigns partitions, cancels and throttles
- * reassignments, elects preferred leaders, deletes records, and deletes and recreates the scratch
- * topic. */
+ * reassignments, elects preferred leaders, sets min.insync.replicas, deletes records, and deletes
+ * and recreates the scratch topic. */
 #include "core/metadata/image.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
@@ -15,6 +15,7 @@
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "sim/clients/calls.h"
+#include "sim/cluster/failover.h"
 #include "sim/cluster/inspect.h"
 
 struct admin {
@@ -110,6 +111,13 @@ static void throttle(struct actor *actor)
     actor_send(actor, id, API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
 }
 
+static void set_min_insync(struct actor *actor)
+{
+    struct failover_min_isr request;
+    failover_min_isr(actor->world, &actor->chance, &request);
+    send_to_any(actor, API_INCREMENTAL_ALTER_CONFIGS, 1, &request.message);
+}
+
 static void elect_leaders(struct actor *actor)
 {
     struct elect_leaders_request request = {.topic_partitions.count = -1,
@@ -162,6 +170,8 @@ static void step(struct actor *actor)
     actor->finished = !actor->world->storm;
     if (!actor->finished && actor->world->features[operations[pick].feature])
         operations[pick].send(actor);
+    else if (!actor->finished && actor->world->features[FEATURE_MIN_ISR_CHANGES])
+        set_min_insync(actor);
     actor_pause(actor, 300);
 }
 
@@ -180,10 +190,14 @@ static void on_reassign(struct actor *actor,
         actor->world->counts[COUNT_REASSIGNMENTS] += actor_succeeded(actor, error);
 }
 
-static void on_throttle(struct actor *actor, const struct incremental_alter_configs_response *in)
+static void on_config(struct actor *actor, const struct incremental_alter_configs_response *in)
 {
-    actor->world->counts[COUNT_THROTTLES] +=
-        actor_succeeded(actor, in->responses.items[0].error_code);
+    const struct incremental_alter_configs_response_alter_configs_resource_response *result =
+        in->responses.items;
+    bool throttle =
+        result->resource_type == IMAGE_RESOURCE_BROKER && result->resource_name.size > 0;
+    actor->world->counts[throttle ? COUNT_THROTTLES : COUNT_MIN_ISR_CHANGES] +=
+        actor_succeeded(actor, result->error_code);
 }
 
 static void on_elect(struct actor *actor, const struct elect_leaders_response *in)
@@ -223,7 +237,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     switch (api) {
     case API_CREATE_TOPICS: on_create(admin, response); break;
     case API_ALTER_PARTITION_REASSIGNMENTS: on_reassign(actor, response); break;
-    case API_INCREMENTAL_ALTER_CONFIGS: on_throttle(actor, response); break;
+    case API_INCREMENTAL_ALTER_CONFIGS: on_config(actor, response); break;
     case API_ELECT_LEADERS: on_elect(actor, response); break;
     case API_DELETE_RECORDS: on_delete_records(admin, response); break;
     default: on_delete_topic(admin, response); break;

@@ -16,6 +16,8 @@ static const struct {
     [FEATURE_DYNAMIC_QUORUM] = {"dynamic-quorum",            60},
     [FEATURE_VOTER_REMOVAL] = {"voter-removal",             60},
     [FEATURE_REPLICATED_DURABILITY] = {"replicated-durability",     20},
+    [FEATURE_BLOCKED_SHARD] = {"blocked-shard",             4 },
+    [FEATURE_STALE_REGISTRATION] = {"stale-registration",        25},
     [FEATURE_SEVERAL_FETCHERS] = {"several-fetchers",          25},
 
     [FEATURE_TRANSACTIONS] = {"transactions",              60},
@@ -69,6 +71,7 @@ static const struct {
 
     [FEATURE_REASSIGNMENTS] = {"reassignments",             70},
     [FEATURE_THROTTLES] = {"throttles",                 50},
+    [FEATURE_MIN_ISR_CHANGES] = {"min-isr-changes",           10},
     [FEATURE_PREFERRED_ELECTIONS] = {"preferred-elections",       50},
     [FEATURE_DELETE_RECORDS] = {"delete-records",            50},
     [FEATURE_TOPIC_DELETION] = {"topic-deletion",            50},
@@ -97,6 +100,9 @@ static uint32_t single_node_percent(enum feature feature)
     case FEATURE_VOTER_REMOVAL:
     case FEATURE_REPLICATED_DURABILITY:
     case FEATURE_SEVERAL_FETCHERS:
+    case FEATURE_BLOCKED_SHARD:
+    case FEATURE_STALE_REGISTRATION:
+    case FEATURE_MIN_ISR_CHANGES:
     case FEATURE_UNCLEAN_ELECTIONS:
     case FEATURE_LONG_ABSENCE:
     case FEATURE_SLOW_SYNCS:
@@ -128,6 +134,7 @@ static const struct {
     enum feature feature;
     const char *needs;
 } groups[] = {
+    {FEATURE_BLOCKED_SHARD,             "shards"                                                      },
     {FEATURE_SLOW_SYNCS,                "eager-compaction,replicated-durability"                      },
     {FEATURE_STALLED_MOVES,             "eager-compaction,log-dirs,moves,move-throttles"              },
     {FEATURE_EAGER_COMPACTION,          "keyed-topic,compaction,time-rolls"                           },

@@ -7,6 +7,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/cluster/cleanup.h"
+#include "sim/cluster/failover.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
@@ -153,6 +154,7 @@ static void run_phases(struct world *world)
     int64_t calm_us = chance_below(&world->faults, 600000);
     if (world->features[FEATURE_SEVERAL_SICK_DISKS]) sick_disk_series(world, has_topic);
     if (world->features[FEATURE_LASTING_SICK_DISK]) sick_disk_phase(world, has_topic);
+    failover_phases(world, has_topic);
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
     int64_t end_us = sim_now_us(world->sim) + STORM_US;

@@ -8,10 +8,11 @@ import time
 import uuid
 from pathlib import Path
 
+import kafka
 import metadata
 from batches import batch
 from disks import Disks
-from dohle import DOHLE
+from dohle import DOHLE, Skip
 from nodes import Cluster, wait_for
 
 HERE = Path(__file__).resolve().parent
@@ -292,7 +293,7 @@ def so_they_do_in_a_dynamic_quorum(shards):
 
 
 def a_hung_data_directory_does_not_delay_fencing(shards):
-    """The controller's node stops reading its clients, because too much is unsynced."""
+    """The controller's node has more unsynced data than its limit."""
     settings = {**SETTINGS, "dohle.shards": shards, "dohle.disk.hung.ms": 0, "dohle.memory.max": 128 << 20}
     with Cluster(combined=["dohle"], brokers=["dohle"] * 2, settings=settings) as cluster, Disks(cluster, nodes=[cluster[1]]) as disks:
         cluster[1].settings["metadata.log.dir"] = cluster.directory / "metadata"
@@ -335,6 +336,31 @@ def requests_are_decided_between_many_fencings():
                  if name == "ProducerIdsRecord" or (name == "BrokerRegistrationChangeRecord" and fields["Fenced"] == 1)]
         first, last = names.index("BrokerRegistrationChangeRecord"), len(names) - names[::-1].index("BrokerRegistrationChangeRecord")
         assert "ProducerIdsRecord" in names[first:last]
+
+
+def offline_partitions_keep_their_elr(witness="dohle"):
+    """Broker 1 only applies the metadata. With "kafka", that shows that Kafka reads the records."""
+    if witness == "kafka" and (reason := kafka.available()):
+        raise Skip(reason)
+    with Cluster(controllers=["dohle"], brokers=[witness, "dohle", "dohle"], settings={"min.insync.replicas": 2}) as cluster:
+        def state(topic):
+            response = cluster[1].request("DescribeTopicPartitions", 0, {"Topics": [{"Name": topic}], "ResponsePartitionLimit": 10, "Cursor": None})
+            partition = response["Topics"][0]["Partitions"][0]
+            return partition["LeaderId"], sorted(partition["EligibleLeaderReplicas"])
+        cluster.start().create_topic("offline", assignment=[[2, 3]])
+        cluster.create_topic("led", assignment=[[1, 3]])
+        cluster[3].stop()
+        cluster[2].stop()
+        wait_for("the ELRs", lambda: (state("offline"), state("led")) == ((-1, [2, 3]), (1, [3])))
+        assert dohle("cluster", "set", "min.insync.replicas=1", "-b", cluster[1].address).returncode == 0
+        wait_for("the stale ELR to be cleared", lambda: state("led") == (1, []))
+        assert state("offline") == (-1, [2, 3])
+        cluster[3].start()
+        wait_for("a leader", lambda: state("offline") == (3, []))
+
+
+def kafka_reads_the_records_that_keep_an_elr():
+    offline_partitions_keep_their_elr("kafka")
 
 
 def health_counts_a_partition_whose_leader_is_gone():

@@ -1,0 +1,321 @@
+/* failover.c - see failover.h. */
+#include "sim/cluster/failover.h"
+
+#include "broker/broker.h"
+#include "broker/controller/controller.h"
+#include "broker/raft/raft.h"
+#include "gen/incremental_alter_configs_response.h"
+#include "log/partition/partition_dir.h"
+#include "sim/cluster/inspect.h"
+#include "sim/cluster/servers.h"
+
+#define FAILOVER_STREAM  0xfa11   /* Of random numbers. */
+#define SETTLE_US        5000000  /* A phase is left out if the cluster takes longer to settle. */
+#define FENCING_US       3500000  /* A session, an election and some delays. */
+#define STALLS_US        8000000  /* More, where the network may stall. */
+#define PROGRESS_US      20000000 /* Clients must first give up on connections that hang. */
+#define BLOCK_MS         50U      /* Longer than a tick. */
+#define ELECTION_MS      1500U    /* Longer than the quorum's fetch timeout and an election. */
+#define ELECTIONS_MAX    6U
+#define STOP_INTERVAL_US 1500000U
+
+struct phase {
+    struct world *world;
+    struct chance chance;
+    const char *name;
+    struct io *blocked;                   /* The shard that does not run, or NULL. */
+    struct server *server;                /* Whom a condition is about. */
+    int64_t epoch;                        /* Of its registration when the fault began. */
+    int64_t ends[HISTORY_PARTITIONS_MAX]; /* Of the data partitions. */
+    int32_t paused_id;                    /* The former active controller. */
+    struct controller_call call;
+    bool calling;
+};
+
+/* False: the condition did not hold in time, or there is a violation. */
+static bool run_until(struct phase *phase, bool (*holds)(struct phase *phase), int64_t limit_us)
+{
+    struct world *world = phase->world;
+    int64_t deadline_us = sim_now_us(world->sim) + limit_us;
+    while (!history_violated(&world->history) && sim_now_us(world->sim) < deadline_us) {
+        if (holds(phase)) return true;
+        if (phase->blocked != NULL) sim_shard_pause(phase->blocked, BLOCK_MS);
+        world_tick(world);
+    }
+    return false;
+}
+
+static const struct world_partition *data_partition(struct world *world, uint32_t index)
+{
+    return container_of(inspect_ledger(world, index), struct world_partition, ledger);
+}
+
+/* The first shard of the active controller, or NULL. */
+static struct node *active_controller(const struct world *world)
+{
+    if (inspect_quorum(world) == NULL) return NULL;
+    struct node *node = world->servers[world->metadata.leader - 1].base.node->peers[0];
+    return controller_active(node) ? node : NULL;
+}
+
+/* All nodes serve and have the whole metadata log, and the data partitions have full ISRs. */
+static bool is_settled(struct phase *phase)
+{
+    struct world *world = phase->world;
+    const struct node *controller = active_controller(world);
+    if (controller == NULL) return false;
+    int64_t end = log_end_assigned(raft_log(controller->process->raft));
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct process *process = world->servers[i].base.node;
+        if (process == NULL || process->state != PROCESS_SERVING ||
+            node_not_ready(process) != NULL || !inspect_has_applied(world, (int32_t)i + 1, end) ||
+            raft_log(process->raft)->durable < end)
+            return false;
+    }
+    for (uint32_t i = 0; i < world_data_partitions(world); i++)
+        if (__builtin_popcount(data_partition(world, i)->isr) < world->replication_factor)
+            return false;
+    return true;
+}
+
+static struct server *any_broker(struct phase *phase)
+{
+    return &phase->world->servers[world_any_broker(phase->world, &phase->chance) - 1];
+}
+
+static int64_t broker_epoch(const struct server *server)
+{
+    return server->base.node->peers[0]->broker_epoch;
+}
+
+/* ---- what must happen ------------------------------------------------------------------------ */
+
+/* Or replaced by a later registration. */
+static bool is_fenced(struct phase *phase)
+{
+    const struct node *controller = active_controller(phase->world);
+    const struct image_node *broker =
+        controller == NULL ? NULL : image_broker(controller->image, phase->server->id);
+    return broker != NULL && (broker->fenced || broker->epoch > phase->epoch);
+}
+
+static void require_fenced(struct phase *phase, struct server *server, int64_t epoch)
+{
+    struct world *world = phase->world;
+    phase->server = server;
+    phase->epoch = epoch;
+    if (!run_until(phase, is_fenced, FENCING_US + (world->network_stalls ? STALLS_US : 0)))
+        history_violation(&world->history, "I23: %s is not fenced %s", server->name, phase->name);
+}
+
+/* A data partition that has committed nothing since `phase->ends`, or NULL. */
+static const struct ledger *find_stuck(struct phase *phase)
+{
+    for (uint32_t i = 0; i < world_data_partitions(phase->world); i++)
+        if (inspect_ledger(phase->world, i)->end <= phase->ends[i])
+            return inspect_ledger(phase->world, i);
+    return NULL;
+}
+
+static bool all_commit(struct phase *phase)
+{
+    return find_stuck(phase) == NULL;
+}
+
+static void require_progress(struct phase *phase)
+{
+    struct world *world = phase->world;
+    for (uint32_t i = 0; i < world_data_partitions(world); i++)
+        phase->ends[i] = inspect_ledger(world, i)->end;
+    if (!run_until(phase, all_commit, PROGRESS_US) && find_stuck(phase) != NULL)
+        history_violation(&world->history, "I23: %s commits nothing %s", find_stuck(phase)->name,
+                          phase->name);
+    world->counts[COUNT_FAILOVERS_SURVIVED]++;
+}
+
+/* ---- a blocked shard ------------------------------------------------------------------------- */
+
+/* The server is down until its `start_us` is reset. */
+static void stop_for_long(struct phase *phase, struct server *server, bool clean)
+{
+    world_trace(phase->world, "fault: %s stays down", server->name);
+    server->absent_us = INT64_MAX;
+    if (clean)
+        servers_stop(phase->world, server);
+    else
+        servers_crash(phase->world, server, SIM_CRASH_KILL);
+}
+
+static void let_start(struct server *server)
+{
+    server->absent_us = server->start_us = 0;
+}
+
+static void block_shard(struct phase *phase)
+{
+    struct world *world = phase->world;
+    struct server *server = &world->servers[world->metadata.leader - 1];
+    if (server->base.shape.alone || server->base.shape.shards < 2) server = any_broker(phase);
+    if (server->base.shape.shards < 2 || world->replication_factor < 3) return;
+    uint32_t shard = 1 + chance_below(&phase->chance, server->base.shape.shards - 1);
+    int64_t epoch = broker_epoch(server);
+    phase->name = "while a shard is blocked";
+    phase->blocked = server->base.ios[shard];
+    world_trace(world, "fault: shard %u of %s stays blocked", shard, server->name);
+    struct server *victim = any_broker(phase);
+    bool quorum_survives =
+        !victim->base.shape.controller || (world->controller_count >= 3 && !world->dynamic_quorum);
+    if (victim != server && quorum_survives && victim->id != world->metadata.leader) {
+        int64_t victim_epoch = broker_epoch(victim);
+        stop_for_long(phase, victim, false);
+        require_fenced(phase, victim, victim_epoch);
+        let_start(victim);
+    }
+    require_fenced(phase, server, epoch);
+    require_progress(phase);
+    phase->blocked = NULL;
+}
+
+/* ---- a stale registration -------------------------------------------------------------------- */
+
+static bool has_caught_up(struct phase *phase)
+{
+    const struct process *process = phase->server->base.node;
+    return process != NULL && process->raft != NULL && raft_caught_up(process->raft);
+}
+
+static bool has_other_controller(struct phase *phase)
+{
+    const struct node *controller = active_controller(phase->world);
+    return controller != NULL && controller->options.node_id != phase->paused_id;
+}
+
+/* Each new controller begins the sessions again, so the registration outlasts the elections. */
+static void format_voter_again(struct phase *phase)
+{
+    struct world *world = phase->world;
+    struct server *server = any_broker(phase);
+    if (!world->dynamic_quorum || world->removes_voters || world->controller_count < 3 ||
+        world->replication_factor < 3 || !server->base.shape.controller ||
+        server->id == world->metadata.leader)
+        return;
+    phase->name = "after it was formatted again";
+    phase->server = server;
+    phase->epoch = broker_epoch(server);
+    world_trace(world, "fault: %s is formatted again with its directory id", server->name);
+    servers_crash(world, server, SIM_CRASH_KILL);
+    sim_node_wipe(server->base.machine);
+    server->wipes++;
+    let_start(server);
+    if (!run_until(phase, has_caught_up, PROGRESS_US))
+        history_violation(&world->history, "I23: %s does not catch up", server->name);
+    for (uint32_t i = 0; i < ELECTIONS_MAX && world->metadata.leader != server->id; i++) {
+        if (is_fenced(phase)) break;
+        phase->paused_id = world->metadata.leader;
+        world_trace(world, "fault: the active controller %d is paused", phase->paused_id);
+        sim_node_pause(world->servers[phase->paused_id - 1].base.machine, ELECTION_MS);
+        (void)run_until(phase, has_other_controller, FENCING_US);
+    }
+    require_fenced(phase, server, phase->epoch);
+    require_progress(phase);
+}
+
+/* ---- changes of min.insync.replicas ---------------------------------------------------------- */
+
+void failover_min_isr(struct world *world, struct chance *chance, struct failover_min_isr *out)
+{
+    bool topic = chance_percent(chance, 50);
+    *out = (struct failover_min_isr){
+        .config = {.name = VIEW("min.insync.replicas"),
+                   .value = chance_percent(chance,                                          50) ? VIEW("1") : VIEW("2")},
+        .resource = {.resource_type = topic ? IMAGE_RESOURCE_TOPIC : IMAGE_RESOURCE_BROKER,
+                   .resource_name = topic ? VIEW(HISTORY_TOPIC_PREFIX) : VIEW_EMPTY,
+                   .configs = {&out->config, 1}},
+        .message.resources = {&out->resource,        1                                         },
+    };
+    world_trace(world, "min.insync.replicas of the %s is set to %c",
+                topic ? "data topic" : "cluster", out->config.value.data[0]);
+}
+
+static bool is_decided(struct phase *phase)
+{
+    return !phase->calling;
+}
+
+static void on_decided(struct controller_call *call, int16_t error)
+{
+    (void)error;
+    container_of(call, struct phase, call)->calling = false;
+}
+
+static bool has_controller(struct phase *phase)
+{
+    return active_controller(phase->world) != NULL;
+}
+
+/* No broker may be left to forward the request, so the controller gets it directly. */
+static void set_min_insync(struct phase *phase)
+{
+    struct world *world = phase->world;
+    if (!run_until(phase, has_controller, PROGRESS_US)) return;
+    struct node *controller = active_controller(world);
+    struct failover_min_isr request;
+    struct incremental_alter_configs_response response;
+    struct arena arena;
+    failover_min_isr(world, &phase->chance, &request);
+    arena_init(&arena, controller->mem, 0);
+    phase->call = (struct controller_call){.api_key = API_INCREMENTAL_ALTER_CONFIGS,
+                                           .version = 1,
+                                           .in = &request.message,
+                                           .out = &response,
+                                           .arena = &arena,
+                                           .done = on_decided};
+    phase->calling = true;
+    controller_submit_local(controller, &phase->call);
+    if (!run_until(phase, is_decided, PROGRESS_US))
+        history_violation(&world->history, "I23: a config change is not decided");
+    arena_free(&arena);
+}
+
+static void stop_all_brokers(struct phase *phase)
+{
+    struct world *world = phase->world;
+    if (world->first_broker < world->controller_count) return; /* The quorum must stay. */
+    uint32_t count = world->server_count - world->first_broker;
+    uint32_t first = chance_below(&phase->chance, count);
+    phase->name = "after min.insync.replicas changed";
+    for (uint32_t i = 0; i < count && !history_violated(&world->history); i++) {
+        struct server *server = &world->servers[world->first_broker + (first + i) % count];
+        stop_for_long(phase, server, chance_percent(&phase->chance, 70));
+        world_pass(world, chance_below(&phase->chance, STOP_INTERVAL_US));
+        set_min_insync(phase);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        let_start(&world->servers[world->first_broker + (first + i) % count]);
+        world_pass(world, chance_below(&phase->chance, STOP_INTERVAL_US));
+    }
+    require_progress(phase);
+}
+
+void failover_phases(struct world *world, bool (*started)(struct world *world, bool required))
+{
+    static const struct {
+        enum feature feature;
+        void (*run)(struct phase *phase);
+    } phases[] = {
+        {FEATURE_BLOCKED_SHARD,      block_shard       },
+        {FEATURE_STALE_REGISTRATION, format_voter_again},
+        {FEATURE_MIN_ISR_CHANGES,    stop_all_brokers  },
+    };
+    struct phase phase = {.world = world, .chance = chance_of(world->seed, FAILOVER_STREAM)};
+    /* A partition with two replicas may need both. */
+    bool reassigns = world->features[FEATURE_REASSIGNMENTS];
+    world->features[FEATURE_REASSIGNMENTS] = false;
+    for (uint32_t i = 0; i < ARRAY_SIZE(phases); i++) {
+        if (!world->features[phases[i].feature]) continue;
+        world_await(world, "startup", started);
+        world_pass(world, chance_below(&phase.chance, STOP_INTERVAL_US));
+        if (run_until(&phase, is_settled, SETTLE_US)) phases[i].run(&phase);
+    }
+    world->features[FEATURE_REASSIGNMENTS] = reassigns;
+}
