@@ -17,14 +17,15 @@ from nodes import wait_for
 class ApiServer:
     def __init__(self, port, token, authority):
         self.url, self.token = f"https://127.0.0.1:{port}", token
+        self.authority = authority
         context = ssl.create_default_context(cafile=authority.certificate)
         self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
 
-    def request(self, path, body=None):
+    def request(self, path, body=None, method=None):
         """The status, and the response with its warnings. POST if there is a body."""
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
         try:
-            response = self.opener.open(urllib.request.Request(self.url + path, body and json.dumps(body).encode(), headers), timeout=120)
+            response = self.opener.open(urllib.request.Request(self.url + path, body and json.dumps(body).encode(), headers, method=method), timeout=120)
         except urllib.error.HTTPError as error:
             response = error
         with response:
@@ -35,6 +36,9 @@ class ApiServer:
         version = manifest["apiVersion"]
         path = f"/{'apis' if '/' in version else 'api'}/{version}" + (f"/namespaces/{namespace}" if namespace else "")
         return self.request(f"{path}/{manifest['kind'].lower()}s?fieldValidation=Strict", manifest)
+
+    def helm_options(self):
+        return ["--kube-apiserver", self.url, "--kube-token", self.token, "--kube-ca-file", str(self.authority.certificate), "--kubeconfig", "/dev/null"]
 
     def is_ready(self):
         with contextlib.suppress(OSError):

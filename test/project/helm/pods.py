@@ -15,6 +15,7 @@ from dohle import DOHLE, ROOT
 from nodes import wait_for
 
 ADDRESSES = itertools.count(2)
+ASSIGNED_USER = 1000660000  # As OpenShift gives to a pod that names none.
 HOST = "10.9.0.1"  # Where the pods reach the test itself.
 
 
@@ -31,10 +32,14 @@ def make_network():
 
 class Pod:
     def __init__(self, release, name, spec):
-        self.release, self.name, self.spec, self.container = release, name, spec, spec["containers"][0]
+        self.release, self.name, self.spec = release, name, spec
         self.data, self.log = release.folder / name, release.folder / f"{name}.log"
-        self.data.mkdir()
+        self.data.mkdir(exist_ok=True)
         self.network = self.process = self.address = None
+
+    @property
+    def container(self):
+        return self.spec["containers"][0]
 
     def connect(self):
         """A new network namespace, with an address that no pod had before."""
@@ -55,7 +60,8 @@ class Pod:
         for source in self.container.get("envFrom", []):
             variables |= {file.name: file.read_text() for file in (self.release.folder / source["secretRef"]["name"]).iterdir()}
         sources = {volume["name"]: volume.get("configMap", {}).get("name") or volume["secret"]["secretName"] for volume in self.spec["volumes"]}
-        options = ["--unshare-user", "--uid", self.spec["securityContext"]["runAsUser"], "--unshare-pid", "--as-pid-1", "--die-with-parent",
+        options = ["--unshare-user", "--uid", self.spec["securityContext"].get("runAsUser", ASSIGNED_USER),
+                   "--unshare-pid", "--as-pid-1", "--die-with-parent",
                    "--unshare-uts", "--hostname", self.name, "--proc", "/proc", "--dev", "/dev", "--ro-bind", "/usr", "/usr",
                    "--ro-bind", Path(DOHLE).resolve(), "/image/dohle", "--ro-bind", ROOT / "packaging/container", "/etc/kafka/docker",
                    "--ro-bind", self.release.hosts, "/etc/hosts", "--ro-bind", "/etc/alternatives", "/etc/alternatives", "--clearenv"]
@@ -92,8 +98,9 @@ class Pod:
         for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
             wait_for(f"{probe} of {self.name}", lambda probe=probe: self.passes(probe), 180)
 
-    def stop(self):
-        self.execute(*self.container["lifecycle"]["preStop"]["exec"]["command"])
+    def stop(self, hook=True):
+        if hook:
+            self.execute(*self.container["lifecycle"]["preStop"]["exec"]["command"])
         os.kill(int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text()), signal.SIGTERM)
         assert self.process.wait(60) == 0, self.log.read_text()[-2000:]
 
@@ -113,8 +120,12 @@ class Release(contextlib.AbstractContextManager):
 
     def __init__(self, folder, manifests, secrets):
         self.folder, self.hosts = Path(folder), Path(folder, "hosts")
-        self.pods, self.jobs = [], []
-        volumes = dict(secrets)
+        self.pods, self.jobs, self.clients, self.specs = [], [], [], {}
+        self.apply(manifests, secrets)
+
+    def apply(self, manifests, secrets):
+        """Stores the objects. Existing pods keep their spec until update() replaces them; new ones are not started."""
+        volumes, self.jobs = dict(secrets), []
         for manifest in manifests:
             name, kind = manifest["metadata"]["name"], manifest["kind"]
             if kind == "ConfigMap":
@@ -123,9 +134,12 @@ class Release(contextlib.AbstractContextManager):
                 self.jobs.append(Pod(self, name, manifest["spec"]["template"]["spec"]))
             elif kind == "StatefulSet":
                 self.domain = f"{manifest['spec']['serviceName']}.default.svc"
-                self.pods += [Pod(self, f"{name}-{i}", manifest["spec"]["template"]["spec"]) for i in range(manifest["spec"]["replicas"])]
+                for pod in (f"{name}-{i}" for i in range(manifest["spec"]["replicas"])):
+                    if pod not in self.specs:
+                        self.pods.append(Pod(self, pod, manifest["spec"]["template"]["spec"]))
+                    self.specs[pod] = manifest["spec"]["template"]["spec"]
         for name, files in volumes.items():
-            (self.folder / name).mkdir()
+            (self.folder / name).mkdir(exist_ok=True)
             for file, text in files.items():
                 (self.folder / name / file).write_text(text)
 
@@ -138,13 +152,32 @@ class Release(contextlib.AbstractContextManager):
             pod.start()
         for pod in self.pods:
             pod.await_ready()
+        return self.run_jobs()
+
+    def update(self):
+        """A rolling update, after the new pods have started."""
+        added = [pod for pod in self.pods if pod.process is None]
+        for pod in added:
+            pod.start()
+        for pod in reversed(self.pods):
+            if pod not in added:
+                pod.stop()
+                pod.spec = self.specs[pod.name]
+                pod.start()
+            pod.await_ready()
+        return self.run_jobs()
+
+    def run_jobs(self):
         for job in self.jobs:
             job.connect()
-            job.execute(*job.container["command"])
+            try:
+                job.execute(*job.container["command"])
+            finally:
+                job.kill()
         return self
 
     def __exit__(self, failure, *unused):
-        for pod in self.pods + self.jobs:
+        for pod in self.pods + self.clients:
             pod.kill()
             if failure and pod.log.exists():
                 print(f"{pod.name}:\n{pod.log.read_text()[-3000:]}")
