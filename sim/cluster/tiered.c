@@ -190,9 +190,12 @@ static const char *leader_problem(const struct replica *replica)
         return "a closed segment is not copied";
     for (uint32_t i = 0; i < remote_index_count(&p->index); i++) {
         const struct remote_segment *segment = remote_index_at(&p->index, i);
-        /* An unfinished copy stays until others have its records. */
+        /* An unfinished copy stays until others have its records, which for an abandoned branch
+         * they never do. */
+        int64_t last = segment->offset_end - 1;
         if (segment->state == REMOTE_DELETE_STARTED ||
-            (segment->state == REMOTE_COPY_STARTED && segment->offset_end <= log_remote_end(log)))
+            (segment->state == REMOTE_COPY_STARTED && last < log_remote_end(log) &&
+             remote_segment_epoch_at(segment, last) == log_epoch_at(log, last)))
             return "an unfinished segment stays";
         if (segment->offset_end <= log_start(log)) return "a segment below the log start stays";
     }

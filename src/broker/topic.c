@@ -188,10 +188,26 @@ static void cap_tiered_limits(int64_t total, int64_t *local, int64_t *copy_lag)
     if (kept >= 0) *copy_lag = MIN(*copy_lag, kept);
 }
 
+static bool is_true(const struct image_configs *own, struct view name)
+{
+    struct view value = own == NULL ? VIEW_NULL : image_config(own, name);
+    return !value.null && view_is(config_normalize(config_find(CONFIG_TOPIC, name), value), "true");
+}
+
+/* Without the metadata topic, no remote segment can be found. `own` may be NULL. */
+static bool protects_remote(const struct node *node, const struct image_configs *own)
+{
+    return node->options.tier != NULL &&
+           image_topic(node->image, VIEW("__remote_log_metadata")) != NULL &&
+           !is_true(own, VIEW("remote.storage.enable")) &&
+           !is_true(own, VIEW("remote.log.delete.on.disable"));
+}
+
 void topic_log_config(const struct node *node, struct view topic, struct log_config *out)
 {
     *out = node->config.log_defaults_valid ? node->config.log_defaults : log_defaults(node);
     const struct image_configs *own = image_configs(node->image, IMAGE_RESOURCE_TOPIC, topic);
+    out->remote_protected = protects_remote(node, own);
     if (own == NULL) return;
     for (uint32_t i = 0; i < own->count; i++) {
         const struct config_def *def = config_find(CONFIG_TOPIC, own->items[i].name);

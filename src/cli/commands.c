@@ -52,6 +52,9 @@ extern const struct cli_command command_start;
 extern const struct cli_command command_completions;
 extern const struct cli_command command_tier_check;
 extern const struct cli_command command_tier_restore;
+extern const struct cli_command command_tier_adopt;
+extern const struct cli_command command_tier_confirm;
+extern const struct cli_command command_tier_delete;
 extern const struct cli_command command_topic_alter;
 extern const struct cli_command command_topic_usage;
 extern const struct cli_command command_topic_create;
@@ -146,6 +149,9 @@ const struct cli_command *const cli_commands[] = {
     &command_check_migration,
     &command_tier_check,
     &command_tier_restore,
+    &command_tier_adopt,
+    &command_tier_confirm,
+    &command_tier_delete,
     &command_completions,
     &command_man,
 };
@@ -164,7 +170,7 @@ const struct cli_family cli_families[] = {
     {"log", CLI_LOOK, "log segments and indexes: dump, check, replay"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
     {"check", CLI_CHECK, "a server's conformance with Kafka; a node's migration"},
-    {"tier", CLI_CHECK, "tiered storage: check, restore"},
+    {"tier", CLI_CHECK, "tiered storage: check, restore, adopt, confirm, delete"},
 };
 /* clang-format on */
 const int cli_family_count = ARRAY_SIZE(cli_families);

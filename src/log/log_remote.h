@@ -4,7 +4,7 @@
  * only in remote storage, and log_read() answers LOG_E_REMOTE for them. The log keeps their leader
  * epochs. It applies the local retention, and only to segments below log_remote_end(). The caller
  * applies the total retention with log_delete_records(). Switching remote_storage off raises the
- * log start offset to the local one.
+ * log start offset to the local one, unless remote_protected is set.
  *
  * Unless stated, each function needs an open log. Memory: the node's. Thread: the shard's. */
 #pragma once
@@ -13,6 +13,11 @@
 
 /* log_config.remote_storage. The log need not be open. */
 bool log_is_tiered(const struct log *log);
+
+/* The log has remote offsets, and a config with remote_protected: the cluster's metadata may have
+ * lost the change that enabled tiering. So it stays tiered, without copying or retention, until it
+ * is configured again without one of the two. The log need not be open. */
+bool log_holds_remote(const struct log *log);
 
 /* The local log start offset: at least log_start(). */
 int64_t log_local_start(const struct log *log);

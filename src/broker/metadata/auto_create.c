@@ -146,6 +146,8 @@ static void creation_start(void *shard, struct letter *letter)
     const struct coordinator_topic *internal = coordinator_topic_find(node, name);
     uint32_t count;
     if (internal != NULL) creation_of_internal_topic(creation, internal);
+    /* Tiering is a way to empty a full disk. */
+    if (view_is(name, "__remote_log_metadata")) creation->call.use_reserve = true;
     if (creation->arena.failed || image_topic(node->image, name) != NULL ||
         creation_under_way(node, name, &count) || count >= CREATING_MAX) {
         creation_free(creation);

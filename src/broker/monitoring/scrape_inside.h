@@ -5,6 +5,7 @@
 #include "broker/monitoring/scrape.h"
 #include "broker/node/listener_tls.h"
 #include "broker/replica/replica.h"
+#include "core/tier/remote_removal.h"
 #include "log/log_removal.h"
 #include "log/sweep.h"
 #include "net/latency.h"
@@ -111,6 +112,7 @@ struct scrape {
     struct scrape_requests *consumer_fetches;       /* and these are not from replicas. */
     struct histogram syncs;
     uint64_t log_removals[LOG_REMOVAL_REASONS];
+    uint64_t remote_removals[REMOTE_REASONS];
     double idle_ratios[NET_SHARDS_MAX];
     int64_t busy_ms[NET_SHARDS_MAX];
     uint32_t shard_count;

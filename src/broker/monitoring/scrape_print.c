@@ -253,6 +253,12 @@ static void put_removals(const struct scrape *scrape, struct out *out)
         out_format(out, ",action=\"%s\"} %" PRIu64 "\n",
                    log_removal_keeps(reason) ? "kept" : "deleted", scrape->log_removals[reason]);
     }
+    name = put_family(out, COLLECTED_REMOTE_REMOVALS);
+    for (enum remote_reason reason = 0; reason < REMOTE_REASONS; reason++) {
+        put_series(out, name, "reason", view_of_string(remote_reason_name(reason)),
+                   GROUP_LABEL_BYTES);
+        out_format(out, "} %" PRIu64 "\n", scrape->remote_removals[reason]);
+    }
 }
 
 static void put_node(const struct scrape *scrape, struct out *out)

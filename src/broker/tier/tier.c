@@ -6,18 +6,21 @@
 #include "broker/metadata/metadata.h"
 #include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
+#include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_metadata.h"
 #include "broker/tier/tier_read.h"
 #include "broker/tier_options.h"
 #include "core/config.h"
 #include "gen/create_topics_request.h"
+#include "log/log_remote.h"
 
 /* Kafka's defaults. */
 #define METADATA_PARTITIONS  50
 #define METADATA_REPLICATION 3
 #define METADATA_MIN_ISR     2
 
-#define ROUND_MIN_MS 1000
+#define ROUND_MIN_MS   1000
+#define MARKING_ROUNDS 3U /* See awaits_marker(). */
 
 struct tier_partition *tier_partition_find(const struct tier *tier, struct uuid id, int32_t index)
 {
@@ -61,9 +64,7 @@ static void track(struct tier *tier, const struct image_topic *topic, int32_t fi
             p = tier_partition_get(tier, &name);
             tier->rescan |= p == NULL;
         }
-        if (p == NULL) continue;
-        p->topic_seen = true;
-        tier_partition_wake(p);
+        if (p != NULL) tier_partition_wake(p);
     }
 }
 
@@ -75,17 +76,92 @@ static void track_configs(struct tier *tier, const struct image_object *object)
     if (topic != NULL) track(tier, topic, 0, topic->partition_count);
 }
 
-/* ---- deleted topics -------------------------------------------------------------------------- */
-
-static void note_deletion(struct tier *tier, struct uuid topic_id)
+/* No config names these, and a log may only be found to be one when it is loaded. */
+static void track_held_logs(struct tier *tier)
 {
-    if (tier->deleted == NULL)
+    list_foreach (link, &tier->node->replicas->all) {
+        const struct replica *replica = container_of(link, struct replica, link);
+        if (replica->log == NULL || !log_holds_remote(replica->log)) continue;
+        (void)tier_partition_get(tier,
+                                 &(struct remote_partition){log_topic(replica->log),
+                                                            replica->topic_id, replica->partition});
+    }
+}
+
+/* ---- the history of topics ------------------------------------------------------------------- */
+
+struct retention_change {
+    struct map_node by_id;
+    struct uuid topic_id;
+    int64_t offset;
+};
+
+static struct retention_change *retention_change_of(const struct tier *tier, struct uuid topic_id)
+{
+    struct map_node *node =
+        map_find(&tier->retention_changes, view_of(&topic_id, sizeof(topic_id)));
+    return node == NULL ? NULL : container_of(node, struct retention_change, by_id);
+}
+
+static void forget_retention_change(struct tier *tier, struct retention_change *change)
+{
+    if (change == NULL) return;
+    map_remove(&tier->retention_changes, &change->by_id);
+    mem_put(tier->node->mem, change, sizeof(*change));
+}
+
+static bool config_differs(const struct image_change *change, struct view name)
+{
+    const struct image_configs *before = (const struct image_configs *)change->before;
+    const struct image_configs *now = (const struct image_configs *)change->now;
+    return !view_equal(before == NULL ? VIEW_NULL : image_config(before, name),
+                       now == NULL ? VIEW_NULL : image_config(now, name));
+}
+
+static void note_retention_change(struct tier *tier, const struct image_change *event)
+{
+    const struct image_configs *configs =
+        (const struct image_configs *)(event->now != NULL ? event->now : event->before);
+    int64_t offset = event->offset;
+    if (configs->type != IMAGE_RESOURCE_TOPIC || offset < 0 ||
+        (!config_differs(event, VIEW("retention.ms")) &&
+         !config_differs(event, VIEW("retention.bytes"))))
+        return;
+    const struct image_topic *topic = image_topic(tier->node->image, configs->resource);
+    if (topic == NULL) return;
+    struct retention_change *change = retention_change_of(tier, topic->id);
+    if (change == NULL && (change = mem_get(tier->node->mem, sizeof(*change))) != NULL) {
+        change->topic_id = topic->id;
+        change->by_id.key = view_of(&change->topic_id, sizeof(change->topic_id));
+        if (!map_insert(&tier->retention_changes, &change->by_id))
+            change = mem_put(tier->node->mem, change, sizeof(*change));
+    }
+    if (change != NULL)
+        change->offset = offset;
+    else
+        tier->retention_floor = offset;
+}
+
+int64_t tier_retention_offset(const struct tier *tier, struct uuid topic_id)
+{
+    const struct retention_change *change = retention_change_of(tier, topic_id);
+    int64_t floor = MAX(tier->retention_floor, tier->node->image_snapshot_end - 1);
+    return change == NULL ? floor : MAX(floor, change->offset);
+}
+
+/* A snapshot that lacks the topic proves no deletion: it may be of a restored controller. */
+static void note_removal(struct tier *tier, struct uuid topic_id, bool by_record)
+{
+    forget_retention_change(tier, retention_change_of(tier, topic_id));
+    if (by_record && tier->deleted == NULL)
         tier->deleted = mem_get(tier->node->mem, TIER_DELETED_TOPICS_MAX * sizeof(struct uuid));
-    if (tier->deleted != NULL)
+    if (by_record && tier->deleted != NULL)
         tier->deleted[tier->deleted_count++ % TIER_DELETED_TOPICS_MAX] = topic_id;
     map_foreach (node, &tier->partitions) {
         struct tier_partition *p = container_of(node, struct tier_partition, by_key);
-        if (uuid_equal(p->key.topic_id, topic_id)) tier_partition_wake(p);
+        if (!uuid_equal(p->key.topic_id, topic_id)) continue;
+        p->saw_deletion = by_record;
+        tier_partition_wake(p);
     }
 }
 
@@ -122,6 +198,30 @@ static void note_contact(struct tier *tier)
 
 /* ---- the metadata topic ---------------------------------------------------------------------- */
 
+/* One broker marks the store before the first copy, so that the others need not trust theirs: the
+ * one with the lowest id. If that takes too long, the first copy decides which store is the
+ * cluster's. */
+static bool awaits_marker(struct tier *tier, int32_t replication)
+{
+    const struct node *node = tier->node;
+    int32_t brokers = 0;
+    int32_t lowest = INT32_MAX;
+    for (const struct image_object *object = NULL;
+         (object = image_next(node->image, IMAGE_BROKER, object)) != NULL; brokers++)
+        lowest = MIN(lowest, ((const struct image_node *)object)->id);
+    if (tier_identity_marked(tier) || tier->marking_rounds >= MARKING_ROUNDS ||
+        brokers < replication)
+        return false;
+    if (tier->marking_rounds++ == 0 && lowest == node->options.node_id) tier_identity_mark(tier);
+    return true;
+}
+
+void tier_marking_ended(struct tier *tier)
+{
+    tier->marking_rounds = MARKING_ROUNDS;
+    request_round(tier);
+}
+
 /* A standalone node needs no settings. In a cluster the creation fails until enough brokers have
  * registered. First shard only. */
 static void create_metadata_topic(struct tier *tier)
@@ -130,6 +230,7 @@ static void create_metadata_topic(struct tier *tier)
     const struct tier_options *options = node->options.tier;
     int32_t replication = options->metadata_replication;
     if (replication == 0) replication = channel_standalone(node) ? 1 : METADATA_REPLICATION;
+    if (awaits_marker(tier, replication)) return;
     int32_t min_isr = options->metadata_min_isr;
     if (min_isr == 0) min_isr = MIN(replication, METADATA_MIN_ISR);
     char retention_text[24];
@@ -146,13 +247,14 @@ static void create_metadata_topic(struct tier *tier)
         {.name = VIEW("min.insync.replicas"),            .value = view_of_string(min_isr_text)  },
         {.name = VIEW("remote.storage.enable"),          .value = VIEW("false")                 },
         {.name = VIEW("unclean.leader.election.enable"), .value = VIEW("false")                 },
+        {.name = VIEW(TIER_MARKED_CONFIG),               .value = VIEW("true")                  },
     };
     struct create_topics_request_creatable_topic topic = {
         .name = VIEW(REMOTE_METADATA_TOPIC),
         .num_partitions = tier->metadata_count,
         .replication_factor = (int16_t)replication,
         .configs.items = configs,
-        .configs.count = ARRAY_SIZE(configs),
+        .configs.count = (int32_t)ARRAY_SIZE(configs) - !tier_identity_marked(tier),
     };
     metadata_auto_create_topic(node, &topic, NULL);
 }
@@ -181,6 +283,7 @@ static void run_round(struct shard *shard, struct shard_timer *timer)
              (object = image_next(node->image, IMAGE_CONFIGS, object)) != NULL;)
             track_configs(tier, object);
     }
+    if (topic != NULL) track_held_logs(tier);
     shard_timer_set(shard, timer, tier_now_ms(tier) + pause_ms);
     if (node->index == 0) note_contact(tier);
     if (topic == NULL && tier->topic_wanted && node->index == 0) create_metadata_topic(tier);
@@ -201,9 +304,11 @@ void tier_follow(struct node *node, const struct image_change *change)
     if (tier == NULL || tier->stopped) return;
     if (change->kind == IMAGE_TOPIC) {
         if (change->now == NULL)
-            note_deletion(tier, ((const struct image_topic *)change->before)->id);
+            note_removal(tier, ((const struct image_topic *)change->before)->id,
+                         change->offset >= 0);
         follow_metadata_topic(tier);
     }
+    if (change->kind == IMAGE_CONFIGS) note_retention_change(tier, change);
     if (!tier->started) return;
     if (change->kind == IMAGE_CONFIGS)
         track_configs(tier, change->now != NULL ? change->now : change->before);
@@ -250,6 +355,7 @@ int tier_open(struct node *node)
     tier->store = (struct tier_store){.io = node->io, .format = &options->format};
     tier->interval_ms.name = "remote.log.manager.task.interval.ms";
     map_init(&tier->partitions, node->mem, io_random(node->io, IO_RANDOM_HASH));
+    map_init(&tier->retention_changes, node->mem, tier->partitions.seed);
     arena_init(&tier->scratch, node->mem, 0);
     shard_timer_init(&tier->timer, run_round);
     for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
@@ -259,6 +365,7 @@ int tier_open(struct node *node)
     tier->metadata = (struct tier_metadata **)mem_get(node->mem, (size_t)count * sizeof(void *));
     if (tier->metadata == NULL) return -ENOMEM;
     tier->metadata_count = count;
+    if (!tier_identity_open(tier)) return -ENOMEM;
     tier->store_config = options->store;
     tier->store_config.create_root =
         options->store.create_root && node->index == 0 && !has_metadata_replica(node);
@@ -284,6 +391,7 @@ void tier_stop(struct node *node)
         shard_timer_cancel(&p->timer);
         if (p->task != NULL) tier_task_review(p->task);
     }
+    tier_identity_stop(tier);
     tier_read_stop(node);
 }
 
@@ -293,8 +401,9 @@ bool tier_idle(const struct node *node)
     if (tier == NULL) return true;
     for (int32_t i = 0; i < tier->metadata_count; i++)
         if (tier->metadata[i] != NULL && tier->metadata[i]->busy) return false;
-    return tier->slots[TIER_COPY].running == 0 && tier->slots[TIER_DELETE].running == 0 &&
-           tier_read_idle(node);
+    for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
+        if (tier->slots[kind].running > 0) return false;
+    return tier_identity_idle(tier) && tier_read_idle(node);
 }
 
 void tier_close(struct node *node)
@@ -311,6 +420,13 @@ void tier_close(struct node *node)
     }
     tier_read_close(node);
     io_object_close(tier->store.objects);
+    tier_identity_close(tier);
+    for (struct map_node *at = map_next(&tier->retention_changes, NULL), *next = NULL; at != NULL;
+         at = next) {
+        next = map_next(&tier->retention_changes, at);
+        forget_retention_change(tier, container_of(at, struct retention_change, by_id));
+    }
+    map_free(&tier->retention_changes);
     map_free(&tier->partitions);
     arena_free(&tier->scratch);
     mem_put(node->mem, (void *)tier->metadata, (size_t)tier->metadata_count * sizeof(void *));

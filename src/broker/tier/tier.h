@@ -8,7 +8,7 @@
 #pragma once
 
 #include "broker/replica/replica.h"
-#include "core/tier/remote_segment.h"
+#include "core/tier/remote_removal.h"
 
 enum tier_lookup {
     TIER_FOUND,
@@ -67,6 +67,7 @@ struct tier_totals {
     uint64_t delete_requests, delete_errors;
     uint64_t rebuild_requests, rebuild_errors;
     uint64_t metadata_invalid_records;
+    uint64_t removals[REMOTE_REASONS];
 };
 
 /* Whoever does the work adds to them. NULL without tiered storage. */

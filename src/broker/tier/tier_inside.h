@@ -3,13 +3,13 @@
 
 #include "broker/broker.h"
 #include "broker/tier/tier.h"
-#include "core/tier/remote_policy.h"
 #include "core/tier/remote_record.h"
 #include "tier/format.h"
 
 #define TIER_DELETED_TOPICS_MAX 1024U
 
-enum tier_task_kind { TIER_COPY, TIER_DELETE, TIER_TASK_KINDS };
+/* TIER_VERIFY also stands for updating the fence: both precede any reliance on a copy. */
+enum tier_task_kind { TIER_COPY, TIER_DELETE, TIER_VERIFY, TIER_TASK_KINDS };
 
 /* The tasks of one kind that run on a shard, and the partitions that wait for their turn. */
 struct tier_slots {
@@ -34,6 +34,7 @@ struct tier {
     struct node *node;
     struct io_object_config store_config;
     struct tier_store store;
+    struct tier_identity *identity;
     struct tier_totals totals;
     struct map partitions;
     struct tier_slots slots[TIER_TASK_KINDS];
@@ -49,7 +50,10 @@ struct tier {
 
     struct uuid *deleted; /* The topics most recently deleted, as a ring; may be NULL. */
     uint32_t deleted_count;
-    struct tier_contact contact; /* The first shard's serves all, under process.quota_lock. */
+    struct map retention_changes; /* By topic id; see tier_retention_offset(). */
+    int64_t retention_floor;      /* The last change that did not fit in there. */
+    struct tier_contact contact;  /* The first shard's serves all, under process.quota_lock. */
+    uint32_t marking_rounds;      /* For which the creation of the metadata topic has waited. */
     bool started, stopped;
     bool rescan;       /* A tiered partition may lack its tier_partition. */
     bool topic_wanted; /* The cluster has a tiered topic. */
@@ -70,6 +74,7 @@ struct tier_partition {
     struct tier *tier;
     struct remote_partition name; /* Its topic is a view of `topic`. */
     struct remote_index index;
+    struct remote_fence fence;
     struct tier_metadata *metadata;
     struct list of_metadata;
     struct list waiting[TIER_TASK_KINDS]; /* In tier.slots[].waiting. */
@@ -83,11 +88,11 @@ struct tier_partition {
     uint64_t load_sync;      /* Lookups wait for this sync of the metadata; 0: not requested yet. */
     uint64_t fresh_sync;     /* Decisions wait for this one. */
     int32_t leader_epoch;    /* In which this broker leads; -1: it does not. */
+    int32_t condemned_epoch; /* In which it last condemned a segment. */
     int64_t retention_ms;    /* When the total retention is applied next. */
     int64_t deleted_ms;      /* When the topic was found to be deleted, or 0. */
     uint64_t contact_wanted; /* The tier_contact.count that confirms the image; 0: none yet. */
     int64_t removed_end;     /* Highest end of a finished segment whose deletion is recorded. */
-    int64_t role_ms;         /* When `leader_epoch` or `tiered` last changed. */
     struct tier_failure failures[TIER_TASK_KINDS];
     const char *delay; /* Why a sealed segment is not copied, if not for a failure. */
     uint64_t lag_bytes;
@@ -95,9 +100,9 @@ struct tier_partition {
     uint8_t last_kind;  /* enum tier_task_kind: the other one goes first next time. */
     bool tiered;        /* The log was tiered at the last run. */
     bool lost_snapshot; /* The copy failure is about log_lost_snapshot(). */
-    bool late_copy;     /* A copy was recorded although the log was not tiered. */
     bool prepaid;       /* The quota was charged for a copy that has to start again. */
-    bool topic_seen;    /* The image has had the topic. */
+    bool saw_deletion;  /* The record that deletes the topic was applied. */
+    bool kept_logged;   /* The log has said why the segments are kept. */
     bool announced;     /* The replica's waits know that the metadata is loaded. */
     char topic[];
 };
@@ -119,8 +124,14 @@ struct tier_partition *tier_partition_find(const struct tier *tier, struct uuid 
 /* Whether the topic is tiered, or its remote segments are to be deleted because it no longer is. */
 bool tier_topic_tracked(const struct node *node, struct view topic);
 
-/* Whether this shard has seen the deletion of the topic lately. */
+/* The last offset of __cluster_metadata at which a topic's own retention may have changed. */
+int64_t tier_retention_offset(const struct tier *tier, struct uuid topic_id);
+
+/* Whether this shard has lately applied the record that deletes the topic. */
 bool tier_saw_deletion(const struct tier *tier, struct uuid topic_id);
+
+/* tier_identity_mark() has succeeded or failed. */
+void tier_marking_ended(struct tier *tier);
 
 struct tier_contact tier_last_contact(const struct tier *tier);
 
@@ -133,8 +144,17 @@ void tier_partition_free(struct tier_partition *p);
 /* Have the partition reviewed soon, from the event loop. */
 void tier_partition_wake(struct tier_partition *p);
 
+/* Have it reviewed within that time. */
+void tier_partition_review_in(struct tier_partition *p, int64_t delay_ms);
+
+/* Whether a task of this kind may start now. If not, the partition is reviewed when one may. */
+bool tier_partition_may_start(struct tier_partition *p, enum tier_task_kind kind);
+
+/* Whether the index has every record from before the last change of the partition's role. */
+bool tier_partition_fresh(struct tier_partition *p);
+
 /* Apply a record of the metadata topic. False: no memory. */
-MUST_USE bool tier_partition_apply(struct tier_partition *p, const struct remote_segment *record);
+MUST_USE bool tier_partition_apply(struct tier_partition *p, const struct remote_record *record);
 
 /* Drop the index, because the metadata is read again from its start. */
 void tier_partition_reset(struct tier_partition *p);
@@ -148,11 +168,41 @@ struct replica *tier_partition_replica(const struct tier_partition *p);
 /* Whether this broker still leads in `epoch`, and may copy. */
 bool tier_partition_may_copy(const struct tier_partition *p, int32_t epoch);
 
+/* Forget a failure, without a line in the log. */
+void tier_partition_clear(struct tier_partition *p, enum tier_task_kind kind);
+
 /* Log a failure and delay the next attempt. NULL records a success. */
 void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, const char *problem);
 
 /* The log's history, in the scratch arena. False: no memory. */
 MUST_USE bool tier_lineage(struct tier *tier, const struct log *log, struct remote_lineage *out);
+
+/* ---- tier_removal.c -------------------------------------------------------------------------- */
+
+/* For a record that is written now by the leader of `leader_epoch`, or with -1 by another broker.
+ */
+struct remote_stamp tier_removal_stamp(const struct tier_partition *p, int32_t leader_epoch);
+
+/* Tell a tiered log which of its segments have verified copies, and start the task that lets more
+ * of them go. False: this broker leads, and has yet to update the fence. */
+bool tier_removal_verify(struct tier_partition *p, struct log *log, const struct remote_log *state);
+
+/* On the leader. False: the log start offset has moved, so `state` is out of date. */
+bool tier_removal_retention(struct tier_partition *p,
+                            struct log *log,
+                            const struct remote_log *state,
+                            uint64_t uncopied_bytes);
+
+/* On the leader: start the next deletion, or report why segments are kept. */
+void tier_removal_next(struct tier_partition *p,
+                       struct replica *replica,
+                       const struct remote_log *state);
+
+/* For a replica with log_holds_remote(): report that, or end it if nothing is left to keep. */
+void tier_removal_held(struct tier_partition *p, struct log *log, const struct remote_log *state);
+
+/* For a partition whose topic the image lacks. */
+void tier_removal_without_topic(struct tier_partition *p);
 
 /* ---- tier_repair.c --------------------------------------------------------------------------- */
 
@@ -176,7 +226,11 @@ void tier_task_offer_slots(struct tier *tier);
 
 /* Each sets p->task, or reports a failure. The partition is woken when the task has ended. */
 void tier_task_copy(struct tier_partition *p, struct log *log, int64_t base);
-void tier_task_delete(struct tier_partition *p, const struct remote_segment *segment);
+void tier_task_delete(struct tier_partition *p, struct remote_removal removal);
+void tier_task_verify(struct tier_partition *p, const struct remote_segment *segment);
+
+/* Repeat the last record of a finished segment, to put this leader's stamp in the topic. */
+void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment);
 
 /* End the task early if the node is stopping, or if it is a copy that is no longer allowed. */
 void tier_task_review(struct tier_task *task);

@@ -1,6 +1,6 @@
 /* tier_lookup.c - the lookups and the status of tier.h. */
+#include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_metadata.h"
-
 #include "log/log_remote.h"
 
 #define REFRESH_AGE_MS 100
@@ -96,7 +96,8 @@ enum tier_lookup tier_highest_offset(struct replica *replica, int64_t *out)
     *out = -1;
     if (result != TIER_FOUND) return result;
     int64_t local_start = log_local_start(replica->log);
-    int64_t copied_end = remote_index_covered_end(&p->index, &lineage, local_start);
+    int64_t copied_end =
+        remote_index_covered_end(&p->index, &lineage, local_start, REMOTE_UNCHECKED);
     if (copied_end > log_start(replica->log)) *out = copied_end - 1;
     return end(p, *out >= 0);
 }
@@ -120,7 +121,9 @@ bool tier_status(struct replica *replica, struct tier_status *out)
     out->lag_segments = p->lag_segments;
     if (p->announced && log_is_ready(replica->log)) out->copied_end = log_remote_end(replica->log);
     out->blocked = tier_metadata_problem(p->metadata);
+    if (out->blocked == NULL) out->blocked = tier_identity_problem(tier);
     if (out->blocked == NULL) out->blocked = p->failures[TIER_COPY].text;
+    if (out->blocked == NULL) out->blocked = p->failures[TIER_VERIFY].text;
     out->delete_failure = p->failures[TIER_DELETE].text;
     out->failing = out->blocked != NULL || out->delete_failure != NULL;
     if (out->blocked == NULL) out->blocked = p->delay;

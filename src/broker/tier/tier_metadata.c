@@ -38,7 +38,8 @@ static const char *explain(int16_t error)
     switch (error) {
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
         return "the topic " REMOTE_METADATA_TOPIC " does not exist yet; its creation needs "
-               "rlmm.config.remote.log.metadata.topic.replication.factor brokers";
+               "rlmm.config.remote.log.metadata.topic.replication.factor brokers, and a "
+               "controller whose disk is not full";
     case KAFKA_INVALID_PARTITIONS:
         return "the partition count of " REMOTE_METADATA_TOPIC " differs from "
                "rlmm.config.remote.log.metadata.topic.num.partitions; set that to the topic's "
@@ -118,6 +119,7 @@ static void complete(struct tier_metadata *metadata)
         if (MAX(p->load_sync, p->fresh_sync) > before) tier_partition_wake(p);
     }
     tier_metadata_writes_synced(metadata);
+    if (metadata->survey != NULL) metadata->surveyed(metadata);
 }
 
 void tier_metadata_reset(struct tier_metadata *metadata)
@@ -169,6 +171,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     bool valid = remote_record_decode(raw->value, &tier->scratch, &record) &&
                  topic_name_valid(record.partition.topic);
     if (tier->scratch.failed) return false;
+    if (metadata->survey != NULL) return !valid || remote_survey_apply(metadata->survey, &record);
     if (!valid) {
         skip_invalid(metadata, raw->offset);
         return true;
@@ -179,7 +182,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
-    return tier_partition_apply(p, &record.segment);
+    return tier_partition_apply(p, &record);
 }
 
 static int16_t apply_batch(struct tier_metadata *metadata,
@@ -363,16 +366,20 @@ static void list_offset(struct tier_metadata *metadata, int64_t timestamp)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
+void tier_metadata_init(struct tier_metadata *metadata, struct tier *tier, int32_t index)
+{
+    *metadata = (struct tier_metadata){.tier = tier, .index = index};
+    list_init(&metadata->partitions);
+    list_init(&metadata->writes);
+    shard_timer_init(&metadata->timer, timer_fired);
+}
+
 struct tier_metadata *tier_metadata_at(struct tier *tier, int32_t index)
 {
     if (tier->metadata[index] != NULL) return tier->metadata[index];
     struct tier_metadata *metadata = mem_get(tier->node->mem, sizeof(*metadata));
     if (metadata == NULL) return NULL;
-    metadata->tier = tier;
-    metadata->index = index;
-    list_init(&metadata->partitions);
-    list_init(&metadata->writes);
-    shard_timer_init(&metadata->timer, timer_fired);
+    tier_metadata_init(metadata, tier, index);
     tier->metadata[index] = metadata;
     return metadata;
 }

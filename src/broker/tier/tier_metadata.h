@@ -9,6 +9,7 @@
 
 #include "broker/shard/rpc.h"
 #include "broker/tier/tier_inside.h"
+#include "core/tier/remote_survey.h"
 #include "gen/fetch_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/produce_request.h"
@@ -28,6 +29,9 @@ struct tier_metadata {
     int64_t failing_since_ms;
     const char *logged; /* The problem last logged since then, or NULL. */
     struct shard_timer timer;
+    /* Not NULL: all records go here instead, and `surveyed` follows each sync. */
+    struct remote_survey *survey;
+    void (*surveyed)(struct tier_metadata *metadata);
 
     struct rpc_call rpc;
     union {
@@ -45,6 +49,9 @@ struct tier_metadata {
     struct io_op op; /* Reads the file range of a response from this node. */
     struct iovec iov;
 };
+
+/* For a client that is not one of tier.metadata. It must not be in a sync. */
+void tier_metadata_init(struct tier_metadata *metadata, struct tier *tier, int32_t index);
 
 /* The client for the records of a partition, or by its own index. NULL: no memory. */
 struct tier_metadata *tier_metadata_of(struct tier *tier, const struct remote_partition *partition);

@@ -1,5 +1,5 @@
-/* tier_partition.c - reviews one partition: tells its log what is copied, applies the total
- * retention, and starts the next copy or deletion.
+/* tier_partition.c - reviews one partition: starts the next copy, and has tier_removal.c decide
+ * what may be deleted.
  *
  * A review runs once per remote.log.manager.task.interval.ms, and whenever the partition's
  * metadata, leader or configuration has changed, its log has rolled or its task has ended. It
@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_metadata.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
@@ -14,9 +15,7 @@
 #define RETRY_MS       100  /* While a log is loaded or a segment is sealed. */
 #define POLL_MS        1000 /* While followers or a transaction are awaited. */
 #define BACKOFF_MIN_MS 1000
-#define FAILED_COPIES  3U   /* See awaits_cleanup(). */
-#define CONTACTS       5    /* See image_is_confirmed(). */
-#define LATE_COPY_MS   1000 /* Too short to replace a leader, enable tiering and copy. */
+#define FAILED_COPIES  3U /* See awaits_cleanup(). */
 
 static void review_by(struct tier_partition *p, int64_t at_ms)
 {
@@ -26,14 +25,14 @@ static void review_by(struct tier_partition *p, int64_t at_ms)
     }
 }
 
-static void review_in(struct tier_partition *p, int64_t delay_ms)
+void tier_partition_review_in(struct tier_partition *p, int64_t delay_ms)
 {
     review_by(p, tier_now_ms(p->tier) + delay_ms);
 }
 
 void tier_partition_wake(struct tier_partition *p)
 {
-    review_in(p, 0);
+    tier_partition_review_in(p, 0);
 }
 
 struct replica *tier_partition_replica(const struct tier_partition *p)
@@ -63,7 +62,7 @@ bool tier_partition_loaded(struct tier_partition *p)
     return p->metadata->completed >= p->load_sync;
 }
 
-static bool is_fresh(struct tier_partition *p)
+bool tier_partition_fresh(struct tier_partition *p)
 {
     return tier_partition_loaded(p) && p->metadata->completed >= p->fresh_sync;
 }
@@ -82,7 +81,7 @@ bool tier_lineage(struct tier *tier, const struct log *log, struct remote_lineag
 
 /* ---- failures -------------------------------------------------------------------------------- */
 
-static void clear_failure(struct tier_partition *p, enum tier_task_kind kind)
+void tier_partition_clear(struct tier_partition *p, enum tier_task_kind kind)
 {
     mem_put(p->tier->node->mem, p->failures[kind].text, TIER_FAILURE_BYTES);
     p->failures[kind] = (struct tier_failure){0};
@@ -92,14 +91,17 @@ void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, c
 {
     struct tier *tier = p->tier;
     struct tier_failure *failure = &p->failures[kind];
-    const char *action = kind == TIER_COPY ? "copy a segment to" : "delete a segment from";
+    static const char *const actions[] = {[TIER_COPY] = "copy a segment to",
+                                          [TIER_DELETE] = "delete a segment from",
+                                          [TIER_VERIFY] = "verify a segment in"};
+    const char *action = actions[kind];
     char note[SAY_DROPPED_NOTE_BYTES];
     uint32_t dropped = 0;
     if (problem == NULL) {
         if (failure->text != NULL)
             say(tier->node->say, SAY_INFO, SAY_IN_LOG, "%s-%d: could %s remote storage again",
                 p->topic, p->name.partition, action);
-        clear_failure(p, kind);
+        tier_partition_clear(p, kind);
         return;
     }
     failure->backoff_ms =
@@ -112,9 +114,9 @@ void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, c
             p->topic, p->name.partition, action, problem, say_dropped_note(dropped, note));
 }
 
-static bool may_start(struct tier_partition *p, enum tier_task_kind kind)
+bool tier_partition_may_start(struct tier_partition *p, enum tier_task_kind kind)
 {
-    if (p->task != NULL) return false;
+    if (p->task != NULL || tier_identity_verdict(p->tier) == TIER_STORE_FOREIGN) return false;
     if (p->failures[kind].retry_ms <= tier_now_ms(p->tier)) return tier_task_admit(p, kind);
     review_by(p, p->failures[kind].retry_ms);
     return false;
@@ -217,7 +219,7 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
                                          backlog->later_bytes, log_last_stable(log)};
     p->delay = NULL;
     if (backlog->next.active || config->remote_copy_disabled) {
-        if (p->task == NULL) clear_failure(p, TIER_COPY);
+        if (p->task == NULL) tier_partition_clear(p, TIER_COPY);
         if (!backlog->next.active) p->delay = "remote.log.copy.disable is true";
         return;
     }
@@ -226,7 +228,7 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
         p->delay = candidate.last_stable < log_high_watermark(log)
                        ? "a transaction is open in the next segment or before it"
                        : "the next segment is not replicated yet";
-        review_in(p, POLL_MS);
+        tier_partition_review_in(p, POLL_MS);
         return;
     case REMOTE_COPY_DELAYED:
         p->delay = "the next segment has reached neither remote.copy.lag.ms nor "
@@ -234,8 +236,9 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
         return;
     case REMOTE_COPY_NOW: break;
     }
-    if (!backlog->next.sealed) review_in(p, RETRY_MS);
-    if (!backlog->next.sealed || awaits_cleanup(p, backlog->next.base) || !may_start(p, TIER_COPY))
+    if (!backlog->next.sealed) tier_partition_review_in(p, RETRY_MS);
+    if (!backlog->next.sealed || awaits_cleanup(p, backlog->next.base) ||
+        !tier_partition_may_start(p, TIER_COPY))
         return;
     int64_t wait_ms = p->prepaid ? 0 : charge_quota(p->tier, backlog->next.size_bytes);
     p->prepaid = false;
@@ -244,82 +247,7 @@ static void copy_next(struct tier_partition *p, struct log *log, const struct ba
         return;
     }
     p->delay = "remote.log.manager.copy.max.bytes.per.second is reached";
-    review_in(p, wait_ms);
-}
-
-/* ---- expiry ---------------------------------------------------------------------------------- */
-
-/* False: the log start offset has moved, so `state` is out of date. */
-static bool apply_retention(struct tier_partition *p,
-                            struct replica *replica,
-                            const struct remote_log *state,
-                            uint64_t uncopied_bytes)
-{
-    if (tier_now_ms(p->tier) < p->retention_ms) return true;
-    p->retention_ms = tier_now_ms(p->tier) + tier_interval_ms(p->tier);
-    int64_t start = remote_policy_log_start(state, uncopied_bytes);
-    if (start == state->log_start || log_delete_records(replica->log, start) != LOG_OK) return true;
-    bool gap = remote_policy_first_offset(state) > state->log_start;
-    say(p->tier->node->say, gap ? SAY_WARN : SAY_INFO, SAY_IN_LOG,
-        "%s-%d: raised the log start offset from %lld to %lld, because %s", p->topic,
-        p->name.partition, (long long)state->log_start, (long long)start,
-        gap ? REMOTE_METADATA_TOPIC " has no segment for the first offsets"
-            : "of the total retention");
-    return false;
-}
-
-/* The lowest log start offset in the ISR; -1 while one is unknown. */
-static int64_t common_start(const struct replica *replica)
-{
-    int64_t start = log_start(replica->log);
-    const struct partition_member *member;
-    for (uint32_t i = 0; (member = partition_member(replica->state, i)) != NULL; i++)
-        if (member->in_isr && member->id != replica->node->options.node_id)
-            start = MIN(start, member->log_start);
-    return start;
-}
-
-/* Whether the image has all that was committed before the newest copy was recorded: it has reached
- * a later high watermark of the active controller. A deposed controller passes for the active one
- * for up to 2.5 fetch timeouts, so the first contacts do not count. */
-static bool image_is_confirmed(struct tier_partition *p)
-{
-    struct tier_contact contact = tier_last_contact(p->tier);
-    if (p->contact_wanted == 0) p->contact_wanted = contact.count + CONTACTS;
-    review_in(p, tier_interval_ms(p->tier));
-    return contact.count >= p->contact_wanted &&
-           p->tier->node->image_offset >= contact.high_watermark;
-}
-
-/* A late copy may be the work of a successor, after tiering was enabled again. */
-static bool may_discard(struct tier_partition *p)
-{
-    struct view setting = VIEW("remote.log.delete.on.disable");
-    if (p->tiered || !view_is(topic_setting(p->tier->node, p->name.topic, setting), "true"))
-        return false;
-    if (p->late_copy && image_is_confirmed(p)) p->late_copy = false;
-    return !p->late_copy;
-}
-
-static void delete_segment(struct tier_partition *p, const struct remote_segment *segment)
-{
-    if (segment == NULL)
-        clear_failure(p, TIER_DELETE);
-    else if (may_start(p, TIER_DELETE))
-        tier_task_delete(p, segment);
-}
-
-static void delete_next(struct tier_partition *p,
-                        struct replica *replica,
-                        const struct remote_log *state)
-{
-    if (p->task != NULL || remote_index_count(&p->index) == 0) return;
-    int64_t start = common_start(replica);
-    const struct remote_segment *segment = remote_policy_garbage(state, start);
-    if (segment == NULL && start < state->log_start) review_in(p, POLL_MS);
-    if (segment == NULL && start == state->log_start && may_discard(p))
-        segment = remote_policy_discard(state);
-    delete_segment(p, segment);
+    tier_partition_review_in(p, wait_ms);
 }
 
 /* ---- reviews --------------------------------------------------------------------------------- */
@@ -355,23 +283,23 @@ static void review_leader(struct tier_partition *p,
     if (p->lost_snapshot && !lost_snapshot) tier_partition_report(p, TIER_COPY, NULL);
     p->lost_snapshot = lost_snapshot;
     if (!p->tiered) {
-        delete_next(p, replica, state);
+        tier_removal_next(p, replica, state);
     } else if (!measure(p, replica->log, state->copied_end, &backlog)) {
-        review_in(p, RETRY_MS);
+        tier_partition_review_in(p, RETRY_MS);
     } else if (metadata_is_lost(p, state)) {
         report_lost_metadata(p, state);
-    } else if (!apply_retention(p, replica, state, backlog.uncopied_bytes)) {
+    } else if (!tier_removal_retention(p, replica->log, state, backlog.uncopied_bytes)) {
         tier_partition_wake(p);
     } else if (lost_snapshot) {
-        delete_next(p, replica, state);
+        tier_removal_next(p, replica, state);
         if (p->failures[TIER_COPY].retry_ms > tier_now_ms(p->tier))
             review_by(p, p->failures[TIER_COPY].retry_ms);
         else if (!tier_repair_snapshot(p, replica, &state->lineage) || !replica_leads(replica))
-            review_in(p, RETRY_MS);
+            tier_partition_review_in(p, RETRY_MS);
     } else {
         /* They take turns, so that neither starves the other. */
         if (p->last_kind != TIER_COPY) copy_next(p, replica->log, &backlog);
-        delete_next(p, replica, state);
+        tier_removal_next(p, replica, state);
         if (p->task == NULL) copy_next(p, replica->log, &backlog);
     }
 }
@@ -386,28 +314,29 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
     if (epoch >= 0 || tiered != p->tiered) p->fresh_sync = tier_metadata_sync(p->metadata);
     p->leader_epoch = epoch;
     p->tiered = tiered;
-    p->role_ms = tier_now_ms(p->tier);
+    p->contact_wanted = 0;
     p->retention_ms = 0;
     p->delay = NULL;
     p->lag_bytes = 0;
     p->lag_segments = 0;
-    clear_failure(p, TIER_COPY);
-    clear_failure(p, TIER_DELETE);
+    p->kept_logged = false;
+    for (enum tier_task_kind kind = 0; kind < TIER_TASK_KINDS; kind++)
+        tier_partition_clear(p, kind);
 }
 
 static void replica_moved_on(struct replica_wait *wait, struct replica *replica, int events)
 {
     struct tier_partition *p = container_of(wait, struct tier_partition, wait);
     if (replica->log == NULL || log_segments(replica->log) != p->local_segments)
-        review_in(p, RETRY_MS);
+        tier_partition_review_in(p, RETRY_MS);
 }
 
 static void review_replica(struct tier_partition *p, struct replica *replica)
 {
     struct log *log = replica->log;
-    review_in(p, tier_interval_ms(p->tier));
+    tier_partition_review_in(p, tier_interval_ms(p->tier));
     int result = log == NULL ? LOG_E_DELETED : replica_open(replica);
-    if (result == LOG_LATER) review_in(p, RETRY_MS);
+    if (result == LOG_LATER) tier_partition_review_in(p, RETRY_MS);
     if (result != LOG_OK) return;
     note_role(p, replica);
     replica_wait_end(&p->wait);
@@ -421,52 +350,33 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     struct remote_log state = {
         .index = &p->index,
         .leader_epoch = p->leader_epoch,
+        .fence_epoch = remote_fence_epoch(&p->fence),
+        .removed_end = p->removed_end,
         .log_start = log_start(log),
         .local_start = log_local_start(log),
         .retention = {log_config_of(log)->retention_ms, log_config_of(log)->retention_bytes},
         .wall_ms = io_wall_ms(p->tier->node->io),
     };
     struct backlog backlog;
-    if (!is_fresh(p) || !tier_lineage(p->tier, log, &state.lineage)) {
+    if (!tier_partition_fresh(p) || !tier_lineage(p->tier, log, &state.lineage)) {
         if (p->tiered && p->leader_epoch >= 0) (void)measure(p, log, log_remote_end(log), &backlog);
         return;
     }
-    state.copied_end = remote_index_covered_end(&p->index, &state.lineage, state.local_start);
-    if (p->tiered) log_set_remote_end(log, state.copied_end);
-    if (p->tiered) p->late_copy = false;
-    if (p->leader_epoch >= 0) {
+    state.copied_end =
+        remote_index_covered_end(&p->index, &state.lineage, state.local_start, REMOTE_UNCHECKED);
+    if (log_holds_remote(log)) {
+        tier_removal_held(p, log, &state);
+        return;
+    }
+    bool fenced = tier_removal_verify(p, log, &state);
+    if (p->leader_epoch >= 0 && fenced) {
         review_leader(p, replica, &state);
+    } else if (p->leader_epoch >= 0 && p->tiered) {
+        (void)measure(p, log, state.copied_end, &backlog);
     } else if (p->tiered) {
         result = tier_repair_epochs(p, log, state.copied_end);
-        if (result == LOG_OK || result == LOG_LATER) review_in(p, RETRY_MS);
+        if (result == LOG_OK || result == LOG_LATER) tier_partition_review_in(p, RETRY_MS);
     }
-}
-
-/* A topic that the image lacks may also be one whose creation has not arrived yet. */
-static bool topic_is_deleted(struct tier_partition *p)
-{
-    return p->deleted_ms != 0 || p->topic_seen || tier_saw_deletion(p->tier, p->key.topic_id) ||
-           image_is_confirmed(p);
-}
-
-/* The last leader deletes the segments of a deleted topic. In case there was none, or it stops, the
- * leader of the metadata partition does so too, a little later. */
-static void review_deleted(struct tier_partition *p)
-{
-    struct tier *tier = p->tier;
-    struct rpc_target leader;
-    if (p->deleted_ms == 0) {
-        p->deleted_ms = MAX(tier_now_ms(tier), 1);
-        p->fresh_sync = tier_metadata_sync(p->metadata);
-    }
-    if (remote_index_count(&p->index) == 0) return;
-    review_in(p, tier_interval_ms(tier));
-    tier_metadata_refresh(p->metadata, tier_interval_ms(tier) / 2);
-    bool responsible =
-        p->leader_epoch >= 0 || (tier_metadata_leader(p->metadata, &leader) == KAFKA_NONE &&
-                                 leader.broker_id == tier->node->options.node_id &&
-                                 tier_now_ms(tier) >= p->deleted_ms + tier_interval_ms(tier));
-    if (responsible && is_fresh(p)) delete_segment(p, remote_index_at(&p->index, 0));
 }
 
 /* False: nothing more is expected of the partition, unless its index has segments. */
@@ -476,17 +386,18 @@ static bool review(struct tier_partition *p)
     const struct image_topic *topic = image_topic_by_id(node->image, p->key.topic_id);
     if (topic == NULL) {
         if (remote_index_count(&p->index) == 0 && p->leader_epoch < 0) return false;
-        if (topic_is_deleted(p)) review_deleted(p);
-        return !is_fresh(p);
+        tier_removal_without_topic(p);
+        return !tier_partition_fresh(p);
     }
-    p->topic_seen = true;
     struct replica *replica = replica_get(node, topic, p->key.partition);
     if (replica == NULL) {
         p->leader_epoch = -1;
         p->announced = false;
         return false;
     }
-    if (!tier_topic_tracked(node, topic->name) && remote_index_count(&p->index) == 0) return false;
+    bool held = replica->log != NULL && log_holds_remote(replica->log);
+    if (!tier_topic_tracked(node, topic->name) && !held && remote_index_count(&p->index) == 0)
+        return false;
     review_replica(p, replica);
     return true;
 }
@@ -535,24 +446,27 @@ struct tier_partition *tier_partition_get(struct tier *tier, const struct remote
     list_append(&metadata->partitions, &p->of_metadata);
     p->wait.wake = replica_moved_on;
     list_init(&p->wait.link);
-    list_init(&p->waiting[TIER_COPY]);
-    list_init(&p->waiting[TIER_DELETE]);
+    for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
+        list_init(&p->waiting[kind]);
     shard_timer_init(&p->timer, timer_fired);
     tier_partition_wake(p);
     return p;
 }
 
-bool tier_partition_apply(struct tier_partition *p, const struct remote_segment *record)
+bool tier_partition_apply(struct tier_partition *p, const struct remote_record *record)
 {
-    const struct remote_segment *known = remote_index_get(&p->index, record->id);
-    if (known == NULL && record->state == REMOTE_COPY_STARTED) {
-        p->contact_wanted = 0;
-        p->late_copy |= !p->tiered && tier_now_ms(p->tier) - p->role_ms > LATE_COPY_MS;
-    }
-    if (known != NULL && known->state == REMOTE_COPY_FINISHED &&
-        record->state == REMOTE_DELETE_STARTED)
+    const struct remote_segment *known = remote_index_get(&p->index, record->segment.id);
+    enum remote_state state = record->segment.state;
+    if (!remote_fence_admits(&p->fence, &record->stamp, state, known)) return true;
+    if (known == NULL && state == REMOTE_COPY_STARTED) p->contact_wanted = 0;
+    if (known != NULL && known->state == REMOTE_COPY_FINISHED && state == REMOTE_DELETE_STARTED)
         p->removed_end = MAX(p->removed_end, known->offset_end);
-    return remote_index_apply(&p->index, record);
+    if (!remote_index_apply(&p->index, &record->segment)) return false;
+    int32_t before = remote_fence_epoch(&p->fence);
+    remote_fence_apply(&p->fence, &record->stamp);
+    int32_t epoch = remote_fence_epoch(&p->fence);
+    if (epoch > before && epoch > p->condemned_epoch) remote_index_acquit_all(&p->index);
+    return true;
 }
 
 void tier_partition_reset(struct tier_partition *p)
@@ -562,6 +476,7 @@ void tier_partition_reset(struct tier_partition *p)
     remote_index_free(&p->index);
     p->load_sync = 0;
     p->removed_end = 0;
+    p->fence = (struct remote_fence){0};
     p->announced = false;
     tier_partition_wake(p);
 }
@@ -569,13 +484,13 @@ void tier_partition_reset(struct tier_partition *p)
 void tier_partition_free(struct tier_partition *p)
 {
     assert(p->task == NULL);
-    clear_failure(p, TIER_COPY);
-    clear_failure(p, TIER_DELETE);
+    for (enum tier_task_kind kind = 0; kind < TIER_TASK_KINDS; kind++) {
+        tier_partition_clear(p, kind);
+        list_remove(&p->waiting[kind]);
+    }
     remote_index_free(&p->index);
     shard_timer_cancel(&p->timer);
     replica_wait_end(&p->wait);
-    list_remove(&p->waiting[TIER_COPY]);
-    list_remove(&p->waiting[TIER_DELETE]);
     list_remove(&p->of_metadata);
     map_remove(&p->tier->partitions, &p->by_key);
     mem_put(p->tier->node->mem, p, sizeof(*p) + p->name.topic.size + 1);

@@ -1,18 +1,22 @@
-/* tier_task.c - copying or deleting one segment. Each step starts when the one before is durable:
+/* tier_task.c - copying, verifying or deleting one segment. Each step starts when the one before is
+ * durable, and "check" is that of tier_identity.h:
  *
- *   copy:    export -> record COPY_STARTED -> upload -> record COPY_FINISHED
- *                                               | failed       | another leader has deleted it
- *   delete:  record DELETE_STARTED <------------+--------------+
- *              -> remove the objects -> record DELETE_FINISHED
+ *   copy:    export -> check -> record COPY_STARTED -> upload -> check -> record COPY_FINISHED
+ *                                                                  | failed     | deleted meanwhile
+ *   delete:  record DELETE_STARTED <-------------------------------+------------+
+ *              -> remove the objects, unless it was fenced -> check -> record DELETE_FINISHED
+ *   verify:  get a byte of each object -> check
  *
  * A task that ends early leaves a segment that is not finished. The leader deletes it later. */
+#include <errno.h>
 #include <stdio.h>
 
+#include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_metadata.h"
 #include "log/log_remote.h"
 #include "tier/transfer.h"
 
-#define DELETIONS_MAX 8U /* At a time, on one shard. */
+#define TASKS_MAX 8U /* Deletions, and verifications, at a time on one shard. */
 
 struct tier_task {
     struct tier_partition *partition;
@@ -23,6 +27,11 @@ struct tier_task {
     struct log_export export;
     struct tier_transfer transfer;
     struct tier_write write;
+    struct tier_identity_wait check;
+    enum remote_reason reason; /* Of a deletion. */
+    struct io_object_op get;   /* Of a verification, for `object`. */
+    enum tier_object object;
+    uint8_t byte;
     bool exporting;   /* `export` is to be released. */
     bool copy_failed; /* That is reported, and the rest is the clean-up. */
 };
@@ -33,7 +42,7 @@ static void record_state(struct tier_task *task, enum remote_state state);
 
 static bool has_slot(const struct tier *tier, enum tier_task_kind kind)
 {
-    int64_t most = DELETIONS_MAX;
+    int64_t most = TASKS_MAX;
     if (kind == TIER_COPY)
         most = broker_setting_number(tier->node, "remote.log.manager.copier.thread.pool.size") /
                tier->node->count;
@@ -96,27 +105,142 @@ static void out_of_memory(struct tier_task *task)
     finish(task, "out of memory; see dohle.memory.max");
 }
 
+/* Continue with `done` once the store is identified. */
+static void check_store(struct tier_task *task,
+                        void (*done)(struct tier_identity_wait *, enum tier_verdict, const char *))
+{
+    task->check.done = done;
+    if (task->partition->tier->stopped)
+        end(task);
+    else
+        tier_identity_check(task->partition->tier, &task->check);
+}
+
 /* ---- deleting -------------------------------------------------------------------------------- */
+
+/* In another store, the objects would just not have existed. */
+static void removal_checked(struct tier_identity_wait *wait,
+                            enum tier_verdict verdict,
+                            const char *problem)
+{
+    struct tier_task *task = container_of(wait, struct tier_task, check);
+    if (problem == NULL)
+        record_state(task, REMOTE_DELETE_FINISHED);
+    else
+        finish(task, problem);
+}
 
 static void removed(struct tier_transfer *transfer)
 {
     struct tier_task *task = container_of(transfer, struct tier_task, transfer);
-    if (transfer->result == TIER_OK)
-        record_state(task, REMOTE_DELETE_FINISHED);
-    else
+    if (transfer->result != TIER_OK) {
         finish(task, transfer->error);
+        return;
+    }
+    check_store(task, removal_checked);
 }
 
-static void remove_objects(struct tier_task *task)
+/* The only place where the server deletes objects. A retry is neither logged nor counted. */
+static void remove_objects(struct tier_task *task, enum remote_reason reason)
 {
+    struct tier_partition *p = task->partition;
+    const struct remote_segment *known = remote_index_get(&p->index, task->segment.id);
+    if (known != NULL && known->state != REMOTE_DELETE_STARTED) {
+        finish(task, "a later leader epoch has fenced the deletion");
+        return;
+    }
+    if (reason != REMOTE_REASON_RESUMED || p->failures[TIER_DELETE].backoff_ms == 0) {
+        p->tier->totals.removals[reason]++;
+        say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
+            "%s-%d: deleting the remote segment with offsets %lld to %lld, because %s", p->topic,
+            p->name.partition, (long long)task->segment.offset_first,
+            (long long)task->segment.offset_end - 1, remote_reason_text(reason));
+    }
     task->transfer.done = removed;
     if (!tier_transfer_delete(&task->transfer)) out_of_memory(task);
 }
 
-static void start_deletion(struct tier_task *task)
+static void start_deletion(struct tier_task *task, enum remote_reason reason)
 {
+    task->reason = reason;
+    task->partition->condemned_epoch = MAX(task->partition->condemned_epoch, task->leader_epoch);
     remote_index_condemn(&task->partition->index, task->segment.id);
     record_state(task, REMOTE_DELETE_STARTED);
+}
+
+/* ---- verifying ------------------------------------------------------------------------------- */
+
+static void object_key(const struct tier_task *task, char key[IO_OBJECT_KEY_BYTES])
+{
+    const struct tier_partition *p = task->partition;
+    tier_format_key(p->tier->store.format, &p->name, &task->segment, task->object, key);
+}
+
+static void fail_object(struct tier_task *task, const char *cause)
+{
+    char key[IO_OBJECT_KEY_BYTES];
+    char problem[TIER_ERROR_BYTES];
+    object_key(task, key);
+    (void)snprintf(problem, sizeof(problem), "object \"%s\": %s", key, cause);
+    finish(task, problem);
+}
+
+static void objects_checked(struct tier_identity_wait *wait,
+                            enum tier_verdict verdict,
+                            const char *problem)
+{
+    struct tier_task *task = container_of(wait, struct tier_task, check);
+    bool present = task->object == TIER_OBJECT_COUNT;
+    if (verdict != TIER_STORE_OURS) {
+        finish(task, problem != NULL ? problem : "the segment was deleted meanwhile");
+        return;
+    }
+    remote_index_set_presence(&task->partition->index, task->segment.id,
+                              present ? REMOTE_PRESENT : REMOTE_MISSING);
+    if (present)
+        finish(task, NULL);
+    else
+        fail_object(task, "it is missing or truncated, so its records are not deleted elsewhere");
+}
+
+/* From task->object on. */
+static void get_object(struct tier_task *task)
+{
+    const struct tier_store *store = &task->partition->tier->store;
+    char key[IO_OBJECT_KEY_BYTES];
+    while (task->object < TIER_OBJECT_COUNT &&
+           (!tier_format_has(store->format, task->object) ||
+            task->object == TIER_OBJECT_FIRST_INDEX + TIER_INDEX_TXN))
+        task->object++;
+    if (task->object == TIER_OBJECT_COUNT) {
+        check_store(task, objects_checked);
+        return;
+    }
+    object_key(task, key);
+    io_object_get(store->objects, &task->get, key, 0, &task->byte, 1);
+}
+
+/* In Aiven's layout, only the manifest knows the size. */
+static bool is_truncated(const struct tier_task *task)
+{
+    if (task->partition->tier->store.format->layout == TIER_LAYOUT_LOCAL)
+        return task->object == TIER_OBJECT_LOG && task->get.object_bytes < task->segment.size_bytes;
+    return task->get.object_bytes == 0 && task->segment.size_bytes > 0;
+}
+
+static void got_object(struct io_object_op *op)
+{
+    struct tier_task *task = container_of(op, struct tier_task, get);
+    if (task->partition->tier->stopped) {
+        end(task);
+    } else if (op->result == -ENOENT || (op->result >= 0 && is_truncated(task))) {
+        check_store(task, objects_checked);
+    } else if (op->result < 0) {
+        fail_object(task, op->error);
+    } else {
+        task->object++;
+        get_object(task);
+    }
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
@@ -126,7 +250,7 @@ static void abandon_copy(struct tier_task *task, const char *problem)
 {
     if (problem != NULL) report(task, problem);
     task->copy_failed = true;
-    start_deletion(task);
+    start_deletion(task, REMOTE_REASON_FAILED_COPY);
 }
 
 /* False: it is too large. */
@@ -148,6 +272,17 @@ static const char CUSTOM_TOO_LARGE[] =
     "the custom metadata exceeds remote.log.metadata.custom.metadata.max.bytes; raise that, or "
     "shorten rsm.config.custom.metadata.fields.include";
 
+static void upload_checked(struct tier_identity_wait *wait,
+                           enum tier_verdict verdict,
+                           const char *problem)
+{
+    struct tier_task *task = container_of(wait, struct tier_task, check);
+    if (problem != NULL || !tier_partition_may_copy(task->partition, task->leader_epoch))
+        abandon_copy(task, problem);
+    else
+        record_state(task, REMOTE_COPY_FINISHED);
+}
+
 static void uploaded(struct tier_transfer *transfer)
 {
     struct tier_task *task = container_of(transfer, struct tier_task, transfer);
@@ -161,7 +296,7 @@ static void uploaded(struct tier_transfer *transfer)
     else if (!set_custom_metadata(task, transfer->stored_bytes))
         abandon_copy(task, CUSTOM_TOO_LARGE);
     else
-        record_state(task, REMOTE_COPY_FINISHED);
+        check_store(task, upload_checked);
 }
 
 static void upload(struct tier_task *task)
@@ -211,6 +346,23 @@ static void set_epochs(struct tier_task *task, const struct log *log)
         epochs[segment->epoch_count++] =
             (struct remote_epoch){MAX(epoch.start, segment->offset_first), epoch.epoch};
     }
+}
+
+/* A failure does not show that a known store has changed. The upload then reports its own. */
+static void export_checked(struct tier_identity_wait *wait,
+                           enum tier_verdict verdict,
+                           const char *problem)
+{
+    struct tier_task *task = container_of(wait, struct tier_task, check);
+    struct tier_partition *p = task->partition;
+    bool known =
+        tier_identity_marked(p->tier) && tier_identity_verdict(p->tier) != TIER_STORE_FOREIGN;
+    if (!tier_partition_may_copy(p, task->leader_epoch))
+        end(task);
+    else if (problem != NULL && !known)
+        finish(task, problem);
+    else
+        record_state(task, REMOTE_COPY_STARTED);
 }
 
 static void exported(struct log_export *export)
@@ -267,7 +419,7 @@ static void exported(struct log_export *export)
     else if (!fits)
         finish(task, CUSTOM_TOO_LARGE);
     else
-        record_state(task, REMOTE_COPY_STARTED);
+        check_store(task, export_checked);
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -284,10 +436,10 @@ static void recorded(struct tier_write *write, int16_t error)
         finish(task, problem);
     } else if (task->segment.state == REMOTE_COPY_STARTED) {
         upload(task);
-    } else if (task->segment.state == REMOTE_COPY_FINISHED) {
+    } else if (task->segment.state == REMOTE_COPY_FINISHED && task->kind == TIER_COPY) {
         copy_recorded(task);
     } else if (task->segment.state == REMOTE_DELETE_STARTED) {
-        remove_objects(task);
+        remove_objects(task, task->reason);
     } else {
         finish(task, NULL);
     }
@@ -303,6 +455,7 @@ static void record_state(struct tier_task *task, enum remote_state state)
         .segment = task->segment,
         .event_wall_ms = io_wall_ms(p->tier->node->io),
         .broker_id = p->tier->node->options.node_id,
+        .stamp = tier_removal_stamp(p, task->leader_epoch),
     };
     if (p->tier->stopped)
         end(task);
@@ -342,27 +495,53 @@ void tier_task_copy(struct tier_partition *p, struct log *log, int64_t base)
     log_export_start(&task->export);
 }
 
-void tier_task_delete(struct tier_partition *p, const struct remote_segment *segment)
+/* NULL: it has failed and ended. */
+static struct tier_task *task_for(struct tier_partition *p,
+                                  enum tier_task_kind kind,
+                                  const struct remote_segment *segment)
 {
-    struct tier_task *task = task_new(p, TIER_DELETE);
-    if (task == NULL) return;
-    p->tier->totals.delete_requests++;
+    struct tier_task *task = task_new(p, kind);
+    if (task == NULL) return NULL;
     task->segment = *segment;
     task->segment.custom_metadata = arena_copy(&task->arena, segment->custom_metadata);
     task->segment.epochs = NULL;
     task->segment.epoch_count = 0;
-    if (task->arena.failed)
-        out_of_memory(task);
-    else if (segment->state == REMOTE_DELETE_STARTED)
-        remove_objects(task);
+    if (!task->arena.failed) return task;
+    out_of_memory(task);
+    return NULL;
+}
+
+void tier_task_delete(struct tier_partition *p, struct remote_removal removal)
+{
+    p->tier->totals.delete_requests++;
+    struct tier_task *task = task_for(p, TIER_DELETE, removal.segment);
+    if (task == NULL) return;
+    if (removal.segment->state == REMOTE_DELETE_STARTED)
+        remove_objects(task, removal.reason);
     else
-        start_deletion(task);
+        start_deletion(task, removal.reason);
+}
+
+void tier_task_verify(struct tier_partition *p, const struct remote_segment *segment)
+{
+    struct tier_task *task = task_for(p, TIER_VERIFY, segment);
+    if (task == NULL) return;
+    task->get.done = got_object;
+    get_object(task);
+}
+
+void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment)
+{
+    struct tier_task *task = task_for(p, TIER_VERIFY, segment);
+    if (task != NULL) record_state(task, REMOTE_COPY_FINISHED);
 }
 
 void tier_task_review(struct tier_task *task)
 {
+    struct tier *tier = task->partition->tier;
     bool uploading = task->kind == TIER_COPY && task->segment.state == REMOTE_COPY_STARTED;
-    if (task->partition->tier->stopped ||
+    if (tier->stopped) io_object_cancel(tier->store.objects, &task->get);
+    if (tier->stopped ||
         (uploading && !tier_partition_may_copy(task->partition, task->leader_epoch)))
         tier_transfer_cancel(&task->transfer);
 }

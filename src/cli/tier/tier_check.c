@@ -6,6 +6,7 @@
 #include "cli/tier/check_compare.h"
 #include "cli/tier/check_coverage.h"
 #include "security/sasl/text.h"
+#include "tier/marker.h"
 
 enum finding { MISSING, DAMAGED, ORPHANED, UNKNOWN, FINDINGS };
 
@@ -104,8 +105,7 @@ static bool note_object(void *context, const struct io_object_entry *entry)
     char room[IO_OBJECT_KEY_BYTES];
     bool temporary, valid = parse_key(c, entry->key, room, &parsed, &temporary);
     if (c->topic != NULL && !(valid && is_chosen(c, parsed.partition.topic))) return true;
-    if (strncmp(entry->key + strlen(c->session.store.format->prefix), "dohle-cluster-", 14) == 0)
-        return true;
+    if (tier_marker_is_key(c->session.store.format, entry->key)) return true;
     c->objects++;
     c->object_bytes += entry->size_bytes;
     struct catalog_segment *s = valid ? catalog_segment(&c->catalog, parsed.segment_id) : NULL;

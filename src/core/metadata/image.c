@@ -216,6 +216,7 @@ static void image_tell(struct image *image, const struct image_edit *edit, void 
         .now = now,
         .topic = edit->topic,
         .partition = edit->partition,
+        .offset = image->batch_offset,
     };
     if (edit->kind != IMAGE_TOPIC) {
         image_tell_one(image, &change);
@@ -232,7 +233,8 @@ static void image_tell(struct image *image, const struct image_edit *edit, void 
                                                      .before = now == NULL ? object : NULL,
                                                      .now = now == NULL ? NULL : object,
                                                      .topic = topic,
-                                                     .partition = i});
+                                                     .partition = i,
+                                                     .offset = change.offset});
     }
     if (now == NULL) image_tell_one(image, &change);
 }
@@ -427,6 +429,7 @@ void image_commit(struct image *image, int64_t offset)
 
 void image_undo(struct image *image, int64_t offset)
 {
+    image->batch_offset = -1;
     undo_back(&image->undo, offset);
     /* Records of lost batches that only waited for the end of their transaction. */
     if (image->hold == NULL) return;

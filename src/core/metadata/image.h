@@ -249,6 +249,8 @@ struct image_change {
     const struct image_object *now;
     const struct image_topic *topic;
     int32_t partition;
+    /* Of the batch whose record made the change; -1: a snapshot or an undo made it. */
+    int64_t offset;
 };
 
 struct image_watch {

@@ -230,6 +230,7 @@ bool image_become(struct image *image, struct image *other)
     bool off = image->undo.off;
     image_commit(image, INT64_MAX);
     image->undo.off = true;
+    image->batch_offset = -1;
     bool done = image_become_all(image, other);
     image->undo.off = off;
     return done;

@@ -7,6 +7,7 @@ struct remote_entry {
     int64_t highest_end; /* The largest offset_end of this entry and those before it. */
     uint32_t finish_order;
     bool condemned;
+    uint8_t presence; /* enum remote_presence */
     struct remote_epoch epochs[];
 };
 
@@ -131,6 +132,7 @@ static bool add(struct remote_index *index, const struct remote_segment *segment
     if (entry == NULL) return false;
     memcpy(entry->epochs, segment->epochs, segment->epoch_count * sizeof(*entry->epochs));
     entry->segment = *segment;
+    entry->presence = REMOTE_UNCHECKED;
     entry->segment.epochs = entry->epochs;
     entry->segment.custom_metadata = VIEW_NULL;
     entry->by_id.key = view_of(entry->segment.id.bytes, sizeof(entry->segment.id.bytes));
@@ -195,10 +197,44 @@ bool remote_index_apply(struct remote_index *index, const struct remote_segment 
 void remote_index_condemn(struct remote_index *index, struct uuid id)
 {
     struct remote_entry *entry = entry_find(index, id);
-    if (entry != NULL) entry->condemned = true;
+    if (entry != NULL) entry->condemned = index->has_condemned = true;
+}
+
+void remote_index_acquit_all(struct remote_index *index)
+{
+    for (uint32_t i = 0; index->has_condemned && i < remote_index_count(index); i++)
+        index->slots[index->first + i]->condemned = false;
+    index->has_condemned = false;
+}
+
+void remote_index_set_presence(struct remote_index *index,
+                               struct uuid id,
+                               enum remote_presence presence)
+{
+    struct remote_entry *entry = entry_find(index, id);
+    if (entry != NULL) entry->presence = (uint8_t)presence;
 }
 
 /* ---- lookups --------------------------------------------------------------------------------- */
+
+enum remote_presence remote_index_presence(const struct remote_segment *segment)
+{
+    return entry_of(segment)->presence;
+}
+
+uint32_t remote_index_first_reaching(const struct remote_index *index, int64_t offset)
+{
+    uint32_t low = 0;
+    uint32_t high = remote_index_count(index);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (entry_of(remote_index_at(index, middle))->highest_end <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
 
 bool remote_index_condemned(const struct remote_segment *segment)
 {
@@ -234,6 +270,16 @@ static const struct remote_segment *containing(const struct remote_index *index,
 static bool finished_later(const struct remote_segment *a, const struct remote_segment *b)
 {
     return b == NULL || entry_of(a)->finish_order > entry_of(b)->finish_order;
+}
+
+const struct remote_segment *remote_index_last_finished(const struct remote_index *index)
+{
+    const struct remote_segment *last = NULL;
+    for (uint32_t i = 0; i < remote_index_count(index); i++) {
+        const struct remote_segment *segment = remote_index_at(index, i);
+        if (segment->state == REMOTE_COPY_FINISHED && finished_later(segment, last)) last = segment;
+    }
+    return last;
 }
 
 /* `above` is position_above(offset). */
@@ -297,12 +343,14 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
 
 int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
-                                 int64_t offset)
+                                 int64_t offset,
+                                 enum remote_presence least)
 {
     for (int64_t covered = offset, end = offset;; offset = end) {
         uint32_t position = position_above(index, offset);
         for (const struct remote_segment *segment;
              (segment = containing(index, offset, &position)) != NULL;) {
+            if (remote_index_presence(segment) < least) continue;
             int64_t common_end = remote_segment_common_end(segment, lineage);
             end = MAX(end, common_end);
             if (common_end == segment->offset_end) covered = MAX(covered, common_end);

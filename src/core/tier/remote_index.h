@@ -19,7 +19,11 @@ struct remote_index {
     uint32_t finish_count; /* Copies that have finished so far, which orders them. */
     uint64_t finished_bytes;
     uint32_t finished_segments;
+    bool has_condemned;
 };
+
+/* What this broker has seen of a finished segment's objects, in ascending order of trust. */
+enum remote_presence { REMOTE_MISSING, REMOTE_UNCHECKED, REMOTE_PRESENT };
 
 void remote_index_init(struct remote_index *index, struct mem *mem, uint64_t seed);
 
@@ -34,6 +38,15 @@ MUST_USE bool remote_index_apply(struct remote_index *index, const struct remote
  * even if it fails, so no lookup returns the segment from now on. */
 void remote_index_condemn(struct remote_index *index, struct uuid id);
 
+/* The fence has risen, so those writes can no longer take effect. */
+void remote_index_acquit_all(struct remote_index *index);
+
+/* A segment starts as REMOTE_UNCHECKED. An unknown id is ignored. */
+void remote_index_set_presence(struct remote_index *index,
+                               struct uuid id,
+                               enum remote_presence presence);
+enum remote_presence remote_index_presence(const struct remote_segment *segment);
+
 /* Whether the copy of a segment of an index is finished, and the segment is not condemned. */
 bool remote_index_readable(const struct remote_segment *segment);
 bool remote_index_condemned(const struct remote_segment *segment);
@@ -46,6 +59,12 @@ static inline uint32_t remote_index_count(const struct remote_index *index)
 /* Segments in any state: by position in the order of first offsets, or by id (NULL: none). O(1). */
 const struct remote_segment *remote_index_at(const struct remote_index *index, uint32_t position);
 const struct remote_segment *remote_index_get(const struct remote_index *index, struct uuid id);
+
+/* A position before which no segment has `offset` or a higher one. O(log n). */
+uint32_t remote_index_first_reaching(const struct remote_index *index, int64_t offset);
+
+/* Of the segments in state REMOTE_COPY_FINISHED, the last to reach it, or NULL. O(n). */
+const struct remote_segment *remote_index_last_finished(const struct remote_index *index);
 
 /* As remote_segment_common_end(), but offsets below the lineage's first epoch, which it cannot
  * judge, count as common. They are above the log start only if the epoch checkpoint was lost. */
@@ -81,7 +100,8 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
 /* How far the offsets from `offset` on are covered without a gap by readable segments of the
  * lineage; `offset` if it is not covered. A segment that ends in an abandoned branch counts only if
  * an entirely valid one follows, since a new follower could not start from its producer snapshot.
- */
+ * Only segments with at least the presence `least` count. */
 int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
-                                 int64_t offset);
+                                 int64_t offset,
+                                 enum remote_presence least);

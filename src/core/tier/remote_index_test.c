@@ -2,7 +2,8 @@
 #include "core/tier/remote_index.h"
 
 #include "base/bytes.h"
-#include "core/tier/remote_policy.h"
+#include "core/tier/remote_fence.h"
+#include "core/tier/remote_removal.h"
 #include "test/rig/core.h"
 
 #define EPOCHS(...)                                                                                \
@@ -84,6 +85,7 @@ static void copy(struct rig *rig,
 {
     start(rig, number, end, epochs, count);
     update(rig, number, REMOTE_COPY_FINISHED);
+    remote_index_set_presence(&rig->index, id_of(number), REMOTE_PRESENT);
 }
 
 /* The log starts with its first epoch, and is led in its last. */
@@ -97,7 +99,8 @@ static void lead(struct rig *rig,
     rig->log.leader_epoch = epochs[count - 1].epoch;
     rig->log.log_start = epochs[0].start;
     rig->log.local_start = local;
-    rig->log.copied_end = remote_index_covered_end(&rig->index, &rig->log.lineage, local);
+    rig->log.copied_end =
+        remote_index_covered_end(&rig->index, &rig->log.lineage, local, REMOTE_UNCHECKED);
 }
 
 static void expect_find(struct rig *rig, int64_t offset, int64_t number, int64_t end)
@@ -109,9 +112,14 @@ static void expect_find(struct rig *rig, int64_t offset, int64_t number, int64_t
     if (segment != NULL) assert_int_equal(found_end, end);
 }
 
+static int64_t removable(struct rig *rig, struct remote_authority authority)
+{
+    return number_of(remote_removal_next(&rig->log, &authority).segment);
+}
+
 static int64_t garbage(struct rig *rig, int64_t common_start)
 {
-    return number_of(remote_policy_garbage(&rig->log, common_start));
+    return removable(rig, (struct remote_authority){REMOTE_MANDATE_TIERED, common_start, false});
 }
 
 static void delete_segment(struct rig *rig, int64_t number)
@@ -212,7 +220,104 @@ static void test_a_deposed_leader_leaves_later_epochs_alone(void **state)
     copy(rig, 2, 50, EPOCHS({0, 0}, {40, 1}));
     lead(rig, 120, 200, EPOCHS({120, 0}));
     assert_int_equal(garbage(rig, 120), NONE);
-    assert_null(remote_policy_discard(&rig->log));
+    assert_int_equal(
+        removable(rig, (struct remote_authority){REMOTE_MANDATE_TIERING_OFF, 120, true}), NONE);
+}
+
+static void test_a_fenced_leader_only_finishes_recorded_deletions(void **state)
+{
+    struct rig *rig = *state;
+    struct remote_authority off = {REMOTE_MANDATE_TIERING_OFF, 100, true};
+    copy(rig, 1, 100, EPOCHS({0, 0}));
+    lead(rig, 100, 200, EPOCHS({100, 0}));
+    assert_int_equal(removable(rig, off), 1);
+    assert_int_equal(
+        removable(rig, (struct remote_authority){REMOTE_MANDATE_TIERING_OFF, 100, false}), NONE);
+    assert_int_equal(removable(rig, (struct remote_authority){REMOTE_MANDATE_NONE, 100, true}),
+                     NONE);
+    remote_index_condemn(&rig->index, id_of(1));
+    rig->log.fence_epoch = 1;
+    assert_int_equal(removable(rig, off), NONE);
+    assert_int_equal(garbage(rig, 100), NONE);
+    update(rig, 1, REMOTE_DELETE_STARTED);
+    assert_int_equal(removable(rig, (struct remote_authority){REMOTE_MANDATE_NONE, -1, false}), 1);
+}
+
+static void test_the_fence_voids_deletions_of_earlier_epochs(void **state)
+{
+    struct remote_fence fence = {0};
+    struct remote_stamp old = {.flags = REMOTE_STAMP_PRESENT, .leader_epoch = 1};
+    struct remote_stamp new = {.flags = REMOTE_STAMP_PRESENT, .leader_epoch = 2};
+    struct remote_segment known = {
+        .state = REMOTE_COPY_FINISHED, .stamped = true, .leader_epoch = 1};
+    remote_fence_apply(&fence, &old);
+    assert_true(remote_fence_admits(&fence, &old, REMOTE_DELETE_STARTED, &known));
+    assert_true(remote_fence_outdated(&fence, &new));
+    remote_fence_apply(&fence, &new);
+    remote_fence_apply(&fence, &old);
+    assert_false(remote_fence_outdated(&fence, &new) || remote_fence_outdated(&fence, &old));
+    assert_false(remote_fence_admits(&fence, &old, REMOTE_DELETE_STARTED, &known));
+    assert_true(
+        remote_fence_admits(&fence, &(struct remote_stamp){0}, REMOTE_DELETE_STARTED, &known));
+    known.state = REMOTE_COPY_STARTED;
+    assert_true(remote_fence_admits(&fence, &old, REMOTE_DELETE_STARTED, &known));
+    known.leader_epoch = 2;
+    assert_false(remote_fence_admits(&fence, &old, REMOTE_DELETE_STARTED, &known));
+    remote_fence_apply(&fence,
+                       &(struct remote_stamp){.flags = REMOTE_STAMP_PRESENT | REMOTE_STAMP_RESET});
+    assert_int_equal(remote_fence_epoch(&fence), -1);
+}
+
+static void test_a_retention_that_nobody_shortened_is_lost(void **state)
+{
+    struct remote_fence fence = {
+        .latest = {REMOTE_STAMP_PRESENT, 0, 50, {1000, REMOTE_RETENTION_UNSET}}
+    };
+    struct remote_limits shorter = {999, REMOTE_RETENTION_UNSET};
+    assert_true(remote_fence_retention_lost(&fence, shorter, 49));
+    assert_false(remote_fence_retention_lost(&fence, shorter, 50));
+    assert_true(remote_fence_retention_lost(
+        &fence, (struct remote_limits){REMOTE_RETENTION_UNSET, -1}, 49));
+    assert_true(remote_fence_retention_lost(&fence, (struct remote_limits){1000, 5}, 49));
+    fence.latest.flags |= REMOTE_STAMP_RETENTION_LOST;
+    assert_true(remote_fence_retention_lost(&fence, shorter, 50));
+    assert_false(remote_fence_retention_lost(&fence, (struct remote_limits){1001, -1}, 49));
+}
+
+static void test_an_unfinished_copy_of_another_branch_stays(void **state)
+{
+    struct rig *rig = *state;
+    start(rig, 1, 100, EPOCHS({0, 0}));
+    start(rig, 2, 200, EPOCHS({100, 0}));
+    copy(rig, 3, 300, EPOCHS({0, 0}, {50, 1}));
+    lead(rig, 300, 400, EPOCHS({0, 0}, {50, 1}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    lead(rig, 300, 400, EPOCHS({150, 1}));
+    assert_int_equal(garbage(rig, 150), 1);
+    delete_segment(rig, 1);
+    assert_int_equal(garbage(rig, 150), NONE);
+}
+
+static void test_only_verified_copies_replace_an_incomplete_one(void **state)
+{
+    struct rig *rig = *state;
+    start(rig, 1, 100, EPOCHS({0, 0}));
+    start(rig, 2, 100, EPOCHS({0, 0}));
+    update(rig, 2, REMOTE_COPY_FINISHED);
+    lead(rig, 100, 200, EPOCHS({0, 0}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    assert_int_equal(number_of(remote_removal_unverified(&rig->log)), 2);
+    remote_index_set_presence(&rig->index, id_of(2), REMOTE_MISSING);
+    assert_int_equal(garbage(rig, 0), NONE);
+    lead(rig, 0, 200, EPOCHS({0, 0}));
+    assert_int_equal(rig->log.copied_end, 0);
+    copy(rig, 3, 100, EPOCHS({0, 0}));
+    assert_null(remote_removal_unverified(&rig->log));
+    for (int64_t number = 1; number <= 2; number++) {
+        assert_int_equal(garbage(rig, 0), number);
+        delete_segment(rig, number);
+    }
+    assert_int_equal(garbage(rig, 0), NONE);
 }
 
 static void test_a_deleted_segment_is_not_counted_as_copied(void **state)
@@ -226,7 +331,9 @@ static void test_a_deleted_segment_is_not_counted_as_copied(void **state)
     assert_int_equal(retain(rig, -1, -1, 3000), 0);
     assert_int_equal(retain(rig, 0, 0, 3000), 0);
     lead(rig, 150, 300, EPOCHS({0, 0}));
-    assert_int_equal(retain(rig, -1, -1, 1000), 100); /* Neither tier has the offsets below. */
+    assert_int_equal(retain(rig, -1, -1, 1000), 0); /* The records of the rest may be lost. */
+    rig->log.removed_end = 100;
+    assert_int_equal(retain(rig, -1, -1, 1000), 100);
 }
 
 static void test_size_retention_counts_each_offset_once(void **state)
@@ -377,6 +484,11 @@ int main(void)
         TEST(test_an_abandoned_branch_is_never_served_and_finally_deleted),
         TEST(test_a_former_leaders_copy_is_deleted_only_when_others_cover_it),
         TEST(test_a_deposed_leader_leaves_later_epochs_alone),
+        TEST(test_a_fenced_leader_only_finishes_recorded_deletions),
+        TEST(test_the_fence_voids_deletions_of_earlier_epochs),
+        TEST(test_a_retention_that_nobody_shortened_is_lost),
+        TEST(test_an_unfinished_copy_of_another_branch_stays),
+        TEST(test_only_verified_copies_replace_an_incomplete_one),
         TEST(test_a_deleted_segment_is_not_counted_as_copied),
         TEST(test_size_retention_counts_each_offset_once),
         TEST(test_deletion_waits_for_the_log_start_of_the_isr),

@@ -57,7 +57,7 @@ int64_t remote_policy_first_offset(const struct remote_log *log)
     return MAX(log->log_start, MIN(log->local_start, walk.segment->offset_first));
 }
 
-static bool is_expired(const struct remote_log *log, const struct remote_segment *segment)
+bool remote_policy_expired(const struct remote_log *log, const struct remote_segment *segment)
 {
     return log->retention.ms >= 0 && segment->max_timestamp_ms < log->wall_ms - log->retention.ms;
 }
@@ -66,63 +66,18 @@ int64_t remote_policy_log_start(const struct remote_log *log, uint64_t uncopied_
 {
     struct remote_limits retention = log->retention;
     struct walk walk;
-    int64_t start = remote_policy_first_offset(log);
+    int64_t first = remote_policy_first_offset(log);
+    int64_t start = first;
     uint64_t total = uncopied_bytes;
     for (walk = walk_from(start); retention.bytes >= 0 && walk_next(log, &walk);)
         total += walk.bytes;
     for (walk = walk_from(start); walk_next(log, &walk); start = walk.cursor.offset) {
         bool excess = retention.bytes >= 0 && total - walk.bytes >= (uint64_t)retention.bytes;
-        if (!excess && !is_expired(log, walk.segment)) break;
+        if (!excess && !remote_policy_expired(log, walk.segment)) break;
         if (retention.bytes >= 0) total -= walk.bytes;
     }
-    return start;
-}
-
-static int32_t last_epoch(const struct remote_segment *segment)
-{
-    return segment->epochs[segment->epoch_count - 1].epoch;
-}
-
-/* This leader has been replaced and does not know it yet. */
-static bool is_of_successor(const struct remote_log *log, const struct remote_segment *segment)
-{
-    return last_epoch(segment) > log->leader_epoch;
-}
-
-static bool is_garbage(const struct remote_log *log,
-                       const struct remote_segment *segment,
-                       int64_t common_start)
-{
-    if (segment->state == REMOTE_DELETE_STARTED || remote_index_condemned(segment)) return true;
-    if (is_of_successor(log, segment)) return false;
-    int64_t end = remote_index_usable_end(segment, &log->lineage);
-    bool abandoned = end == segment->offset_first;
-    /* A former leader may still finish this copy, and replicas would then rely on it. Or the record
-     * of its end was lost. So it goes only when other segments have its records. */
-    if (segment->state == REMOTE_COPY_STARTED) {
-        int64_t first = MAX(segment->offset_first, log->log_start);
-        return abandoned || end <= remote_index_covered_end(log->index, &log->lineage, first);
-    }
-    if (!abandoned) return end <= common_start;
-    /* Another unclean election can bring a branch back, and after the loss of a disk it is the only
-     * copy of its records. So it stays until retention passes it. */
-    return segment->offset_first < common_start || is_expired(log, segment);
-}
-
-const struct remote_segment *remote_policy_garbage(const struct remote_log *log,
-                                                   int64_t common_start)
-{
-    assert(common_start <= log->log_start);
-    for (uint32_t i = 0; i < remote_index_count(log->index); i++) {
-        const struct remote_segment *segment = remote_index_at(log->index, i);
-        if (is_garbage(log, segment, common_start)) return segment;
-    }
-    return NULL;
-}
-
-const struct remote_segment *remote_policy_discard(const struct remote_log *log)
-{
-    if (remote_index_count(log->index) == 0) return NULL;
-    const struct remote_segment *segment = remote_index_at(log->index, 0);
-    return is_of_successor(log, segment) ? NULL : segment;
+    if (start > first) return start;
+    /* Compaction may have removed the offsets below the first epoch. */
+    int64_t known = log->lineage.epoch_count > 0 ? log->lineage.epochs[0].start : first;
+    return MIN(first, MAX(log->log_start, MAX(log->removed_end, known)));
 }

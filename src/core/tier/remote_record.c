@@ -3,10 +3,43 @@
 
 #include "base/bytes.h"
 #include "base/sort.h"
+#include "core/tagged_field.h"
 #include "gen/remote_log_segment_metadata_record.h"
 #include "gen/remote_log_segment_metadata_update_record.h"
 
 enum { FRAME_VERSION = 1, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, HEADER_BYTES = 3 };
+
+#define STAMP_TAG 10004U
+
+static struct remote_stamp decode_stamp(struct view tags)
+{
+    struct remote_stamp stamp = {0};
+    struct reader in;
+    if (!reader_find_tag(tags, STAMP_TAG, &in)) return stamp;
+    stamp.flags = reader_u8(&in) | REMOTE_STAMP_PRESENT;
+    stamp.leader_epoch = reader_varint(&in);
+    stamp.metadata_offset = reader_varlong(&in);
+    stamp.retention.ms = reader_varlong(&in);
+    stamp.retention.bytes = reader_varlong(&in);
+    return in.fault == READER_OK ? stamp : (struct remote_stamp){0};
+}
+
+/* Null: no memory. */
+static struct view encode_stamp(const struct remote_stamp *stamp, struct arena *arena)
+{
+    const int64_t numbers[] = {stamp->leader_epoch, stamp->metadata_offset, stamp->retention.ms,
+                               stamp->retention.bytes};
+    uint8_t value[1 + 10 * ARRAY_SIZE(numbers)] = {stamp->flags};
+    uint32_t size = 1;
+    if (stamp->flags == 0) return VIEW_EMPTY;
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        uint64_t rest = (uint64_t)numbers[i] << 1 ^ (numbers[i] < 0 ? UINT64_MAX : 0);
+        for (; rest >= 128; rest >>= 7)
+            value[size++] = (uint8_t)(rest | 128);
+        value[size++] = (uint8_t)rest;
+    }
+    return tagged_field_encode(arena, STAMP_TAG, view_of(value, size));
+}
 
 static int by_epoch(const void *a, const void *b)
 {
@@ -45,8 +78,11 @@ static bool decode_segment(struct reader *in, struct arena *arena, struct remote
     out->partition.partition = value.remote_log_segment_id.topic_id_partition.partition;
     out->event_wall_ms = value.event_timestamp_ms;
     out->broker_id = value.broker_id;
+    out->stamp = decode_stamp(value.tags);
     out->segment = (struct remote_segment){
         .id = value.remote_log_segment_id.id,
+        .stamped = out->stamp.flags != 0,
+        .leader_epoch = out->stamp.leader_epoch,
         .offset_first = value.start_offset,
         .offset_end = value.end_offset + 1,
         .max_timestamp_ms = value.max_timestamp_ms,
@@ -70,6 +106,7 @@ static bool decode_update(struct reader *in, struct arena *arena, struct remote_
     out->partition.partition = value.remote_log_segment_id.topic_id_partition.partition;
     out->event_wall_ms = value.event_timestamp_ms;
     out->broker_id = value.broker_id;
+    out->stamp = decode_stamp(value.tags);
     out->segment = (struct remote_segment){
         .id = value.remote_log_segment_id.id,
         .custom_metadata = value.custom_metadata,
@@ -125,10 +162,11 @@ static struct view encode_segment(const struct remote_record *record, struct are
         .custom_metadata = segment->custom_metadata,
         .remote_log_segment_state = REMOTE_COPY_STARTED,
         .txn_index_empty = segment->txn_index_empty,
+        .tags = encode_stamp(&record->stamp, arena),
     };
     value.segment_leader_epochs.items =
         arena_get(arena, segment->epoch_count * sizeof(*value.segment_leader_epochs.items));
-    if (value.segment_leader_epochs.items == NULL) return VIEW_NULL;
+    if (value.segment_leader_epochs.items == NULL || value.tags.null) return VIEW_NULL;
     for (uint32_t i = 0; i < segment->epoch_count; i++) {
         value.segment_leader_epochs.items[i].leader_epoch = segment->epochs[i].epoch;
         value.segment_leader_epochs.items[i].offset = segment->epochs[i].start;
@@ -149,7 +187,9 @@ struct view remote_record_encode(const struct remote_record *record, struct aren
         .event_timestamp_ms = record->event_wall_ms,
         .custom_metadata = record->segment.custom_metadata,
         .remote_log_segment_state = (int8_t)record->segment.state,
+        .tags = encode_stamp(&record->stamp, arena),
     };
+    if (value.tags.null) return VIEW_NULL;
     return encode(&wire_remote_log_segment_metadata_update_record, TYPE_UPDATE, &value, arena);
 }
 

@@ -5,11 +5,14 @@
  * invalid value stops the metadata consumer of a Kafka broker for good, so encoding asserts what
  * decoding checks.
  *
+ * The stamp is tagged field 10004 of either record: one byte of flags, and as zigzag varints the
+ * leader epoch, the metadata offset, retention.ms and retention.bytes. Further bytes are ignored.
+ *
  * Pure. Thread: any. */
 #pragma once
 
 #include "base/arena.h"
-#include "core/tier/remote_segment.h"
+#include "core/tier/remote_fence.h"
 
 #define REMOTE_METADATA_TOPIC "__remote_log_metadata"
 
@@ -20,6 +23,7 @@ struct remote_record {
     struct remote_segment segment;
     int64_t event_wall_ms;
     int32_t broker_id;
+    struct remote_stamp stamp;
 };
 
 /* Views point into `value`, and the epochs into `arena`. False: the value is null, invalid or of

@@ -23,6 +23,11 @@ struct remote_epoch {
     int32_t epoch;
 };
 
+/* A limit by age and one by size. Negative: unlimited. */
+struct remote_limits {
+    int64_t ms, bytes;
+};
+
 struct remote_partition {
     struct view topic;
     struct uuid topic_id;
@@ -40,6 +45,8 @@ struct remote_segment {
     uint32_t size_bytes;  /* Of the batches, before compression or encryption by the plugin. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
+    bool stamped;         /* Its first record has a stamp (remote_fence.h), with this epoch: */
+    int32_t leader_epoch; /* Of the broker that copied it. */
 };
 
 /* The history of one replica's log. */

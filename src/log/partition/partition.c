@@ -281,17 +281,32 @@ uint32_t log_segments(const struct log *log)
     return log->state == LOG_LOADING ? 0 : log->segment_count;
 }
 
+/* See log_holds_remote(). Any retention would give up the remote records with the first segment. */
+static void hold_remote(struct log *log)
+{
+    struct log_config *config = &log->config;
+    if (!config->remote_protected || !log_is_loaded(log) || log->start == log->local_start ||
+        log->lost_epochs)
+        return;
+    config->remote_storage = config->remote_copy_disabled = config->remote_held = true;
+    config->retention_ms = config->retention_bytes = -1;
+    config->cleanup_compact = false;
+}
+
 void log_configure(struct log *log, const struct log_config *config)
 {
-    log->logs->changed.start_offsets |= config->remote_storage && !log->config.remote_storage;
+    bool was_tiered = log->config.remote_storage;
+    log->logs->changed.start_offsets |= config->remote_storage && !was_tiered;
     log->config = *config;
     log->configured = true;
+    if (was_tiered) hold_remote(log);
     log_apply_tiering(log);
 }
 
 /* Without the epochs, remote retention would take the remote segments for an abandoned branch. */
 void log_apply_tiering(struct log *log)
 {
+    if (log->checkpoint.start >= 0) hold_remote(log); /* It lists every tiered log. */
     if (!log->config.remote_storage) log->remote_end = 0;
     if (!log_is_loaded(log) || !log->configured) return;
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);

@@ -184,7 +184,8 @@ static inline bool log_is_readable(const struct log *log)
  * its topic's config is known, and must then preserve what a tiered one needs. */
 static inline bool log_may_be_tiered(const struct log *log)
 {
-    return log->config.remote_storage || (!log->configured && log->kind == LOG_KIND_REPLICA);
+    return log->config.remote_storage || (!log->configured && log->kind == LOG_KIND_REPLICA) ||
+           (log->config.remote_protected && log->checkpoint.start >= 0);
 }
 
 static inline bool log_needs_recovery(const struct log *log)

@@ -9,6 +9,11 @@ bool log_is_tiered(const struct log *log)
     return log->config.remote_storage;
 }
 
+bool log_holds_remote(const struct log *log)
+{
+    return log->config.remote_held;
+}
+
 int64_t log_local_start(const struct log *log)
 {
     return log->local_start;

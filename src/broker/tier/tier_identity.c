@@ -1,0 +1,313 @@
+/* tier_identity.c - see tier_identity.h.
+ *
+ *   get the marker -> missing: read the metadata -> get a copy of each broker -> put the marker */
+#include "broker/tier/tier_identity.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "broker/tier/tier_metadata.h"
+#include "core/tier/remote_survey.h"
+#include "tier/marker.h"
+
+#define SAMPLES_PER_BROKER 3U   /* One may be deleted meanwhile, or be lost. */
+#define SURVEY_PAUSE_MS    1000 /* At least, between refreshes that read all metadata. */
+
+#define ADVICE                                                                                     \
+    "; mount the volume or correct the bucket and prefix, or accept this store with "              \
+    "\"dohle tier adopt\""
+
+enum check_step { IDLE, STARTING, GET_MARKER, READ_METADATA, GET_SAMPLE, PUT_MARKER, FIRST_MARKER };
+
+struct tier_identity {
+    struct tier *tier;
+    enum check_step step;
+    enum tier_verdict verdict;
+    bool marked;
+    uint64_t started; /* Checks. */
+    int64_t ended_ms;
+    struct list waits;
+    struct shard_timer timer;
+    struct io_object_op op;
+    uint8_t byte;
+    char key[IO_OBJECT_KEY_BYTES];
+    char problem[TIER_FAILURE_BYTES]; /* Of the last check that had one. */
+    char refusal[TIER_FAILURE_BYTES]; /* Of the last verdict TIER_STORE_FOREIGN. */
+
+    /* From READ_METADATA to the end of the check. */
+    struct remote_survey survey;
+    struct tier_metadata reader;
+    const struct remote_sample *sample;
+    uint32_t misses; /* Of the sample's broker. */
+    bool denied;     /* The marker could not be read. */
+};
+
+static void start_soon(struct tier_identity *identity)
+{
+    if (identity->step != IDLE || identity->tier->stopped) return;
+    identity->step = STARTING;
+    shard_timer_set(identity->tier->node->shard, &identity->timer, tier_now_ms(identity->tier));
+}
+
+static void note_verdict(struct tier_identity *identity, enum tier_verdict verdict)
+{
+    struct tier *tier = identity->tier;
+    if (verdict == TIER_STORE_FOREIGN)
+        memcpy(identity->refusal, identity->problem, TIER_FAILURE_BYTES);
+    if (verdict == TIER_STORE_UNKNOWN || verdict == identity->verdict) return;
+    if (verdict == TIER_STORE_FOREIGN)
+        say(tier->node->say, SAY_ERROR, SAY_IN_LOG,
+            "copying has stopped, and local segments are kept: %s", identity->problem);
+    else if (identity->verdict == TIER_STORE_FOREIGN && verdict == TIER_STORE_OURS)
+        say(tier->node->say, SAY_INFO, SAY_IN_LOG, "the store of this cluster is back");
+    identity->verdict = verdict;
+    map_foreach (node, &tier->partitions)
+        tier_partition_wake(container_of(node, struct tier_partition, by_key));
+}
+
+static void end_check(struct tier_identity *identity, enum tier_verdict verdict)
+{
+    bool usable = verdict == TIER_STORE_OURS || verdict == TIER_STORE_UNUSED;
+    if (identity->step >= READ_METADATA && identity->step != FIRST_MARKER)
+        remote_survey_free(&identity->survey);
+    identity->step = IDLE;
+    identity->ended_ms = tier_now_ms(identity->tier);
+    note_verdict(identity, verdict);
+    while (!list_empty(&identity->waits)) {
+        struct tier_identity_wait *wait =
+            container_of(identity->waits.next, struct tier_identity_wait, link);
+        if (wait->check > identity->started && !identity->tier->stopped) break;
+        list_remove(&wait->link);
+        wait->done(wait, verdict, usable ? NULL : identity->problem);
+    }
+    if (!list_empty(&identity->waits)) start_soon(identity);
+}
+
+static void fail_check(struct tier_identity *identity)
+{
+    (void)snprintf(identity->problem, sizeof(identity->problem), "object \"%.240s\": %s",
+                   identity->key, identity->op.error);
+    end_check(identity, identity->op.result == -ENODEV ? TIER_STORE_ABSENT : TIER_STORE_UNKNOWN);
+}
+
+static void use_marker_key(struct tier_identity *identity)
+{
+    tier_marker_key(identity->tier->store.format, node_cluster_id(identity->tier->node),
+                    identity->key);
+}
+
+static void get(struct tier_identity *identity, enum check_step step)
+{
+    identity->step = step;
+    io_object_get(identity->tier->store.objects, &identity->op, identity->key, 0, &identity->byte,
+                  1);
+}
+
+static void put_marker(struct tier_identity *identity, enum check_step step)
+{
+    identity->step = step;
+    use_marker_key(identity);
+    io_object_put(identity->tier->store.objects, &identity->op, identity->key, TIER_MARKER_TEXT,
+                  strlen(TIER_MARKER_TEXT));
+}
+
+/* ---- a store without the marker -------------------------------------------------------------- */
+
+static void get_sample(struct tier_identity *identity, const struct remote_sample *sample)
+{
+    identity->sample = sample;
+    tier_format_key(identity->tier->store.format, &sample->partition, &sample->segment,
+                    TIER_OBJECT_LOG, identity->key);
+    get(identity, GET_SAMPLE);
+}
+
+static void sample_found(struct tier_identity *identity)
+{
+    const struct remote_sample *next =
+        remote_survey_next_broker(&identity->survey, identity->sample);
+    identity->misses = 0;
+    if (next != NULL)
+        get_sample(identity, next);
+    else
+        put_marker(identity, PUT_MARKER);
+}
+
+static void sample_missing(struct tier_identity *identity)
+{
+    const struct remote_sample *next = remote_survey_earlier(&identity->survey, identity->sample);
+    if (next != NULL && ++identity->misses < SAMPLES_PER_BROKER) {
+        get_sample(identity, next);
+        return;
+    }
+    (void)snprintf(identity->problem, sizeof(identity->problem),
+                   "the store does not hold this cluster's copies: it has neither the cluster's "
+                   "marker nor \"%.300s\", which broker %d copied" ADVICE,
+                   identity->key, identity->sample->broker_id);
+    end_check(identity, TIER_STORE_FOREIGN);
+}
+
+static bool was_marked(const struct tier_identity *identity)
+{
+    struct view config =
+        topic_setting(identity->tier->node, VIEW(REMOTE_METADATA_TOPIC), VIEW(TIER_MARKED_CONFIG));
+    return identity->marked || identity->survey.store_marked || view_is(config, "true");
+}
+
+static void survey_ended(struct tier_identity *identity)
+{
+    const struct remote_sample *first = remote_survey_next_broker(&identity->survey, NULL);
+    identity->misses = 0;
+    if (first != NULL) {
+        get_sample(identity, first);
+    } else if (!was_marked(identity)) {
+        end_check(identity, TIER_STORE_UNUSED);
+    } else if (identity->denied) {
+        fail_check(identity);
+    } else {
+        (void)snprintf(identity->problem, sizeof(identity->problem),
+                       "the store is not the one that this cluster has used: it lacks the marker "
+                       "\"%.300s\"" ADVICE,
+                       identity->key);
+        end_check(identity, TIER_STORE_FOREIGN);
+    }
+}
+
+static void read_partition(struct tier_identity *identity, int32_t index);
+
+static void partition_read(struct tier_metadata *reader)
+{
+    struct tier_identity *identity = container_of(reader, struct tier_identity, reader);
+    if (reader->index + 1 < identity->tier->metadata_count)
+        read_partition(identity, reader->index + 1);
+    else
+        survey_ended(identity);
+}
+
+static void read_partition(struct tier_identity *identity, int32_t index)
+{
+    tier_metadata_init(&identity->reader, identity->tier, index);
+    identity->reader.survey = &identity->survey;
+    identity->reader.surveyed = partition_read;
+    (void)tier_metadata_sync(&identity->reader);
+}
+
+/* Without s3:ListBucket, S3 denies access to an object that does not exist. */
+static void marker_missing(struct tier_identity *identity)
+{
+    struct tier *tier = identity->tier;
+    identity->denied = identity->op.result == -EACCES;
+    identity->step = READ_METADATA;
+    remote_survey_init(&identity->survey, tier->node->mem, tier->partitions.seed);
+    read_partition(identity, 0);
+}
+
+/* ---- checks ---------------------------------------------------------------------------------- */
+
+static void op_done(struct io_object_op *op)
+{
+    struct tier_identity *identity = container_of(op, struct tier_identity, op);
+    enum check_step step = identity->step;
+    if (identity->tier->stopped) {
+        end_check(identity, TIER_STORE_UNKNOWN);
+    } else if (step == FIRST_MARKER) {
+        identity->marked = op->result >= 0;
+        end_check(identity, identity->marked ? TIER_STORE_OURS : TIER_STORE_UNKNOWN);
+        tier_marking_ended(identity->tier);
+    } else if (step == PUT_MARKER || (step == GET_MARKER && op->result >= 0)) {
+        identity->marked |= op->result >= 0; /* Else the next check tries again. */
+        end_check(identity, TIER_STORE_OURS);
+    } else if (step == GET_MARKER && (op->result == -ENOENT || op->result == -EACCES)) {
+        marker_missing(identity);
+    } else if (step == GET_SAMPLE && op->result >= 0) {
+        sample_found(identity);
+    } else if (step == GET_SAMPLE && op->result == -ENOENT) {
+        sample_missing(identity);
+    } else {
+        fail_check(identity);
+    }
+}
+
+static void timer_fired(struct shard *shard, struct shard_timer *timer)
+{
+    struct tier_identity *identity = container_of(timer, struct tier_identity, timer);
+    identity->started++;
+    use_marker_key(identity);
+    get(identity, GET_MARKER);
+}
+
+void tier_identity_check(struct tier *tier, struct tier_identity_wait *wait)
+{
+    assert(!tier->stopped);
+    wait->check = tier->identity->started + 1;
+    list_append(&tier->identity->waits, &wait->link);
+    start_soon(tier->identity);
+}
+
+void tier_identity_mark(struct tier *tier)
+{
+    if (tier->identity->step == IDLE && tier->identity->verdict != TIER_STORE_FOREIGN)
+        put_marker(tier->identity, FIRST_MARKER);
+}
+
+void tier_identity_refresh(struct tier *tier)
+{
+    struct tier_identity *identity = tier->identity;
+    int64_t age_ms = tier_interval_ms(tier) / 2;
+    if (identity->verdict != TIER_STORE_OURS) age_ms = MAX(age_ms, SURVEY_PAUSE_MS);
+    if (identity->started == 0 || tier_now_ms(tier) - identity->ended_ms >= age_ms)
+        start_soon(identity);
+}
+
+enum tier_verdict tier_identity_verdict(const struct tier *tier)
+{
+    return tier->identity->verdict;
+}
+
+bool tier_identity_marked(const struct tier *tier)
+{
+    return tier->identity->marked;
+}
+
+const char *tier_identity_problem(const struct tier *tier)
+{
+    const struct tier_identity *identity = tier->identity;
+    if (identity->verdict == TIER_STORE_FOREIGN) return identity->refusal;
+    return identity->step == READ_METADATA ? tier_metadata_problem(&identity->reader) : NULL;
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+bool tier_identity_open(struct tier *tier)
+{
+    struct tier_identity *identity = mem_get(tier->node->mem, sizeof(*identity));
+    if (identity == NULL) return false;
+    identity->tier = tier;
+    identity->op.done = op_done;
+    list_init(&identity->waits);
+    shard_timer_init(&identity->timer, timer_fired);
+    tier_metadata_init(&identity->reader, tier, 0);
+    tier->identity = identity;
+    return true;
+}
+
+void tier_identity_stop(struct tier *tier)
+{
+    struct tier_identity *identity = tier->identity;
+    if (identity == NULL) return;
+    shard_timer_cancel(&identity->timer);
+    shard_timer_cancel(&identity->reader.timer);
+    if (identity->op.in_flight)
+        io_object_cancel(tier->store.objects, &identity->op);
+    else
+        end_check(identity, TIER_STORE_UNKNOWN);
+}
+
+bool tier_identity_idle(const struct tier *tier)
+{
+    return tier->identity == NULL || (tier->identity->step == IDLE && !tier->identity->reader.busy);
+}
+
+void tier_identity_close(struct tier *tier)
+{
+    tier->identity = mem_put(tier->node->mem, tier->identity, sizeof(*tier->identity));
+}

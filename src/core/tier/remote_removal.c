@@ -1,0 +1,126 @@
+/* remote_removal.c - see remote_removal.h. */
+#include "core/tier/remote_removal.h"
+
+static const struct {
+    const char *name, *text;
+} reasons[REMOTE_REASONS] = {
+    [REMOTE_REASON_LOG_START] = {"log_start",     "the log start offset has passed them"                                   },
+    [REMOTE_REASON_RETENTION] = {"retention",
+                                 "they are of an abandoned branch, and older than retention.ms"                            },
+    [REMOTE_REASON_DUPLICATE] = {"duplicate",     "it is incomplete, and verified copies hold them"                        },
+    [REMOTE_REASON_FAILED_COPY] = {"failed_copy",   "this broker could not finish the copy"                                  },
+    [REMOTE_REASON_TIERING_OFF] =
+        {"tiering_off",   "remote.storage.enable is false and remote.log.delete.on.disable is true"},
+    [REMOTE_REASON_TOPIC_DELETED] = {"topic_deleted", "the topic was deleted"                                                  },
+    [REMOTE_REASON_RESUMED] = {"resumed",       "its deletion had started earlier"                                       },
+};
+
+const char *remote_reason_name(enum remote_reason reason)
+{
+    return reasons[reason].name;
+}
+
+const char *remote_reason_text(enum remote_reason reason)
+{
+    return reasons[reason].text;
+}
+
+/* This leader has been replaced and does not know it yet. */
+static bool is_of_successor(const struct remote_log *log, const struct remote_segment *segment)
+{
+    return segment->epochs[segment->epoch_count - 1].epoch > log->leader_epoch;
+}
+
+/* A former leader may still finish such a copy, or the record of its end was lost. */
+static bool is_incomplete(const struct remote_segment *segment)
+{
+    return segment->state == REMOTE_COPY_STARTED ||
+           (remote_index_readable(segment) && remote_index_presence(segment) == REMOTE_MISSING);
+}
+
+/* Whether other segments hold its offsets from `first` on. */
+static bool is_duplicate(const struct remote_log *log,
+                         const struct remote_segment *segment,
+                         int64_t first,
+                         enum remote_presence least)
+{
+    return is_incomplete(segment) &&
+           remote_index_usable_end(segment, &log->lineage) == segment->offset_end &&
+           remote_index_covered_end(log->index, &log->lineage, first, least) >= segment->offset_end;
+}
+
+/* REMOTE_REASONS: it stays. */
+static enum remote_reason judge_tiered(const struct remote_log *log,
+                                       const struct remote_segment *segment,
+                                       int64_t common_start)
+{
+    if (segment->offset_end <= common_start) return REMOTE_REASON_LOG_START;
+    if (is_duplicate(log, segment, MAX(segment->offset_first, common_start), REMOTE_PRESENT))
+        return REMOTE_REASON_DUPLICATE;
+    /* Another unclean election can bring a branch back, and after the loss of a disk it is the only
+     * copy of its records. So it stays until retention passes it. */
+    int64_t end = remote_index_usable_end(segment, &log->lineage);
+    bool unused = end == segment->offset_first || end <= common_start;
+    return unused && remote_policy_expired(log, segment) ? REMOTE_REASON_RETENTION : REMOTE_REASONS;
+}
+
+static enum remote_reason judge(const struct remote_log *log,
+                                const struct remote_authority *authority,
+                                const struct remote_segment *segment)
+{
+    if (segment->state == REMOTE_DELETE_STARTED) return REMOTE_REASON_RESUMED;
+    if (authority->mandate == REMOTE_MANDATE_TOPIC_DELETED) return REMOTE_REASON_TOPIC_DELETED;
+    if (authority->mandate == REMOTE_MANDATE_NONE || log->fence_epoch > log->leader_epoch)
+        return REMOTE_REASONS;
+    if (remote_index_condemned(segment)) return REMOTE_REASON_RESUMED;
+    if (is_of_successor(log, segment)) return REMOTE_REASONS;
+    if (authority->mandate == REMOTE_MANDATE_TIERED)
+        return judge_tiered(log, segment, authority->common_start);
+    bool unused =
+        segment->offset_end <= authority->common_start || authority->common_start == log->log_start;
+    return unused && (segment->stamped || authority->confirmed) ? REMOTE_REASON_TIERING_OFF
+                                                                : REMOTE_REASONS;
+}
+
+struct remote_removal remote_removal_next(const struct remote_log *log,
+                                          const struct remote_authority *authority)
+{
+    for (uint32_t i = 0; i < remote_index_count(log->index); i++) {
+        const struct remote_segment *segment = remote_index_at(log->index, i);
+        enum remote_reason reason = judge(log, authority, segment);
+        if (reason != REMOTE_REASONS) return (struct remote_removal){segment, reason};
+    }
+    return (struct remote_removal){NULL, REMOTE_REASONS};
+}
+
+/* The first one with that presence that would extend the verified offsets from `first` on. */
+static const struct remote_segment *unverified_in(const struct remote_log *log,
+                                                  int64_t first,
+                                                  int64_t end,
+                                                  enum remote_presence presence)
+{
+    first = remote_index_covered_end(log->index, &log->lineage, first, REMOTE_PRESENT);
+    for (uint32_t i = remote_index_first_reaching(log->index, first);
+         first < end && i < remote_index_count(log->index); i++) {
+        const struct remote_segment *segment = remote_index_at(log->index, i);
+        if (segment->offset_first >= end) break;
+        if (remote_index_readable(segment) && remote_index_presence(segment) == presence &&
+            remote_segment_common_end(segment, &log->lineage) > MAX(first, segment->offset_first))
+            return segment;
+    }
+    return NULL;
+}
+
+const struct remote_segment *remote_removal_unverified(const struct remote_log *log)
+{
+    int64_t end = log->lineage.log_end;
+    const struct remote_segment *next = unverified_in(log, log->local_start, end, REMOTE_UNCHECKED);
+    for (uint32_t i = 0;
+         next == NULL && log->leader_epoch >= 0 && i < remote_index_count(log->index); i++) {
+        const struct remote_segment *segment = remote_index_at(log->index, i);
+        int64_t first = MAX(segment->offset_first, log->log_start);
+        if (is_duplicate(log, segment, first, REMOTE_UNCHECKED))
+            next = unverified_in(log, first, segment->offset_end, REMOTE_UNCHECKED);
+    }
+    return next != NULL ? next : unverified_in(log, log->local_start, end, REMOTE_MISSING);
+}

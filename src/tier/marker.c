@@ -1,0 +1,27 @@
+/* marker.c - see marker.h. */
+#include "tier/marker.h"
+
+#include <stdio.h>
+
+#define ID_BYTES_MAX 64U
+
+void tier_marker_key(const struct tier_format *format,
+                     struct view cluster_id,
+                     char key[IO_OBJECT_KEY_BYTES])
+{
+    size_t size = (size_t)snprintf(key, IO_OBJECT_KEY_BYTES, "%s" TIER_MARKER_NAME, format->prefix);
+    for (uint32_t i = 0; i < MIN(cluster_id.size, ID_BYTES_MAX); i++) {
+        uint8_t c = cluster_id.data[i];
+        bool plain = c > ' ' && c < 127 && c != '/' && c != '%';
+        size +=
+            (size_t)snprintf(key + size, IO_OBJECT_KEY_BYTES - size, plain ? "%c" : "%%%02X", c);
+    }
+}
+
+bool tier_marker_is_key(const struct tier_format *format, const char *key)
+{
+    size_t size = strlen(format->prefix);
+    return strncmp(key, format->prefix, size) == 0 &&
+           strncmp(key + size, TIER_MARKER_NAME, strlen(TIER_MARKER_NAME)) == 0 &&
+           strchr(key + size, '/') == NULL;
+}
