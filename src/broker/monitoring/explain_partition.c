@@ -212,7 +212,10 @@ static void text_disk(struct out *out, const struct subject *subject)
     else if (disk.symptom != DISK_FULL)
         out_format(out, " (a sync takes %d ms)", disk.latency_ms);
     if (disk.symptom != DISK_HEALTHY && subject->replica->aside == DISK_HEALTHY)
-        out_text(out, "; the replica stays, because too few others are in sync on better disks");
+        out_text(out,
+                 subject->replica->node->replicas->aside.enabled
+                     ? "; the replica stays, because too few others are in sync on better disks"
+                     : "; the replica stays, because dohle.disk.step.aside.enable is false");
     out_char(out, '\n');
 }
 

@@ -168,6 +168,21 @@ static void test_zero_disables(void **state)
     assert_int_equal(fill_and_free(&f), 0);
 }
 
+static void a_sync_is_overdue_only_if_it_takes_much_longer_than_earlier_ones(void **state)
+{
+    static const struct disk_health_options defaults = {500, 20000, 15000, 10000};
+    for (int64_t usual_ms = 1; usual_ms <= 1000; usual_ms *= 1000) {
+        struct disk_health health;
+        disk_health_init(&health, &defaults);
+        disk_health_synced(&health, 0, usual_ms);
+        for (int64_t now_ms = 0; now_ms <= 3000; now_ms += 125) {
+            (void)disk_health_poll(&health, &(struct disk_facts){.now_ms = now_ms});
+            assert_int_equal(disk_health_is_overdue(&health),
+                             now_ms >= (usual_ms == 1 ? 250 : 2125));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +194,7 @@ int main(void)
         cmocka_unit_test(test_pause_of_the_process),
         cmocka_unit_test(test_relapses_back_off),
         cmocka_unit_test(test_zero_disables),
+        cmocka_unit_test(a_sync_is_overdue_only_if_it_takes_much_longer_than_earlier_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

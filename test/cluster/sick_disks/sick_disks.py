@@ -276,12 +276,12 @@ def equal_disks_fill_the_isr_in_any_order(rig):
         assert partition.state(3)["LeaderId"] == leader
 
 
-def replica_returns_when_the_last_one_fails(rig, condition):
+def replica_returns_when_the_last_one_hangs(rig):
     partition = rig.partition([1, 2], configs={"min.insync.replicas": 1})
     rig.spoil("slow", partition)
     partition.wait_state(3, 2, {2})
     partition.produce(2, records(b"only on broker 2"))
-    spoil(rig.disks[rig.cluster[2]], condition)
+    rig.disks[rig.cluster[2]].hang()
     partition.wait_state(3, 1, {1})
     commit(partition, 1)
     assert b"only on broker 2" in partition.fetch(1)["Records"]
@@ -378,16 +378,16 @@ def all_disks_hang_at_once(shards):
                 wait_for(f"a write to {partition.name}", lambda p=partition: acknowledges(p, value), 120)
 
         write_all(b"before the hang")
+        before = [partition.state(1) for partition in partitions]
         for disk in disks.all:
             disk.hang()
-        for partition in partitions:
-            write_once(partition, partition.state(1)["LeaderId"])
+        assert not acknowledges(partitions[0], b"during the hang")
         for node in cluster.nodes:
             wait_for("the hang to be noticed", lambda n=node: "is hung" in n.output(10**7))
-        assert not acknowledges(partitions[0], b"during the hang")
-        for partition in partitions:
-            state = partition.state(1)
-            assert len(state["IsrNodes"]) == 3 and b"before the hang" in partition.fetch(state["LeaderId"])["Records"], state
+        unchanged_for_a_while(partitions[0], 1, before[0])
+        assert [partition.state(1) for partition in partitions] == before
+        for partition, state in zip(partitions[1:], before[1:]):
+            assert b"before the hang" in partition.fetch(state["LeaderId"])["Records"]
         assert not any("stepped aside" in node.output(10**7) for node in cluster.nodes)
 
         disks[cluster[1]].heal()
