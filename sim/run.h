@@ -35,9 +35,8 @@ struct run_result {
     struct population_told population;
     uint32_t faults[RUN_FAULTS]; /* That struck. */
     uint64_t counts[COUNTS];     /* Of the other worlds. */
-    uint32_t
-        unavailable; /* Bit i: data partition i took no write at the end of sick_disk_series(). */
-    char violation[256]; /* Empty: none. */
+    uint32_t unavailable;        /* Bit mask; see sick_disk_series(). */
+    char violation[256];         /* Empty: none. */
 };
 
 const char *run_fault_name(enum run_fault fault);

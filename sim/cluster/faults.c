@@ -1,9 +1,9 @@
 /* faults.c - see faults.h. */
 #include "sim/cluster/faults.h"
 
+#include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
-#include "sim/cluster/sick_disk.h"
 #include "sim/cluster/single.h"
 
 #define DISK_BYTES   (1U << 30)

@@ -91,31 +91,36 @@ static const struct {
     [FEATURE_DELETED_ORPHANS] = {"deleted-orphans",           0 },
 };
 
+/* With one node, every other seed has three shards; see --shards. */
+static const bool needs_cluster[FEATURES] = {
+    [FEATURE_SHARDS] = true,
+    [FEATURE_DYNAMIC_QUORUM] = true,
+    [FEATURE_VOTER_REMOVAL] = true,
+    [FEATURE_REPLICATED_DURABILITY] = true,
+    [FEATURE_SEVERAL_FETCHERS] = true,
+    [FEATURE_BLOCKED_SHARD] = true,
+    [FEATURE_STALE_REGISTRATION] = true,
+    [FEATURE_MIN_ISR_CHANGES] = true,
+    [FEATURE_UNCLEAN_ELECTIONS] = true,
+    [FEATURE_LONG_ABSENCE] = true,
+    [FEATURE_SLOW_SYNCS] = true,
+    [FEATURE_RETURNING_LEADER] = true,
+    [FEATURE_LASTING_SICK_DISK] = true,
+    [FEATURE_SEVERAL_SICK_DISKS] = true,
+    [FEATURE_LASTING_OUTAGES] = true,
+    [FEATURE_STORE_FAULTS] = true,
+    [FEATURE_LAST_TIERED_OFFSET] = true,
+    [FEATURE_REASSIGNMENTS] = true,
+    [FEATURE_THROTTLES] = true,
+    [FEATURE_MISTAKES] = true,
+    [FEATURE_PREFERRED_ELECTIONS] = true,
+};
+
 /* With one node. 0: the feature needs a cluster. */
 static uint32_t single_node_percent(enum feature feature)
 {
+    if (needs_cluster[feature]) return 0;
     switch (feature) {
-    case FEATURE_SHARDS: /* Every other seed has three; see --shards. */
-    case FEATURE_DYNAMIC_QUORUM:
-    case FEATURE_VOTER_REMOVAL:
-    case FEATURE_REPLICATED_DURABILITY:
-    case FEATURE_SEVERAL_FETCHERS:
-    case FEATURE_BLOCKED_SHARD:
-    case FEATURE_STALE_REGISTRATION:
-    case FEATURE_MIN_ISR_CHANGES:
-    case FEATURE_UNCLEAN_ELECTIONS:
-    case FEATURE_LONG_ABSENCE:
-    case FEATURE_SLOW_SYNCS:
-    case FEATURE_RETURNING_LEADER:
-    case FEATURE_LASTING_SICK_DISK:
-    case FEATURE_SEVERAL_SICK_DISKS:
-    case FEATURE_LASTING_OUTAGES:
-    case FEATURE_STORE_FAULTS:
-    case FEATURE_LAST_TIERED_OFFSET:
-    case FEATURE_REASSIGNMENTS:
-    case FEATURE_THROTTLES:
-    case FEATURE_MISTAKES:
-    case FEATURE_PREFERRED_ELECTIONS: return 0;
     case FEATURE_TIERED_STORAGE: return 4;
     case FEATURE_TRANSACTIONS: return 30;
     case FEATURE_CLASSIC_GROUPS:

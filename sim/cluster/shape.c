@@ -4,7 +4,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/clients/workload.h"
-#include "sim/cluster/sick_disk.h"
+#include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/single.h"
 
 /* A setting has one of two values, the same on all nodes. */

@@ -7,11 +7,11 @@
 
 #include "sim/clients/actor.h"
 #include "sim/cluster/cleanup.h"
+#include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/failover.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
-#include "sim/cluster/sick_disk.h"
 #include "sim/cluster/single.h"
 
 #define FETCHERS_STREAM 0xfe7c  /* Of random numbers. */

@@ -1,5 +1,5 @@
 /* progress.c - see progress.h. */
-#include "sim/cluster/progress.h"
+#include "sim/cluster/disks/progress.h"
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"

@@ -31,7 +31,7 @@ void sick_disk_begin(struct world *world,
                      uint32_t slow_ms);
 
 /* The phase with several lasting faults. It begins once `started` holds, and sets
- * world->unavailable. */
+ * world->unavailable: bit i if data partition i takes no write at its end. */
 void sick_disk_series(struct world *world, bool (*started)(struct world *world, bool required));
 
 /* The phase with one lasting fault. It begins once `started` holds. Does nothing with under three

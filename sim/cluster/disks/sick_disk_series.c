@@ -3,10 +3,10 @@
 #include "broker/disks.h"
 #include "broker/replica/directory.h"
 #include "core/disk/step_aside.h"
+#include "sim/cluster/disks/progress.h"
+#include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/inspect.h"
-#include "sim/cluster/progress.h"
 #include "sim/cluster/servers.h"
-#include "sim/cluster/sick_disk.h"
 
 #define SERIES_STREAM 0x51c4 /* Of random numbers, so that the faults do not depend on the run. */
 #define SLOW_MS       120U   /* A slow follower still keeps up within replica.lag.time.max.ms. */

@@ -1,5 +1,5 @@
 /* sick_disk.c - see sick_disk.h. */
-#include "sim/cluster/sick_disk.h"
+#include "sim/cluster/disks/sick_disk.h"
 
 #include <errno.h>
 
