@@ -153,6 +153,7 @@ static void run_phases(struct world *world)
     /* Most seeds let the cluster form first, so that the faults meet data. */
     int64_t calm_us = chance_below(&world->faults, 600000);
     if (world->features[FEATURE_SEVERAL_SICK_DISKS]) sick_disk_series(world, has_topic);
+    if (world->features[FEATURE_NO_STEPPING_ASIDE]) return;
     if (world->features[FEATURE_LASTING_SICK_DISK]) sick_disk_phase(world, has_topic);
     failover_phases(world, has_topic);
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);

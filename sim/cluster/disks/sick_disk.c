@@ -146,7 +146,6 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
         .server = &world->servers[world_any_broker(world, &world->faults) - 1],
         .condition = DISK_SLOW + chance_below(&world->faults, DISK_HUNG),
     };
-    if (world->features[FEATURE_NO_STEPPING_ASIDE]) return;
     if (world->replication_factor < 3 || !choose_disk(world, &sickness)) return;
     /* Without waiting for syncs, a slow disk hinders nobody. */
     if (world->unsynced && sickness.condition == DISK_SLOW) sickness.condition = DISK_HUNG;
