@@ -386,7 +386,7 @@ def all_disks_hang_at_once(shards):
             wait_for("the hang to be noticed", lambda n=node: "is hung" in n.output(10**7))
         unchanged_for_a_while(partitions[0], 1, before[0])
         assert [partition.state(1) for partition in partitions] == before
-        for partition, state in zip(partitions[1:], before[1:]):
+        for partition, state in zip(partitions[1:], before[1:], strict=True):
             assert b"before the hang" in partition.fetch(state["LeaderId"])["Records"]
         assert not any("stepped aside" in node.output(10**7) for node in cluster.nodes)
 
