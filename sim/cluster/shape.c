@@ -4,6 +4,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/clients/workload.h"
+#include "sim/cluster/disks/progress.h"
 #include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/single.h"
 
@@ -204,6 +205,9 @@ static void configure(const struct world *world, struct cluster *base)
         if (world->features[FEATURE_SEVERAL_SICK_DISKS] &&
             strcmp(settings[i].name, "replica.fetch.max.bytes") == 0)
             value = settings[i].values[1];
+        if (world->features[FEATURE_SEVERAL_SICK_DISKS] && world->unsynced &&
+            strcmp(settings[i].name, "log.segment.bytes") == 0)
+            value = PROGRESS_SEGMENT_BYTES;
         cluster_set(base, settings[i].name, value);
         if (base->shape.node_id == 1) world_trace(world, "%s=%u", settings[i].name, value);
     }

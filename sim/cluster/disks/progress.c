@@ -6,17 +6,35 @@
 #include "sim/clients/calls.h"
 #include "sim/cluster/inspect.h"
 
-/* Sends one record at a time to each of the partitions in `waiting`, in turn. */
+#define BATCH_BYTES_MAX 1500U /* Of values; the last one may exceed it. */
+
+/* Sends one batch at a time to each of the partitions in `waiting`, in turn. */
 struct prober {
     struct actor actor;
     uint32_t number;  /* As a producer of the history. */
-    uint32_t waiting; /* Bit i: partition i has acknowledged nothing in this round. */
+    uint32_t waiting; /* Bit i: partition i has not acknowledged enough in this round. */
     uint32_t round, batch_round;
+    uint32_t missing_bytes[HISTORY_PARTITIONS_MAX]; /* Of values, in this round. */
+    uint32_t batch_bytes;
+    bool stays; /* The last write was acknowledged, so the same partition goes on. */
     uint32_t sequences[HISTORY_PARTITIONS_MAX];
     uint32_t next;  /* The partition to try. */
     bool looked_up; /* The last step asked for its leader. */
     struct calls_batch batch;
 };
+
+static void make_batch(struct prober *prober, uint32_t log)
+{
+    prober->batch = (struct calls_batch){.log = log, .producer_id = -1};
+    prober->batch.first = (struct history_value){prober->number, prober->sequences[log]};
+    prober->batch_bytes = 0;
+    while (prober->batch_bytes < MIN(prober->missing_bytes[log], BATCH_BYTES_MAX)) {
+        uint8_t bytes[HISTORY_VALUE_MAX];
+        struct history_value value = {prober->number, prober->sequences[log]++};
+        prober->batch_bytes += history_value_bytes(value, bytes);
+        prober->batch.count++;
+    }
+}
 
 static void step(struct actor *actor)
 {
@@ -24,15 +42,12 @@ static void step(struct actor *actor)
     actor->finished = prober->waiting == 0;
     if (actor->finished) return;
     /* A partition gets one lookup of its leader, and then the next has its turn. */
-    if (!prober->looked_up) prober->next = (prober->next + 1) % HISTORY_PARTITIONS_MAX;
+    if (!prober->looked_up && !prober->stays)
+        prober->next = (prober->next + 1) % HISTORY_PARTITIONS_MAX;
+    prober->stays = false;
     while ((prober->waiting & 1U << prober->next) == 0)
         prober->next = (prober->next + 1) % HISTORY_PARTITIONS_MAX;
-    prober->batch = (struct calls_batch){
-        .log = prober->next,
-        .first = {prober->number, prober->sequences[prober->next]++},
-        .count = 1,
-        .producer_id = -1,
-    };
+    make_batch(prober, prober->next);
     prober->batch_round = prober->round;
     prober->looked_up = !calls_produce(actor, &prober->batch) && !prober->looked_up;
 }
@@ -41,12 +56,18 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
 {
     struct prober *prober = container_of(actor, struct prober, actor);
     assert(api == API_PRODUCE);
-    if (actor_succeeded(actor, calls_produced(actor, &prober->batch, response)) &&
-        prober->batch_round == prober->round)
-        prober->waiting &= ~(1U << prober->batch.log);
+    if (!actor_succeeded(actor, calls_produced(actor, &prober->batch, response)) ||
+        prober->batch_round != prober->round)
+        return;
+    uint32_t *missing_bytes = &prober->missing_bytes[prober->batch.log];
+    *missing_bytes -= MIN(*missing_bytes, prober->batch_bytes);
+    if (*missing_bytes == 0) prober->waiting &= ~(1U << prober->batch.log);
+    prober->stays = true;
 }
 
-static struct prober *begin_round(struct world *world, struct progress *progress)
+static struct prober *begin_round(struct world *world,
+                                  struct progress *progress,
+                                  uint32_t size_bytes)
 {
     static const struct actor_kind kind = {.name = "prober",
                                            .size_bytes = sizeof(struct prober),
@@ -59,6 +80,8 @@ static struct prober *begin_round(struct world *world, struct progress *progress
     }
     struct prober *prober = progress->prober;
     prober->round++;
+    for (uint32_t i = 0; i < HISTORY_PARTITIONS_MAX; i++)
+        prober->missing_bytes[i] = size_bytes;
     prober->waiting = (1U << world_data_partitions(world)) - 1;
     prober->actor.finished = false;
     io_wake(world->client_io);
@@ -108,7 +131,7 @@ static bool must_take_writes(struct world *world, const struct progress *progres
 
 void progress_require_writes(struct world *world, struct progress *progress)
 {
-    struct prober *prober = begin_round(world, progress);
+    struct prober *prober = begin_round(world, progress, 1);
     int64_t deadline_us = sim_now_us(world->sim) + PROGRESS_BOUND_US;
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         while (!history_violated(&world->history) && (prober->waiting & 1U << i) != 0 &&
@@ -124,7 +147,8 @@ void progress_require_writes(struct world *world, struct progress *progress)
 
 uint32_t progress_find_unavailable(struct world *world, struct progress *progress, int64_t limit_us)
 {
-    struct prober *prober = begin_round(world, progress);
+    struct prober *prober =
+        begin_round(world, progress, world->unsynced ? PROGRESS_SEGMENT_BYTES + 1 : 1);
     int64_t deadline_us = sim_now_us(world->sim) + limit_us;
     while (!history_violated(&world->history) && prober->waiting != 0 &&
            sim_now_us(world->sim) < deadline_us)

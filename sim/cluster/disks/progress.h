@@ -12,7 +12,8 @@
 #include "core/disk/disk_health.h"
 #include "sim/cluster/world.h"
 
-#define PROGRESS_BOUND_US 20000000
+#define PROGRESS_BOUND_US      20000000
+#define PROGRESS_SEGMENT_BYTES 4096U /* See progress_find_unavailable(). */
 
 struct replica;
 
@@ -41,7 +42,11 @@ enum disk_condition progress_condition(const struct progress *progress,
 void progress_require_writes(struct world *world, struct progress *progress);
 
 /* Run until all data partitions have acknowledged a new write, but at most for `limit_us`. Returns
- * those that have not, with bit i for partition i. */
+ * those that have not, with bit i for partition i.
+ *
+ * With dohle.ack.durability=replicated, a hung disk acknowledges until its segment is full. So each
+ * partition must then take more than a segment, and log.segment.bytes must be
+ * PROGRESS_SEGMENT_BYTES. */
 uint32_t progress_find_unavailable(struct world *world,
                                    struct progress *progress,
                                    int64_t limit_us);
