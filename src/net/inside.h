@@ -222,14 +222,16 @@ struct shard_state {
     struct list spare_chunks; /* Small ones, of struct output_piece. */
     uint32_t spare_chunk_count;
 
-    int64_t _Atomic horizon_ms;               /* Read by the other shards. */
-    int64_t all_read_ms;                      /* Up to then the turns so far have read all. */
-    int64_t before_ms;                        /* When the wait of the turn before this one began. */
-    int64_t asked_ms;                         /* When the other shards were last asked to turn. */
-    uint32_t accepted;                        /* Connections in this turn. */
-    struct shard_given given[NET_SHARDS_MAX]; /* By the shard that gets them. */
-    uint64_t taken[NET_SHARDS_MAX];           /* By the shard that gave them, */
-    uint64_t taken_before[NET_SHARDS_MAX];    /* up to the turn before this one, */
+    int64_t _Atomic horizon_ms; /* Read by the other shards. */
+    int64_t all_read_ms;        /* Up to then the turns so far have read all. */
+    int64_t before_ms;          /* When the wait of the turn before this one began. */
+    int64_t asked_ms;           /* When the other shards were last asked to turn. */
+    int64_t paused_ms;    /* After a pause, the horizon stays here; INT64_MAX: there was none. */
+    int64_t grace_end_ms; /* Until then. */
+    uint32_t accepted;    /* Connections in this turn. */
+    struct shard_given given[NET_SHARDS_MAX];    /* By the shard that gets them. */
+    uint64_t taken[NET_SHARDS_MAX];              /* By the shard that gave them, */
+    uint64_t taken_before[NET_SHARDS_MAX];       /* up to the turn before this one, */
     uint64_t _Atomic taken_read[NET_SHARDS_MAX]; /* and read once: told to the giver. */
     bool turn_unfinished;                        /* There was more to read than one turn takes. */
     int64_t full_since_ms;                       /* When the first of `full_turns` began. */

@@ -13,6 +13,8 @@
 
 #define SHARD_EVENTS_FULL 256u
 #define SHARD_LONG_US     5000
+#define PAUSE_MIN_MS      1000 /* An iteration that begins so late follows a pause. */
+#define GRACE_MAX_MS      5000 /* The default heartbeat interval of consumer groups. */
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
@@ -150,6 +152,21 @@ static int64_t delivered_ms(struct shard *shard, int64_t before_ms, uint32_t del
     return state->all_read_ms = state->full_since_ms;
 }
 
+/* Whatever paused this shard may have paused its clients too, such as a machine that they share. So
+ * they get as long again to send their heartbeats, up to a limit. The grace period is not extended:
+ * members expire even on a shard that is always late. `due_ms` is when it wanted to run. */
+static void check_pause(struct shard *shard, int64_t due_ms)
+{
+    struct shard_state *state = shard->state;
+    int64_t now_ms = io_now_ms(shard->io);
+    if (state->paused_ms != INT64_MAX) {
+        if (now_ms >= state->grace_end_ms) state->paused_ms = INT64_MAX;
+    } else if (due_ms <= now_ms - PAUSE_MIN_MS && wheel_next_ms(&shard->sessions) <= now_ms) {
+        state->paused_ms = due_ms - 1;
+        state->grace_end_ms = now_ms + MIN(now_ms - due_ms, GRACE_MAX_MS);
+    }
+}
+
 static void move_horizon(struct shard *shard, int64_t before_ms, uint32_t delivered)
 {
     struct shard_state *state = shard->state;
@@ -161,7 +178,7 @@ static void move_horizon(struct shard *shard, int64_t before_ms, uint32_t delive
     horizon_ms = given_since_ms(shard, horizon_ms);
     state->accepted = 0;
     state->before_ms = before_ms;
-    horizon_ms = MAX(horizon_ms, now_ms - NET_HORIZON_HOLD_MAX_MS);
+    horizon_ms = MIN(MAX(horizon_ms, now_ms - NET_HORIZON_HOLD_MAX_MS), state->paused_ms);
     if (horizon_ms > shard_horizon_ms(shard))
         atomic_store_explicit(&state->horizon_ms, horizon_ms, memory_order_release);
     metric_set(&shard->metrics, METRIC_HORIZON_LAG_MS,
@@ -195,6 +212,7 @@ static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
         atomic_load_explicit(&state->stopped, memory_order_relaxed))
         return 0;
     until_ms = sooner_ms(until_ms, wheel_next_ms(&shard->clock));
+    if (state->paused_ms != INT64_MAX) return MIN(until_ms, state->grace_end_ms);
     int64_t session_ms = wheel_next_ms(&shard->sessions);
     int64_t horizon_ms = shard_horizon_all_ms(shard);
     if (session_ms <= io_now_ms(shard->io) && horizon_ms < session_ms) {
@@ -269,6 +287,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
 {
     struct shard_state *state = shard->state;
     until_ms = MAX(0, wait_until_ms(shard, until_ms));
+    int64_t due_ms = MAX(until_ms, io_now_ms(shard->io));
     int64_t before_ms = io_now_us(shard->io) / 1000;
     slice_reset(shard);
     uint32_t happened = io_turn(shard->io, until_ms);
@@ -281,6 +300,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     uint32_t letters = state->letters + mailbox_open(&state->mailbox, shard);
     state->letters = 0;
     metric_add(&shard->metrics, METRIC_LETTERS, letters);
+    check_pause(shard, due_ms);
     move_horizon(shard, before_ms, delivered);
     sessions_ms = sooner_ms(sessions_ms, shard_horizon_ms(shard));
     state->watermarks.node_ms = sessions_ms;
@@ -436,6 +456,7 @@ static void init_state(struct shard *shard, const struct shard_options *options)
     map_init(&state->peers, shard->mem, io_random(shard->io, IO_RANDOM_HASH));
     atomic_init(&state->horizon_ms, io_now_ms(shard->io));
     state->before_ms = state->all_read_ms = io_now_ms(shard->io);
+    state->paused_ms = INT64_MAX;
     atomic_init(&state->stopped, false);
     state->utilization.window_start_ms = io_now_ms(shard->io);
     state->latency.period_end_ms = io_now_ms(shard->io) + LATENCY_PERIOD_MS;

@@ -222,6 +222,20 @@ def nor_does_it_with_three_voters(shards):
     a_paused_machine_fences_nobody(shards, controllers=3)
 
 
+def members_outlive_a_paused_machine(shards):
+    """They were paused with the server, and send their next heartbeat a moment after it runs again."""
+    with Cluster(combined=["dohle"], settings={**SETTINGS, "dohle.shards": shards}) as cluster:
+        cluster.start().create_topic("t", replicas=1)
+        node = coordinator(cluster)
+        stays, dies = Consumer(node, "stays", "t"), Consumer(node, "dies", "t")
+        node.pause()
+        time.sleep(3 * SESSION_S)
+        node.resume()
+        time.sleep(0.5)
+        wait_for("the dead member to expire", lambda: stays.members() == {"stays"})
+        assert dies.heartbeat() == UNKNOWN_MEMBER_ID
+
+
 def a_clock_that_jumps_changes_no_timeout(shards):
     with Cluster(combined=["dohle"] * 3, brokers=["dohle"], settings={**SETTINGS, "dohle.shards": shards}) as cluster:
         links = preload(cluster, HERE.parent / "health/clock_jump.c", "CLOCK_JUMP")
