@@ -160,7 +160,7 @@ def members_expire_beside_a_blocked_shard():
             if consumer.heartbeat() == 0:
                 heard.add(consumer)
         threads = [threading.Thread(target=probe, args=(consumer,)) for consumer in consumers]
-        for consumer, thread in zip(consumers, threads):
+        for consumer, thread in zip(consumers, threads, strict=True):
             consumer.connection.socket.settimeout(120)
             thread.start()
         wait_for("the responses of two shards", lambda: len(heard) >= 5)
