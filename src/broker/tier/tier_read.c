@@ -9,6 +9,7 @@
 
 #include "broker/broker.h"
 #include "broker/tier/tier.h"
+#include "broker/tier/tier_identity.h"
 #include "broker/tier_options.h"
 #include "log/log_remote.h"
 
@@ -211,6 +212,10 @@ static int result_of(struct replica *replica, enum tier_result result)
     if (result == TIER_BUSY || result == TIER_LATER || reads->stopped) return LOG_LATER;
     log_failure_of(replica, tier_cache_error(reads->cache));
     if (result == TIER_E_DAMAGED) return LOG_E_DAMAGED;
+    /* The object may only be missing because this is not the cluster's store. */
+    struct tier *tier = replica->node->tier;
+    if (result == TIER_E_MISSING) tier_identity_refresh(tier);
+    if (result == TIER_E_MISSING && tier_identity_verdict(tier) == TIER_STORE_FOREIGN) return -EIO;
     return result == TIER_E_MISSING || result == TIER_E_UNSUPPORTED ? LOG_E_REMOTE : -EIO;
 }
 

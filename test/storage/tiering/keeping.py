@@ -15,6 +15,7 @@ from tier_stores import Folder, folder_store, new_store
 from tiering import EARLIEST, HIGHEST_REMOTE, LOCAL_START, METADATA, TIERED, Broker, Partition, now_ms, settings
 
 SEVERAL_REVIEWS = 0.4  # Seconds in which something must not happen.
+KAFKA_STORAGE_ERROR = 56
 FOREIGN = "dohle tier adopt"
 ONE_REPLICA = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1, "controller.quorum.fetch.timeout.ms": 500}
 
@@ -63,6 +64,10 @@ def an_unmounted_store_is_not_used_until_it_is_adopted() -> None:
         with unmounted(store) as other:
             t.produce(4)
             t.await_problem(FOREIGN)
+            assert cluster[1].stop() == 0  # Empties the cache.
+            cluster[1].start()
+            t.await_problem(FOREIGN)
+            assert wait_for("an error", lambda: t.fetch(0)["ErrorCode"]) == KAFKA_STORAGE_ERROR
             assert tier(cluster, "adopt", "--tier", f"file://{other.path}").returncode == 0
             t.await_offset(LOCAL_START, 12)
 
