@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "log/format/names.h"
+#include "log/journal/journal_directory.h"
 #include "log/segment/file_cache.h"
 #include "sim/cluster/inspect.h"
 
@@ -189,6 +190,29 @@ bool servers_lose_indexes(struct world *world, struct server *server)
     return lost;
 }
 
+static bool note_refusal(void *context, const struct journal_replay *replay, int error)
+{
+    *(bool *)context |= error == 0 && journal_is_refused(replay);
+    return true;
+}
+
+/* As the manual says, if the damage has hit a partition that has entries in a journal. */
+static void accept_loss_if_asked(const struct world *world, struct io *io)
+{
+    for (uint32_t i = 0; i < world->log_dir_count; i++) {
+        bool refused = false;
+        struct journals_request request = {.directories = cluster_log_dirs,
+                                           .directory_count = world->log_dir_count,
+                                           .examine_only = true,
+                                           .report = note_refusal,
+                                           .context = &refused};
+        if (journals_replay(io, &request, i) != 0 || !refused) continue;
+        request.examine_only = false;
+        request.accept_loss = true;
+        (void)!journals_replay(io, &request, i);
+    }
+}
+
 bool servers_damage(struct world *world, struct server *server)
 {
     if (world->partition_count == 0) return false;
@@ -198,6 +222,7 @@ bool servers_damage(struct world *world, struct server *server)
     bool removes = chance_percent(&world->faults, 40);
     bool damaged = removes ? io_disk_rename(io, directory.text, disk_join("", name).text) == 0
                            : cut_last_segment(io, directory.text);
+    if (damaged) accept_loss_if_asked(world, io);
     servers_crash(world, server, SIM_CRASH_ALL);
     if (damaged) world_trace(world, "%s %s is %s", server->name, name, removes ? "removed" : "cut");
     return damaged;
