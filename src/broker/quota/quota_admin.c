@@ -139,7 +139,8 @@ static bool quotas_fill(struct request *request,
         values++;
         out->entries.items[out->entries.count - 1].values.count++;
     }
-    quota_order_sort(out);
+    const struct describe_client_quotas_request *in = request->message;
+    quota_order_sort(out, in->components.count > 0);
     return true;
 }
 

@@ -6,7 +6,7 @@
 
 #define DEFAULT_SLOTS 16u
 
-/* Of a map that has grown to `count` entries, or was copied with that size. */
+/* Of a map that has grown to `count` entries. */
 static uint32_t slots_for(int32_t count)
 {
     uint32_t slots = 2;
@@ -52,10 +52,11 @@ static int compare_parts(const void *a, const void *b)
     return view_compare(x->entity_type, y->entity_type);
 }
 
-void quota_order_sort(struct describe_client_quotas_response *response)
+void quota_order_sort(struct describe_client_quotas_response *response, bool filtered)
 {
     struct describe_client_quotas_response_entry_data *entries = response->entries.items;
-    uint32_t slots = slots_for(response->entries.count);
+    /* A filter works on a copy of the map, which has room for one more entry. */
+    uint32_t slots = slots_for(response->entries.count + filtered);
     sort_items_with(entries, (size_t)response->entries.count, sizeof(*entries), compare_entries,
                     &slots);
     for (int32_t i = 0; i < response->entries.count; i++) {
