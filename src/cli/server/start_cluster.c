@@ -293,8 +293,13 @@ const char *start_cluster_change(struct start_cluster *cluster, const char *name
         assert(command < node_commands + ARRAY_SIZE(node_commands));
     }
     for (int i = 0; i < cluster->count; i++) {
-        bool running = cluster->members[i].pid != 0;
-        if (nodes & 1u << i && running != (command->signal != 0))
+        if ((nodes & 1u << i) == 0) continue;
+        bool running = cluster->members[i].pid != 0, restored = cluster->members[i].restored;
+        cluster->members[i].restored = false;
+        /* A test may start the node that it has killed after a reset, which has done so already. */
+        if (running && restored && command->signal == 0)
+            nodes &= ~(1u << i);
+        else if (running != (command->signal != 0))
             return running ? "the node is already running" : "the node is not running";
     }
     return run_command(cluster, command, nodes);
@@ -303,8 +308,11 @@ const char *start_cluster_change(struct start_cluster *cluster, const char *name
 const char *start_cluster_start_missing(struct start_cluster *cluster)
 {
     const char *error = NULL;
-    for (int i = 0; i < cluster->count && error == NULL; i++)
-        if (cluster->members[i].pid == 0) error = launch(cluster, &cluster->members[i]);
+    for (int i = 0; i < cluster->count && error == NULL; i++) {
+        if (cluster->members[i].pid != 0) continue;
+        cluster->members[i].restored = cluster->formatted;
+        error = launch(cluster, &cluster->members[i]);
+    }
     for (int i = 0; i < cluster->count && error == NULL; i++)
         if (cluster->members[i].starting) error = await_ready(cluster, &cluster->members[i]);
     return error;

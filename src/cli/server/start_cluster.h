@@ -17,6 +17,7 @@ struct start_member {
     int32_t id;
     pid_t pid; /* 0: not running. */
     bool paused;
+    bool restored;     /* `reset` has started it, and no command has concerned it since. */
     bool starting;     /* Its ready line has not been read. */
     int crash_signal;  /* Of its last crash, even if it was started again; 0: none. */
     int link;          /* For control_link_ask(). */
