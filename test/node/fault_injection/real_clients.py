@@ -4,7 +4,8 @@ import json
 import sys
 import time
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicCollection, TopicPartition
+from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic, OffsetSpec
 from dohle import Suite
 from harness import Server
 from nodes import wait_for
@@ -129,6 +130,42 @@ def errors_delays_and_throttles():
         assert send(Producer(config(server))) == [0] and server.fired(rule) == 2
 
 
+def only_the_target_fails():
+    topic, group = KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.GROUP_AUTHORIZATION_FAILED
+    with Server() as server:
+        admin, both = AdminClient(config(server)), ["a", "b"]
+        partitions = [TopicPartition(name, 0, 0) for name in both]
+
+        def check(rule, error, call):
+            server.add(f"api={rule} error={error}")
+            failures = {getattr(key, "topic", key): result.exception(120) for key, result in call().items()}
+            assert {key: failure and failure.args[0].code() for key, failure in failures.items()} == {"a": error, "b": None}, (rule, failures)
+            server("reset")
+
+        check("CreateTopics topic=a", topic, lambda: admin.create_topics([NewTopic(name, 1) for name in both]))
+        admin.create_topics([NewTopic("a", 1)])["a"].result(120)
+        check("CreatePartitions topic=a", topic, lambda: admin.create_partitions([NewPartitions(name, 2) for name in both], validate_only=True))
+        check("Metadata topic=a", topic, lambda: admin.describe_topics(TopicCollection(both)))
+        check("ListOffsets topic=a", topic, lambda: admin.list_offsets({partition: OffsetSpec.latest() for partition in partitions}))
+        check("DeleteRecords topic=a", topic, lambda: admin.delete_records(partitions))
+        with contextlib.closing(Consumer(config(server, group_id="b", enable_auto_commit=False))) as consumer:
+            server.add(f"api=OffsetCommit topic=a error={topic}")
+            assert error_of(lambda: consumer.commit(offsets=partitions, asynchronous=False)).code() == topic
+            server.add(f"api=OffsetFetch topic=a error={topic}")
+            found = consumer.committed(partitions, 120)
+            assert {entry.topic: entry.error.code() if entry.error else entry.offset for entry in found} == {"a": topic, "b": 0}, found
+        server.add(f"api=Metadata error={topic}")
+        assert {entry.error.code() for entry in admin.list_topics(timeout=120).topics.values()} == {topic}
+        errors, producer = [], Producer(config(server))
+        producer.produce("a", b"v", on_delivery=lambda error, _: errors.append(error and error.code()))
+        assert producer.flush(120) == 0 and errors == [topic], errors
+        server("reset")
+        check("ConsumerGroupDescribe group=a", group, lambda: admin.describe_consumer_groups(both))
+        check("DescribeGroups group=a", group, lambda: admin.describe_consumer_groups(both))
+        check("DeleteGroups group=a", group, lambda: admin.delete_consumer_groups(both))
+        check("DeleteTopics topic=a", topic, lambda: admin.delete_topics(both))
+
+
 def groups():
     for protocol in ("classic", "consumer"):
         with Server("--topic", "t:1", settings=FAST_HEARTBEATS) as server, contextlib.closing(Member(server, protocol, client_id="app")) as member:
@@ -226,7 +263,7 @@ def cluster_events():
 
 
 suite = Suite()
-tests = (lost_acknowledgement, lost_acknowledgement_in_a_secure_cluster, errors_delays_and_throttles, groups,
+tests = (lost_acknowledgement, lost_acknowledgement_in_a_secure_cluster, errors_delays_and_throttles, only_the_target_fails, groups,
          delayed_heartbeats_end_a_session, transaction_times_out, disk_fills, cluster_events)
 suite.run(*(test for test in tests if test.__name__ in sys.argv or len(sys.argv) == 1))
 suite.end()
