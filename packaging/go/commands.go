@@ -1,5 +1,7 @@
 package dohle
 
+import "encoding/json"
+
 // Rule is a fault rule.
 type Rule struct {
 	ID    int
@@ -16,6 +18,55 @@ type Request struct {
 	Topics                 []string
 	Rule                   *int // The rule that fired.
 	Body                   map[string]any
+	Records                []Record // Of a Produce request. Nil if they are damaged or too large.
+}
+
+// Record is a record of a Produce request. Key and Value are nil if they are null.
+type Record struct {
+	Topic      string
+	Partition  int
+	Timestamp  int64
+	Key, Value []byte
+	Headers    []Header
+}
+
+// Header is a header of a record. Value is nil if it is null.
+type Header struct {
+	Name  string
+	Value []byte
+}
+
+// UnmarshalJSON reads a record of the control protocol, whose bytes are either text or base64.
+func (r *Record) UnmarshalJSON(text []byte) error {
+	type fields Record
+	var wire struct {
+		fields
+		Key, Value             *string
+		KeyBase64, ValueBase64 []byte
+	}
+	err := json.Unmarshal(text, &wire)
+	*r = Record(wire.fields)
+	r.Key, r.Value = bytesOf(wire.Key, wire.KeyBase64), bytesOf(wire.Value, wire.ValueBase64)
+	return err
+}
+
+// UnmarshalJSON reads a header of the control protocol.
+func (h *Header) UnmarshalJSON(text []byte) error {
+	var wire struct {
+		Name        string
+		Value       *string
+		ValueBase64 []byte
+	}
+	err := json.Unmarshal(text, &wire)
+	*h = Header{wire.Name, bytesOf(wire.Value, wire.ValueBase64)}
+	return err
+}
+
+func bytesOf(text *string, binary []byte) []byte {
+	if text == nil {
+		return binary
+	}
+	return []byte(*text)
 }
 
 // Fault adds a rule, such as Fault("Produce", Keys{"error": "NOT_LEADER_OR_FOLLOWER", "times": 2}).
@@ -59,7 +110,7 @@ func (d *Dohle) Requests(api string, matchers Keys) ([]Request, error) {
 	return reply.Requests, err
 }
 
-// Reset removes all rules, forgets the received requests, and undoes Fence and FillDisk.
+// Reset removes all rules, forgets the received requests, and restores killed, stopped, paused, fenced and full nodes.
 func (d *Dohle) Reset() error { return d.Command(nil, "reset") }
 
 // ExpireMember removes members as if their sessions had timed out, and returns their number.

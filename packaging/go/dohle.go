@@ -24,6 +24,9 @@ import (
 
 const exitTimeout = 30 * time.Second
 
+// running keeps the open servers reachable: the garbage collector would close their pipes, which ends them.
+var running sync.Map
+
 // Options configure a server. The zero value is one node without topics.
 type Options struct {
 	Nodes     int               // 1 to 9 nodes that can be killed, paused and restarted. 0: one node that cannot.
@@ -31,6 +34,8 @@ type Options struct {
 	Settings  map[string]string // Broker settings.
 	Secure    bool              // Require SASL_SSL and check ACLs; Security then has the credentials.
 	Arguments []string          // More arguments for `dohle start`.
+	Ports     []int             // The ports on localhost of the first nodes. The others, and those with 0, get free ones.
+	NodeIDs   []int             // The ids of the first nodes, instead of 1, 2 and so on.
 }
 
 // Security holds the credentials of a secure server.
@@ -49,17 +54,21 @@ type Dohle struct {
 	process *exec.Cmd
 	input   io.Writer
 	output  *bufio.Reader
-	log     *os.File   // Has no name; the garbage collector closes it.
-	mutex   sync.Mutex // Held from a command until its reply.
+	log     *os.File    // Has no name; the garbage collector closes it.
+	mutex   sync.Mutex  // Held from a command until its reply.
+	alarm   *time.Timer // Nil if the tests have no timeout.
 	closing sync.Once
 }
 
-// Start starts a server that ends with the test. If the test fails, its output gets the server's log.
+// Start starts a server that ends with the test. If the test fails or times out, its output gets the server's log.
 func Start(t testing.TB, options Options) *Dohle {
 	t.Helper()
-	d, err := New(options)
+	d, err := start(options)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if deadline, ok := deadlineOfTest(t); ok {
+		d.showLogBefore(deadline)
 	}
 	t.Cleanup(func() {
 		if err := d.Close(); err != nil {
@@ -73,6 +82,14 @@ func Start(t testing.TB, options Options) *Dohle {
 
 // New starts a server that the caller must close, such as one that TestMain shares between tests.
 func New(options Options) (*Dohle, error) {
+	d, err := start(options)
+	if deadline, ok := deadlineOfRun(); ok && err == nil {
+		d.showLogBefore(deadline)
+	}
+	return d, err
+}
+
+func start(options Options) (*Dohle, error) {
 	program, err := findProgram()
 	if err != nil {
 		return nil, err
@@ -86,6 +103,7 @@ func New(options Options) (*Dohle, error) {
 	}
 	d := &Dohle{process: exec.Command(program, options.arguments()...), log: log}
 	d.process.Stderr = log
+	d.process.Env = append(os.Environ(), "DOHLE_NEW_SESSION=1") // Ctrl-C must not end it before the teardown.
 	if d.input, err = d.process.StdinPipe(); err != nil {
 		return nil, err
 	}
@@ -97,6 +115,7 @@ func New(options Options) (*Dohle, error) {
 	if err := d.process.Start(); err != nil {
 		return nil, fmt.Errorf("could not run dohle: %w", err)
 	}
+	running.Store(d, nil)
 	if d.Ready, err = d.read("dohle did not start"); err == nil {
 		err = json.Unmarshal(d.Ready, &struct{ Bootstrap, Security any }{&d.Bootstrap, &d.Security})
 	}
@@ -125,6 +144,12 @@ func (o Options) arguments() []string {
 	words := []string{"start", "--test", "--strict"}
 	if o.Nodes != 0 {
 		words = append(words, "--nodes", strconv.Itoa(o.Nodes))
+	}
+	for _, port := range o.Ports {
+		words = append(words, "--port", strconv.Itoa(port))
+	}
+	for _, id := range o.NodeIDs {
+		words = append(words, "--node-id", strconv.Itoa(id))
 	}
 	for name, partitions := range o.Topics {
 		words = append(words, "--topic", fmt.Sprintf("%s:%d", name, partitions))
@@ -212,6 +237,10 @@ func (d *Dohle) read(failure string) ([]byte, error) {
 // Close ends the server and removes its data. The first call returns an error if the server had failed.
 func (d *Dohle) Close() (err error) {
 	d.closing.Do(func() {
+		defer running.Delete(d)
+		if d.alarm != nil {
+			d.alarm.Stop()
+		}
 		_ = d.process.Process.Signal(syscall.SIGTERM) // Wait reports an earlier exit.
 		defer time.AfterFunc(exitTimeout, func() { _ = d.process.Process.Kill() }).Stop()
 		if err = d.process.Wait(); err != nil {

@@ -6,20 +6,26 @@ const fs = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { DohleError, bundledProgram, checkGlibc } = require("./program.js");
+const runners = require("./runners.js");
 
 /** @import * as api from "./types" */
 
 const EXIT_MS = 30000;
+/** @type {WeakMap<Dohle, runners.Watch>} */
+const watches = new WeakMap();
 
 /** @param {api.Options} options */
-function startArguments({ nodes, topics = {}, settings = {}, secure = false, arguments: more = [], ...rest }) {
+function startArguments({ nodes, ports = [], nodeIds = [], topics = {}, settings = {}, secure = false, arguments: more = [], ...rest }) {
   const [unknown] = Object.keys(rest);
-  if (unknown) throw new DohleError(`unknown option "${unknown}"; use nodes, topics, settings, secure or arguments`);
+  if (unknown) throw new DohleError(`unknown option "${unknown}"; use nodes, ports, nodeIds, topics, settings, secure or arguments`);
   if (typeof topics !== "object" || Array.isArray(topics)) throw new DohleError("topics must map names to partition counts, such as { orders: 1 }");
+  if (!Array.isArray(ports) || !Array.isArray(nodeIds)) throw new DohleError("ports and nodeIds must be arrays, such as [9092]");
   if (!Array.isArray(more)) throw new DohleError('arguments must be an array, such as ["--log-level", "warn"]');
   return [
     "start", "--test", "--strict",
     ...(nodes === undefined ? [] : ["--nodes", String(nodes)]),
+    ...ports.flatMap((port) => ["--port", String(port)]),
+    ...nodeIds.flatMap((id) => ["--node-id", String(id)]),
     ...Object.entries(topics).flatMap(([name, partitions]) => ["--topic", `${name}:${partitions}`]),
     ...Object.entries({ "group.initial.rebalance.delay.ms": 0, ...settings }).flatMap(([name, value]) => ["--set", `${name}=${value}`]),
     ...(secure ? ["--secure"] : []),
@@ -57,7 +63,8 @@ class Dohle {
   constructor(program, words) {
     if (!Array.isArray(words)) throw new DohleError("use `await Dohle.start(options)` instead of `new Dohle`");
     this.#log = openLog();
-    const child = spawn(program, words, { stdio: ["pipe", "pipe", this.#log] });
+    const env = { ...process.env, DOHLE_NEW_SESSION: "1" }; // Ctrl-C must not end it before the teardown.
+    const child = spawn(program, words, { stdio: ["pipe", "pipe", this.#log], env });
     this.#child = /** @type {typeof child & Record<"stdin" | "stdout", import("node:net").Socket>} */ (child);
     this.#exited = new Promise((resolve) => child.on("error", resolve).on("exit", (code, signal) => resolve(code ?? signal)));
     this.#child.stdin.on("error", () => {}).unref(); // Reading reports it, with the log.
@@ -77,6 +84,7 @@ class Dohle {
     }
     dohle.bootstrap = dohle.ready.bootstrap;
     dohle.security = dohle.ready.security;
+    watches.set(dohle, await runners.watch(dohle));
     return dohle;
   }
 
@@ -170,6 +178,8 @@ class Dohle {
   }
 
   async #end() {
+    const watch = watches.get(this);
+    if (watch) runners.noteClosed(watch);
     this.#child.ref();
     if (this.#child.pid !== undefined) this.#child.kill();
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), EXIT_MS);
@@ -184,17 +194,14 @@ class Dohle {
 /** @type {typeof api.withDohle} */
 async function withDohle(options, body) {
   if (typeof body !== "function") throw new DohleError("expected withDohle(options, body); the options may be {}");
+  const test = runners.callingTest();
   const dohle = await Dohle.start(options);
   let result;
   try {
-    result = await body(dohle);
+    result = await runners.runBody(/** @type {runners.Watch} */ (watches.get(dohle)), test, () => body(dohle));
   } catch (error) {
     await dohle.close().catch(() => {}); // The test's own failure matters more, and gets the log anyway.
-    // Not instanceof: Jest runs tests in another realm. Runners differ in which of the two they print.
-    for (const key of ["stack", "message"]) {
-      const text = Object(error)[key];
-      if (typeof text === "string") Reflect.set(Object(error), key, `${text}\n\nDohle log:\n${dohle.log()}`);
-    }
+    runners.appendToError(error, `Dohle log:\n${dohle.log()}`);
     throw error;
   }
   await dohle.close();

@@ -8,6 +8,10 @@ export type Coordinator = ({ group: string } | { transactionalId: string }) & { 
 export interface Options {
   /** 1 to 9 nodes that can be killed, paused and restarted. By default, one node that cannot. */
   nodes?: number;
+  /** The ports on localhost of the first nodes. The others, and those with 0, get free ones. */
+  ports?: number[];
+  /** The ids of the first nodes, instead of 1, 2 and so on. */
+  nodeIds?: number[];
   /** The partition count of each topic to create. */
   topics?: Record<string, number>;
   /** Broker settings. */
@@ -59,6 +63,18 @@ export interface Rule {
   remove(): Promise<void>;
 }
 
+/** Bytes that are not UTF-8 are in the member that ends with Base64 instead. */
+export interface ProducedRecord {
+  topic: string;
+  partition: number;
+  timestamp: number;
+  key?: string | null;
+  keyBase64?: string;
+  value?: string | null;
+  valueBase64?: string;
+  headers: { name: string; value?: string | null; valueBase64?: string }[];
+}
+
 export interface Request {
   sequence: number;
   time: number;
@@ -71,6 +87,8 @@ export interface Request {
   topics: string[];
   rule: number | null;
   body: Reply | null;
+  /** Of a Produce request. Null if they are damaged or too large. */
+  records?: ProducedRecord[] | null;
 }
 
 /** The server could not start, has exited, or refused a command. */
@@ -94,7 +112,7 @@ export class Dohle {
   fault(api: string, rule: Fault): Promise<Rule>;
   /** The matching requests that the server still keeps, decoded, oldest first. */
   requests(api?: string, matchers?: Matchers): Promise<Request[]>;
-  /** Removes all rules, forgets the received requests, and undoes fence() and fillDisk(). */
+  /** Removes all rules, forgets the received requests, and restores killed, stopped, paused, fenced and full nodes. */
   reset(): Promise<void>;
   /** Removes members as if their sessions had timed out, and returns their number. */
   expireMember(group: string, which?: { member?: string; client?: string }): Promise<number>;
@@ -119,5 +137,5 @@ export class Dohle {
   close(): Promise<void>;
 }
 
-/** Runs `body` with a server of its own. If `body` throws, the error gets the server's log. */
+/** Runs `body` with a server of its own. If it throws or times out, the failure gets the server's log. */
 export function withDohle<T>(options: Options, body: (dohle: Dohle) => T | Promise<T>): Promise<T>;

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from .options import Fault, Matchers, Security
 
 EXIT_SECONDS = 30
+running: set[Dohle] = set()  # Keeps the garbage collector from closing their pipes, which ends them.
 
 
 def _word(value: object) -> str:
@@ -51,6 +52,8 @@ class Dohle:
     """A running server. It ends with close(), with its `with` block, or with this process. Thread-safe.
 
     nodes:     1 to 9 nodes that can be killed, paused and restarted. By default, one node that cannot.
+    ports:     The ports on localhost of the first nodes. The others, and those with 0, get free ones.
+    node_ids:  The ids of the first nodes, instead of 1, 2 and so on.
     topics:    The partition count of each topic to create.
     settings:  Broker settings.
     secure:    Require SASL_SSL and check ACLs; `security` and client_config() then have the credentials.
@@ -61,14 +64,19 @@ class Dohle:
 
     def __init__(self, *, nodes: int | None = None, topics: Mapping[str, int] | None = None,
                  settings: Mapping[str, str | int | float | bool] | None = None, secure: bool = False,
-                 arguments: Sequence[str] = ()) -> None:
+                 arguments: Sequence[str] = (), ports: Sequence[int] = (), node_ids: Sequence[int] = ()) -> None:
         if not isinstance(topics or {}, Mapping):
             raise TypeError('topics must map names to partition counts, such as {"orders": 1}')
         if isinstance(arguments, str):
             raise TypeError('arguments must be a list, such as ["--log-level", "warn"]')
+        if isinstance(ports, (int, str)) or isinstance(node_ids, (int, str)):
+            raise TypeError("ports and node_ids must be lists, such as [9092]")
         command = [os.environ.get("DOHLE") or bundled_program(), "start", "--test", "--strict"]
         if nodes is not None:
             command += ["--nodes", str(nodes)]
+        for option, numbers in (("--port", ports), ("--node-id", node_ids)):
+            for number in numbers:
+                command += [option, str(number)]
         for name, partitions in (topics or {}).items():
             command += ["--topic", f"{name}:{partitions}"]
         for name, value in {"group.initial.rebalance.delay.ms": 0, **(settings or {})}.items():
@@ -79,7 +87,8 @@ class Dohle:
         self._final_log: str | None = None
         self._log = tempfile.TemporaryFile("a+b")
         try:
-            self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log)
+            self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log,
+                                             env={**os.environ, "DOHLE_NEW_SESSION": "1"})  # Ctrl-C must not end it before the teardown.
         except OSError as error:
             self._log.close()
             raise DohleError(f"could not run {command[0]}: {error.strerror}") from error
@@ -90,6 +99,7 @@ class Dohle:
             raise
         self.bootstrap: str = self.ready["bootstrap"]
         self.security: Security | None = self.ready.get("security")
+        running.add(self)
 
     def client_config(self) -> dict[str, str]:
         """A new dict of what confluent-kafka needs to connect: the address, and the credentials of a secure server."""
@@ -132,11 +142,11 @@ class Dohle:
         return Rule(self, self.command("add", api=api, **rule)["id"])
 
     def requests(self, api: str | None = None, **matchers: Unpack[Matchers]) -> list[dict[str, Any]]:
-        """The matching requests that the server still keeps, decoded, oldest first."""
+        """The matching requests that the server still keeps, decoded, oldest first. A Produce request has `records`."""
         return self.command("requests", api=api, limit=16384, **matchers)["requests"]
 
     def reset(self) -> None:
-        """Removes all rules, forgets the received requests, and undoes fence() and fill_disk()."""
+        """Removes all rules, forgets the received requests, and restores killed, stopped, paused, fenced and full nodes."""
         self.command("reset")
 
     def expire_member(self, group: str, *, member: str | None = None, client: str | None = None) -> int:
@@ -210,6 +220,7 @@ class Dohle:
 
     def _end(self) -> int:
         assert self._process.stdin and self._process.stdout
+        running.discard(self)
         self._process.terminate()  # Closing its input is not enough if a forked child holds the pipe too.
         killer = threading.Timer(EXIT_SECONDS, self._process.kill)  # wait() with a timeout would poll, and so take longer.
         killer.daemon = True

@@ -12,12 +12,10 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.kafka.core.KafkaTemplate;
-import org.springframework.test.annotation.DirtiesContext;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
 
 @SpringBootTest
-@DirtiesContext // Stops the application with this class, whose server it uses.
 class BirdsTest {
     @RegisterExtension
     static final DohleExtension dohle = new DohleExtension(new Options().topic("birds", 1));

@@ -84,7 +84,7 @@ public class Dohle implements AutoCloseable {
         return new Rule(this, command("add", Map.of("api", api), rule).get("id").getAsInt());
     }
 
-    /** The matching requests that the server still keeps, decoded, oldest first. A null api matches all. */
+    /** The matching requests that the server still keeps, decoded, oldest first; a Produce has "records". A null api matches all. */
     public List<JsonObject> requests(String api, Map<String, ?> matchers) {
         Map<String, Object> keys = new HashMap<>(Map.of("limit", 16384));
         if (api != null) keys.put("api", api);
@@ -94,7 +94,7 @@ public class Dohle implements AutoCloseable {
         return requests;
     }
 
-    /** Removes all rules, forgets the received requests, and undoes {@link #fence} and {@link #fillDisk}. */
+    /** Removes all rules, forgets the received requests, and restores killed, stopped, paused, fenced and full nodes. */
     public void reset() {
         command("reset");
     }
@@ -175,11 +175,20 @@ public class Dohle implements AutoCloseable {
     /** Starts the server at the first call. */
     synchronized Server server() {
         try {
-            if (server == null) server = new Server(options);
+            if (server == null) server = launch(List.of());
             return server;
         } catch (IOException e) {
             throw new DohleException("could not run dohle", e);
         }
+    }
+
+    synchronized boolean isStarted() {
+        return server != null;
+    }
+
+    /** The arguments follow those of the options. */
+    Server launch(List<String> arguments) throws IOException {
+        return new Server(options, arguments);
     }
 
     /** Closes the server, and lets the next use start another. */

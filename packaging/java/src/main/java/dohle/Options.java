@@ -15,6 +15,18 @@ public final class Options {
         return arguments("--nodes", String.valueOf(count));
     }
 
+    /** The ports on localhost of the first nodes. The others, and those with 0, get free ones. */
+    public Options ports(int... ports) {
+        for (int port : ports) arguments("--port", String.valueOf(port));
+        return this;
+    }
+
+    /** The ids of the first nodes, instead of 1, 2 and so on. */
+    public Options nodeIds(int... ids) {
+        for (int id : ids) arguments("--node-id", String.valueOf(id));
+        return this;
+    }
+
     /** A topic to create. */
     public Options topic(String name, int partitions) {
         return arguments("--topic", name + ":" + partitions);

@@ -12,6 +12,7 @@ import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** The process of {@code dohle start --test}, its control protocol (docs/faults.md) and its log. */
@@ -25,11 +26,14 @@ final class Server {
     private final ByteArrayOutputStream log = new ByteArrayOutputStream();
     private volatile boolean closed;
 
-    Server(Options options) throws IOException {
+    Server(Options options, List<String> arguments) throws IOException {
         String program = Program.find();
         Path path = Files.createTempFile("dohle-log-", "");
         try {
-            process = new ProcessBuilder(options.command(program)).redirectError(path.toFile()).start();
+            ProcessBuilder builder = new ProcessBuilder(options.command(program)).redirectError(path.toFile());
+            builder.command().addAll(arguments);
+            builder.environment().put("DOHLE_NEW_SESSION", "1"); // Ctrl-C must not end it before the shutdown hooks have run.
+            process = builder.start();
             logFile = new FileInputStream(path.toFile());
         } finally {
             Files.delete(path);

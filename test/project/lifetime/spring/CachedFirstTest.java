@@ -1,0 +1,3 @@
+package birds;
+
+class CachedFirstTest extends CachedTest {}

@@ -1,0 +1,3 @@
+package birds;
+
+class CachedSecondTest extends CachedTest {}
