@@ -74,6 +74,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The directory {{ $labels.directory }} is full and rejects writes; free some space.
+      - alert: DohleRecordsSetAside
+        expr: dohle_log_removals_total{action="kept", reason!="outdated"} > 0 unless dohle_log_removals_total == dohle_log_removals_total offset 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Records were set aside ({{ $labels.reason }}), and may be the only copy; the node's log names their directory.
       - alert: DohleDiskHung
         expr: dohle_log_directory_condition{condition="hung"} == 1
         for: 1m

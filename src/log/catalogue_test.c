@@ -490,7 +490,7 @@ static void d4_stop_without_room_for_a_name(void **state)
     bed_fill(bed, 2);
     bed_full(bed, SIM_CALL_RENAME | SIM_CALL_RESERVE);
     struct log_task task = {.done = task_over, .result = LOG_LATER};
-    logs_delete(bed->run.rig->logs, bed->run.log, &task);
+    logs_remove(bed->run.rig->logs, bed->run.log, LOG_REMOVAL_TOPIC_DELETED, &task);
     bed->run.log = NULL;
     bed_stop_given_up(bed, -ENOSPC);
     assert_true(task.result < 0);

@@ -336,7 +336,7 @@ static void a_crash_during_a_deletion_blocks_no_replay(void **state)
         rig_turn(rig);
     assert_int_equal(f->run.log->flushed, 1);
     struct log_task task = {.done = task_over};
-    logs_delete(rig->logs, f->run.log, &task);
+    logs_remove(rig->logs, f->run.log, LOG_REMOVAL_TOPIC_DELETED, &task);
     for (task.result = LOG_LATER; task.result == LOG_LATER; rig_turn(rig)) {
         struct fixture *cut = power_cut(f);
         assert_true(start(&cut->run));

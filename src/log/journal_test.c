@@ -261,7 +261,7 @@ static void replay_keeps_a_deletion(void **state)
     (void)state;
     struct fixture *f = fixture_new(false);
     struct log_task task = {.done = task_over};
-    logs_delete(f->run.rig->logs, f->run.log, &task);
+    logs_remove(f->run.rig->logs, f->run.log, LOG_REMOVAL_TOPIC_DELETED, &task);
     task.result = LOG_LATER;
     expect_no_change_before_the_checkpoint(f);
     wait_for(&f->run, &task);
@@ -292,7 +292,7 @@ static void a_stray_replica_keeps_its_records(void **state)
     struct fixture *f = fixture_new(false);
     int64_t size = size_of(f, SEGMENT);
     struct log_task task = {.done = task_over};
-    logs_stray(f->run.rig->logs, f->run.log, &task);
+    logs_remove(f->run.rig->logs, f->run.log, LOG_REMOVAL_DAMAGED, &task);
     task.result = LOG_LATER;
     expect_no_change_before_the_checkpoint(f);
     wait_for(&f->run, &task);
@@ -352,7 +352,7 @@ static void a_deletion_hurries_only_its_own_directory(void **state)
     rig_settle(rig);
     checkpoint(f);
     append_settled(f, 1, SMALL_BYTES);
-    logs_delete(rig->logs, other, NULL);
+    logs_remove(rig->logs, other, LOG_REMOVAL_TOPIC_DELETED, NULL);
     rig_settle(rig);
     assert_int_equal(f->run.log->journaled_segments, 1);
     expect_survival(f);

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "log/log.h"
+#include "log/log_removal.h"
 #include "sys/say.h"
 
 struct logs;
@@ -189,9 +190,9 @@ struct logs_replica {
 /* Find the replica's log, or create one whose files appear with its first append. A directory with
  * another topic ID is renamed to -stray when the log is loaded, and the log starts empty.
  *
- * - LOG_OK: `*out` is set, and valid until logs_delete().
+ * - LOG_OK: `*out` is set, and valid until logs_remove().
  * - LOG_E_DAMAGED: the partition is lost: it is not new, a checkpoint names it, and it has no
- *   directory, not even a -delete one.
+ *   directory, not even a -delete one. Or its directory was set aside as unassigned.
  * - LOG_E_MEMORY.
  * - -errno: its directory, or every directory, is offline. */
 MUST_USE int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **out);
@@ -210,14 +211,15 @@ struct log *logs_find_future(const struct logs *logs, struct view topic, int32_t
  * log. */
 void logs_each(struct logs *logs, bool (*each)(void *context, struct log *log), void *context);
 
-/* Delete a replica. Its directory is renamed to -delete, dropped from the checkpoints, and removed
- * after file.delete.delay.ms (at once on a full disk). Its watchers get LOG_EVENT_FAILED. The
- * pointer is invalid once `task`, which may be NULL, is done. The name may be used again at
- * once. */
-void logs_delete(struct logs *logs, struct log *log, struct log_task *task);
-
-/* As logs_delete(), but the directory is renamed to -stray and left for the operator. */
-void logs_stray(struct logs *logs, struct log *log, struct log_task *task);
+/* Remove a replica, and report it. If the reason keeps the files, its directory is renamed to
+ * -stray and left for the operator. Otherwise it is renamed to -delete, and removed after
+ * file.delete.delay.ms (at once on a full disk). Either way it is dropped from the checkpoints, and
+ * its watchers get LOG_EVENT_FAILED. The pointer is invalid once `task`, which may be NULL, is
+ * done. The name may be used again at once. */
+void logs_remove(struct logs *logs,
+                 struct log *log,
+                 enum log_removal_reason reason,
+                 struct log_task *task);
 
 /* ---- moves ----------------------------------------------------------------------------------- */
 

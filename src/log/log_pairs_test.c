@@ -167,7 +167,7 @@ static void deletion_begin(struct pair_run *run)
 {
     run->deleted = true;
     run->deletion = (struct log_task){.done = task_over, .result = LOG_LATER};
-    logs_delete(run->jobs->rig->logs, run->jobs->log, &run->deletion);
+    logs_remove(run->jobs->rig->logs, run->jobs->log, LOG_REMOVAL_TOPIC_DELETED, &run->deletion);
 }
 
 static const struct job table[] = {

@@ -523,7 +523,7 @@ static void test_shutdown_after_deletion_during_failed_swap(void **state)
     jobs_await(jobs, log->state == LOG_SWAPPING);
     (void)logs_turn(jobs->rig->logs);
     assert_true(log->move->busy);
-    logs_delete(jobs->rig->logs, log, NULL);
+    logs_remove(jobs->rig->logs, log, LOG_REMOVAL_TOPIC_DELETED, NULL);
     jobs_await(jobs, !log->move->busy);
     jobs_stop(jobs);
     struct io_stat stat;
@@ -681,7 +681,7 @@ static void test_topic_recreated_after_failed_move(void **state)
                                        .config = &jobs->rig->config,
                                        .is_new = true};
         jobs_await(jobs, jobs->log->move == NULL);
-        logs_delete(logs, jobs->log, NULL);
+        logs_remove(logs, jobs->log, LOG_REMOVAL_TOPIC_DELETED, NULL);
         assert_int_equal(logs_replica(logs, &replica, &jobs->log), LOG_OK);
         jobs_await(jobs, log_open(jobs->log) == LOG_OK);
     }

@@ -404,7 +404,7 @@ static void deleting_a_partition(void **state)
     rig->config.file_delete_delay_ms = 0;
     struct log *log = rig_log(rig);
     rig_fill(rig, log, 10, 100);
-    logs_delete(rig->logs, log, NULL);
+    logs_remove(rig->logs, log, LOG_REMOVAL_TOPIC_DELETED, NULL);
     log = rig_log(rig); /* The name is free at once. */
     assert_int_equal(log_end_assigned(log), 0);
     rig_fill(rig, log, 3, 100);

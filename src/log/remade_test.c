@@ -62,8 +62,8 @@ static void remade_begins_empty(struct rig *rig, enum when when)
     struct log *log = remade_ask(rig, anew);
     remade_opened(rig, log);
     assert_int_equal(log_end_assigned(log), 0);
-    assert_non_null(strstr(rig->said, "has a directory with a different topic id"));
     rig_fill(rig, log, 2, 100);
+    assert_non_null(strstr(rig->said, "their directory has a different topic id"));
     assert_int_equal(remade_strays(rig), 1);
     struct disk_bytes metadata = rig_file(rig, "partition.metadata");
     const char *text = "version: 0\ntopic_id: CQgHBgUEAwIBAAAAAAAAAA";
@@ -239,7 +239,7 @@ static void the_high_watermark_of_a_deleted_log_is_not_inherited(void **state)
     log_set_high_watermark(rig_log(rig), 5);
     rig_stop(rig);
     rig_start(rig);
-    logs_delete(rig->logs, rig_log(rig), NULL);
+    logs_remove(rig->logs, rig_log(rig), LOG_REMOVAL_TOPIC_DELETED, NULL);
     rig_settle(rig);
     rig_fill(rig, rig_log(rig), 3, 100);
     rig_crash(rig);

@@ -2,6 +2,8 @@
 #include <glob.h>
 
 #include "log/log_removal.h"
+#include "log/partition/partition.h"
+#include "log/replica/strays.h"
 #include "log/retention/retention.h"
 #include "test/storage/rig/rig.h"
 
@@ -160,6 +162,97 @@ static void deleted_segments_are_counted_by_reason(void **state)
     assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_RETENTION), 1);
 }
 
+static int find_replica(struct rig *rig, struct uuid topic_id, struct log **out)
+{
+    struct logs_replica replica = {
+        .topic = VIEW("t"), .topic_id = topic_id, .directory = LOG_DIRECTORY_ANY};
+    return logs_replica(rig->logs, &replica, out);
+}
+
+static void an_unassigned_partition_does_not_return_empty(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = three_segments(rig);
+    struct uuid topic_id = log->topic_id;
+    logs_remove(rig->logs, log, LOG_REMOVAL_UNASSIGNED, NULL);
+    rig_stop(rig);
+    rig_start(rig);
+    assert_int_equal(find_replica(rig, topic_id, &log), LOG_E_DAMAGED);
+    assert_non_null(strstr(rig->said, "rename the directory to \"t-0\""));
+    assert_int_equal(find_replica(rig, (struct uuid){{7}}, &log), LOG_OK); /* Another topic. */
+    rig_stop(rig);
+    assert_int_equal(rename(find(rig, "t-0.*-stray").text, disk_join(rig->dir, "t-0").text), 0);
+    rig_start(rig);
+    assert_int_equal(rig_read_all(rig, rig_log(rig), 0), 30);
+}
+
+static void make_future(struct rig *rig, const char *name)
+{
+    assert_int_equal(rename(disk_join(rig->dir, "t-0").text, disk_join(rig->dir, name).text), 0);
+}
+
+/* The disk of the move's source was replaced. */
+static void a_future_replica_without_its_source_is_kept(void **state)
+{
+    struct rig *rig = *state;
+    three_segments(rig);
+    rig_stop(rig);
+    struct disk_bytes first = rig_file(rig, SEGMENT_0);
+    make_future(rig, "t-0.00000000000000000000000000000001-future");
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 0);
+    rig_settle(rig);
+    expect_kept(rig, SEGMENT_0, view_of(first.data, 1000));
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_UNVERIFIED), 1);
+    disk_free(&rig->mem, &first);
+}
+
+static void a_second_future_replica_is_kept(void **state)
+{
+    struct rig *rig = *state;
+    three_segments(rig);
+    rig_stop(rig);
+    make_future(rig, "t-0.00000000000000000000000000000001-future");
+    struct disk_path second = disk_join(rig->dir, "t-0.00000000000000000000000000000002-future");
+    assert_int_equal(io_disk_mkdir(rig->io, second.text), 0);
+    rig_start(rig);
+    rig_settle(rig);
+    assert_string_not_equal(find(rig, "t-0.*-future").text, "");
+    assert_string_not_equal(find(rig, "t-0.*-stray").text, "");
+}
+
+static enum log_stray_verdict unclaimed(void *context, const struct log_stray *copy, bool full)
+{
+    *(struct uuid *)context = copy->topic_id;
+    return LOG_STRAY_UNCLAIMED;
+}
+
+static void a_previous_copy_stays_if_its_topic_is_unknown(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = three_segments(rig);
+    struct uuid topic_id = log->topic_id, judged = {{0}};
+    logs_outdate(rig->logs, log);
+    rig_stop(rig);
+    rig_start(rig);
+    assert_false(logs_outdated_review(rig->logs, unclaimed, &judged));
+    assert_true(uuid_equal(judged, topic_id));
+    rig_settle(rig);
+    assert_string_not_equal(find(rig, "t-0.*-stray/" SEGMENT_20).text, "");
+}
+
+static void a_previous_copy_is_deleted_with_its_topic(void **state)
+{
+    struct rig *rig = *state;
+    logs_outdate(rig->logs, three_segments(rig));
+    rig_settle(rig);
+    assert_string_not_equal(find(rig, "t-0.*-stray").text, "");
+    logs_remove(rig->logs, rig_log(rig), LOG_REMOVAL_TOPIC_DELETED, NULL);
+    for (int i = 0; i < 10000 && find(rig, "t-0.*-stray").text[0] != '\0'; i++)
+        rig_turn(rig);
+    assert_string_equal(find(rig, "t-0.*-stray").text, "");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -171,6 +264,11 @@ int main(void)
         TEST(recovery_deletes_a_torn_write),
         TEST(segments_below_a_checkpointed_start_are_kept),
         TEST(deleted_segments_are_counted_by_reason),
+        TEST(an_unassigned_partition_does_not_return_empty),
+        TEST(a_future_replica_without_its_source_is_kept),
+        TEST(a_second_future_replica_is_kept),
+        TEST(a_previous_copy_stays_if_its_topic_is_unknown),
+        TEST(a_previous_copy_is_deleted_with_its_topic),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

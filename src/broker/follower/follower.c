@@ -310,15 +310,15 @@ static void change_log(struct follower *follower,
     change(replica->log, offset, &truncation->task);
 }
 
-static void recopy(struct follower *follower, const char *reason)
+static void recopy(struct follower *follower, enum log_removal_reason reason, const char *why)
 {
     struct replica *replica = follower->wait.replica;
     struct view topic = log_topic(replica->log);
     say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
         "partition %.*s-%d: fetching the whole log again from broker %d: %s", (int)topic.size,
-        (const char *)topic.data, replica->partition, follower->fetcher->leader, reason);
+        (const char *)topic.data, replica->partition, follower->fetcher->leader, why);
     enter(follower, FOLLOWER_LOADING);
-    replica_recopy(replica);
+    replica_recopy(replica, reason);
 }
 
 static void truncate_to(struct follower *follower, int64_t offset)
@@ -326,8 +326,9 @@ static void truncate_to(struct follower *follower, int64_t offset)
     struct replica *replica = follower->wait.replica;
     if (offset < log_high_watermark(replica->log) && log_config_of(replica->log)->cleanup_compact &&
         !replica_is_candidate(replica))
-        recopy(follower, "an unclean leader election has removed committed records, and compaction "
-                         "may have removed the older values of their keys");
+        recopy(follower, LOG_REMOVAL_DIVERGED,
+               "an unclean leader election has removed committed records, and compaction "
+               "may have removed the older values of their keys");
     else
         change_log(follower, log_truncate, offset);
 }
@@ -435,8 +436,9 @@ static void rebuild_continue(struct follower *follower)
              replica_is_candidate(replica))
         rebuild_download(follower, found.segment);
     else
-        recopy(follower, "the leader has moved records that this replica has yet to verify to "
-                         "tiered storage");
+        recopy(follower, LOG_REMOVAL_OUTDATED,
+               "the leader has moved records that this replica has yet to verify to "
+               "tiered storage");
 }
 
 /* If a segment has the epoch of the local log start offset one offset earlier, so has the leader:
@@ -473,7 +475,8 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
         change_log(follower, log_restart, offset);
     } else {
         /* A fetch beyond those records could put this replica into the ISR while it has them. */
-        recopy(follower, "the leader has deleted records that this replica has yet to verify");
+        recopy(follower, LOG_REMOVAL_OUTDATED,
+               "the leader has deleted records that this replica has yet to verify");
     }
 }
 
@@ -567,8 +570,9 @@ static bool has_all_deletions(struct follower *follower,
         follower_fail(follower,
                       "it is behind the leader, but its metadata has it in the ISR or ELR");
     else
-        recopy(follower, "tombstones and transaction markers may have expired while this replica "
-                         "was behind (delete.retention.ms)");
+        recopy(follower, LOG_REMOVAL_OUTDATED,
+               "tombstones and transaction markers may have expired while this replica "
+               "was behind (delete.retention.ms)");
     return false;
 }
 

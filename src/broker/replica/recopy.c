@@ -2,8 +2,9 @@
 #include "broker/replica/recopy.h"
 
 #include "broker/broker.h"
+#include "broker/shard/shards.h"
 #include "log/compaction/deletions.h"
-#include "log/replica/outdated.h"
+#include "log/replica/strays.h"
 
 #define REVIEW_MS 1000
 
@@ -25,19 +26,25 @@ void recopy_protect(struct replica *replica)
 
 /* After an unclean election the replica is in the ISR with less than it had. A full disk is
  * relieved only while another broker leads: otherwise this may be the last copy of its records. */
-static bool is_needed(void *context, const struct log_outdated *copy, bool disk_full)
+static enum log_stray_verdict judge_copy(void *context,
+                                         const struct log_stray *copy,
+                                         bool disk_full)
 {
     const struct node *node = context;
-    const struct image_topic *topic = image_topic(node->image, copy->topic);
+    const struct image_topic *topic = image_topic_by_id(node->image, copy->topic_id);
     const struct image_partition *state =
         topic == NULL ? NULL : image_partition(topic, copy->partition);
     int32_t id = node->options.node_id;
-    if (state == NULL || !image_ids_have(image_list(state, IMAGE_REPLICAS), id)) return false;
-    if (disk_full && state->leader != IMAGE_NO_LEADER && state->leader != id) return false;
+    if (state == NULL || !image_ids_have(image_list(state, IMAGE_REPLICAS), id) ||
+        shards_owner(node, topic->name, copy->partition) != node->index)
+        return LOG_STRAY_UNCLAIMED;
+    if (disk_full && state->leader != IMAGE_NO_LEADER && state->leader != id)
+        return LOG_STRAY_REPLACED;
     const struct replica *replica = replica_find(node, topic->id, copy->partition);
-    if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log)) return true;
-    return !image_ids_have(image_list(state, IMAGE_ISR), id) ||
-           log_high_watermark(replica->log) < copy->high_watermark;
+    bool replaced = replica != NULL && replica->log != NULL && log_is_ready(replica->log) &&
+                    image_ids_have(image_list(state, IMAGE_ISR), id) &&
+                    log_high_watermark(replica->log) >= copy->high_watermark;
+    return replaced ? LOG_STRAY_REPLACED : LOG_STRAY_NEEDED;
 }
 
 int64_t recopy_turn(struct node *node)
@@ -45,7 +52,7 @@ int64_t recopy_turn(struct node *node)
     struct replicas *replicas = node->replicas;
     int64_t now_ms = io_now_ms(node->io);
     if (now_ms >= replicas->outdated_ms && replicas_registered(node)) {
-        replicas->has_outdated = logs_outdated_review(node->logs, is_needed, node);
+        replicas->has_outdated = logs_outdated_review(node->logs, judge_copy, node);
         replicas->outdated_ms = now_ms + REVIEW_MS;
     }
     return replicas->has_outdated ? replicas->outdated_ms : INT64_MAX;

@@ -87,6 +87,7 @@ struct replica {
     uint32_t min_insync_seen;       /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
+    enum log_removal_reason recopy_reason; /* While it is REPLICA_RECOPYING. */
     struct comparison comparison;
     struct catch_up catch_up; /* Owned by follower/. */
 };
@@ -216,8 +217,10 @@ struct log_position replica_position(const struct replica *replica);
 bool replica_is_candidate(const struct replica *replica);
 
 /* Replace a follower's log by an empty one in the next replicas_turn(), unless it has become a
- * candidate or the leader has changed by then. It must not fetch while it is REPLICA_RECOPYING. */
-void replica_recopy(struct replica *replica);
+ * candidate or the leader has changed by then. It must not fetch while it is REPLICA_RECOPYING. The
+ * reason is LOG_REMOVAL_DIVERGED if the leader lacks committed records, else LOG_REMOVAL_OUTDATED.
+ */
+void replica_recopy(struct replica *replica, enum log_removal_reason reason);
 
 #define REPLICA_NO_TIER                                                                            \
     "this broker has no tiered storage, so it neither copies nor deletes segments of the topic, and will not start again; set dohle.tier.url, or move the replica"

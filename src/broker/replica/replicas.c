@@ -179,6 +179,13 @@ static void replica_unmade(struct node *node)
             "no memory for a replica; retrying (dohle.memory.max)");
 }
 
+/* Only a record proves a deletion. A snapshot may lack the replica because it is older. */
+static enum log_removal_reason removal_reason(const struct image_change *change)
+{
+    if (change->offset < 0) return LOG_REMOVAL_UNASSIGNED;
+    return change->now == NULL ? LOG_REMOVAL_TOPIC_DELETED : LOG_REMOVAL_REASSIGNED;
+}
+
 void replica_apply(struct node *node, const struct image_change *change)
 {
     const struct image_partition *now = NULL;
@@ -191,7 +198,7 @@ void replica_apply(struct node *node, const struct image_change *change)
         int16_t error =
             now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_NOT_LEADER_OR_FOLLOWER;
         struct log *log = replica == NULL ? NULL : replica_remove(replica, error);
-        if (log != NULL) logs_delete(node->logs, log, NULL);
+        if (log != NULL) logs_remove(node->logs, log, removal_reason(change), NULL);
         logs_forget_missing(node->logs, change->topic->name, change->partition);
         return;
     }
@@ -349,13 +356,8 @@ static bool replica_given(const struct node *node, const struct log *log)
 static bool replica_settle(void *context, struct log *log)
 {
     struct node *node = context;
-    char name[TOPIC_NAME_MAX + 8];
     if (replica_given(node, log) || replica_given(node->process->peers[0], log)) return true;
-    say(node->say, SAY_WARN, SAY_IN_LOG,
-        "partition %s-%d is on disk but not assigned to this broker: its directory is renamed to "
-        "*-stray and kept",
-        say_bytes(log_topic(log), name, sizeof(name)), log_partition(log));
-    logs_stray(node->logs, log, NULL);
+    logs_remove(node->logs, log, LOG_REMOVAL_UNASSIGNED, NULL);
     return true;
 }
 

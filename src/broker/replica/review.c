@@ -4,7 +4,7 @@
 #include "broker/replica/directory.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/replica_inside.h"
-#include "log/replica/outdated.h"
+#include "log/replica/strays.h"
 
 #define REVIEW_UNITS    3U /* See net/slice.h. */
 #define REVIEW_RETRY_MS 100
@@ -16,8 +16,10 @@ void replica_review_soon(struct replica *replica)
     list_append(&replica->node->replicas->to_review, &replica->review);
 }
 
-void replica_recopy(struct replica *replica)
+void replica_recopy(struct replica *replica, enum log_removal_reason reason)
 {
+    assert(reason == LOG_REMOVAL_OUTDATED || reason == LOG_REMOVAL_DIVERGED);
+    replica->recopy_reason = reason;
     if (replica->status != REPLICA_RECOPYING) replica_set_status(replica, REPLICA_RECOPYING);
     replica_review_soon(replica);
 }
@@ -33,17 +35,20 @@ static void replica_replace(struct replica *replica)
         .now = (const struct image_object *)replica_metadata(replica),
     };
     bool outdated = replica->status == REPLICA_RECOPYING && log_is_ready(replica->log);
+    enum log_removal_reason reason = replica->recopy_reason;
     struct log *log = replica_remove(replica, KAFKA_NOT_LEADER_OR_FOLLOWER);
     if (outdated) {
         moves_remember_target(node, log);
-        logs_outdate(node->logs, log);
+        if (reason == LOG_REMOVAL_OUTDATED)
+            logs_outdate(node->logs, log);
+        else
+            logs_remove(node->logs, log, reason, NULL);
         replica_apply(node, &change);
         return;
     }
-    say(node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d is fetched again from its leader%s",
-        (int)change.topic->name.size, (const char *)change.topic->name.data, change.partition,
-        log == NULL ? "" : "; the damaged copy is kept as *-stray");
-    if (log != NULL) logs_stray(node->logs, log, NULL);
+    say(node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d is fetched again from its leader",
+        (int)change.topic->name.size, (const char *)change.topic->name.data, change.partition);
+    if (log != NULL) logs_remove(node->logs, log, LOG_REMOVAL_DAMAGED, NULL);
     logs_forget_missing(node->logs, change.topic->name, change.partition);
     node->replicas->repair_count++;
     replica_apply(node, &change);

@@ -99,12 +99,10 @@ static int load(void *machine, struct arena *scratch, const struct coordinator_r
         share_states_load(machine, scratch, record->key, record->value, record->offset));
 }
 
-/* The image has the election of this leader, and so every topic that its predecessors knew. */
+/* The state of a topic that the image lacks stays: the metadata may be an older, restored copy. */
 static bool loaded(void *machine, const struct step *step)
 {
-    struct machine *m = machine;
-    if (share_states_topic_deleted(&m->all, NULL)) coordinator_maintain(m->part);
-    if (step->offset_next > 0) arm_cleanup(m);
+    if (step->offset_next > 0) arm_cleanup(machine);
     return true;
 }
 
@@ -137,7 +135,7 @@ static bool is_topic_deletion(const struct image_change *change)
 static void topic_deleted(void *machine, const struct image_change *change)
 {
     struct machine *m = machine;
-    if (share_states_topic_deleted(&m->all, &((const struct image_topic *)change->before)->id))
+    if (share_states_topic_deleted(&m->all, ((const struct image_topic *)change->before)->id))
         coordinator_maintain(m->part);
 }
 

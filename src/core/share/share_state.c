@@ -374,13 +374,10 @@ struct share_state share_states_decide(const struct share_states *all,
 
 /* ---- cleanup --------------------------------------------------------------------------------- */
 
-bool share_states_topic_deleted(struct share_states *all, const struct uuid *topic_id)
+bool share_states_topic_deleted(struct share_states *all, struct uuid topic_id)
 {
     list_foreach (link, &all->by_snapshot) {
-        struct uuid id = container_of(link, struct entry, link)->key.topic_id;
-        if (topic_id != NULL ? !uuid_equal(id, *topic_id)
-                             : image_topic_by_id(all->image, id) != NULL)
-            continue;
+        if (!uuid_equal(container_of(link, struct entry, link)->key.topic_id, topic_id)) continue;
         list_remove(link);
         list_append(&all->deleted, link);
     }

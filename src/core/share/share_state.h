@@ -76,9 +76,8 @@ struct share_state share_states_decide(const struct share_states *all,
                                        struct step *step,
                                        const struct share_request *in);
 
-/* Queue tombstones for a deleted topic or, with NULL, for all topics that the image lacks. True:
- * share_states_clean() has work. O(entries). */
-bool share_states_topic_deleted(struct share_states *all, const struct uuid *topic_id);
+/* Queue tombstones for a deleted topic. True: share_states_clean() has work. O(entries). */
+bool share_states_topic_deleted(struct share_states *all, struct uuid topic_id);
 
 /* Write one queued tombstone, or repeat one snapshot from before `cold_wall_ms` that keeps newer
  * records from being pruned. */

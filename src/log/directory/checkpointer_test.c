@@ -119,7 +119,7 @@ static struct log *filled_log(struct fixture *f)
 
 static struct log *recreate(struct fixture *f, struct log *log)
 {
-    logs_delete(f->rig->logs, log, NULL);
+    logs_remove(f->rig->logs, log, LOG_REMOVAL_TOPIC_DELETED, NULL);
     f->replica.topic_id = io_random_uuid(f->rig->io);
     return replica_log(f);
 }
@@ -218,7 +218,7 @@ static void topic_is_recreated_at_every_step_of_a_move(void **state)
         run_ms(f, 500);
         assert_int_equal(log_end_durable(log), 1);
         assert_null(logs_find_future(f->rig->logs, f->replica.topic, 0));
-        logs_delete(f->rig->logs, log, NULL);
+        logs_remove(f->rig->logs, log, LOG_REMOVAL_TOPIC_DELETED, NULL);
     }
     assert_string_equal(f->rig->said, "");
 }
@@ -270,7 +270,7 @@ static void many_partitions_are_handled_in_slices(void **state)
     assert_int_equal(file->count, PARTITIONS);
 
     for (int32_t p = 0; p < PARTITIONS; p++)
-        logs_delete(logs, logs_find(logs, f->replica.topic, p), NULL);
+        logs_remove(logs, logs_find(logs, f->replica.topic, p), LOG_REMOVAL_TOPIC_DELETED, NULL);
     (void)logs_turn(logs);
     assert_in_range(logs->in_flight, 1, 100);
 }

@@ -12,7 +12,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/write.h"
 #include "log/replica/move.h"
-#include "log/replica/outdated.h"
+#include "log/replica/strays.h"
 
 /* After a shortage of memory or descriptors: when to retry, and how long a shutdown waits. */
 #define RETRY_MS      10
@@ -52,7 +52,7 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     struct list *const lists[] = {&directory->dirty,
                                   &directory->names,
                                   &directory->parked,
-                                  &directory->outdated,
+                                  &directory->strays,
                                   &directory->removals.delayed,
                                   &directory->removals.emptied};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
@@ -139,7 +139,7 @@ void logs_abandon(struct logs *logs)
         struct log_directory *directory = &logs->directories[i];
         struct io_file *lock = manager->directories[i].lock;
         log_removal_free(directory);
-        log_outdated_free(directory);
+        log_strays_free(directory);
         log_missing_free(directory);
         log_checkpoint_free(directory);
         log_commit_free(directory);

@@ -14,7 +14,7 @@
 #include "log/journal/journal_messages.h"
 #include "log/manager/manager.h"
 #include "log/partition/failure.h"
-#include "log/replica/outdated.h"
+#include "log/replica/strays.h"
 
 /* ---- meta.properties ------------------------------------------------------------------------- */
 
@@ -243,15 +243,33 @@ static bool list_partition(struct listing *listing, const struct dir_name *parse
     return true;
 }
 
-/* The future replica of an interrupted move. If there are several, the first one is kept. */
+/* Only the metadata tells which of two future replicas, if any, has replaced its source. */
+static bool set_future_aside(struct listing *listing,
+                             const struct dir_name *parsed,
+                             const char *name)
+{
+    struct log_directory *directory = listing->directory;
+    struct dir_name_text stray =
+        names_with_suffix(parsed->topic, parsed->partition, parsed->suffix_id, "stray");
+    struct disk_path to = disk_join(directory->path, stray.text);
+    int error = io_disk_rename(directory->logs->io, disk_join(directory->path, name).text, to.text);
+    if (error < 0) {
+        listing->result = open_failed(directory, error, "rename", name);
+        return false;
+    }
+    logs_report_removal(directory->logs,
+                        &(struct log_removal){LOG_REMOVAL_UNVERIFIED, parsed->topic,
+                                              parsed->partition, 0, -1, to.text});
+    return true;
+}
+
+/* The future replica of an interrupted move. If there are several, the first one is used. */
 static bool list_future(struct listing *listing, const struct dir_name *parsed, const char *name)
 {
     struct log_directory *directory = listing->directory;
     struct logs *logs = directory->logs;
-    if (logs_find_future(logs, parsed->topic, parsed->partition) != NULL) {
-        if (!log_removal_add(directory, name, io_now_ms(logs->io))) listing->result = LOGS_E_MEMORY;
-        return listing->result == LOGS_OK;
-    }
+    if (logs_find_future(logs, parsed->topic, parsed->partition) != NULL)
+        return set_future_aside(listing, parsed, name);
     struct log *log = log_new_future(directory, parsed->topic, parsed->partition);
     if (log == NULL) {
         listing->result = LOGS_E_MEMORY;
@@ -285,7 +303,7 @@ static bool list_name(void *context, const char *name)
         listing->result = LOGS_E_MEMORY;
         return false;
     }
-    if (parsed.kind == NAMES_STRAY && !log_outdated_add(directory, name)) {
+    if (parsed.kind == NAMES_STRAY && !log_strays_add(directory, name, (struct uuid){{0}})) {
         listing->result = LOGS_E_MEMORY;
         return false;
     }

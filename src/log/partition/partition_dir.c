@@ -188,9 +188,3 @@ bool log_dir_rename_finish(const struct log *log, const struct log_dir_rename *r
     (void)log_missing_removed(log->directory, log->topic, log->partition);
     return log_removal_add(log->directory, name, io_now_ms(log->logs->io) + delay_ms);
 }
-
-void log_report_stray(const struct log *log)
-{
-    log_report(log, "has a directory with a different topic id; it is kept as \"%s\"",
-               log_suffixed_path(log, "stray").text);
-}

@@ -33,6 +33,3 @@ MUST_USE int log_dir_rename_run(struct io *io, const struct log_dir_rename *rena
 
 /* Back on the shard: queue the -delete directory for removal. False: no memory. */
 MUST_USE bool log_dir_rename_finish(const struct log *log, const struct log_dir_rename *rename);
-
-/* Report that the directory belonged to another topic of the same name. */
-void log_report_stray(const struct log *log);

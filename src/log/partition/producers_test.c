@@ -60,7 +60,7 @@ static void roll_writes_a_snapshot_of_many_slices(void **state)
     assert_int_equal(rig_file_size(rig, "00000000000000004000.snapshot"), 10 + 46 * PRODUCERS);
     assert_int_equal(rig_file_size(rig, "00000000000000004002.snapshot"),
                      10 + 46 * (PRODUCERS + 2));
-    logs_delete(rig->logs, log, NULL);
+    logs_remove(rig->logs, log, LOG_REMOVAL_TOPIC_DELETED, NULL);
     rig_settle(rig);
 }
 

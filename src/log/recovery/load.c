@@ -432,7 +432,7 @@ static void load_report_stray(struct log *log)
     log_dir_rename_init(&rename, log, true);
     if (!log_dir_rename_finish(log, &rename))
         log->logs->retry = true; /* The next start finds it. */
-    log_report_stray(log);
+    log_report_removal(log, LOG_REMOVAL_OTHER_TOPIC, 0, -1, rename.to.text);
     log->suffix_id = io_random_uuid(log->logs->io);
     log->has_dir = false;
     log->checkpoint.recovery_point = log->checkpoint.watermark = 0;

@@ -11,8 +11,8 @@
 #include "log/partition/write.h"
 #include "log/recovery/recovery.h"
 #include "log/replica/move.h"
-#include "log/replica/outdated.h"
 #include "log/replica/replica.h"
+#include "log/replica/strays.h"
 #include "log/retention/disk_limit.h"
 #include "log/retention/producer_expiry.h"
 
@@ -29,7 +29,8 @@ struct rename_job {
 static int64_t deletion_run(struct io *io, void *argument)
 {
     struct rename_job *job = argument;
-    if (job->rename && !job->started && log_outdated_lacks_room(io, job->work.log))
+    bool outdated = log_replica_of(job->work.log)->deletion.reason == LOG_REMOVAL_OUTDATED;
+    if (job->rename && !job->started && outdated && log_strays_lack_room(io, job->work.log))
         log_dir_rename_init(&job->paths, job->work.log, false);
     job->started = true;
     return job->rename ? log_dir_rename_run(io, &job->paths) : 0;
@@ -56,7 +57,14 @@ static void deletion_end(struct log_replica *replica, int result)
 static void deletion_renamed(struct log *log, const struct log_dir_rename *paths)
 {
     bool stray = paths->placeholder.text[0] != '\0';
-    if (stray) (void)!log_outdated_add(log->directory, strrchr(paths->to.text, '/') + 1);
+    const struct log_replica *replica = log_replica_of(log);
+    enum log_removal_reason reason = replica->deletion.reason;
+    if (reason == LOG_REMOVAL_OUTDATED && stray)
+        (void)!log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
+    else if (reason == LOG_REMOVAL_OUTDATED)
+        reason = LOG_REMOVAL_FETCHED_AGAIN;
+    log_report_removal(log, reason, replica->deletion.offset_first, replica->deletion.offset_end,
+                       stray ? paths->to.text : NULL);
     if (!log_dir_rename_finish(log, paths)) log->logs->retry = true;
 }
 
@@ -87,7 +95,7 @@ static bool deletion_start(struct log_replica *replica)
     struct log *log = &replica->log;
     struct rename_job *job = mem_get(log->logs->mem, sizeof(*job));
     if (job == NULL) return false;
-    log_dir_rename_init(&job->paths, log, replica->deletion.stray);
+    log_dir_rename_init(&job->paths, log, log_removal_keeps(replica->deletion.reason));
     job->rename = log->has_dir && log->directory->error == 0;
     job->work.kind = LOG_JOB_RENAME_DIR;
     job->work.retry_shortage = true;
@@ -152,10 +160,19 @@ bool log_directory_has_deletions(const struct log_directory *directory)
     return false;
 }
 
-static void delete_log(struct log *log, struct log_task *task, bool stray)
+void logs_remove(struct logs *logs,
+                 struct log *log,
+                 enum log_removal_reason reason,
+                 struct log_task *task)
 {
-    struct logs *logs = log->logs;
+    assert(log->logs == logs);
     struct log_replica *replica = log_replica_of(log);
+    bool stray = log_removal_keeps(reason);
+    bool known = log_is_loaded(log) && !(stray && log->end == log->local_start);
+    replica->deletion.reason = reason;
+    replica->deletion.offset_first = known ? log->local_start : MAX(log->checkpoint.start, 0);
+    replica->deletion.offset_end = known ? log->end : -1;
+    log_strays_prepare(log, reason);
     log_move_cancel(log, LOG_DIRECTORY_ANY);
     logs_clean_forget(log);
     disk_limit_forget(log);
@@ -176,22 +193,9 @@ static void delete_log(struct log *log, struct log_task *task, bool stray)
     map_remove(&logs->map, &log->node);
     log->directory->partitions--;
     replica->deletion.task = task;
-    replica->deletion.stray = stray;
     replica->deletion.mapped =
         map_find(&logs->deleted, log->node.key) == NULL && map_insert(&logs->deleted, &log->node);
     logs->deleted_unmapped += !replica->deletion.mapped;
     list_append(&logs->replicas->deleted, &replica->deletion.link);
     log_notify(log, LOG_EVENT_FAILED | LOG_EVENT_READY);
-}
-
-void logs_delete(struct logs *logs, struct log *log, struct log_task *task)
-{
-    assert(log->logs == logs);
-    delete_log(log, task, false);
-}
-
-void logs_stray(struct logs *logs, struct log *log, struct log_task *task)
-{
-    assert(log->logs == logs);
-    delete_log(log, task, true);
 }

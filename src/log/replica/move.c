@@ -73,13 +73,24 @@ void log_move_done(struct log_move *move)
     move_finish(move, LOG_MOVE_DONE, move->log->directory->index);
 }
 
+/* A future replica is deleted only if its log has the records. The log may be damaged, or have come
+ * back empty or older after its disk was replaced. */
+static void move_remove_future(const struct log *log, struct log *future)
+{
+    bool loaded = log_is_loaded(future);
+    bool empty = !future->has_dir || (loaded && future->size_bytes == 0);
+    bool longer = loaded && log_is_loaded(log) && future->end > log->end;
+    bool covered = empty || (log->has_dir && log->state != LOG_OFFLINE && !longer);
+    logs_remove(log->logs, future, covered ? LOG_REMOVAL_MOVE_ENDED : LOG_REMOVAL_UNVERIFIED, NULL);
+}
+
 void log_move_end(struct log_move *move, enum log_move_event event)
 {
     struct log *future = move->future;
     uint32_t target = future->directory->index;
     log_job_end(future, LOG_JOB_MOVE_TARGET);
     if (event == LOG_MOVE_ENDED && future->state != LOG_DELETED)
-        logs_delete(future->logs, future, NULL);
+        move_remove_future(move->log, future);
     move_finish(move, event, target);
 }
 
@@ -124,7 +135,7 @@ static struct log_move *move_begin(struct log *log, struct log_directory *direct
     struct log *future = move_create_future(log, directory);
     struct log_move *move = future == NULL ? NULL : move_new(log, future);
     if (move == NULL) {
-        if (future != NULL) logs_delete(log->logs, future, NULL);
+        if (future != NULL) move_remove_future(log, future);
         return NULL;
     }
     return move;
@@ -160,7 +171,7 @@ int logs_move(struct logs *logs, struct log *log, uint32_t index)
     if (log->directory->error != 0) return log->directory->error;
     struct log *left = logs_find_future(logs, log->topic, log->partition);
     if (left != NULL && log_job_is_running(left, LOG_JOB_MOVE_TARGET)) return LOG_E_BUSY;
-    if (left != NULL) logs_delete(logs, left, NULL); /* Left by a failed move. */
+    if (left != NULL) move_remove_future(log, left); /* Left by a failed move. */
     if (move_begin(log, directory) == NULL) return LOG_E_MEMORY;
     move_notify(log, LOG_MOVE_BEGUN, index);
     return LOG_OK;
@@ -169,7 +180,7 @@ int logs_move(struct logs *logs, struct log *log, uint32_t index)
 void log_move_resume(struct log *log, struct log *future)
 {
     if (future->directory == log->directory) { /* It was cancelled, or belongs to an older move. */
-        logs_delete(log->logs, future, NULL);
+        move_remove_future(log, future);
         return;
     }
     if (future->state != LOG_CLOSED || future->directory->error != 0) return;
@@ -258,7 +269,7 @@ static void move_restart(struct log_move *move)
 {
     struct log_directory *directory = move->future->directory;
     struct log *old = move->future;
-    logs_delete(old->logs, old, NULL);
+    move_remove_future(move->log, old);
     struct log *future = move_create_future(move->log, directory);
     if (future == NULL) {
         move->future = old;

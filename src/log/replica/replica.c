@@ -10,6 +10,7 @@
 #include "log/partition/partition_dir.h"
 #include "log/recovery/recovery.h"
 #include "log/replica/move.h"
+#include "log/replica/strays.h"
 #include "log/retention/retention.h"
 
 /* With room for the key of either kind. */
@@ -181,6 +182,7 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     if (directory->error != 0) return directory->error;
     if (in->is_new) logs_forget_missing(logs, in->topic, in->partition);
     if (log_missing_is_lost(logs, in->topic, in->partition)) return LOG_E_DAMAGED;
+    if (!in->is_new && log_strays_report_unassigned(logs, in)) return LOG_E_DAMAGED;
     struct log *log = log_new(directory, in->topic, in->partition);
     if (log == NULL) return LOG_E_MEMORY;
     log->has_dir = in->on_disk;
@@ -202,8 +204,7 @@ static bool replica_set_stray_aside(struct log *log, struct uuid topic_id)
         partition_metadata_ids_similar(topic_id, log->topic_id))
         return false;
     assert(list_empty(&log->watches)); /* A user would have deleted it. */
-    log_report_stray(log);
-    logs_stray(log->logs, log, NULL);
+    logs_remove(log->logs, log, LOG_REMOVAL_OTHER_TOPIC, NULL);
     return true;
 }
 

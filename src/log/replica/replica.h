@@ -18,8 +18,9 @@ struct log_replica {
         struct log_task *task; /* May be NULL. */
         enum deletion_stage stage;
         uint32_t ballast_round; /* When the rename failed. */
-        bool stray;             /* The directory is kept, as -stray. */
-        bool mapped;            /* The log is in logs->deleted. */
+        enum log_removal_reason reason;
+        int64_t offset_first, offset_end; /* For the report. An end of -1 is unknown. */
+        bool mapped;                      /* The log is in logs->deleted. */
     } deletion;
     uint8_t key[];
 };

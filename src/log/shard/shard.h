@@ -68,7 +68,7 @@ struct log_directory {
     struct checkpoint_requests checkpoints;
     struct log_missing missing;
     struct log_removals removals;
-    struct list outdated; /* Private to replica/outdated.c. */
+    struct list strays; /* Private to replica/strays.c. */
 
     struct log_commit *commit;
     struct log_ballast *ballast;

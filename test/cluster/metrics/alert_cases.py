@@ -50,6 +50,11 @@ CASES = {
     "DohleTieredReadErrors": [
         ('dohle_remote_fetch_errors_total{instance="a"}', "5x60", "0+60x60"),
     ],
+    "DohleRecordsSetAside": [
+        ('dohle_log_removals_total{instance="a",reason="diverged",action="kept"}', "0x60", "1x60"),
+        ('dohle_log_removals_total{instance="a",reason="outdated",action="kept"}', "0+1x60", "0x60"),
+        ('dohle_log_removals_total{instance="a",reason="retention",action="deleted"}', "0+1x60", "0x60"),
+    ],
     "DohleDiskHung": [
         ('dohle_log_directory_condition{instance="a",directory="/d",condition="hung"}', "0x60", "1x60"),
     ],

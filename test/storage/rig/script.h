@@ -331,7 +331,7 @@ static inline void script_delete_log(struct crash_run *run)
     if (dead(run)) return;
     run->model->may_be_gone = true;
     model_cut(run->model, 0);
-    logs_delete(run->rig->logs, run->log, NULL);
+    logs_remove(run->rig->logs, run->log, LOG_REMOVAL_TOPIC_DELETED, NULL);
     for (int i = 0; i < 200 && !dead(run); i++)
         rig_turn(run->rig);
 }

@@ -1,0 +1,59 @@
+/* strays.h - the -stray directories that the node may need again.
+ *
+ * They are named TOPIC-PARTITION.UUID-stray, and the first six bytes of the UUID give their kind,
+ * so that the next start recognizes them. Kafka ignores them.
+ *
+ * - "oldlog": the previous copy of a replica that is being fetched again from the start, in case
+ * the leader is lost first. The UUID ends with the copy's high watermark, big-endian.
+ * - "unassg": a partition that the metadata did not assign to this broker. That metadata may have
+ *   been an older copy, so the partition must not come back empty.
+ *
+ * Memory: the node's. Thread: the shard's. */
+#pragma once
+
+#include "log/log_manager.h"
+
+struct log_directory;
+
+struct log_stray {
+    struct uuid topic_id; /* Zero if it could not be read. */
+    int32_t partition;
+    int64_t high_watermark;
+};
+
+enum log_stray_verdict {
+    LOG_STRAY_NEEDED,
+    LOG_STRAY_REPLACED,  /* Another copy is verified: delete it. */
+    LOG_STRAY_UNCLAIMED, /* No replica of this broker will replace it: leave it to the operator. */
+};
+
+/* As logs_remove(), but keeps the files only until the new copy is complete, and not at all if an
+ * earlier copy is kept already or the disk lacks room for both. The log must be open. */
+void logs_outdate(struct logs *logs, struct log *log);
+
+/* Ask `judge` about each such copy. Returns whether any are still needed. O(copies). */
+bool logs_outdated_review(struct logs *logs,
+                          enum log_stray_verdict (*judge)(void *context,
+                                                          const struct log_stray *copy,
+                                                          bool disk_full),
+                          void *context);
+
+/* ---- private to src/log ---------------------------------------------------------------------- */
+
+/* Register the -stray directory `name` if it is of either kind. With a zero `topic_id`, its
+ * partition.metadata is read, which blocks. False: no memory. */
+MUST_USE bool log_strays_add(struct log_directory *directory,
+                             const char *name,
+                             struct uuid topic_id);
+
+/* The log is about to be removed for this reason: choose its -stray name, or delete its previous
+ * copy with it. */
+void log_strays_prepare(struct log *log, enum log_removal_reason reason);
+
+/* Whether the partition's directory was set aside as unassigned. Tells the operator if so. */
+bool log_strays_report_unassigned(struct logs *logs, const struct logs_replica *replica);
+
+/* In a job: whether the log's directory has no room for a second copy of it. */
+bool log_strays_lack_room(struct io *io, const struct log *log);
+
+void log_strays_free(struct log_directory *directory);
