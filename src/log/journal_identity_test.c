@@ -452,9 +452,22 @@ static void giving_up_survives_a_crash_at_every_call(void **state)
     fixture_free(f);
 }
 
-static struct fixture *copy_without_hidden_files(const struct fixture *f)
+static void a_copy_without_hidden_files_is_refused(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(io_disk_unlink(io_of(cut), JOURNAL), 0);
+    rig_remove(io_of(cut), GUARD);
+    expect_refusal(cut, "copy its hidden files too");
+    expect_accepted_loss(cut, 1);
+    fixture_free(f);
+}
+
+static struct fixture *without_any_journal_file(const struct fixture *f)
 {
     struct fixture *cut = power_cut(f);
+    assert_int_equal(io_disk_unlink(io_of(cut), NOTICE), 0);
     assert_int_equal(io_disk_unlink(io_of(cut), JOURNAL), 0);
     rig_remove(io_of(cut), GUARD);
     return cut;
@@ -470,21 +483,21 @@ static void a_log_below_its_high_watermark_is_damaged_if_that_was_durable(void *
         rig_turn(f->run.rig);
     expect_log(power_cut(f), 4, LOG_OK);
 
-    struct fixture *cut = copy_without_hidden_files(f);
+    struct fixture *cut = without_any_journal_file(f);
     assert_true(start(&cut->run) && open_log(&cut->run, false));
     expect_said(cut, "has lost offsets 1 to 3");
     stop(&cut->run); /* That lowers the high watermark. */
     assert_int_equal(size_of(cut, "/tmp/d/" SYNC_MARKER_NAME), -1);
     expect_log(cut, 1, LOG_E_DAMAGED);
 
-    cut = copy_without_hidden_files(f); /* As Kafka or `replicated` leaves it. */
+    cut = without_any_journal_file(f); /* As Kafka or `replicated` leaves it. */
     assert_int_equal(io_disk_unlink(io_of(cut), "/tmp/d/" SYNC_MARKER_NAME), 0);
     assert_true(start(&cut->run) && open_log(&cut->run, false));
     expect_said(cut, "ends at offset 1, below its high watermark 4");
     assert_int_equal(log_require_complete(cut->run.log), LOG_OK);
     fixture_free(cut);
 
-    cut = copy_without_hidden_files(f); /* Its recovery point was never checkpointed. */
+    cut = without_any_journal_file(f); /* Its recovery point was never checkpointed. */
     write_file(cut, "/tmp/d/" CHECKPOINT_RECOVERY, VIEW_EMPTY);
     rig_remove(io_of(cut), FOLDER);
     assert_true(start(&cut->run));
@@ -535,6 +548,7 @@ int main(void)
         cmocka_unit_test(a_journal_is_stale_once_the_log_has_continued),
         cmocka_unit_test(a_loss_is_remembered_until_the_replica_leads),
         cmocka_unit_test(giving_up_survives_a_crash_at_every_call),
+        cmocka_unit_test(a_copy_without_hidden_files_is_refused),
         cmocka_unit_test(a_log_below_its_high_watermark_is_damaged_if_that_was_durable),
         cmocka_unit_test(an_interrupted_truncation_is_no_loss),
     };

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PREFIX ".dohle-journal"
+#define STEM "dohle-journal"
 
 /* Earlier releases first remove the files whose names begin with an offset. */
 #define GUARD_FILE "00000000000000000000.guard"
 
-enum file_kind { FILE_JOURNAL, FILE_TEMPORARY, FILE_GUARD, FILE_KINDS };
+enum file_kind { FILE_JOURNAL, FILE_TEMPORARY, FILE_GUARD, FILE_NOTICE, FILE_KINDS };
 
 struct file_name {
     char text[80];
@@ -19,11 +19,11 @@ struct file_name {
 
 static struct file_name name_of(enum file_kind kind, uint32_t index)
 {
-    static const char *const suffixes[FILE_KINDS] = {"", ".tmp",
-                                                     ".00000000000000000000000000000000-delete"};
+    static const char *const suffixes[FILE_KINDS] = {
+        "", ".tmp", ".00000000000000000000000000000000-delete", ".in-use"};
     struct file_name name;
-    (void)snprintf(name.text, sizeof(name.text), PREFIX "%c%u%s", kind == FILE_GUARD ? '-' : '.',
-                   index, suffixes[kind]);
+    (void)snprintf(name.text, sizeof(name.text), "%s" STEM "%c%u%s", kind == FILE_NOTICE ? "" : ".",
+                   kind == FILE_GUARD ? '-' : '.', index, suffixes[kind]);
     return name;
 }
 
@@ -39,9 +39,10 @@ struct disk_path journal_path(const char *directory, uint32_t index)
 
 bool journal_set_add(struct journal_set *set, const char *name)
 {
-    size_t prefix = strlen(PREFIX);
-    if (strncmp(name, PREFIX, prefix) != 0 || name[prefix] == '\0') return false;
-    unsigned long index = strtoul(name + prefix + 1, NULL, 10);
+    const char *stem = name + (name[0] == '.');
+    size_t length = strlen(STEM);
+    if (strncmp(stem, STEM, length) != 0 || stem[length] == '\0') return false;
+    unsigned long index = strtoul(stem + length + 1, NULL, 10);
     for (int kind = 0; kind < FILE_KINDS && index < JOURNAL_INDEXES_MAX; kind++) {
         if (strcmp(name, name_of((enum file_kind)kind, (uint32_t)index).text) != 0) continue;
         set->bits[index / 8] |= (uint8_t)(1U << (index % 8));
@@ -89,11 +90,22 @@ int journal_guard_check(struct io *io, const char *directory, uint32_t index)
     return listing.own == 1 && listing.foreign == 0 ? JOURNAL_GUARD_INTACT : JOURNAL_GUARD_CHANGED;
 }
 
+int journal_has_notice(struct io *io, const char *directory, uint32_t index)
+{
+    struct io_stat stat;
+    int error = io_disk_stat(io, path_of(directory, FILE_NOTICE, index).text, &stat);
+    return error == 0 || disk_is_bad_path(error) ? error == 0 : error;
+}
+
+/* And the notice. */
 static int guard_create(struct io *io, const char *directory, uint32_t index)
 {
     struct disk_path guard = path_of(directory, FILE_GUARD, index);
     struct io_file *file = NULL;
-    int error = io_disk_mkdir(io, guard.text);
+    int error = disk_create(io, path_of(directory, FILE_NOTICE, index).text, 0, &file);
+    if (error < 0) return error;
+    io_disk_close(io, file);
+    error = io_disk_mkdir(io, guard.text);
     if (error == 0)
         error = disk_write_unsynced(io, disk_join(guard.text, GUARD_FILE).text, VIEW_EMPTY, &file);
     if (error < 0) return error;
@@ -110,16 +122,20 @@ static bool guard_unlink(void *context, const char *name)
     return listing->error == 0;
 }
 
-/* Durably remove its own file, so that it is no longer intact. */
+/* Durably remove its own file, so that it is no longer intact, and the notice. */
 static int guard_change(struct io *io, const char *directory, uint32_t index)
 {
     struct disk_path guard = path_of(directory, FILE_GUARD, index);
     struct io_stat stat;
-    if (io_disk_stat(io, guard.text, &stat) == 0 && !stat.is_directory)
-        return disk_set_aside(io, guard.text);
-    int error = disk_unlink_if_there(io, disk_join(guard.text, GUARD_FILE).text);
-    if (error == 0) error = io_disk_sync_dir(io, guard.text);
-    return error == -ENOENT ? 0 : error;
+    int error = io_disk_stat(io, guard.text, &stat) == 0 && !stat.is_directory
+                    ? disk_set_aside(io, guard.text)
+                    : disk_unlink_if_there(io, disk_join(guard.text, GUARD_FILE).text);
+    if (error == 0) error = disk_unlink_if_there(io, path_of(directory, FILE_NOTICE, index).text);
+    const struct io_sync parts[] = {
+        {.folder = guard.text, .gone_ok = true},
+        {.folder = directory                   }
+    };
+    return error < 0 ? error : io_disk_sync_all(io, parts, ARRAY_SIZE(parts));
 }
 
 static int guard_remove(struct io *io, const char *directory, uint32_t index)

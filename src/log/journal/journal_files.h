@@ -7,6 +7,7 @@
  * | .dohle-journal.N                | The journal (journal_format.h)                    |
  * | .dohle-journal.N.tmp            | The journal while it is being created             |
  * | .dohle-journal-N.000...0-delete | Its guard: a directory with one empty file        |
+ * | dohle-journal.N.in-use          | Its notice: an empty file that is not hidden      |
  *
  * The guard detects that a server which knows no journal has used the log directory. To such a
  * server it is a deleted partition. Apache Kafka creates a segment in it while it loads its logs,
@@ -14,8 +15,9 @@
  * intact only if that file is its one entry. If it is gone, an operator may have removed it too.
  * Neither proves that the other server has written anything: only the segments can.
  *
- * The journal is durable before its guard is created, and until that is changed. So an intact guard
- * without a journal means that the journal is lost. Calls block. */
+ * The journal is durable before its guard and its notice are created, and until they are changed.
+ * So either of them without a journal means that the journal is lost. A copy that omits hidden
+ * files has only the notice. Calls block. */
 #pragma once
 
 #include "log/journal/journal_format.h"
@@ -54,6 +56,9 @@ enum journal_guard { JOURNAL_GUARD_INTACT, JOURNAL_GUARD_CHANGED, JOURNAL_GUARD_
 
 /* An enum journal_guard, or -errno. */
 MUST_USE int journal_guard_check(struct io *io, const char *directory, uint32_t index);
+
+/* 1, 0 or -errno. */
+MUST_USE int journal_has_notice(struct io *io, const char *directory, uint32_t index);
 
 /* Whether a start would find the open journal `file`: its guard is intact, and the file of its name
  * has the same sector at `offset`, which the caller has just written. 1, 0 or -errno. */

@@ -98,7 +98,13 @@ struct journal_message journal_describe_state(const struct journal_replay *repla
             replay->unreadable ? "cannot be read (input/output error)" : "is corrupt",
             (unsigned long long)replay->damage_bytes, directory);
         break;
-    case JOURNAL_MISSING: add(&out, "is missing: " ACCEPT_LOSS, directory); break;
+    case JOURNAL_MISSING:
+        add(&out, "is missing%s " ACCEPT_LOSS,
+            replay->guard == JOURNAL_GUARD_GONE
+                ? " with its guard; if this directory is a copy, copy its hidden files too, or else"
+                : ":",
+            directory);
+        break;
     case JOURNAL_NEWER:
         add(&out, "has an unknown format version; replay it with the release that wrote it");
         break;

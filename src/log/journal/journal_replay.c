@@ -102,6 +102,15 @@ static enum journal_state own_state(const struct replayer *replayer)
     return blocked ? JOURNAL_BLOCKED : JOURNAL_PENDING;
 }
 
+static int examine_absent(const struct replayer *replayer)
+{
+    struct journal_replay *replay = replayer->replay;
+    int noticed = journal_has_notice(replayer->io, replay->directory, replay->index);
+    bool lost = (replay->guard == JOURNAL_GUARD_INTACT || noticed > 0) && !replayer->clean;
+    replay->state = lost ? JOURNAL_MISSING : JOURNAL_EMPTY;
+    return MIN(noticed, 0);
+}
+
 /* Leaves the journal open, if it exists. */
 static int examine(struct replayer *replayer, int open_flags)
 {
@@ -118,11 +127,7 @@ static int examine(struct replayer *replayer, int open_flags)
     if (result < 0 && !disk_is_bad_path(result)) return result;
     replayer->clean = result == 0 && !stat.is_directory && !stat.is_special;
     result = io_disk_open(io, replay->path.text, open_flags, &reader->file);
-    if (result == -ENOENT) {
-        bool lost = replay->guard == JOURNAL_GUARD_INTACT && !replayer->clean;
-        replay->state = lost ? JOURNAL_MISSING : JOURNAL_EMPTY;
-        return 0;
-    }
+    if (result == -ENOENT) return examine_absent(replayer);
     reader->unreadable = journal_is_media_error(result) || result == -EISDIR || result == -ENXIO;
     if (result == 0)
         result = compare_entries(replayer);

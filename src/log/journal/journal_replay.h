@@ -24,7 +24,7 @@ enum journal_state {
     JOURNAL_FOREIGN,   /* It belongs to another log directory. */
     JOURNAL_LEFTOVER,  /* The same, but this one was emptied and formatted again. */
     JOURNAL_DAMAGED,
-    JOURNAL_MISSING, /* Only its guard exists. */
+    JOURNAL_MISSING, /* Only its guard or its notice exists. */
     JOURNAL_NEWER,   /* Its format version is unknown. */
 };
 

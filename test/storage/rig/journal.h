@@ -6,6 +6,7 @@
 
 #define JOURNAL "/tmp/d/.dohle-journal.0"
 #define GUARD   "/tmp/d/.dohle-journal-0.00000000000000000000000000000000-delete"
+#define NOTICE  "/tmp/d/dohle-journal.0.in-use"
 #define SEGMENT "/tmp/d/t-0/00000000000000000000.log"
 
 #define SMALL_BYTES 100U
