@@ -490,6 +490,10 @@ static void a_log_below_its_high_watermark_is_damaged_if_that_was_durable(void *
     assert_int_equal(size_of(cut, "/tmp/d/" SYNC_MARKER_NAME), -1);
     expect_log(cut, 1, LOG_E_DAMAGED);
 
+    cut = without_any_journal_file(f); /* Restored over a directory that was stopped cleanly. */
+    assert_int_equal(log_mark_write(io_of(cut), "/tmp/d", 7), 0);
+    expect_log(cut, 1, LOG_E_DAMAGED);
+
     cut = without_any_journal_file(f); /* As Kafka or `replicated` leaves it. */
     assert_int_equal(io_disk_unlink(io_of(cut), "/tmp/d/" SYNC_MARKER_NAME), 0);
     assert_true(start(&cut->run) && open_log(&cut->run, false));

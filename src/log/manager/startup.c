@@ -389,6 +389,10 @@ static int open_markers(struct log_directory *directory)
     bool was_sync = false;
     error =
         sync_marker_take(logs->io, directory->path, logs->options.ack == LOG_ACK_SYNC, &was_sync);
+    if (was_sync) { /* A snapshot may have been restored beside the hidden file of a later stop. */
+        directory->clean = false;
+        directory->previous_epoch = -1;
+    }
     directory->durable_watermarks =
         !directory->clean && (was_sync || directory->durable_watermarks);
     return error < 0 ? open_failed(directory, error, "update", SYNC_MARKER_NAME) : LOGS_OK;
