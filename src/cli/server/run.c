@@ -53,6 +53,14 @@ static int end_child(struct child child)
 
 /* ---- the server ------------------------------------------------------------------------------ */
 
+static bool has_own_address(const struct cli *cli)
+{
+    int at = 0;
+    for (const char *text; (text = cli_next(cli, "set", &at)) != NULL;)
+        if (strncmp(text, "listeners=", strlen("listeners=")) == 0) return true;
+    return cli_has(cli, "port");
+}
+
 static int run_server(struct cli *cli, int fd)
 {
     static char *const fixed[] = {"--test", "--strict", "--log-level",
@@ -61,7 +69,7 @@ static int run_server(struct cli *cli, int fd)
     int count = ARRAY_SIZE(fixed);
     memcpy(words, fixed, sizeof(fixed));
     if (cli_has(cli, "secure")) words[count++] = "--secure";
-    if (!cli_has(cli, "port")) words[count++] = "--port=9092";
+    if (!has_own_address(cli)) words[count++] = "--port=9092";
     for (int i = 0; i < cli->given_count; i++)
         if (asprintf(&words[count++], "--%s=%s", cli->command->options[cli->given[i].option].name,
                      cli->given[i].value) < 0)
