@@ -127,6 +127,15 @@ static bool retention_delete(struct log *log, uint32_t count, enum log_removal_r
     if (log->kind != LOG_KIND_FUTURE)
         log_report_removal(log, reason, log->segments[0]->base, left->base, NULL);
     log_raise_local_start(log, left->base);
+    /* After a crash, epochs below the first segment would pass for remote offsets. If this fails,
+     * broker/tier finds that there are none. */
+    if (log->config.remote_protected && !log->config.remote_storage) {
+        epochs_write(&log->epochs, log->end + 1, &epochs);
+        if (epochs.fault != SINK_OK) {
+            sink_free(&epochs);
+            sink_init(&epochs, mem, UINT32_MAX);
+        }
+    }
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments[i];
         bases[i] = segment->base;
