@@ -3,6 +3,7 @@
 
 #include "broker/replica/relay.h"
 #include "broker/replica/replica.h"
+#include "core/replication/least_epoch.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
 #include "net/watchdog.h"
@@ -67,6 +68,22 @@ void isr_note_recovered(struct replica *replica)
     if (has_recovered(replica)) make_due(replica);
 }
 
+static bool is_ahead_of_metadata(const struct replica *replica)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    return state != NULL && state->leader != IMAGE_NO_LEADER && replica->log != NULL &&
+           log_is_ready(replica->log) && log_epoch_latest(replica->log) > state->leader_epoch &&
+           log_epoch_latest(replica->log) < INT32_MAX && !replica->node->replicas->isr.epochs_stay;
+}
+
+bool isr_await_epoch(struct replica *replica)
+{
+    if (!is_ahead_of_metadata(replica)) return false;
+    /* Until then the image may only be behind. */
+    if (replicas_registered(replica->node)) make_due(replica);
+    return true;
+}
+
 /* Whether the replica has a proposal to send. Reschedules it. */
 static bool evaluate(struct replica *replica)
 {
@@ -87,6 +104,14 @@ static void back_off(struct node *node)
 
 /* ---- the response ---------------------------------------------------------------------------- */
 
+/* Apache Kafka's controller takes the request for a change of the ISR to none, and refuses it. */
+static int16_t apply_raise_result(struct replica *replica, int16_t error)
+{
+    if (error == KAFKA_INVALID_REQUEST) replica->node->replicas->isr.epochs_stay = true;
+    if (!isr_await_epoch(replica) && replica->log != NULL) (void)!replica_open(replica);
+    return error;
+}
+
 static int16_t apply_result(const struct alter *alter, int32_t at)
 {
     const struct alter_partition_request_topic_data *topic = &alter->in.topics.items[at];
@@ -102,6 +127,9 @@ static int16_t apply_result(const struct alter *alter, int32_t at)
         (out == NULL || !uuid_equal(out->topic_id, topic->topic_id) || out->partitions.count != 1 ||
          out->partitions.items->partition_index != sent->partition_index))
         error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (least_epoch_read(sent->tags) >= 0)
+        return apply_raise_result(replica,
+                                  error == KAFKA_NONE ? out->partitions.items->error_code : error);
     if (error == KAFKA_NONE) {
         error = out->partitions.items->error_code;
         partition_altered(replica->state, sent->partition_epoch, error,
@@ -193,6 +221,27 @@ static bool add_recovered(struct alter *alter, const struct replica *replica)
     return true;
 }
 
+static bool add_raise(struct alter *alter, const struct replica *replica)
+{
+    struct node *node = replica->node;
+    uint8_t *tags = arena_get(&alter->arena, LEAST_EPOCH_TAGS_BYTES);
+    struct alter_partition_request_partition_data *part =
+        tags == NULL ? NULL : add_entry(alter, replica, 1);
+    if (part == NULL) return false;
+    part->leader_epoch = replica_metadata(replica)->leader_epoch;
+    part->partition_epoch = replica_metadata(replica)->partition_epoch;
+    part->tags = least_epoch_write(log_epoch_latest(replica->log) + 1, tags);
+    struct view topic = log_topic(replica->log);
+    uint32_t dropped;
+    if (say_allowed(&node->replicas->isr.error_lines, io_now_ms(node->io), &dropped))
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "partition %.*s-%d: the log has leader epoch %d, but the metadata only %d, as after the "
+            "loss of metadata; asking the controller to raise it",
+            (int)topic.size, (const char *)topic.data, replica->partition,
+            log_epoch_latest(replica->log), part->leader_epoch);
+    return true;
+}
+
 static bool add_proposal(struct alter *alter, const struct replica *replica)
 {
     uint32_t count = 0;
@@ -214,6 +263,11 @@ static bool add_proposal(struct alter *alter, const struct replica *replica)
 /* False: no memory; the replica is still due. */
 static bool add_replica(struct alter *alter, struct replica *replica)
 {
+    if (is_ahead_of_metadata(replica)) {
+        if (!add_raise(alter, replica)) return false;
+        list_remove(&replica->isr);
+        return true;
+    }
     bool recovered = has_recovered(replica);
     if (!recovered && !evaluate(replica)) return true;
     if (!(recovered ? add_recovered(alter, replica) : add_proposal(alter, replica))) return false;

@@ -19,6 +19,7 @@ struct isr_changes {
     int64_t send_ms;     /* No request is sent earlier. */
     int64_t backoff_ms;
     bool in_flight;
+    bool epochs_stay; /* The controller has ignored a request to raise a leader epoch. */
     struct say_limit change_lines, error_lines;
     uint64_t shrinks, expands, failures; /* Of partitions, since startup. */
 };
@@ -30,6 +31,10 @@ void isr_schedule(struct replica *replica);
 
 /* The replica's log needs no more recovery: report that if it leads and is RECOVERING. */
 void isr_note_recovered(struct replica *replica);
+
+/* Whether the replica must take no role, because its log has a later leader epoch than the
+ * metadata. It then asks the controller to raise that (core/replication/least_epoch.h). */
+bool isr_await_epoch(struct replica *replica);
 
 /* Log and count how `state` changes the ISR of a replica that leads, before it is applied. */
 void isr_report(struct replica *replica, const struct image_partition *state);

@@ -142,6 +142,7 @@ static bool replica_take_role(struct replica *replica, int *error)
     struct node *node = replica->node;
     const struct image_partition *state = replica_metadata(replica);
     if (state == NULL || (replica->replicated && !replicas_registered(node))) return false;
+    if (isr_await_epoch(replica)) return false;
     struct partition_ends ends;
     replica_ends(replica, &ends);
     enum partition_change change = partition_follow(

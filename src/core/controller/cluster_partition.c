@@ -2,11 +2,15 @@
  * replicas. The checks stand in Kafka's order. */
 #include "core/controller/change.h"
 
+#include "core/replication/least_epoch.h"
 #include "core/replication/log_comparison.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
 #include "gen/assign_replicas_to_dirs_request.h"
 #include "gen/assign_replicas_to_dirs_response.h"
+#include "gen/partition_change_record.h"
+
+#define EPOCH_RAISES_MAX 1000 /* Of one partition by one request. */
 
 /* ---- AlterPartition -------------------------------------------------------------------------- */
 
@@ -102,6 +106,28 @@ static bool altering_answer(struct step *step,
     return true;
 }
 
+/* Any replica may ask; it asks again if one step is not enough. False: no memory. */
+static bool altering_raise_epoch(const struct altering *altering,
+                                 const struct image_topic *topic,
+                                 int32_t least)
+{
+    const struct image_partition *partition = image_partition(topic, altering->in->partition_index);
+    if (partition->leader == IMAGE_NO_LEADER ||
+        !image_ids_have(image_list(partition, IMAGE_REPLICAS), altering->request->broker_id))
+        return true;
+    int16_t version = feature_partition_version(image_metadata_version(altering->cluster->image));
+    int64_t count = MIN((int64_t)least - partition->leader_epoch, EPOCH_RAISES_MAX);
+    for (; count > 0 && step_room(altering->step) > 0; count--) {
+        struct partition_change_record *record =
+            step_add(altering->step, &wire_partition_change_record, version);
+        if (record == NULL) return false;
+        record->topic_id = topic->id;
+        record->partition_id = altering->in->partition_index;
+        record->leader = partition->leader;
+    }
+    return true;
+}
+
 /* False: no memory. */
 static bool altering_run(struct altering *altering,
                          const struct image_topic *topic,
@@ -117,6 +143,11 @@ static bool altering_run(struct altering *altering,
     if (partition == NULL) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return true;
+    }
+    int32_t least_epoch = least_epoch_read(altering->in->tags);
+    if (least_epoch >= 0) {
+        out->error_code = KAFKA_FENCED_LEADER_EPOCH;
+        return altering_raise_epoch(altering, topic, least_epoch);
     }
     if (!altering_read_isr(altering)) return false;
     out->error_code = altering_check(altering, partition);

@@ -1,6 +1,7 @@
 /* cluster_partition_test.c - partitions, reassignments, elections, features. */
 #include "test/rig/controller.h"
 
+#include "core/replication/least_epoch.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
 #include "gen/alter_partition_request.h"
@@ -57,6 +58,7 @@ struct ask {
     int64_t epochs[4];
     int32_t count;
     int8_t recovery;
+    struct view tags;
 };
 
 /* The answer: its error, and what was written. */
@@ -73,6 +75,7 @@ static int16_t alter(struct cluster_rig *rig, const struct ask *ask)
         .partition_epoch = ask->partition_epoch,
         .leader_recovery_state = ask->recovery,
         .new_isr_with_epochs = {states, ask->count},
+        .tags = ask->tags,
     };
     struct alter_partition_request_topic_data topic = {
         .topic_id = topic_id(rig, ask->topic),
@@ -119,6 +122,21 @@ static void set_isr(struct cluster_rig *rig, int32_t leader, int32_t a, int32_t 
     record->isr.items = isr;
     record->isr.count = b < 0 ? 1 : 2;
     rig_append(rig);
+}
+
+static void test_a_replica_raises_the_leader_epoch(void **state)
+{
+    struct cluster_rig *rig = *state;
+    uint8_t tags[LEAST_EPOCH_TAGS_BYTES];
+    TOPIC(rig, "t", 1, 2);
+    struct ask ask = {.broker = 3, .topic = "t", .tags = least_epoch_write(5, tags)};
+    assert_int_equal(alter(rig, &ask), KAFKA_FENCED_LEADER_EPOCH);
+    assert_string_equal(rig_state(rig, "t", 0), "L=1/0 isr=[1,2] pe=0");
+    ask.broker = 2;
+    for (uint32_t repeats = 0; repeats < 2; repeats++) {
+        assert_int_equal(alter(rig, &ask), KAFKA_FENCED_LEADER_EPOCH);
+        assert_string_equal(rig_state(rig, "t", 0), "L=1/5 isr=[1,2] pe=5");
+    }
 }
 
 /* T38. */
@@ -557,13 +575,21 @@ int main(void)
 #define TEST_22(name) cmocka_unit_test_setup_teardown(name, setup_22, rig_teardown)
 #define TEST_33(name) cmocka_unit_test_setup_teardown(name, setup_33, rig_teardown)
     const struct CMUnitTest tests[] = {
-        TEST_22(test_alter_partition),       TEST_22(test_completion_moves_leader),
-        TEST_22(test_reassignment),          TEST_22(test_reassignment_shrinks),
-        TEST_22(test_reassignment_at_once),  TEST_22(test_elections),
-        TEST_22(test_unclean_periodic),      TEST_22(test_balance),
-        TEST_22(test_assign_directories),    TEST_22(test_update_features),
-        TEST_22(test_elr_needs_metadata),    TEST_33(test_controllers),
-        TEST_22(test_controllers_before_33), TEST_33(test_removed_replica_is_not_eligible),
+        TEST_33(test_a_replica_raises_the_leader_epoch),
+        TEST_22(test_alter_partition),
+        TEST_22(test_completion_moves_leader),
+        TEST_22(test_reassignment),
+        TEST_22(test_reassignment_shrinks),
+        TEST_22(test_reassignment_at_once),
+        TEST_22(test_elections),
+        TEST_22(test_unclean_periodic),
+        TEST_22(test_balance),
+        TEST_22(test_assign_directories),
+        TEST_22(test_update_features),
+        TEST_22(test_elr_needs_metadata),
+        TEST_33(test_controllers),
+        TEST_22(test_controllers_before_33),
+        TEST_33(test_removed_replica_is_not_eligible),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,21 @@
+/* least_epoch.h - raising a leader epoch above the epochs in a replica's log.
+ *
+ * After metadata was lost, a log can have later epochs than its partition. Epochs must never fall
+ * along a log, so such a replica takes no role. It sends an AlterPartition with a tagged field,
+ * and a Dohle controller names the same leader again until the epoch is that high. It answers
+ * FENCED_LEADER_EPOCH. Apache Kafka ignores the field.
+ *
+ *   AlterPartition request, partition, tag 10005    int32: the least leader epoch
+ *
+ * Pure. */
+#pragma once
+
+#include "base/view.h"
+
+#define LEAST_EPOCH_TAGS_BYTES 7U
+
+/* Returns a view of `out`, for a struct's `tags`. */
+struct view least_epoch_write(int32_t epoch, uint8_t out[LEAST_EPOCH_TAGS_BYTES]);
+
+/* -1: the field is missing or too short. */
+int32_t least_epoch_read(struct view tags);
