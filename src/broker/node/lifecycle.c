@@ -371,6 +371,15 @@ static void on_directory_offline(struct logs_watch *watch, uint32_t directory)
     process_wake_metadata(node->process);
 }
 
+/* The epoch in which the broker stopped cleanly, or -1. The clean shutdown file is hidden, so it
+ * may have stayed while the other files were restored from a backup of an earlier run. */
+static int64_t clean_broker_epoch(const struct node *node)
+{
+    int64_t epoch = logs_previous_broker_epoch(node->logs);
+    int64_t stored = node->process->disk_broker_epoch;
+    return stored < 0 || stored == epoch ? epoch : -1;
+}
+
 bool lifecycle_start(struct node *node)
 {
     struct lifecycle *life = mem_get(node->mem, sizeof(*life));
@@ -391,7 +400,7 @@ bool lifecycle_start(struct node *node)
     life->registration.incarnation_id = io_random_uuid(node->io);
     controller_set_own_broker(node, life->registration.incarnation_id);
     life->registration.rack = node->options.rack;
-    life->registration.previous_broker_epoch = logs_previous_broker_epoch(node->logs);
+    life->registration.previous_broker_epoch = clean_broker_epoch(node);
     fill_features(life);
     life->online_at_start = directory_sets(node).online;
     life->logs_watch.offline = on_directory_offline;
