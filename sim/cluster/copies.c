@@ -199,14 +199,21 @@ static void read_server(struct search *search, const struct server *server)
         sim_files_walk(server->base.machine, COPIES_MOVED_DIR, read_entry, search);
 }
 
+static void read_store(struct search *search)
+{
+    struct world *world = search->world;
+    search->node_id = 0;
+    for (uint32_t i = 0; i < sim_object_count(world->sim) && world->copies.wanted_count > 0; i++) {
+        const char *key = sim_object_key(world->sim, i);
+        if (is_data_segment(key)) read_batches(search, sim_object_peek(world->sim, key));
+    }
+}
+
 /* Afterwards, only the batches that have no copy are wanted. */
 static void search_everywhere(struct world *world, enum copies_duty level, bool durable)
 {
     struct search search = {.world = world, .level = level, .durable = durable};
-    for (uint32_t i = 0; i < sim_object_count(world->sim) && world->copies.wanted_count > 0; i++) {
-        const char *key = sim_object_key(world->sim, i);
-        if (is_data_segment(key)) read_batches(&search, sim_object_peek(world->sim, key));
-    }
+    read_store(&search);
     for (uint32_t i = world->first_broker; i < world->server_count; i++)
         read_server(&search, &world->servers[i]);
 }
@@ -383,9 +390,27 @@ void copies_give_up(struct world *world, uint32_t log, const struct server *keep
     struct copies *copies = &world->copies;
     for (uint32_t i = 0; i < copies->count; i++)
         want(copies, &copies->batches[i], copies->batches[i].log == log);
-    if (keeper != NULL) read_server(&(struct search){.world = world}, keeper);
+    struct search search = {.world = world, .level = COPIES_SERVE};
+    read_server(&search, keeper);
+    read_store(&search);
     for (struct copies_batch *batch; (batch = take_wanted(copies)) != NULL;)
         batch->duty = MAX(batch->duty, COPIES_DELETED);
+}
+
+void copies_give_up_remote(struct world *world, uint32_t log)
+{
+    struct copies *copies = &world->copies;
+    for (uint32_t i = 0; i < copies->count; i++)
+        want(copies, &copies->batches[i], copies->batches[i].log == log);
+    read_store(&(struct search){.world = world});
+    bool stored = false;
+    for (uint32_t i = copies->count; i-- > 0;) {
+        struct copies_batch *batch = &copies->batches[i];
+        if (batch->log != log) continue;
+        stored = stored || !batch->wanted;
+        if (stored) batch->duty = MAX(batch->duty, COPIES_DELETED);
+        want(copies, batch, false);
+    }
 }
 
 void copies_delete_topic(struct world *world, struct uuid topic_id)
@@ -416,6 +441,13 @@ void copies_excuse_stale_replica(struct world *world, uint32_t log)
         batch->taken_unnoticed = true;
         batch->duty = MAX(batch->duty, COPIES_KEEP);
     }
+}
+
+void copies_allow_unserved(struct world *world)
+{
+    find_missing(world, 0, COPIES_SERVE, true);
+    for (struct copies_batch *batch; (batch = take_wanted(&world->copies)) != NULL;)
+        batch->duty = COPIES_KEEP;
 }
 
 void copies_allow_aside(struct world *world)

@@ -93,9 +93,12 @@ void copies_excuse_unnoticed(struct world *world,
  * apart from replicas that are to be deleted. */
 void copies_changed_by_hand(struct world *world);
 
-/* An operator has asked to delete the log's batches so far, except those that `keeper` (or NULL)
- * serves from its disk. */
+/* An operator has given up the log's batches that are served neither from the disk of `keeper` nor
+ * from the store. */
 void copies_give_up(struct world *world, uint32_t log, const struct server *keeper);
+
+/* An operator has asked to delete the log's remote segments, and so all before their end. */
+void copies_give_up_remote(struct world *world, uint32_t log);
 
 /* An operator has asked to delete this topic, with all that it still acknowledges. */
 void copies_delete_topic(struct world *world, struct uuid topic_id);
@@ -108,6 +111,9 @@ void copies_excuse_stale_replica(struct world *world, uint32_t log);
 
 /* An operator has accepted that all batches so far may end up in files that are set aside. */
 void copies_allow_aside(struct world *world);
+
+/* The same, for those that are not served now. */
+void copies_allow_unserved(struct world *world);
 
 /* An operator has destroyed metadata. The topics that the quorum's image lacks need only be kept.
  */

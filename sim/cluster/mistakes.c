@@ -16,7 +16,8 @@
 
 #define CHANCE_STREAM 0x0be7
 #define ATTEMPTS_US   3000000 /* An operator gives up on a change after so long. */
-#define AFTERMATH_US  2000000 /* More than five intervals of the tasks of tiered storage. */
+#define AFTERMATH_US  2000000 /* For the tasks of tiered storage. */
+#define CONFIRM_US    5000000 /* It waits so long to be sure that a topic is unknown. */
 
 static bool happens(struct world *world, uint32_t percent)
 {
@@ -92,11 +93,17 @@ static void changed_without_trace(struct world *world, const struct server *serv
  * what the victim knows about its own logs. */
 static void begin_outage(struct world *world, struct server *victim, enum operator_stop how)
 {
-    uint32_t others = chance_below(&world->mistakes.chance, 3);
-    for (uint32_t i = world->first_broker; i < world->server_count && others != 0; i++) {
+    enum {
+        RUN,
+        SHUT_DOWN,
+        LOSE_POWER
+    } others = happens(world, 40)   ? SHUT_DOWN
+               : happens(world, 50) ? LOSE_POWER
+                                    : RUN;
+    for (uint32_t i = world->first_broker; i < world->server_count && others != RUN; i++) {
         struct server *server = &world->servers[i];
-        if (server == victim || (others == 1 && server->base.shape.controller)) continue;
-        operator_stop(world, server, others == 1 ? OPERATOR_SHUTDOWN : OPERATOR_POWER_CUT);
+        if (server == victim || (others == SHUT_DOWN && server->base.shape.controller)) continue;
+        operator_stop(world, server, others == SHUT_DOWN ? OPERATOR_SHUTDOWN : OPERATOR_POWER_CUT);
     }
     operator_stop(world, victim, how);
 }
@@ -159,8 +166,8 @@ static void restore_controller(struct world *world)
     restore_later(world, &world->servers[0]);
 }
 
-/* `rm -rf DIR/...; cp -a BACKUP/... DIR` with a pattern that leaves the journal in place. Often it
- * is meant to bring back a topic that was deleted. */
+/* `rm -rf DIR/...; cp -a BACKUP/... DIR` with a pattern that leaves the hidden files in place.
+ * Often it is meant to bring back a topic that was deleted. */
 static void restore_under_journal(struct world *world)
 {
     struct server *server = choose_broker(world);
@@ -170,7 +177,7 @@ static void restore_under_journal(struct world *world)
         image == NULL ? NULL : image_topic(image, view_of_string(topic_name(world, 0)));
     if (topic != NULL && happens(world, 70)) operator_delete_topic(world, topic);
     pass_ms(world, 200, 800);
-    begin_outage(world, server, happens(world, 50) ? OPERATOR_KILL : OPERATOR_POWER_CUT);
+    begin_outage(world, server, any_stop(world));
     restore(world, server, &backup, OPERATOR_VISIBLE);
     end_outage(world, server);
 }
@@ -391,20 +398,24 @@ static void link_controllers(struct world *world, struct server *server, bool up
             sim_link(server->base.machine, world->servers[i].base.machine, up);
 }
 
-/* Mostly the leader stalls meanwhile, and wakes up with only the first change. */
+/* Mostly the leader stalls between the two changes, and wakes up without the second. */
 static void switch_tiering(struct world *world)
 {
-    struct server *stalled = happens(world, 70) ? choose_broker(world) : NULL;
-    uint32_t stall_ms = 1500 + chance_below(&world->mistakes.chance, 1500);
-    if (stalled != NULL) sim_node_pause(stalled->base.machine, stall_ms);
-    int64_t wakes_us = sim_now_us(world->sim) + 1000LL * stall_ms;
-    set_tiering(world, stalled, "false");
-    if (stalled != NULL) link_controllers(world, stalled, false);
+    set_tiering(world, NULL, "false");
     pass_ms(world, 0, 800);
+    struct server *stalled = happens(world, 70) ? choose_broker(world) : NULL;
+    if (stalled == NULL) {
+        set_tiering(world, NULL, "true");
+        return;
+    }
+    uint32_t stall_ms = 1500 + chance_below(&world->mistakes.chance, 1000);
+    int64_t wakes_us = sim_now_us(world->sim) + 1000LL * stall_ms;
+    sim_node_pause(stalled->base.machine, stall_ms);
+    link_controllers(world, stalled, false);
+    pass_ms(world, 0, 300);
     set_tiering(world, stalled, "true");
-    if (stalled == NULL) return;
     world_pass(world, wakes_us - sim_now_us(world->sim));
-    pass_ms(world, 300, 1000);
+    pass_ms(world, 500, 1200);
     link_controllers(world, stalled, true);
 }
 
@@ -459,10 +470,9 @@ void mistakes_tick(struct world *world)
         follow_watermarks(world, i);
     }
     if (image != NULL && world->mistakes.metadata_destroyed) copies_follow_metadata(world, image);
-    if (!world->features[FEATURE_TIERING_OFF_AND_ON]) return;
-    for (uint32_t i = 0; i < world->controller_count; i++)
-        if (is_tiering(world, operator_image_of(&world->servers[i]), "false"))
-            copies_give_up(world, mistakes_log(0), NULL);
+    if (image != NULL && world->features[FEATURE_TIERING_OFF_AND_ON])
+        world->mistakes.tiering_off = is_tiering(world, image, "false");
+    if (world->mistakes.tiering_off) copies_give_up_remote(world, mistakes_log(0));
 }
 
 void mistakes_configure(struct world *world)
@@ -528,6 +538,7 @@ void mistakes_run(struct world *world)
     pass_ms(world, 0, 500);
     faults_end(world);
     repairs_await(world);
-    if (world->features[FEATURE_TIERED_STORAGE]) world_pass(world, AFTERMATH_US);
+    if (world->features[FEATURE_TIERED_STORAGE])
+        world_pass(world, AFTERMATH_US + (world->mistakes.metadata_destroyed ? CONFIRM_US : 0));
     if (world->features[FEATURE_DELETED_ORPHANS]) operator_delete_orphans(world);
 }

@@ -25,6 +25,7 @@ struct mistakes {
     struct actor *client;        /* The operator's. */
     bool begun;                  /* From now on a node may exit with an error. */
     bool metadata_destroyed;     /* A controller has been restored or wiped. */
+    bool tiering_off;            /* The latest metadata says so. */
     bool forces_replay;          /* With a refused journal, --force is tried first. */
     bool prefers_older_metadata; /* If a node refuses the leader, the leader is right. */
     struct mistakes_move {

@@ -177,7 +177,7 @@ bool operator_replay(struct world *world, struct server *server, bool force, boo
     struct sim_node *machine = server->base.machine;
     world_trace(world, "operator: log replay%s%s on %s", force ? " --force" : "",
                 accept_loss ? " --accept-loss" : "", server->name);
-    if (accept_loss) copies_allow_aside(world);
+
     sim_node_heal(machine);
     struct io *io = sim_node_start(machine);
     struct replay_outcome outcome = {.world = world};
@@ -191,6 +191,7 @@ bool operator_replay(struct world *world, struct server *server, bool force, boo
         (void)!journals_replay(io, &request, i); /* A wiped directory has no journal. */
     bool replayed = !outcome.refused;
     io_free(io);
+    if (accept_loss) copies_allow_unserved(world);
     if (accept_loss && !replayed)
         history_violation(&world->history, "log replay --accept-loss fails on %s", server->name);
     return replayed;

@@ -10,6 +10,7 @@
 #include "gen/delete_records_request.h"
 #include "gen/elect_leaders_request.h"
 #include "io/sim/sim_files.h"
+#include "log/format/loss_marker.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/operator_tools.h"
 
@@ -100,8 +101,9 @@ static bool repair_metadata(struct world *world)
     world_trace(world, "operator: the metadata of %s is to count", source->name);
     for (uint32_t i = 0; i < world->server_count; i++)
         operator_stop(world, &world->servers[i], OPERATOR_KILL);
-    if (world->mistakes.prefers_older_metadata || world->features[FEATURE_REASSIGNMENTS])
-        copies_allow_aside(world);
+    if (world->features[FEATURE_REASSIGNMENTS]) copies_allow_aside(world);
+    for (uint32_t i = 0; world->mistakes.prefers_older_metadata && i < MISTAKES_TOPICS; i++)
+        copies_excuse_stale_replica(world, mistakes_log(i));
     struct backup metadata = {0};
     backup_add(&metadata, source, METADATA_DIR);
     for (uint32_t i = 0; i < world->server_count; i++) {
@@ -160,6 +162,16 @@ static const struct server *most_complete(const struct world *world,
     return best;
 }
 
+/* The manual warns that the records which this replica lacks are lost. */
+static void give_up_others(struct world *world,
+                           const struct image_topic *topic,
+                           int32_t index,
+                           const struct server *leader)
+{
+    int32_t number = history_find_topic(&world->history, topic->name, topic->id);
+    if (number >= 0) copies_give_up(world, history_log_of((uint32_t)number, index), leader);
+}
+
 static void elect(struct world *world,
                   const struct image_topic *topic,
                   int32_t index,
@@ -167,8 +179,7 @@ static void elect(struct world *world,
 {
     world_trace(world, "operator: elects %s for %s", leader->name,
                 directory_name(topic, index).text);
-    int32_t number = history_find_topic(&world->history, topic->name, topic->id);
-    if (number >= 0) copies_give_up(world, history_log_of((uint32_t)number, index), leader);
+    give_up_others(world, topic, index, leader);
     uint8_t tags[LOG_DESIGNATED_TAGS_BYTES];
     struct elect_leaders_request_topic_partitions partitions = {
         .topic = topic->name, .partitions = {&index, 1}
@@ -179,6 +190,50 @@ static void elect(struct world *world,
         .tags = log_designated_write(leader->id, tags)
     };
     operator_request(world, operator_any_broker(world, NULL), API_ELECT_LEADERS, 2, &request);
+}
+
+static void clear_recovery_point(struct sim_node *machine,
+                                 const char *directory,
+                                 const char *line_start)
+{
+    struct disk_path path = disk_join(directory, "recovery-point-offset-checkpoint");
+    struct view old = sim_node_peek(machine, path.text);
+    const uint8_t *at = memmem(old.data, old.size, line_start, strlen(line_start));
+    if (at == NULL) return;
+    at += strlen(line_start);
+    const uint8_t *end = old.data + old.size, *rest = memchr(at, '\n', (size_t)(end - at));
+    assert(rest != NULL);
+    char text[512];
+    int size = snprintf(text, sizeof(text), "%.*s0%.*s", (int)(at - old.data),
+                        (const char *)old.data, (int)(end - rest), (const char *)rest);
+    assert(size < (int)sizeof(text));
+    sim_files_put(machine, &(struct sim_entry){.path = path.text, .content = view_of_string(text)});
+}
+
+/* Let a damaged replica lead with what it has. False: no replica has a directory. */
+static bool accept_damage(struct world *world, const struct image_topic *topic, int32_t index)
+{
+    struct image_ids replicas = image_list(image_partition(topic, index), IMAGE_REPLICAS);
+    for (uint32_t i = 0; i < replicas.count * world->log_dir_count; i++) {
+        struct server *server = &world->servers[replicas.items[i / world->log_dir_count] - 1];
+        const char *directory = cluster_log_dirs[i % world->log_dir_count];
+        struct disk_path folder = disk_join(directory, directory_name(topic, index).text);
+        const struct replica *replica = operator_replica(server, topic->id, index);
+        if (replica == NULL || replica->status != REPLICA_DAMAGED ||
+            !sim_files_exist(server->base.machine, folder.text))
+            continue;
+        char line_start[64];
+        (void)snprintf(line_start, sizeof(line_start), "\n%.*s %d ", (int)topic->name.size,
+                       (const char *)topic->name.data, index);
+        give_up_others(world, topic, index, server);
+        operator_stop(world, server, OPERATOR_SHUTDOWN);
+        world_trace(world, "operator: accepts the damage of %s", folder.text);
+        clear_recovery_point(server->base.machine, directory, line_start);
+        (void)sim_files_remove(server->base.machine, disk_join(folder.text, LOSS_MARKER_NAME).text);
+        operator_start(world, server);
+        return true;
+    }
+    return false;
 }
 
 /* Without a leader, or with one whose log is offline. */
@@ -198,9 +253,9 @@ static bool repair_partition(struct world *world)
         for (int32_t i = 0; i < at->partition_count; i++) {
             if (!is_offline(world, at, i)) continue;
             const struct server *best = most_complete(world, image, at, i);
-            if (best != NULL && image_partition(at, i)->leader == IMAGE_NO_LEADER)
+            if (best != NULL)
                 elect(world, at, i, best);
-            else
+            else if (!accept_damage(world, at, i))
                 operator_delete_topic(world, at);
             return true;
         }
@@ -212,8 +267,9 @@ static bool give_up_remote_offsets(struct world *world,
                                    const struct server *server,
                                    const char *line)
 {
-    static const char advice[] = "give them up by deleting the records before offset ";
-    const char *number = strstr(line, advice);
+    static const char advice[] = " to ";
+    const char *gap = strstr(line, "has no finished segment for the offsets ");
+    const char *number = gap == NULL ? NULL : strstr(gap, advice);
     for (uint32_t i = 0; number != NULL && i < MISTAKES_TOPICS; i++) {
         const char *name = world->history.topics[mistakes_topic(i)].name;
         char subject[32];
@@ -221,7 +277,7 @@ static bool give_up_remote_offsets(struct world *world,
         const struct image_partition *state = operator_partition(operator_image(world), name);
         if (strstr(line, subject) == NULL || state == NULL || state->leader != server->id) continue;
         struct delete_records_request_delete_records_partition partition = {
-            .offset = strtoll(number + strlen(advice), NULL, 10)};
+            .offset = strtoll(number + strlen(advice), NULL, 10) + 1};
         struct delete_records_request_delete_records_topic topic = {
             .name = view_of_string(name), .partitions = {&partition, 1}
         };
@@ -238,12 +294,36 @@ static bool give_up_remote_offsets(struct world *world,
     return false;
 }
 
+/* After metadata was lost, two leaders may have used the same epoch. The follower's copy must go.
+ */
+static bool set_follower_aside(struct world *world, struct server *server, const char *line)
+{
+    char name[48], aside[96];
+    const char *subject = strstr(line, "partition ");
+    if (!world->mistakes.metadata_destroyed || strstr(line, "overlap the local log") == NULL ||
+        subject == NULL || sscanf(subject, "partition %47[^:]", name) != 1)
+        return false;
+    operator_stop(world, server, OPERATOR_SHUTDOWN);
+    world_trace(world, "operator: moves %s aside on %s", name, server->name);
+    copies_allow_aside(world);
+    (void)snprintf(aside, sizeof(aside), COPIES_MOVED_DIR "/%s.%u", name, server->removed_copies++);
+    sim_files_put(server->base.machine,
+                  &(struct sim_entry){.path = COPIES_MOVED_DIR, .is_directory = true});
+    for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++)
+        (void)sim_files_move(server->base.machine, disk_join(cluster_log_dirs[i], name).text,
+                             aside);
+    operator_start(world, server);
+    return true;
+}
+
 static bool follow_advice(struct world *world)
 {
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         struct cluster *base = &world->servers[i].base;
         for (uint32_t k = 0; k < CLUSTER_SAID_MAX; k++) {
-            if (!give_up_remote_offsets(world, &world->servers[i], base->said[k])) continue;
+            if (!give_up_remote_offsets(world, &world->servers[i], base->said[k]) &&
+                !set_follower_aside(world, &world->servers[i], base->said[k]))
+                continue;
             memset(base->said, 0, sizeof(base->said));
             return true;
         }
